@@ -1,10 +1,10 @@
 /** `rkv bench`: load from many callers in this one process, and what came of it. */
 import { Flags } from '@oclif/core';
-import { DISTRIBUTIONS, type Distribution } from '../src/bench/keys.js';
-import { benchText } from '../src/bench/report.js';
-import type { BenchReport } from '../src/bench/run.js';
 import { ClientCommand, durationFlag } from '../src/cli/client-command.js';
 import { runUntilSignal } from '../src/cli/until-signal.js';
+import { DISTRIBUTIONS, type Distribution } from '../src/tools/bench/keys.js';
+import { benchText } from '../src/tools/bench/report.js';
+import type { BenchReport } from '../src/tools/bench/run.js';
 
 const READ_MODES = ['linearizable', 'follower', 'lease'] as const;
 const SHARE = /^(0(\.\d+)?|1(\.0+)?)$/;
@@ -52,7 +52,7 @@ export default class Bench extends ClientCommand<typeof Bench> {
   async run(): Promise<void> {
     const { flags } = this;
     if (!SHARE.test(flags.reads)) this.error(`--reads: '${flags.reads}' is no share, 0 to 1`);
-    const { runBench } = await import('../src/bench/run.js');
+    const { runBench } = await import('../src/tools/bench/run.js');
     const options = {
       callers: flags.clients,
       inFlight: flags['in-flight'],

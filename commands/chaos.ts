@@ -1,13 +1,13 @@
 /** `rkv chaos`: faults on a local cluster under load, and the proof of what came of it. */
 import { randomInt } from 'node:crypto';
 import { Flags } from '@oclif/core';
-import { chaosDocument, chaosText } from '../src/chaos/report.js';
-import { VIA_HELP, VIAS, type Via } from '../src/chaos/via.js';
 import { VERDICT_EXIT_CODES } from '../src/cli/chaos.js';
 import { durationFlag } from '../src/cli/client-command.js';
 import { ClusterCommand } from '../src/cli/cluster-command.js';
 import { endProcess } from '../src/cli/ending.js';
 import { runUntilSignal } from '../src/cli/until-signal.js';
+import { chaosDocument, chaosText } from '../src/tools/chaos/report.js';
+import { VIA_HELP, VIAS, type Via } from '../src/tools/chaos/via.js';
 
 const kind = (what: string) => Flags.boolean({ description: what, helpGroup: 'FAULTS' });
 const MAX_SEED = 2 ** 32 - 1;
@@ -67,8 +67,8 @@ export default class Chaos extends ClusterCommand<typeof Chaos> {
   async run(): Promise<void> {
     const { flags } = this;
     const [{ runChaos }, { parseRate }, { FAULT_KINDS }] = await Promise.all([
-      import('../src/chaos/run.js'),
-      import('../src/chaos/rates.js'),
+      import('../src/tools/chaos/run.js'),
+      import('../src/tools/chaos/rates.js'),
       import('../src/launcher/fault-types.js'),
     ]);
     const request = {

@@ -3,7 +3,7 @@
  * loads|failover|footprint` measures one part and writes nothing; `--quick` is for trying it out.
  */
 import { connect } from '../dist/src/client/connect.js';
-import { bucketOf } from '../dist/src/shard/slot.js';
+import { bucketOf } from '../dist/src/common/shard/slot.js';
 import { measureFailover } from './bench/failover.mjs';
 import {
   footprintTable,

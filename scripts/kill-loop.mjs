@@ -6,8 +6,9 @@
  * many megabytes to carry. Exits 0 when all is well, 8 on any loss and when not all comes back, 5
  * when too little happened to say so.
  */
-import { Resharder } from '../dist/src/chaos/resharder.js';
+
 import { connect } from '../dist/src/client/connect.js';
+import { Resharder } from '../dist/src/tools/chaos/resharder.js';
 import { fill } from './bench/callers.mjs';
 import { UNTHROTTLED } from './bench/move.mjs';
 import { optionsOf } from './options.mjs';

@@ -4,5 +4,5 @@ import { tsImport } from 'tsx/esm/api';
 import { renew } from './redis/page.mjs';
 
 const PAGE = new URL('../docs/redis.md', import.meta.url);
-const { ROWS } = await tsImport('../src/api/resp/rows/table.ts', import.meta.url);
+const { ROWS } = await tsImport('../src/server/resp/commands/table.ts', import.meta.url);
 writeFileSync(PAGE, renew(readFileSync(PAGE, 'utf8'), ROWS));

@@ -2,10 +2,10 @@
  * A node inside somebody else's process: the same node as `rkv serve`, without its signals and
  * exit codes. Loaded only when it is asked for, so that a client pays nothing for it.
  */
-import type { NodeId } from './base/ids.js';
+import type { NodeId } from './common/ids.js';
 import { programOptions } from './config/load.js';
 import type { Options } from './config/options.js';
-import type { RunningNode } from './node/types.js';
+import type { RunningNode } from './server/node/types.js';
 
 export interface EmbeddedOptions {
   /** Rows of the option table that differ from their defaults; undefined is the default, too. */
@@ -22,7 +22,7 @@ export interface EmbeddedOptions {
  */
 export async function startNode(embedded: EmbeddedOptions = {}): Promise<RunningNode> {
   const options = programOptions(embedded.options ?? {});
-  const node = await import('./node/node.js');
+  const node = await import('./server/node/node.js');
   return node.startNode({
     options,
     bootstrap: embedded.bootstrap ?? null,

@@ -41,7 +41,7 @@ const line = (row) =>
 /**
  * `page` with the table of commands renewed.
  * @param {string} page
- * @param {readonly object[]} rows the catalogue (src/kv/catalog/catalog.ts)
+ * @param {readonly object[]} rows the catalogue (src/common/commands/catalog.ts)
  * @returns {string}
  */
 export function renewCommands(page, rows) {

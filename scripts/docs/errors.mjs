@@ -9,7 +9,7 @@ const line = ([code, { kind, retryable, exitCode, help }]) =>
 /**
  * `page` with the table of error codes renewed.
  * @param {string} page
- * @param {Readonly<Record<string, object>>} errors the rows of src/kv/errors.ts
+ * @param {Readonly<Record<string, object>>} errors the rows of src/common/errors.ts
  * @returns {string}
  */
 export function renewErrors(page, errors) {

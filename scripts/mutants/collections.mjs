@@ -5,7 +5,7 @@ export const COLLECTION_MUTANTS = [
     name: 'generation not raised when a hash is made again',
     edits: [
       {
-        file: 'src/machine/collections/hash.ts',
+        file: 'src/kv/collections/hash.ts',
         find: 'this.#generation = head === null ? next : head.generation;',
         replace: 'this.#generation = head === null ? 1 : head.generation;',
       },
@@ -16,13 +16,13 @@ export const COLLECTION_MUTANTS = [
     name: 'clean-up takes later generations too',
     edits: [
       {
-        file: 'src/machine/store/graves.ts',
+        file: 'src/storage/store/graves.ts',
         find: '    const prefix = generationPrefix(space, bucket, name);\n',
         replace: '    const prefix = generationPrefix(space, bucket, name.slice(0, -7));\n',
       },
     ],
     caughtBy: [
-      { file: 'test/sim/stories/collections.test.ts', test: 'made again under its name' },
+      { file: 'test/sim/scenarios/collections.test.ts', test: 'made again under its name' },
       { seeds: 8, breaks: null },
     ],
   },
@@ -30,21 +30,21 @@ export const COLLECTION_MUTANTS = [
     name: 'a grave goes before its last element',
     edits: [
       {
-        file: 'src/machine/store/graves.ts',
+        file: 'src/storage/store/graves.ts',
         find: '        grave.from = Buffer.concat([last, ZERO]);\n',
         replace:
           "        grave.from = Buffer.concat([last, ZERO]);\n        batch.del(rowKey(space, bucket, 'b', name));\n",
       },
     ],
     caughtBy: [
-      { file: 'test/sim/stories/collections.test.ts', test: 'has nothing left of the hash' },
+      { file: 'test/sim/scenarios/collections.test.ts', test: 'has nothing left of the hash' },
     ],
   },
   {
     name: 'a transaction begins before its condition is looked at',
     edits: [
       {
-        file: 'src/machine/commands/transaction.ts',
+        file: 'src/kv/commands/transaction.ts',
         find: '    if (changed) return NULL;\n    rows.readAtApply();\n',
         replace:
           '    rows.readAtApply();\n    const [first] = call.inner;\n    if (changed && first !== undefined) handlerOf(first)(rows, first);\n    if (changed) return NULL;\n',
@@ -57,13 +57,13 @@ export const COLLECTION_MUTANTS = [
     name: 'a hash that is renamed stays under its old name too',
     edits: [
       {
-        file: 'src/machine/commands/keys.ts',
+        file: 'src/kv/commands/keys.ts',
         find: '  if (revision === null) return false;\n  rows.remove(from);\n',
         replace: '  if (revision === null) return false;\n',
       },
       // One that is taken over without that stops the replica.
       {
-        file: 'src/machine/apply/call.ts',
+        file: 'src/kv/apply/call.ts',
         find: 'row.moves === true && rules >= TAKING_RULES',
         replace: 'row.moves === true && rules > TAKING_RULES',
       },
@@ -74,12 +74,12 @@ export const COLLECTION_MUTANTS = [
     name: "a field's deadline is set and never looked at",
     edits: [
       {
-        file: 'src/machine/collections/hash.ts',
+        file: 'src/kv/collections/hash.ts',
         find: 'return deadline !== null && deadline <= this.#rows.time;',
         replace: 'return deadline !== null && deadline < 0;',
       },
       {
-        file: 'src/machine/apply/expire-fields.ts',
+        file: 'src/kv/apply/expire-fields.ts',
         find: 'if (deadline <= rows.time && hash.timed(field)?.deadline === deadline) hash.delete(field);',
         replace: 'if (deadline < 0) hash.delete(field);',
       },
@@ -90,7 +90,7 @@ export const COLLECTION_MUTANTS = [
     name: 'rows of a flushed database are read again',
     edits: [
       {
-        file: 'src/machine/store/loader.ts',
+        file: 'src/storage/store/loader.ts',
         find: '      header !== null && shard.counted.isWiped(want.bucket, want.database, header.revision);',
         replace: '      header !== null && header.revision < 0 && shard.counted.wiped.size > 0;',
       },

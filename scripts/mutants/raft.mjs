@@ -11,7 +11,7 @@ export const RAFT_MUTANTS = [
       },
     ],
     caughtBy: [
-      { file: 'test/sim/stories/leaders.test.ts', test: 'stays one when a node comes back' },
+      { file: 'test/sim/scenarios/leaders.test.ts', test: 'stays one when a node comes back' },
       { story: 'elections/prevote.txt' },
       { file: 'test/raft/elections.test.ts', test: 'DisruptiveFollowerPreVote' },
     ],
@@ -26,7 +26,7 @@ export const RAFT_MUTANTS = [
       },
     ],
     caughtBy: [
-      { file: 'test/sim/stories/leaders.test.ts', test: 'knows soon that it leads nobody' },
+      { file: 'test/sim/scenarios/leaders.test.ts', test: 'knows soon that it leads nobody' },
       { story: 'elections/checkquorum.txt' },
       { file: 'test/raft/elections.test.ts', test: 'LeaderStepdownWhenQuorumLost' },
     ],
@@ -42,7 +42,7 @@ export const RAFT_MUTANTS = [
       },
     ],
     caughtBy: [
-      { file: 'test/sim/stories/leaders.test.ts', test: 'that is new answers no read' },
+      { file: 'test/sim/scenarios/leaders.test.ts', test: 'that is new answers no read' },
       { story: 'reads/read_index_new_leader.txt' },
       { file: 'test/raft/commit.test.ts', test: 'CannotCommitWithoutNewTermEntry' },
     ],
@@ -57,7 +57,7 @@ export const RAFT_MUTANTS = [
       },
     ],
     caughtBy: [
-      { file: 'test/sim/stories/leaders.test.ts', test: 'that was stopped while others' },
+      { file: 'test/sim/scenarios/leaders.test.ts', test: 'that was stopped while others' },
       { story: 'reads/read_index_rounds.txt' },
       { file: 'test/raft/reads.test.ts', test: 'ReadOnlyOptionSafe' },
     ],
@@ -78,14 +78,14 @@ export const RAFT_MUTANTS = [
     name: 'acknowledge before sync (the replica)',
     edits: [
       {
-        file: 'src/replica/replica.ts',
+        file: 'src/raftstore/replica/replica.ts',
         find: 'this.#host.write(records, ready.mustSync, () => this.#onDurable(inFlight));',
         replace:
           'this.#host.write(records, ready.mustSync, () => {});\n      this.#onDurable(inFlight);',
       },
     ],
     caughtBy: [
-      { file: 'test/sim/stories/log.test.ts', test: 'with the answer to a write on its way' },
+      { file: 'test/sim/scenarios/log.test.ts', test: 'with the answer to a write on its way' },
       { seeds: 12, breaks: 'acknowledged is durable' },
     ],
   },

@@ -8,77 +8,80 @@ export const REGRESSIONS = [
     name: 'a cut-off node sets the cluster clock by its own',
     edits: [
       {
-        file: 'src/host/cluster-clock.ts',
+        file: 'src/raftstore/cluster-clock.ts',
         find: 'if (offsets.length * 2 <= nodes && nodes !== 2) return;',
         replace: 'if (!this.#trusted && offsets.length * 2 <= nodes && nodes !== 2) return;',
       },
     ],
     caughtBy: [
-      { file: 'test/sim/stories/clocks.test.ts', test: 'lets nothing expire when that node leads' },
+      {
+        file: 'test/sim/scenarios/clocks.test.ts',
+        test: 'lets nothing expire when that node leads',
+      },
     ],
   },
   {
     name: 'a node that was away slews its clock for minutes',
     edits: [
       {
-        file: 'src/host/cluster-clock.ts',
+        file: 'src/raftstore/cluster-clock.ts',
         find: 'if (first && lead > 0) this.#offset += lead;',
         replace: 'if (first && lead > STEP_MS) this.#offset += lead;',
       },
       {
         // It would hear the time from who ran on.
-        file: 'src/host/cluster-clock.ts',
+        file: 'src/raftstore/cluster-clock.ts',
         find: 'this.#trusted ? [] : heard.flatMap(({ cluster }) => cluster ?? []);',
         replace: '[];',
       },
     ],
     caughtBy: [
-      { file: 'test/sim/stories/clocks.test.ts', test: 'for some seconds gives deadlines' },
+      { file: 'test/sim/scenarios/clocks.test.ts', test: 'for some seconds gives deadlines' },
     ],
   },
   {
     name: 'of two clocks that disagree the one that lags is believed',
     edits: [
       {
-        file: 'src/host/cluster-clock.ts',
+        file: 'src/raftstore/cluster-clock.ts',
         find: 'return Math.max(lower, Math.min(upper, offset)) - offset;',
         replace: 'return Math.min(lower, upper) - offset;',
       },
     ],
     caughtBy: [
-      { file: 'test/sim/stories/clocks.test.ts', test: 'while another node is down' },
-      { file: 'test/host/cluster-clock.test.ts', test: 'of two clocks that disagree' },
+      { file: 'test/sim/scenarios/clocks.test.ts', test: 'while another node is down' },
+      { file: 'test/raftstore/cluster-clock.test.ts', test: 'of two clocks that disagree' },
     ],
   },
   {
     name: 'a leader makes a deadline from a clock it does not trust',
     edits: [
       {
-        file: 'src/replica/callers.ts',
+        file: 'src/raftstore/replica/callers.ts',
         find: 'if (write !== pending.write && !this.#parts.host.clockTrusted()) {',
         replace: 'if (write !== pending.write && this.#parts.host.clusterNow() < 0) {',
       },
     ],
     caughtBy: [
-      { file: 'test/sim/stories/clocks.test.ts', test: 'gives no deadline before it has heard' },
+      { file: 'test/sim/scenarios/clocks.test.ts', test: 'gives no deadline before it has heard' },
     ],
   },
   {
     name: 'a snapshot stream that breaks deletes what was installed',
     edits: [
       {
-        file: 'src/host/snapshots.ts',
+        file: 'src/raftstore/snapshots.ts',
         find: '        if (broken !== null) {\n          await incoming.abort();\n          throw new Error(broken);\n        }\n',
         replace: '',
       },
       {
-        file: 'src/host/snapshots.ts',
+        file: 'src/raftstore/snapshots.ts',
         find: '        if (!ending) incoming.abort().catch(() => undefined);\n',
         replace: '        incoming.abort().catch(() => undefined);\n',
       },
     ],
     caughtBy: [
-      { file: 'test/sim/stories/snapshots.test.ts', test: 'keeps it when the stream breaks' },
+      { file: 'test/sim/scenarios/snapshots.test.ts', test: 'keeps it when the stream breaks' },
       { seeds: 40, breaks: null },
     ],
   },
@@ -86,74 +89,77 @@ export const REGRESSIONS = [
     name: 'a snapshot is installed again after its shard has taken over another',
     edits: [
       {
-        file: 'src/machine/store/node-state.ts',
+        file: 'src/storage/store/node-state.ts',
         find: '      if (before) return before;\n',
         replace: '',
       },
       {
-        file: 'src/node/storage.ts',
+        file: 'src/server/node/storage.ts',
         find: 'log.write([done], false, () => undefined);',
         replace: 'void done;',
       },
     ],
     caughtBy: [
-      { file: 'test/sim/stories/merges.test.ts', test: 'is not installed again after the merge' },
+      { file: 'test/sim/scenarios/merges.test.ts', test: 'is not installed again after the merge' },
     ],
   },
   {
     name: 'rows that a split gave away go before it is on the disk',
     edits: [
       {
-        file: 'src/machine/store/dead-pieces.ts',
+        file: 'src/storage/store/dead-pieces.ts',
         find: 'async remove(pieces: readonly Piece[]): Promise<void> {\n    await this.wiring.flush();\n',
         replace: 'async remove(pieces: readonly Piece[]): Promise<void> {\n',
       },
       {
-        file: 'src/machine/store/node-state.ts',
+        file: 'src/storage/store/node-state.ts',
         find: '      await this.flush();\n',
         replace: '',
       },
     ],
     caughtBy: [
-      { file: 'test/sim/stories/splits.test.ts', test: 'applies what came before it once more' },
-      { file: 'test/machine/store/split.test.ts', test: 'that is dropped' },
+      { file: 'test/sim/scenarios/splits.test.ts', test: 'applies what came before it once more' },
+      { file: 'test/storage/store/split.test.ts', test: 'that is dropped' },
     ],
   },
   {
     name: 'a new disk is let in before every shard has told where it lives',
     edits: [
       {
-        file: 'src/node/join/admission.ts',
+        file: 'src/server/node/join/admission.ts',
         find: 'const untold = id === null ? null : await untoldOf(parts, id);',
         replace: 'const untold = null;',
       },
     ],
-    caughtBy: [{ file: 'test/sim/stories/life.test.ts', test: 'that nobody else has heard of' }],
+    caughtBy: [{ file: 'test/sim/scenarios/life.test.ts', test: 'that nobody else has heard of' }],
   },
   {
     name: 'a lease is believed while ticks are missing',
     edits: [
       {
-        file: 'src/host/host.ts',
+        file: 'src/raftstore/host.ts',
         find: 'onTime: () => this.#ticker.exact,',
         replace: 'onTime: () => true,',
       },
     ],
     caughtBy: [
-      { file: 'test/sim/stories/leases.test.ts', test: 'does not outlive a pause of the process' },
+      {
+        file: 'test/sim/scenarios/leases.test.ts',
+        test: 'does not outlive a pause of the process',
+      },
     ],
   },
   {
     name: 'a lease is promised from before a pause',
     edits: [
       {
-        file: 'src/host/host.ts',
+        file: 'src/raftstore/host.ts',
         find: '    if (this.#parts.limits.leaseReads) this.#ticker.catchUp();\n',
         replace: '',
       },
     ],
     caughtBy: [
-      { file: 'test/sim/stories/leases.test.ts', test: 'is kept by who promises it right after' },
+      { file: 'test/sim/scenarios/leases.test.ts', test: 'is kept by who promises it right after' },
     ],
   },
 ];

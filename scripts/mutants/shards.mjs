@@ -1,25 +1,25 @@
 /** Mutants of shards that change while they are asked: splits, moves and merges. */
 
-const SPLITS = 'test/sim/stories/splits.test.ts';
-const LIFE = 'test/sim/stories/life.test.ts';
-const MERGES = 'test/sim/stories/merges.test.ts';
+const SPLITS = 'test/sim/scenarios/splits.test.ts';
+const LIFE = 'test/sim/scenarios/life.test.ts';
+const MERGES = 'test/sim/scenarios/merges.test.ts';
 
 const SPLIT_MUTANTS = [
   {
     name: 'range not checked',
     edits: [
       {
-        file: 'src/machine/apply/prepare.ts',
+        file: 'src/kv/apply/prepare.ts',
         find: 'if (contains(range, want.bucket)) wants.push(want);',
         replace: 'wants.push(want);',
       },
       {
-        file: 'src/machine/apply/write.ts',
+        file: 'src/kv/apply/write.ts',
         find: '  for (const want of call.wants) if (!contains(shard.range, want.bucket)) return MOVED;\n',
         replace: '',
       },
       {
-        file: 'src/machine/reader.ts',
+        file: 'src/kv/reader.ts',
         find: '      if (!contains(range, want.bucket)) return MOVED;\n',
         replace: '',
       },
@@ -27,7 +27,7 @@ const SPLIT_MUTANTS = [
     caughtBy: [
       { file: SPLITS, test: 'neither reads nor writes keys where they were' },
       {
-        file: 'test/machine/sessions.test.ts',
+        file: 'test/kv/sessions.test.ts',
         test: 'leave nothing behind for a key that has left the range',
       },
     ],
@@ -36,7 +36,7 @@ const SPLIT_MUTANTS = [
     name: 'range epoch not checked at apply',
     edits: [
       {
-        file: 'src/machine/apply/write.ts',
+        file: 'src/kv/apply/write.ts',
         find: 'const isAll = rangeEpoch === shard.rangeEpoch;',
         replace: 'const isAll = rangeEpoch !== undefined;',
       },
@@ -47,7 +47,7 @@ const SPLIT_MUTANTS = [
     name: 'range epoch not checked at the read',
     edits: [
       {
-        file: 'src/replica/reads.ts',
+        file: 'src/raftstore/replica/reads.ts',
         find: 'rangeEpoch !== undefined && isOther()',
         replace: 'rangeEpoch === null && isOther()',
       },
@@ -61,21 +61,24 @@ const MOVE_MUTANTS = [
     name: 'tombstone ignored',
     edits: [
       {
-        file: 'src/host/life.ts',
+        file: 'src/raftstore/life.ts',
         find: 'self > (this.#buried.get(group) ?? 0);',
         replace: 'self > 0;',
       },
     ],
     caughtBy: [
       { file: LIFE, test: 'do not bring back a replica that was removed' },
-      { file: 'test/host/life.test.ts', test: 'replicas of an earlier disk are not made again' },
+      {
+        file: 'test/raftstore/life.test.ts',
+        test: 'replicas of an earlier disk are not made again',
+      },
     ],
   },
   {
     name: 'ReplicaId not checked',
     edits: [
       {
-        file: 'src/host/life.ts',
+        file: 'src/raftstore/life.ts',
         find: 'replica === undefined || replica.self !== message.to',
         replace: 'replica === undefined',
       },
@@ -93,50 +96,50 @@ const MERGE_MUTANTS = [
     name: 'no freeze before a takeover',
     edits: [
       {
-        file: 'src/machine/apply/frozen.ts',
+        file: 'src/kv/apply/frozen.ts',
         find: "if (pact.kind !== 'frozen') return false;",
         replace: 'if (applied.index > 0) return false;',
       },
       {
-        file: 'src/replica/reads.ts',
+        file: 'src/raftstore/replica/reads.ts',
         find: "machine?.state.descriptor.pact.kind === 'frozen';",
         replace: 'machine === undefined;',
       },
     ],
     caughtBy: [
       { file: MERGES, test: 'what is counted up all the while' },
-      { file: 'test/machine/frozen.test.ts', test: 'nothing changes but the applied index' },
+      { file: 'test/kv/frozen.test.ts', test: 'nothing changes but the applied index' },
     ],
   },
   {
     name: 'a merge is decided twice',
     edits: [
       {
-        file: 'src/meta/merges.ts',
+        file: 'src/cluster/jobs/merges.ts',
         find: "merge.attempt === attempt && merge.phase === 'prepare' ? {",
         replace: 'merge.attempt === attempt ? {',
       },
       {
-        file: 'src/meta/merges.ts',
+        file: 'src/cluster/jobs/merges.ts',
         find: "merges.some((merge) => merge.attempt === attempt && merge.phase === 'prepare');",
         replace: 'merges.some((merge) => merge.attempt === attempt);',
       },
       {
-        file: 'src/meta/merges.ts',
+        file: 'src/cluster/jobs/merges.ts',
         find: "merge?.phase !== 'prepare' || merge.source !== source.id",
         replace: 'merge?.source !== source.id',
       },
     ],
     caughtBy: [
       { file: MERGES, test: 'who gives an attempt up behind its decision is too late' },
-      { file: 'test/meta/merges.test.ts', test: 'is the first of commit and abort' },
+      { file: 'test/cluster/jobs/merges.test.ts', test: 'is the first of commit and abort' },
     ],
   },
   {
     name: 'session records left behind by a merge',
     edits: [
       {
-        file: 'src/machine/machine.ts',
+        file: 'src/kv/machine.ts',
         find: '    sessions.afterMerge(partner.sessions, this.#rows.time);\n',
         replace: '',
       },
@@ -147,7 +150,7 @@ const MERGE_MUTANTS = [
         test: 'a request that ran at the source before is known at the target after',
       },
       {
-        file: 'test/machine/store/merge.test.ts',
+        file: 'test/storage/store/merge.test.ts',
         test: 'are known where the source was asked before, bucket by bucket',
       },
     ],

@@ -5,50 +5,50 @@ export const STORE_MUTANTS = [
     name: 'no sync (the store)',
     edits: [
       {
-        file: 'src/engine/abstract-store.ts',
+        file: 'src/storage/engine/abstract-store.ts',
         find: 'this.#batch.write(how)',
         replace: 'this.#batch.write({ sync: false })',
       },
     ],
     caughtBy: [
-      { file: 'test/e2e/syscalls.test.ts', test: 'only when what it held was synced' },
-      { file: 'test/engine/abstract-store.test.ts', test: 'a batch is on disk' },
+      { file: 'test/integration/syscalls.test.ts', test: 'only when what it held was synced' },
+      { file: 'test/storage/engine/abstract-store.test.ts', test: 'a batch is on disk' },
     ],
   },
   {
     name: 'no value checksum',
     edits: [
       {
-        file: 'src/machine/store/row-codec.ts',
+        file: 'src/storage/store/row-codec.ts',
         find: 'return crc === getUint32(value, end) ? crc : null;',
         replace: 'return crc;',
       },
     ],
     caughtBy: [
-      { file: 'test/sim/stories/store.test.ts', test: 'is never given to a reader' },
-      { file: 'test/machine/store/integrity.test.ts', test: 'is met by the next read of the key' },
+      { file: 'test/sim/scenarios/store.test.ts', test: 'is never given to a reader' },
+      { file: 'test/storage/store/integrity.test.ts', test: 'is met by the next read of the key' },
     ],
   },
   {
     name: 'applied index not in the batch',
     edits: [
       {
-        file: 'src/machine/store/flusher.ts',
+        file: 'src/storage/store/flusher.ts',
         find: '      putNodeRow(batch, NODE_ROWS.replica, group, part.descriptor);\n',
         replace:
           '      if (part.counts !== null && shard.descriptor.applied.index < 0) void group;\n',
       },
       {
-        file: 'src/machine/store/flusher.ts',
+        file: 'src/storage/store/flusher.ts',
         find: '    this.flushes++;\n',
         replace:
           '    await this.writer.write((batch) => {\n      for (const part of parts) {\n        if (part.shard.dead) continue;\n        putNodeRow(batch, NODE_ROWS.replica, part.shard.descriptor.shard, part.descriptor);\n      }\n    });\n    this.flushes++;\n',
       },
     ],
     caughtBy: [
-      { file: 'test/sim/stories/store.test.ts', test: 'holds what the others hold' },
+      { file: 'test/sim/scenarios/store.test.ts', test: 'holds what the others hold' },
       {
-        file: 'test/machine/store/power-cut.test.ts',
+        file: 'test/storage/store/power-cut.test.ts',
         test: 'rows and applied index are of one moment',
       },
     ],
@@ -56,30 +56,30 @@ export const STORE_MUTANTS = [
   {
     name: 'log released before the flush',
     edits: [
-      { file: 'src/machine/store/flusher.ts', find: '    this.onFlushed(parts);\n', replace: '' },
+      { file: 'src/storage/store/flusher.ts', find: '    this.onFlushed(parts);\n', replace: '' },
       {
-        file: 'src/machine/store/flusher.ts',
+        file: 'src/storage/store/flusher.ts',
         find: '      await this.fill(parts, flush, batch);\n',
         replace: '      await this.fill(parts, flush, batch);\n      this.onFlushed(parts);\n',
       },
     ],
     caughtBy: [
-      { file: 'test/sim/stories/store.test.ts', test: 'has everything that was acknowledged' },
-      { file: 'test/machine/store/integrity.test.ts', test: 'nothing after it is written or said' },
+      { file: 'test/sim/scenarios/store.test.ts', test: 'has everything that was acknowledged' },
+      { file: 'test/storage/store/integrity.test.ts', test: 'nothing after it is written or said' },
     ],
   },
   {
     name: 'received snapshot not settled',
     edits: [
       {
-        file: 'src/machine/store/incoming-snapshot.ts',
+        file: 'src/storage/store/incoming-snapshot.ts',
         find: '        if (reader.chunks > 1) await stillOpenAfter(writer.settle());\n',
         replace: '',
       },
     ],
     caughtBy: [
-      { file: 'test/sim/stories/snapshots.test.ts', test: 'has all of it when the power goes' },
-      { file: 'test/machine/store/power-cut.test.ts', test: 'whole before a power cut' },
+      { file: 'test/sim/scenarios/snapshots.test.ts', test: 'has all of it when the power goes' },
+      { file: 'test/storage/store/power-cut.test.ts', test: 'whole before a power cut' },
     ],
   },
 ];

@@ -3,7 +3,7 @@
  * it up without a pause, and the longest wait for an answer is kept. While too few nodes run to
  * agree on anything no wait counts.
  */
-import { bucketOf } from '../../dist/src/shard/slot.js';
+import { bucketOf } from '../../dist/src/common/shard/slot.js';
 import { pause } from './cluster.mjs';
 
 const KEYS = 64;

@@ -61,7 +61,7 @@ function missingSection(names) {
   return ['### Missing', '', '| commands | brought by |', '|---|---|', ...lines].join('\n');
 }
 
-/** @param rows the door's table (src/api/resp/rows/table.ts) */
+/** @param rows the door's table (src/server/resp/commands/table.ts) */
 export function renderRows(rows) {
   const all = flatten(rows);
   const sections = TITLES.map(([group, title]) => [title, all.filter((r) => r.group === group)])

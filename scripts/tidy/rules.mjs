@@ -39,27 +39,29 @@ export const PURE_FOLDERS = [
     folder: 'src/machine/',
     banned: [...TIME_AND_CHANCE, ...PROMISES],
     exceptions: [
-      { path: 'src/machine/ports.ts', why: 'the ordered store answers from a disk' },
-      { path: 'src/machine/types.ts', why: 'the store of the machine opens and reads from a disk' },
-      { path: 'src/machine/snapshots.ts', why: 'a snapshot goes from a disk to a disk' },
+      { path: 'src/storage/engine/ordered-store.ts', why: 'the ordered store answers from a disk' },
+      { path: 'src/kv/types.ts', why: 'the store of the machine opens and reads from a disk' },
+      { path: 'src/kv/snapshots.ts', why: 'a snapshot goes from a disk to a disk' },
       { path: 'src/machine/store/', why: 'reads and flushes go to the ordered store' },
-      { path: 'src/machine/machine.ts', why: 'opens from rows, looks for due keys in the store' },
-      { path: 'src/machine/reader.ts', why: 'a read may wait for the store; apply never does' },
-      { path: 'src/machine/due-hashes.ts', why: 'the leader looks for due fields in the store' },
-      { path: 'src/machine/scan.ts', why: 'a page is read from the store; apply never scans' },
-      { path: 'src/machine/walk.ts', why: 'a page is read from the store; apply never walks' },
+      { path: 'src/kv/machine.ts', why: 'opens from rows, looks for due keys in the store' },
+      { path: 'src/kv/reader.ts', why: 'a read may wait for the store; apply never does' },
+      { path: 'src/kv/due-hashes.ts', why: 'the leader looks for due fields in the store' },
+      { path: 'src/kv/scan.ts', why: 'a page is read from the store; apply never scans' },
+      { path: 'src/kv/walk.ts', why: 'a page is read from the store; apply never walks' },
       {
-        path: 'src/machine/collection-reader.ts',
+        path: 'src/kv/collection-reader.ts',
         why: 'a read goes through pages of the store; apply never does',
       },
-      { path: 'src/machine/sessions/sessions.ts', why: 'opens from stored rows' },
+      { path: 'src/kv/sessions/sessions.ts', why: 'opens from stored rows' },
     ],
   },
   { folder: 'src/shard/', banned: [...TIME_AND_CHANCE, ...PROMISES], exceptions: [] },
   {
     folder: 'src/meta/',
     banned: [...TIME_AND_CHANCE, ...PROMISES],
-    exceptions: [{ path: 'src/meta/meta-state.ts', why: 'takes the stored catalogue at start' }],
+    exceptions: [
+      { path: 'src/cluster/metadata/meta-state.ts', why: 'takes the stored catalogue at start' },
+    ],
   },
   { folder: 'src/kv/', banned: [...TIME_AND_CHANCE, ...PROMISES], exceptions: [] },
   { folder: 'src/verify/', banned: [...TIME_AND_CHANCE, ...PROMISES], exceptions: [] },
@@ -86,7 +88,10 @@ export const NOT_A_PORT = ['src/launcher/ports.ts'];
 
 /** A port is its conformance suite: each adapter of the port runs it. */
 export const PORT_SUITES = [
-  { port: 'src/machine/ports.ts', suite: 'test/conformance/store/ordered-store.ts' },
-  { port: 'src/replica/ports.ts', suite: 'test/conformance/log/log.ts' },
-  { port: 'src/replica/ports.ts', suite: 'test/conformance/transport/transport.ts' },
+  {
+    port: 'src/storage/engine/ordered-store.ts',
+    suite: 'test/storage/engine/conformance/ordered-store.ts',
+  },
+  { port: 'src/raftstore/replica/ports.ts', suite: 'test/storage/wal/conformance/log.ts' },
+  { port: 'src/raftstore/replica/ports.ts', suite: 'test/rpc/transport/conformance/transport.ts' },
 ];

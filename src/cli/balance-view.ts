@@ -1,5 +1,5 @@
 /** The balancer's steps for eyes. */
-import type { BalanceStatus, BalanceStep } from '../kv/balance.js';
+import type { BalanceStatus, BalanceStep } from '../common/balance.js';
 import type { Cell, Table } from './table.js';
 
 function rowOf(step: BalanceStep): readonly Cell[] {

@@ -4,7 +4,7 @@
  * command line is what scripts wait for.
  */
 import { Command, Flags, type Interfaces } from '@oclif/core';
-import { RkvError } from '../kv/errors.js';
+import { RkvError } from '../common/errors.js';
 import { OUTPUT_FORMATS, type OutputFormat, render, type Views, writeStdout } from './output.js';
 import { reportError, wantsJson } from './report-error.js';
 import { plainSwitches } from './switches.js';

@@ -3,8 +3,8 @@
  * in (`--hex`) and as base64 fields coming out (CLI contract, "Output").
  */
 import { isUtf8 } from 'node:buffer';
-import { asBuffer } from '../base/bytes.js';
-import { RkvError } from '../kv/errors.js';
+import { asBuffer } from '../common/bytes.js';
+import { RkvError } from '../common/errors.js';
 
 /** `{key: …}` when the bytes are UTF-8, else `{keyBase64: …}`. */
 export function bytesField<Name extends string>(

@@ -1,5 +1,5 @@
 /** Exit codes of what `rkv chaos --verify` finds. */
-import type { Verdict } from '../chaos/types.js';
+import type { Verdict } from '../tools/chaos/types.js';
 
 export const VERDICT_EXIT_CODES: Readonly<Record<Verdict['kind'], number>> = {
   linearizable: 0,

@@ -5,8 +5,8 @@
 import { Args, type Command, Flags } from '@oclif/core';
 import type { Client } from '../client/client.js';
 import type { ConnectOptions } from '../client/types.js';
+import { RkvError } from '../common/errors.js';
 import { mustMs } from '../config/units.js';
-import { RkvError } from '../kv/errors.js';
 import { type EndpointFlags, namedBy, resolveEndpoints } from '../launcher/endpoints.js';
 import { BaseCommand } from './base-command.js';
 

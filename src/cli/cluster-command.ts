@@ -1,7 +1,7 @@
 /** What the `cluster` commands share: which cluster they mean, and how one is shown. */
 import { join } from 'node:path';
 import { Args, type Command, Flags } from '@oclif/core';
-import { RkvError } from '../kv/errors.js';
+import { RkvError } from '../common/errors.js';
 import { DEFAULT_CLUSTER, mustBeClusterName, rkvHome } from '../launcher/home.js';
 import type { ClusterName } from '../launcher/local.js';
 import type { ClusterView } from '../launcher/view.js';

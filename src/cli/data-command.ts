@@ -2,9 +2,9 @@
 import { fstatSync } from 'node:fs';
 import { type Command, Flags } from '@oclif/core';
 import type { ConnectOptions } from '../client/types.js';
-import { RkvError } from '../kv/errors.js';
-import { MAX_VALUE_BYTES } from '../kv/limits.js';
-import type { ReadMode } from '../kv/request.js';
+import { RkvError } from '../common/errors.js';
+import { MAX_VALUE_BYTES } from '../common/limits.js';
+import type { ReadMode } from '../common/request.js';
 import { bytesOfWord } from './bytes.js';
 import { ClientCommand, durationFlag } from './client-command.js';
 

@@ -5,7 +5,7 @@
  */
 import { fstatSync, writeSync } from 'node:fs';
 import { getSystemErrorMap } from 'node:util';
-import { RkvError } from '../kv/errors.js';
+import { RkvError } from '../common/errors.js';
 import { reportError } from './report-error.js';
 
 /** 128 + SIGPIPE: what a program dies of whose reader has gone (`rkv scan | head`). */

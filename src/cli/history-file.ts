@@ -1,7 +1,7 @@
 /** Reads a recorded history line by line into the checker, and watches the time of each key. */
 import { createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';
-import { RkvError } from '../kv/errors.js';
+import { RkvError } from '../common/errors.js';
 import {
   HistoryError,
   type HistoryLine,
@@ -9,8 +9,8 @@ import {
   isRecordingLine,
   parseHistoryLine,
   type RecordingLine,
-} from '../verify/history.js';
-import { HistoryChecker, type ShouldStop, type Verdict } from '../verify/linearizability.js';
+} from '../tools/verify/history.js';
+import { HistoryChecker, type ShouldStop, type Verdict } from '../tools/verify/linearizability.js';
 
 /** A key that takes longer is undecided. */
 export const KEY_BUDGET_MS = 10_000;

@@ -5,10 +5,10 @@
  */
 
 import { type Command, Flags } from '@oclif/core';
-import { ENDING_SIGNALS } from '../base/signals.js';
 import type { Client } from '../client/client.js';
-import { RkvError } from '../kv/errors.js';
-import { isOver, type JobRequest, type JobStatus } from '../kv/jobs.js';
+import { RkvError } from '../common/errors.js';
+import { isOver, type JobRequest, type JobStatus } from '../common/jobs.js';
+import { ENDING_SIGNALS } from '../common/signals.js';
 import { ClientCommand } from './client-command.js';
 import { jobsTable, progressLine } from './job-view.js';
 

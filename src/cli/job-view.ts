@@ -1,5 +1,5 @@
 /** Jobs for eyes: a table, and the line that shows how far one has come. */
-import type { JobStatus } from '../kv/jobs.js';
+import type { JobStatus } from '../common/jobs.js';
 import { durationOf, sizeOf } from './status-view.js';
 import type { Table } from './table.js';
 

@@ -1,6 +1,6 @@
 /** What the two `recover` commands share: the plan for eyes, and the question who still lives. */
 import { connect } from '../client/connect.js';
-import { RkvError } from '../kv/errors.js';
+import { RkvError } from '../common/errors.js';
 import type { PlannedShard, RecoveryPlan } from '../tools/recover/plan.js';
 import { sizeOf } from './status-view.js';
 import type { Cell, Table } from './table.js';

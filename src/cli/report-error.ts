@@ -2,8 +2,9 @@
  * The last stop of every failure of the command line: one line on stderr, or the error object with
  * `-o json`, and the exit code of the error's row (CLI contract, "Exit codes").
  */
+
+import { type ErrorCode, RkvError, toRkvError } from '../common/errors.js';
 import { nearestName } from '../config/nearest.js';
-import { type ErrorCode, RkvError, toRkvError } from '../kv/errors.js';
 import { oneLine } from './bytes.js';
 
 /** What oclif throws for words it cannot parse, as far as it is looked at here. */

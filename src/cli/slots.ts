@@ -1,5 +1,5 @@
 /** Slots as people write them: shards begin at multiples of 64. */
-import { RkvError } from '../kv/errors.js';
+import { RkvError } from '../common/errors.js';
 
 export const SLOTS = 16_384;
 const STEP = 64;

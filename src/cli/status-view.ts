@@ -1,6 +1,6 @@
 /** Status for eyes: tables of nodes and shards, and the sentence that says what is wrong. */
-import { toRkvError } from '../kv/errors.js';
-import type { Addresses, ClusterStatus, NodeStatus, ShardStatus } from '../kv/status.js';
+import { toRkvError } from '../common/errors.js';
+import type { Addresses, ClusterStatus, NodeStatus, ShardStatus } from '../common/status.js';
 import { oneLine } from './bytes.js';
 import type { Cell, Table } from './table.js';
 

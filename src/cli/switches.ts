@@ -3,7 +3,7 @@
  * of what stands behind the sign: one more key to delete, say.
  */
 import type { Interfaces } from '@oclif/core';
-import { RkvError } from '../kv/errors.js';
+import { RkvError } from '../common/errors.js';
 
 export interface Switches {
   /** The words as oclif understands them. */

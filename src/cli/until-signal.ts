@@ -1,5 +1,5 @@
 /** Long work that the first signal ends in order, with what it has by then. */
-import { ENDING_SIGNALS } from '../base/signals.js';
+import { ENDING_SIGNALS } from '../common/signals.js';
 
 /**
  * Runs `work`; the first signal aborts it, and it still ends in order. `code` is then the exit code

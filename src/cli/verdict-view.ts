@@ -1,6 +1,6 @@
 /** A verdict for eyes and for programs. */
-import { formatHistoryLine, type HistoryOp } from '../verify/history.js';
-import type { Violation } from '../verify/linearizability.js';
+import { formatHistoryLine, type HistoryOp } from '../tools/verify/history.js';
+import type { Violation } from '../tools/verify/linearizability.js';
 import type { CheckedFile } from './history-file.js';
 
 /** Undecided keys that are named; the rest is counted. */

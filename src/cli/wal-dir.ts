@@ -1,8 +1,8 @@
 /** The directory that the `wal` commands read: a log's own, or a data directory that holds one. */
 import { readdir } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { lockHolder } from '../base/lockfile.js';
-import { RkvError } from '../kv/errors.js';
+import { RkvError } from '../common/errors.js';
+import { lockHolder } from '../common/lockfile.js';
 import { holdsLog } from '../tools/wal-verify.js';
 
 const namesIn = (dir: string): Promise<string[]> =>

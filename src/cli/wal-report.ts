@@ -1,5 +1,5 @@
 /** What the `wal` commands say of a log that no node would start on. */
-import { RkvError } from '../kv/errors.js';
+import { RkvError } from '../common/errors.js';
 
 export function corruptLog(problems: readonly string[], dir: string): RkvError {
   const more = problems.length - 1;

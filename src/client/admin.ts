@@ -7,12 +7,12 @@ import {
   type ServiceError,
   status,
 } from '@grpc/grpc-js';
-import type { BalanceStatus, BalanceVerb } from '../kv/balance.js';
-import { RkvError } from '../kv/errors.js';
-import type { JobCall, JobRequest, JobStatus } from '../kv/jobs.js';
-import type { ClusterStatus } from '../kv/status.js';
-import { ADMIN_CALLS, type Call, ERROR_TRAILER } from '../wire/client-codec/admin.js';
-import { decodeError } from '../wire/client-codec/error.js';
+import type { BalanceStatus, BalanceVerb } from '../common/balance.js';
+import { RkvError } from '../common/errors.js';
+import type { JobCall, JobRequest, JobStatus } from '../common/jobs.js';
+import type { ClusterStatus } from '../common/status.js';
+import { ADMIN_CALLS, type Call, ERROR_TRAILER } from '../rpc/codec/client-codec/admin.js';
+import { decodeError } from '../rpc/codec/client-codec/error.js';
 import { CHANNEL_OPTIONS } from './link.js';
 import { mustNumber, mustWaitMs } from './numbers.js';
 import type { Steering } from './steering.js';

@@ -1,10 +1,10 @@
 /** Where a command's keys are, as far as a client can tell. */
-import { unreachable } from '../base/assert.js';
-import { keysOf } from '../kv/catalog/route.js';
-import type { CommandRow } from '../kv/catalog/row.js';
-import { decodePosition } from '../kv/catalog/walk.js';
-import type { Command } from '../kv/request.js';
-import { bucketOf } from '../shard/slot.js';
+import { unreachable } from '../common/assert.js';
+import { keysOf } from '../common/commands/route.js';
+import type { CommandRow } from '../common/commands/row.js';
+import { decodePosition } from '../common/commands/walk.js';
+import type { Command } from '../common/request.js';
+import { bucketOf } from '../common/shard/slot.js';
 
 /** A bucket of the shard that has all the command's keys; -1: any node will do. */
 export function bucketFor(row: CommandRow, command: Command): number {

@@ -2,12 +2,12 @@
  * The client: typed calls over the catalogue's commands. Every call resolves with a result or
  * rejects with an RkvError whose code and kind (refused, unknown, fatal, usage) say what happened.
  */
-import type { Buckets } from '../kv/catalog/buckets.js';
-import { RkvError } from '../kv/errors.js';
-import type { Reply } from '../kv/reply.js';
-import type { Command } from '../kv/request.js';
-import type { Topology } from '../kv/status.js';
-import { bucketOf } from '../shard/slot.js';
+import type { Buckets } from '../common/commands/buckets.js';
+import { RkvError } from '../common/errors.js';
+import type { Reply } from '../common/reply.js';
+import type { Command } from '../common/request.js';
+import { bucketOf } from '../common/shard/slot.js';
+import type { Topology } from '../common/status.js';
 import { Aborts } from './aborts.js';
 import { AdminClient } from './admin.js';
 import {

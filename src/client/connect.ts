@@ -1,5 +1,5 @@
 /** The way in: `const client = await connect({ endpoints: ['127.0.0.1:7410'] })`. */
-import { RkvError } from '../kv/errors.js';
+import { RkvError } from '../common/errors.js';
 import { Client } from './client.js';
 import { Dispatcher } from './dispatcher.js';
 import type { ConnectOptions } from './types.js';

@@ -3,7 +3,7 @@
  * there when it was last set, so that a request costs no timer of its own and a busy client sets
  * one every few seconds.
  */
-import type { Clock, Timer } from '../base/clock.js';
+import type { Clock, Timer } from '../common/clock.js';
 
 export class Deadlines {
   readonly #clock: Clock;

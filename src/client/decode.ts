@@ -1,10 +1,10 @@
 /**
  * Replies as the typed calls give them: bytes copied, so that a value does not pin a whole frame.
  */
-import { unreachable } from '../base/assert.js';
-import { ownCopy } from '../base/bytes.js';
-import { ERRORS, RkvError } from '../kv/errors.js';
-import type { PageItem, Reply } from '../kv/reply.js';
+import { unreachable } from '../common/assert.js';
+import { ownCopy } from '../common/bytes.js';
+import { ERRORS, RkvError } from '../common/errors.js';
+import type { PageItem, Reply } from '../common/reply.js';
 import type { KeyValue, Page, Value, WriteResult } from './types.js';
 
 /** A reply that answers, whatever the command. Throws what one that does not says went wrong. */

@@ -4,17 +4,17 @@
  * got lost is asked again under the same sequence, so it is applied once however often it is sent.
  */
 import { randomInt } from 'node:crypto';
-import { type Clock, systemClock, type Timer } from '../base/clock.js';
-import type { EpochMs } from '../base/ids.js';
-import { createPrng, type Prng } from '../base/prng.js';
-import { rowByCode } from '../kv/catalog/catalog.js';
-import { checkCommand, requestBytes } from '../kv/catalog/grammar.js';
-import type { CommandRow } from '../kv/catalog/row.js';
-import { RkvError } from '../kv/errors.js';
-import { SESSION_WINDOW_MS } from '../kv/limits.js';
-import { type Command, LINEARIZABLE, type ReadMode } from '../kv/request.js';
-import type { Topology } from '../kv/status.js';
-import type { Answer } from '../wire/client-codec/response.js';
+import { type Clock, systemClock, type Timer } from '../common/clock.js';
+import { rowByCode } from '../common/commands/catalog.js';
+import { checkCommand, requestBytes } from '../common/commands/grammar.js';
+import type { CommandRow } from '../common/commands/row.js';
+import { RkvError } from '../common/errors.js';
+import type { EpochMs } from '../common/ids.js';
+import { SESSION_WINDOW_MS } from '../common/limits.js';
+import { createPrng, type Prng } from '../common/prng.js';
+import { type Command, LINEARIZABLE, type ReadMode } from '../common/request.js';
+import type { Topology } from '../common/status.js';
+import type { Answer } from '../rpc/codec/client-codec/response.js';
 import { bucketFor } from './bucket-for.js';
 import { Deadlines } from './deadlines.js';
 import type { Link, LinkOwner } from './link.js';

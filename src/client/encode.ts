@@ -1,10 +1,10 @@
 /** Arguments of the catalogue's commands, as bytes. */
 import { types } from 'node:util';
-import { ownCopy } from '../base/bytes.js';
-import { type Buckets, namesOf } from '../kv/catalog/buckets.js';
-import { codeOf, rowByName } from '../kv/catalog/catalog.js';
-import { RkvError } from '../kv/errors.js';
-import type { Command } from '../kv/request.js';
+import { ownCopy } from '../common/bytes.js';
+import { type Buckets, namesOf } from '../common/commands/buckets.js';
+import { codeOf, rowByName } from '../common/commands/catalog.js';
+import { RkvError } from '../common/errors.js';
+import type { Command } from '../common/request.js';
 import type { Bytes, ScanOptions, SetOptions } from './types.js';
 
 /**

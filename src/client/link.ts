@@ -11,18 +11,18 @@ import {
   Metadata,
   type ServiceError,
 } from '@grpc/grpc-js';
-import type { Clock, Timer } from '../base/clock.js';
-import { Gathering } from '../base/gathering.js';
-import type { EpochMs } from '../base/ids.js';
-import type { Topology } from '../kv/status.js';
-import { KV_SESSION_PATH } from '../wire/client-codec/admin.js';
-import { encodeClientFrame } from '../wire/client-codec/request.js';
+import type { Clock, Timer } from '../common/clock.js';
+import { Gathering } from '../common/gathering.js';
+import type { EpochMs } from '../common/ids.js';
+import type { Topology } from '../common/status.js';
+import { KV_SESSION_PATH } from '../rpc/codec/client-codec/admin.js';
+import { encodeClientFrame } from '../rpc/codec/client-codec/request.js';
 import {
   type Answer,
   readServerFrame,
   type ServerFrameReader,
-} from '../wire/client-codec/response.js';
-import { WireError } from '../wire/wire-error.js';
+} from '../rpc/codec/client-codec/response.js';
+import { WireError } from '../rpc/codec/wire-error.js';
 import type { Pending } from './pending.js';
 import { afterSilence } from './silence.js';
 

@@ -1,6 +1,6 @@
 /** Numbers of callers that go on the wire, where each is 32 unsigned bits. */
-import { RkvError } from '../kv/errors.js';
-import type { ReadMode } from '../kv/request.js';
+import { RkvError } from '../common/errors.js';
+import type { ReadMode } from '../common/request.js';
 
 const MAX_UINT32 = 0xffff_ffff;
 

@@ -2,11 +2,12 @@
  * A request on its way through the client. It has the shape of what goes on the wire, so that a
  * frame is written straight from the requests that wait for it.
  */
-import type { EpochMs } from '../base/ids.js';
-import { RkvError } from '../kv/errors.js';
-import type { Command, ReadMode } from '../kv/request.js';
-import type { WireRequest } from '../wire/client-codec/request.js';
-import type { Answer } from '../wire/client-codec/response.js';
+
+import { RkvError } from '../common/errors.js';
+import type { EpochMs } from '../common/ids.js';
+import type { Command, ReadMode } from '../common/request.js';
+import type { WireRequest } from '../rpc/codec/client-codec/request.js';
+import type { Answer } from '../rpc/codec/client-codec/response.js';
 import type { Link } from './link.js';
 
 export class Pending implements WireRequest {

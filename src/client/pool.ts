@@ -2,7 +2,7 @@
  * The links of one client, one per node at most: opened when they are wanted, chosen for a request,
  * left alone for a while after they broke.
  */
-import type { Prng } from '../base/prng.js';
+import type { Prng } from '../common/prng.js';
 import { Link, type LinkOwner } from './link.js';
 import type { Pending } from './pending.js';
 import type { Steering } from './steering.js';

@@ -1,5 +1,5 @@
 /** Requests that were refused and wait for their next attempt, behind one timer. */
-import type { Clock } from '../base/clock.js';
+import type { Clock } from '../common/clock.js';
 import { Deadlines } from './deadlines.js';
 import type { Pending } from './pending.js';
 

@@ -5,8 +5,8 @@
  * mark is too old. So nothing below may have a later time, or a late copy of it would run again.
  */
 import { randomBytes } from 'node:crypto';
-import { assert } from '../base/assert.js';
-import type { EpochMs } from '../base/ids.js';
+import { assert } from '../common/assert.js';
+import type { EpochMs } from '../common/ids.js';
 
 export class Sequences {
   /** Latin1, 16 characters. */

@@ -2,7 +2,7 @@
  * How long a node may say nothing while it is called. Node.js runs timers before it reads sockets,
  * so a program that was busy has heard nothing meanwhile, whatever there was to hear.
  */
-import type { Clock, Timer } from '../base/clock.js';
+import type { Clock, Timer } from '../common/clock.js';
 
 /**
  * Calls `run` after `ms` milliseconds, and what waits in the sockets is read before. The time goes

@@ -2,8 +2,9 @@
  * Bucket → address of the node that leads its shard, as the nodes push it. It is a hint: whoever is
  * asked finds the right node by itself.
  */
-import type { Topology } from '../kv/status.js';
-import { BUCKETS } from '../shard/slot.js';
+
+import { BUCKETS } from '../common/shard/slot.js';
+import type { Topology } from '../common/status.js';
 
 export class Steering {
   #leaders = new Array<string | null>(BUCKETS).fill(null);

@@ -2,8 +2,8 @@
  * What callers of the client say and get. Keys and values go in as text or bytes, come out as
  * Buffers.
  */
-import type { Clock } from '../base/clock.js';
-import type { ReadMode } from '../kv/request.js';
+import type { Clock } from '../common/clock.js';
+import type { ReadMode } from '../common/request.js';
 
 export type Bytes = string | Uint8Array;
 

@@ -3,9 +3,9 @@
  * part, where one in byte order has to look into all. The cursor is the number of the part, and
  * that of its other half with the last key when some of the part have come.
  */
-import type { Buckets } from '../kv/catalog/buckets.js';
-import { RkvError } from '../kv/errors.js';
-import { BUCKETS, bucketOf } from '../shard/slot.js';
+import type { Buckets } from '../common/commands/buckets.js';
+import { RkvError } from '../common/errors.js';
+import { BUCKETS, bucketOf } from '../common/shard/slot.js';
 import type { Page, ScanOptions } from './types.js';
 
 const PART_BUCKETS = 16;

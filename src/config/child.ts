@@ -3,8 +3,8 @@
  * child: how it stands goes up; orders go down, to a node that takes faults (`--inject-faults`)
  * and to no other. The channel's end means that the launcher is gone.
  */
-import type { ErrorCode } from '../kv/errors.js';
-import type { Addresses } from '../kv/status.js';
+import type { ErrorCode } from '../common/errors.js';
+import type { Addresses } from '../common/status.js';
 
 export type ChildReport =
   /** All doors are bound and the log is replayed; groups may still be without a leader. */

@@ -2,8 +2,8 @@
  * Limits asserted against each other: a queue that is smaller than the message it must carry is
  * found at start, with its reason, and not on the day it is full.
  */
-import { isLoopback, isWildcard, splitAddress } from '../base/address.js';
-import { RkvError } from '../kv/errors.js';
+import { isLoopback, isWildcard, splitAddress } from '../common/address.js';
+import { RkvError } from '../common/errors.js';
 import {
   MAX_FORWARDED_REPLY_BYTES,
   MAX_KEPT_LIST_BYTES,
@@ -11,7 +11,7 @@ import {
   MAX_REPLY_BYTES,
   MAX_REQUEST_BYTES,
   MAX_VALUE_BYTES,
-} from '../kv/limits.js';
+} from '../common/limits.js';
 import type { Options } from './options.js';
 import { flagOf, OFF } from './row.js';
 

@@ -3,7 +3,7 @@
  * against each other. The way in of `serve`, of the launcher and of programs that embed a node.
  */
 import { resolve } from 'node:path';
-import { RkvError } from '../kv/errors.js';
+import { RkvError } from '../common/errors.js';
 import { mustBeReachable, mustHaveNoPassword, mustHoldLimits, mustListenSafely } from './limits.js';
 import { didYouMean } from './nearest.js';
 import type { Options } from './options.js';

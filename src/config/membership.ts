@@ -1,6 +1,7 @@
 /** What `serve` takes besides options: founders, members to join, this node's labels. */
-import { type NodeId, nodeId } from '../base/ids.js';
-import { RkvError } from '../kv/errors.js';
+
+import { RkvError } from '../common/errors.js';
+import { type NodeId, nodeId } from '../common/ids.js';
 import { isAddress } from './parse.js';
 import { isList, isMap, type YamlNode } from './yaml.js';
 

@@ -1,6 +1,6 @@
 /** The one gate through which a value from a file, the environment or a flag becomes an option. */
-import { parseAddress } from '../base/address.js';
-import { RkvError } from '../kv/errors.js';
+import { parseAddress } from '../common/address.js';
+import { RkvError } from '../common/errors.js';
 import { type IntRow, OFF, type OptionRow, type OptionValue } from './row.js';
 import { type OptionName, rowOf } from './rows.js';
 import { describeBytes, parseBytes, parseMs } from './units.js';

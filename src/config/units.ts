@@ -1,5 +1,5 @@
 /** Sizes and times as people write them: 64MiB, 4 MB, 512; 200ms, 10s, 5m. */
-import { RkvError } from '../kv/errors.js';
+import { RkvError } from '../common/errors.js';
 
 const BYTES: Readonly<Record<string, number>> = {
   '': 1,

@@ -4,7 +4,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import type { Node as YamlAst } from 'yaml';
-import { RkvError } from '../kv/errors.js';
+import { RkvError } from '../common/errors.js';
 import { didYouMean } from './nearest.js';
 import type { OptionValue } from './row.js';
 

@@ -5,7 +5,7 @@
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { appendFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { markOf, type ProcessMark } from '../base/lockfile.js';
+import { markOf, type ProcessMark } from '../common/lockfile.js';
 import type { ChildOrder, ChildReport, FaultHits, NodeFaults } from '../config/child.js';
 import { toFlags } from '../config/load.js';
 import { defaultOptions, type Options } from '../config/options.js';

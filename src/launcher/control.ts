@@ -6,7 +6,7 @@ import { chmod, mkdtemp, rm, rmdir } from 'node:fs/promises';
 import { createConnection, createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, isAbsolute, join } from 'node:path';
-import { type ErrorCode, isErrorCode, RkvError, toRkvError } from '../kv/errors.js';
+import { type ErrorCode, isErrorCode, RkvError, toRkvError } from '../common/errors.js';
 import type { Fault } from './fault-types.js';
 import { DEFAULT_CLUSTER } from './home.js';
 import type { ClusterRecord } from './record.js';

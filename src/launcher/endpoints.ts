@@ -2,7 +2,7 @@
  * "Finding a cluster" of the CLI contract. On the way of every command, so it reads one small file
  * and loads nothing.
  */
-import { RkvError } from '../kv/errors.js';
+import { RkvError } from '../common/errors.js';
 import { DEFAULT_CLUSTER, type Environment, mustBeClusterName, rkvHome } from './home.js';
 import { noCluster, readLive } from './record.js';
 

@@ -4,8 +4,9 @@
  * over or when `heal` is called, whatever has become of the one who asked for it; of faults that
  * overlap on one link the worse holds, of those on one disk or clock the newest.
  */
+
+import { RkvError } from '../common/errors.js';
 import { type DiskFault, type FaultHits, NO_FAULTS } from '../config/child.js';
-import { RkvError } from '../kv/errors.js';
 import type { Child } from './child.js';
 import { type Fault, type FaultOutcome, MAX_FAULT_MS } from './fault-types.js';
 import { type LinkMode, PASS } from './flow.js';

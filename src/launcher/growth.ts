@@ -1,7 +1,7 @@
 /** What a local cluster's next node will be: beside the others, on ports counted like theirs. */
 import { basename, dirname, join } from 'node:path';
-import { must } from '../base/assert.js';
-import { RkvError } from '../kv/errors.js';
+import { must } from '../common/assert.js';
+import { RkvError } from '../common/errors.js';
 import { clusterDir } from './home.js';
 import type { SupervisedNode } from './node.js';
 import { keepsData } from './own-data.js';

@@ -2,7 +2,7 @@
 import { accessSync, constants, mkdirSync, readdirSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { RkvError } from '../kv/errors.js';
+import { RkvError } from '../common/errors.js';
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 

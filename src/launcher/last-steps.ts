@@ -1,6 +1,6 @@
 /** How a supervisor ends: step by step, and to the end, whatever goes wrong on the way. */
 import { writeSync } from 'node:fs';
-import { toRkvError } from '../kv/errors.js';
+import { toRkvError } from '../common/errors.js';
 
 /**
  * One line for the log of the supervisor: stderr. Written at once and without an error event,

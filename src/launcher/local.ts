@@ -3,8 +3,8 @@
  * is left.
  */
 import { constants } from 'node:os';
-import { lockHolder } from '../base/lockfile.js';
-import { type ErrorCode, RkvError } from '../kv/errors.js';
+import { type ErrorCode, RkvError } from '../common/errors.js';
+import { lockHolder } from '../common/lockfile.js';
 import { askControl, type ControlRequest } from './control.js';
 import type { Fault, FaultOutcome } from './fault-types.js';
 import { clusterDir, clusterLock, clusterNames, mustBeClusterName, rkvHome } from './home.js';

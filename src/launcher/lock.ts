@@ -2,8 +2,15 @@
  * The lock of a local cluster's folder: held by the supervisor as long as it runs, and by who
  * removes the cluster. What was read before it is held may be another's by then.
  */
-import { type LockHeld, lifeOf, lockHolder, type ProcessMark, takeLock } from '../base/lockfile.js';
-import { RkvError } from '../kv/errors.js';
+
+import { RkvError } from '../common/errors.js';
+import {
+  type LockHeld,
+  lifeOf,
+  lockHolder,
+  type ProcessMark,
+  takeLock,
+} from '../common/lockfile.js';
 import { clusterLock, makeClusterDir } from './home.js';
 import type { ClusterPlan } from './plan.js';
 import { readRecord } from './record.js';

@@ -2,7 +2,7 @@
 import { createReadStream, watch } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { RkvError } from '../kv/errors.js';
+import { RkvError } from '../common/errors.js';
 import type { ClusterView } from './view.js';
 
 export interface LogSource {

@@ -2,8 +2,8 @@
  * One node under supervision: a state machine around its process. Ends that nobody asked for go to
  * the restart policy; `kill` and `stop` are asked for.
  */
-import { RkvError, toRkvError } from '../kv/errors.js';
-import type { Addresses } from '../kv/status.js';
+import { RkvError, toRkvError } from '../common/errors.js';
+import type { Addresses } from '../common/status.js';
 import type { Child, ChildExit } from './child.js';
 import { onUnexpectedExit, PORT_WAIT_MS } from './restart-policy.js';
 

@@ -5,8 +5,8 @@
  */
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { findData } from '../base/volume.js';
-import { RkvError } from '../kv/errors.js';
+import { RkvError } from '../common/errors.js';
+import { findData } from '../common/volume.js';
 import { borrowedDirs } from './places.js';
 import type { ClusterRecord, NodeRecord } from './record.js';
 

@@ -3,10 +3,10 @@
  * its nodes, ports, id and hard options; soft options and labels may change with each `up`.
  */
 import { join, resolve } from 'node:path';
-import { must } from '../base/assert.js';
+import { must } from '../common/assert.js';
+import { RkvError } from '../common/errors.js';
 import { defaultOptions, type Options } from '../config/options.js';
 import type { OptionName } from '../config/rows.js';
-import { RkvError } from '../kv/errors.js';
 import { clusterDir, DEFAULT_CLUSTER } from './home.js';
 import {
   baseOf,

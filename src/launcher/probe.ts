@@ -2,7 +2,7 @@
  * The proof that a cluster serves: a linearizable write and read through every shard, asked of each
  * node on its own, since each of them will be somebody's endpoint.
  */
-import { RkvError, toRkvError } from '../kv/errors.js';
+import { RkvError, toRkvError } from '../common/errors.js';
 
 /** One round through one node; resolves with the shards that answered. */
 export type Probe = (endpoint: string, timeoutMs: number) => Promise<readonly number[]>;

@@ -1,6 +1,7 @@
 /** Ending processes that the record of a cluster names. */
-import { isAlive, type ProcessMark } from '../base/lockfile.js';
-import { RkvError } from '../kv/errors.js';
+
+import { RkvError } from '../common/errors.js';
+import { isAlive, type ProcessMark } from '../common/lockfile.js';
 import { STOP_GRACE_MS } from './node.js';
 import type { ClusterRecord } from './record.js';
 

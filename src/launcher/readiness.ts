@@ -3,7 +3,7 @@
  * has failed keeps the others down only where it is needed itself: the shards have their majority
  * without it, and what helps it, `rkv node replace`, is asked of a running cluster.
  */
-import { RkvError, toRkvError } from '../kv/errors.js';
+import { RkvError, toRkvError } from '../common/errors.js';
 import type { SupervisedNode } from './node.js';
 import { type Probe, probeAll } from './probe.js';
 import { within } from './within.js';

@@ -1,7 +1,7 @@
 /** What a script waits for and sources: the ready file and the env file of `cluster up`. */
 import { mkdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
-import { RkvError } from '../kv/errors.js';
+import { RkvError } from '../common/errors.js';
 import type { ClusterView } from './view.js';
 
 export interface ReadyFiles {

@@ -4,12 +4,12 @@
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { replaceFile } from '../base/atomic-file.js';
-import { isAlive, type ProcessMark } from '../base/lockfile.js';
+import { replaceFile } from '../common/atomic-file.js';
+import { RkvError } from '../common/errors.js';
+import { isAlive, type ProcessMark } from '../common/lockfile.js';
+import type { Addresses } from '../common/status.js';
 import type { OptionValue } from '../config/row.js';
 import type { OptionName } from '../config/rows.js';
-import { RkvError } from '../kv/errors.js';
-import type { Addresses } from '../kv/status.js';
 import { clusterDir, clusterNames } from './home.js';
 import { asRead, asWritten } from './places.js';
 import type { NodePorts } from './ports.js';

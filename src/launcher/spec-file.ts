@@ -1,4 +1,6 @@
 /** configs/cluster.yaml: the words of a cluster file, each complaint with its line. */
+
+import { RkvError } from '../common/errors.js';
 import type { OptionsDraft } from '../config/load.js';
 import { labelsOfYaml } from '../config/membership.js';
 import { OPTION_NAMES, type OptionName } from '../config/rows.js';
@@ -10,7 +12,6 @@ import {
   type YamlMap,
   type YamlNode,
 } from '../config/yaml.js';
-import { RkvError } from '../kv/errors.js';
 import { doorsOf, type NodePorts, PORT_NAMES, portsAt } from './ports.js';
 
 /** null: by the cluster's base; 'auto': the system chooses. */

@@ -2,11 +2,12 @@
  * What a local cluster should be: from a file (configs/cluster.yaml), the environment and flags, in
  * this order of strength. What a running or recorded cluster already is comes later (plan.ts).
  */
+
+import { RkvError } from '../common/errors.js';
 import { OptionsDraft } from '../config/load.js';
 import type { Options } from '../config/options.js';
 import { envOf, type OptionValue } from '../config/row.js';
 import { OPTION_NAMES, type OptionName, rowOf } from '../config/rows.js';
-import { RkvError } from '../kv/errors.js';
 import { DEFAULT_CLUSTER, type Environment, mustBeClusterName } from './home.js';
 import { MAX_NODES_PER_BASE } from './ports.js';
 import {

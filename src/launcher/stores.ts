@@ -3,8 +3,8 @@
  * taken over: their locks are seen from other containers and machines, where pids say nothing.
  */
 import { join } from 'node:path';
-import { lifeOf } from '../base/lockfile.js';
-import { RkvError } from '../kv/errors.js';
+import { RkvError } from '../common/errors.js';
+import { lifeOf } from '../common/lockfile.js';
 import { endProcesses } from './processes.js';
 import type { ClusterRecord } from './record.js';
 
@@ -18,7 +18,7 @@ export interface HeldStores {
 
 /** Keeps all nodes off these data directories. Rejects with IN_USE when one of them runs. */
 export async function holdStores(cluster: string, dirs: readonly string[]): Promise<HeldStores> {
-  const { lockStore } = await import('../engine/store-lock.js');
+  const { lockStore } = await import('../storage/engine/store-lock.js');
   const held: HeldStores[] = [];
   const release = async (): Promise<void> => {
     for (const store of held) await store.release();

@@ -5,8 +5,8 @@
  * them.
  */
 import { randomUUID } from 'node:crypto';
-import { type LockHeld, markOf } from '../base/lockfile.js';
-import { RkvError } from '../kv/errors.js';
+import { RkvError } from '../common/errors.js';
+import { type LockHeld, markOf } from '../common/lockfile.js';
 import { loadSpawn, type Program, type Spawn, startChild } from './child.js';
 import { type ControlDoor, type ControlRequest, openControl } from './control.js';
 import { Faults } from './faults.js';

@@ -1,9 +1,9 @@
 /** `cluster up`: find out what is there, plan, start (here or detached), and wait for the proof. */
 import { openSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { lockHolder } from '../base/lockfile.js';
-import { ENDING_SIGNALS } from '../base/signals.js';
-import { type ErrorCode, isErrorCode, RkvError, toRkvError } from '../kv/errors.js';
+import { type ErrorCode, isErrorCode, RkvError, toRkvError } from '../common/errors.js';
+import { lockHolder } from '../common/lockfile.js';
+import { ENDING_SIGNALS } from '../common/signals.js';
 import { loadSpawn, type Program } from './child.js';
 import { askControl } from './control.js';
 import { clusterLock, makeClusterDir } from './home.js';

@@ -1,6 +1,6 @@
 /** `cluster status`: the shape of the CLI contract, from a live supervisor or from the record. */
-import { isAlive, type ProcessMark } from '../base/lockfile.js';
-import type { Addresses } from '../kv/status.js';
+import { isAlive, type ProcessMark } from '../common/lockfile.js';
+import type { Addresses } from '../common/status.js';
 import { clusterDir } from './home.js';
 import type { LastExit, SupervisedNode } from './node.js';
 import { type ClusterRecord, isSupervised, type NodeRecord } from './record.js';

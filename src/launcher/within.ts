@@ -1,5 +1,5 @@
 /** Waiting with an end, told in words. */
-import { RkvError } from '../kv/errors.js';
+import { RkvError } from '../common/errors.js';
 
 /** `work`, or NOT_READY with `why` when `deadline` (of performance.now) comes first. */
 export async function within<T>(work: Promise<T>, deadline: number, why: () => string): Promise<T> {

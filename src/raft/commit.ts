@@ -2,8 +2,8 @@
  * Commit: the leader counts what is durable on a majority (§3.6.2), followers take over what they
  * are told. Callers: replication (answers), ready (own disk), membership (another quorum).
  */
-import { must } from '../base/assert.js';
-import type { LogIndex } from '../base/ids.js';
+import { must } from '../common/assert.js';
+import type { LogIndex } from '../common/ids.js';
 import { jointMatch } from './quorum/joint.js';
 import type { Core, Leader } from './state.js';
 

@@ -1,6 +1,6 @@
 /** A core's limits, checked against each other once, before anything else happens. */
-import { assert } from '../base/assert.js';
-import type { ReplicaId } from '../base/ids.js';
+import { assert } from '../common/assert.js';
+import type { ReplicaId } from '../common/ids.js';
 
 /** Limits of one group's core. Times in ticks, the rest in entries or bytes. */
 export interface RaftConfig {

@@ -3,9 +3,9 @@
  * methods of `Raft`. Time, randomness, messages and completions go in as arguments; what the host
  * owes comes out of `ready()`. Every door ends with the log's invariants asserted.
  */
-import { assert } from '../base/assert.js';
-import type { LogIndex, ReplicaId, Tick } from '../base/ids.js';
-import type { Prng } from '../base/prng.js';
+import { assert } from '../common/assert.js';
+import type { LogIndex, ReplicaId, Tick } from '../common/ids.js';
+import type { Prng } from '../common/prng.js';
 import { commitTo } from './commit.js';
 import type { RaftConfig } from './config.js';
 import { mustBeSound } from './config.js';

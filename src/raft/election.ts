@@ -2,7 +2,7 @@
  * Elections (§3.4) with pre-vote (§9.6) and check-quorum (§6.2): who campaigns, who grants, who
  * counts. Also the hint of a lost connection, which starts a pre-vote early (DESIGN section 4).
  */
-import type { ReplicaId, Term } from '../base/ids.js';
+import type { ReplicaId, Term } from '../common/ids.js';
 import { inContact, leasesOn } from './lease.js';
 import { send } from './outbox.js';
 import { jointVote } from './quorum/joint.js';

@@ -2,8 +2,8 @@
  * What a replica does for the leader of its term: take entries that fit (§3.5), learn the commit
  * index, install a snapshot (§5), answer heartbeats.
  */
-import { assert } from '../base/assert.js';
-import type { LogIndex, ReplicaId } from '../base/ids.js';
+import { assert } from '../common/assert.js';
+import type { LogIndex, ReplicaId } from '../common/ids.js';
 import { commitTo } from './commit.js';
 import { setMembers } from './membership.js';
 import { send } from './outbox.js';

@@ -10,8 +10,8 @@ export {
   type Term,
   type Tick,
   term,
-} from '../base/ids.js';
-export { createPrng, type Prng } from '../base/prng.js';
+} from '../common/ids.js';
+export { createPrng, type Prng } from '../common/prng.js';
 export type { RaftConfig } from './config.js';
 export { createRaft } from './core.js';
 export {

@@ -3,8 +3,8 @@
  * been applied (the 2015 correction of the single-step rule), in force from the moment their entry
  * is applied, left automatically when joint, by whichever leader there is.
  */
-import { assert } from '../base/assert.js';
-import type { LogIndex, ReplicaId } from '../base/ids.js';
+import { assert } from '../common/assert.js';
+import type { LogIndex, ReplicaId } from '../common/ids.js';
 import { maybeCommit } from './commit.js';
 import { dropLease } from './lease.js';
 import { changeMembers, isJoint } from './members/algebra.js';

@@ -8,7 +8,7 @@
  * acknowledgements, and everything that would show a term not yet durable, wait for the current
  * Ready: completions come in order, so what earlier Readys in flight hold is durable then, too.
  */
-import { unreachable } from '../base/assert.js';
+import { unreachable } from '../common/assert.js';
 import type { Core } from './state.js';
 import type { Message, MessageKind, MessageOf } from './types.js';
 

@@ -9,7 +9,7 @@
  * A follower's request is itself an answer, but only for its own reads: it was sent after they
  * arrived, and before the reads of others may have.
  */
-import type { LogIndex } from '../base/ids.js';
+import type { LogIndex } from '../common/ids.js';
 import { commitTo, hasCommittedInTerm } from './commit.js';
 import { extendLease, leaseHolds } from './lease.js';
 import { send } from './outbox.js';

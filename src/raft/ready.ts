@@ -9,7 +9,7 @@
  * leaves a joint configuration durably knows, also after a crash, that the entry that began it is
  * committed. Both came in one message, so both must be in one Ready.
  */
-import { assert } from '../base/assert.js';
+import { assert } from '../common/assert.js';
 import { maybeCommit } from './commit.js';
 import { maybeAutoLeave } from './membership.js';
 import { forwardReads, hasReadsToForward, roundIsDue } from './read-index.js';

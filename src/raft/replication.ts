@@ -3,8 +3,8 @@
  * are made when a Ready is built, never by the door that caused them, so that one turn's proposals,
  * commits and reads share one message per member.
  */
-import { assert, must } from '../base/assert.js';
-import type { LogIndex, Term } from '../base/ids.js';
+import { assert, must } from '../common/assert.js';
+import type { LogIndex, Term } from '../common/ids.js';
 import { maybeCommit } from './commit.js';
 import { extendLease, leasesOn, noteRoundSent } from './lease.js';
 import { send } from './outbox.js';

@@ -2,8 +2,8 @@
  * The moves between roles. Each ends the old role's business (reads are answered "lost"), begins
  * the new one's, and draws a new election timeout (§3.4).
  */
-import { assert } from '../base/assert.js';
-import type { LogIndex, ReplicaId, Term } from '../base/ids.js';
+import { assert } from '../common/assert.js';
+import type { LogIndex, ReplicaId, Term } from '../common/ids.js';
 import { newProgress, type Progress } from './progress/progress.js';
 import { loseReads } from './read-index.js';
 import { appendOwn } from './replication.js';

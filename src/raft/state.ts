@@ -2,8 +2,8 @@
  * The mutable state of one Raft core, shared by the files of each duty. Roles are a discriminated
  * union: a follower has no tally, a candidate no window.
  */
-import type { LogIndex, ReplicaId, Term, Tick } from '../base/ids.js';
-import type { Prng } from '../base/prng.js';
+import type { LogIndex, ReplicaId, Term, Tick } from '../common/ids.js';
+import type { Prng } from '../common/prng.js';
 import type { RaftConfig } from './config.js';
 import type { RaftLog } from './log/log.js';
 import type { Progress } from './progress/progress.js';

@@ -5,7 +5,7 @@
  * newer term, so that a candidate whose pleas are refused deposes it; a (pre-)vote of an old term
  * is refused with the newer term, so that the candidate catches up.
  */
-import type { ReplicaId } from '../base/ids.js';
+import type { ReplicaId } from '../common/ids.js';
 import { answerVote } from './election.js';
 import { inContact } from './lease.js';
 import { maybeLeave } from './membership.js';

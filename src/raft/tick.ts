@@ -3,7 +3,7 @@
  * still answers, gives up a transfer that takes too long, and rests when idle; all others count
  * towards an election.
  */
-import type { Tick } from '../base/ids.js';
+import type { Tick } from '../common/ids.js';
 import { tickElection } from './election.js';
 import { leasesOn } from './lease.js';
 import { maybeAutoLeave, maybeLeave } from './membership.js';

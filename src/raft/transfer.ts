@@ -2,7 +2,7 @@
  * Leadership transfer (§3.10): the leader stops taking proposals, brings the target up to date and
  * tells it to campaign at once. If that takes an election timeout it goes on leading.
  */
-import type { ReplicaId } from '../base/ids.js';
+import type { ReplicaId } from '../common/ids.js';
 import { dropLease } from './lease.js';
 import { send } from './outbox.js';
 import type { Progress } from './progress/progress.js';

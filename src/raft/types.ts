@@ -3,7 +3,7 @@
  * do things with it. Types only. The algorithm is Ongaro's thesis (2014); section numbers below
  * refer to it. Entry bytes never enter the core: it knows each entry's index, term, kind and size.
  */
-import type { LogIndex, ReplicaId, Term, Tick } from '../base/ids.js';
+import type { LogIndex, ReplicaId, Term, Tick } from '../common/ids.js';
 
 /**
  * `noop` opens a leader's term, `config` carries a ConfigChange, `normal` is the user's. A `config`

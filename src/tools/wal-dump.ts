@@ -3,16 +3,16 @@
  * worth each. Users' values appear as sizes only. Holds one segment at a time; writes nothing.
  */
 import path from 'node:path';
-import { unreachable } from '../base/assert.js';
-import { MalformedRecord } from '../log/bytes.js';
-import { LogCorruption } from '../log/errors.js';
-import type { FoundFrame } from '../log/frame.js';
-import type { LogFs } from '../log/fs.js';
-import { nodeLogFs } from '../log/fs.js';
-import { type Decoded, decodePayload } from '../log/records.js';
-import type { MetaRecord, SegmentRef } from '../log/refs.js';
-import { listSegments, scanLog } from '../log/scan.js';
-import { segmentName } from '../log/segment.js';
+import { unreachable } from '../common/assert.js';
+import { MalformedRecord } from '../storage/wal/bytes.js';
+import { LogCorruption } from '../storage/wal/errors.js';
+import type { FoundFrame } from '../storage/wal/frame.js';
+import type { LogFs } from '../storage/wal/fs.js';
+import { nodeLogFs } from '../storage/wal/fs.js';
+import { type Decoded, decodePayload } from '../storage/wal/records.js';
+import type { MetaRecord, SegmentRef } from '../storage/wal/refs.js';
+import { listSegments, scanLog } from '../storage/wal/scan.js';
+import { segmentName } from '../storage/wal/segment.js';
 
 export interface WalLine {
   readonly segment: string;

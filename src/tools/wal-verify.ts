@@ -3,13 +3,13 @@
  * found. Writes nothing, cuts nothing, and needs no identity.
  */
 import path from 'node:path';
-import { LogCorruption } from '../log/errors.js';
-import type { LogFs } from '../log/fs.js';
-import { nodeLogFs } from '../log/fs.js';
-import { describeGap, Replayer } from '../log/replay.js';
-import { listSegments, type ScannedSegment, scanLog } from '../log/scan.js';
-import { segmentName, segmentNumber } from '../log/segment.js';
-import { LogState } from '../log/state.js';
+import { LogCorruption } from '../storage/wal/errors.js';
+import type { LogFs } from '../storage/wal/fs.js';
+import { nodeLogFs } from '../storage/wal/fs.js';
+import { describeGap, Replayer } from '../storage/wal/replay.js';
+import { listSegments, type ScannedSegment, scanLog } from '../storage/wal/scan.js';
+import { segmentName, segmentNumber } from '../storage/wal/segment.js';
+import { LogState } from '../storage/wal/state.js';
 
 export interface WalGroupReport {
   readonly group: number;

@@ -16,7 +16,7 @@ import DataSet from '../../commands/set.js';
 import WalDump from '../../commands/wal/dump.js';
 import WalVerify from '../../commands/wal/verify.js';
 import { firstCommand } from '../../src/cli/cluster-up.js';
-import { encodeSegmentHeader, FORMAT_VERSION, newHeader } from '../../src/log/segment.js';
+import { encodeSegmentHeader, FORMAT_VERSION, newHeader } from '../../src/storage/wal/segment.js';
 import { runCommand } from './support/run.js';
 
 let home: string;
@@ -144,7 +144,7 @@ describe('wal commands', () => {
   });
 
   it('refuse the log of a running node', async () => {
-    const { takeLock } = await import('../../src/base/lockfile.js');
+    const { takeLock } = await import('../../src/common/lockfile.js');
     await mkdir(join(home, 'wal'));
     await writeFile(join(home, 'wal', '000000000001.wal'), '');
     const lock = await takeLock(join(home, 'LOCK'));

@@ -15,7 +15,7 @@ import Persist from '../../commands/persist.js';
 import Scan from '../../commands/scan.js';
 import SetCommand from '../../commands/set.js';
 import Ttl from '../../commands/ttl.js';
-import { MAX_KEY_BYTES } from '../../src/kv/limits.js';
+import { MAX_KEY_BYTES } from '../../src/common/limits.js';
 import { type FakeNode, startFakeNode } from '../client/support/fake-node.js';
 import { type Ran, runCommand } from './support/run.js';
 
@@ -323,7 +323,7 @@ describe('bad news', () => {
   const refusal = { code: 'NO_LEADER', kind: 'refused', retryable: true, exitCode: 5 };
 
   it('the error object', async () => {
-    const { RkvError } = await import('../../src/kv/errors.js');
+    const { RkvError } = await import('../../src/common/errors.js');
     node.behave((_request, answer) => {
       answer(new RkvError('NO_LEADER', 'shard 3 has no leader', { shard: 3, leader: null }));
     });

@@ -14,9 +14,9 @@ import {
   type HistoryOp,
   RECORDING_BEGIN,
   RECORDING_END,
-} from '../../src/verify/history.js';
-import { generateHistory } from '../verify/generate.js';
-import { op, saw } from '../verify/support.js';
+} from '../../src/tools/verify/history.js';
+import { generateHistory } from '../tools/verify/generate.js';
+import { op, saw } from '../tools/verify/support.js';
 import { runCommand } from './support/run.js';
 
 let dir = '';

@@ -1,6 +1,6 @@
 /** Administrative calls whose answers get lost, and callers who leave. */
 import { expect, it } from 'vitest';
-import type { JobRequest } from '../../src/kv/jobs.js';
+import type { JobRequest } from '../../src/common/jobs.js';
 import type { FakeNode } from './support/fake-node.js';
 import { client, endAfterEach, fakeNode, twoNodes, until } from './support/harness.js';
 

@@ -3,8 +3,8 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
 import { cursorBehind } from '../../src/client/unordered.js';
-import { codeOf } from '../../src/kv/catalog/catalog.js';
-import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../src/kv/limits.js';
+import { codeOf } from '../../src/common/commands/catalog.js';
+import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../src/common/limits.js';
 import { type FakeNode, startFakeNode } from './support/fake-node.js';
 
 let node: FakeNode;

@@ -5,7 +5,7 @@
 import { getEventListeners } from 'node:events';
 import { describe, expect, it } from 'vitest';
 import { connect } from '../../src/client/connect.js';
-import { RkvError } from '../../src/kv/errors.js';
+import { RkvError } from '../../src/common/errors.js';
 import { FakeStore, oneNodeTopology } from './support/fake-node.js';
 import { client, endAfterEach, fakeNode, until } from './support/harness.js';
 

@@ -1,7 +1,7 @@
 /** A client that follows leaders, and its bounds. */
 import { describe, expect, it } from 'vitest';
-import { systemClock } from '../../src/base/clock.js';
-import { RkvError } from '../../src/kv/errors.js';
+import { systemClock } from '../../src/common/clock.js';
+import { RkvError } from '../../src/common/errors.js';
 import { FakeStore, oneNodeTopology } from './support/fake-node.js';
 import { client, endAfterEach, fakeNode, twoNodes, until, writeMany } from './support/harness.js';
 

@@ -1,7 +1,7 @@
 /** Numbers of callers that no message can carry are refused or made to fit. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
-import type { ReadMode } from '../../src/kv/request.js';
+import type { ReadMode } from '../../src/common/request.js';
 import type { FakeNode } from './support/fake-node.js';
 import { client, endAfterEach, fakeNode } from './support/harness.js';
 

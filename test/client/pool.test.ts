@@ -1,11 +1,11 @@
 /** Which nodes a client calls, when, and for how long. */
 import { describe, expect, it } from 'vitest';
-import { systemClock } from '../../src/base/clock.js';
-import { createPrng } from '../../src/base/prng.js';
 import type { LinkOwner } from '../../src/client/link.js';
 import { LinkPool } from '../../src/client/pool.js';
 import { Steering } from '../../src/client/steering.js';
-import { RkvError } from '../../src/kv/errors.js';
+import { systemClock } from '../../src/common/clock.js';
+import { RkvError } from '../../src/common/errors.js';
+import { createPrng } from '../../src/common/prng.js';
 import { manualClock } from '../support/manual-clock.js';
 import { FakeStore } from './support/fake-node.js';
 import { client, endAfterEach, ends, fakeNode, silentAddress } from './support/harness.js';

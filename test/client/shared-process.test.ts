@@ -2,8 +2,8 @@
 import { createRequire } from 'node:module';
 import { logVerbosity, setLogger, setLogVerbosity } from '@grpc/grpc-js';
 import { expect, it } from 'vitest';
-import { createPeerServer } from '../../src/transport/channel.js';
-import { DEFAULT_TRANSPORT_LIMITS } from '../../src/transport/limits.js';
+import { createPeerServer } from '../../src/rpc/transport/channel.js';
+import { DEFAULT_TRANSPORT_LIMITS } from '../../src/rpc/transport/limits.js';
 import { client, endAfterEach, fakeNode } from './support/harness.js';
 
 endAfterEach();

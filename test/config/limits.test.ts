@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { checkLimits, NUMBERED_BATCH_BYTES, plannedMemoryBytes } from '../../src/config/limits.js';
 import { defaultOptions, type Options } from '../../src/config/options.js';
-import { NUMBERED_BYTES } from '../../src/machine/store/batch-writer.js';
+import { NUMBERED_BYTES } from '../../src/storage/store/batch-writer.js';
 
 const MIB = 1024 * 1024;
 

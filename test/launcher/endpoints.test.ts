@@ -3,7 +3,7 @@ import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { markOf } from '../../src/base/lockfile.js';
+import { markOf } from '../../src/common/lockfile.js';
 import { resolveEndpoints } from '../../src/launcher/endpoints.js';
 import { rkvHome } from '../../src/launcher/home.js';
 import { portsOf } from '../../src/launcher/ports.js';

@@ -5,7 +5,7 @@ import { mkdir, readlink, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { isAlive, markOf } from '../../src/base/lockfile.js';
+import { isAlive, markOf } from '../../src/common/lockfile.js';
 import { down, killNode, listAll, prune, statusOf, waitFor } from '../../src/launcher/local.js';
 import { readRecord } from '../../src/launcher/record.js';
 import type { ClusterView } from '../../src/launcher/view.js';

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { failureNotes } from '../../src/cli/cluster-up.js';
-import { RkvError } from '../../src/kv/errors.js';
+import { RkvError } from '../../src/common/errors.js';
 import { killNode, restart, waitFor } from '../../src/launcher/local.js';
 import { readRecord } from '../../src/launcher/record.js';
 import { Home, misbehave, waitUntil } from './support.js';

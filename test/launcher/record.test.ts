@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { markOf } from '../../src/base/lockfile.js';
+import { markOf } from '../../src/common/lockfile.js';
 import { down, listAll } from '../../src/launcher/local.js';
 import { readRecord, writeRecord } from '../../src/launcher/record.js';
 import { Home } from './support.js';

@@ -3,8 +3,8 @@ import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { createServer, type Server } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { takeLock } from '../../src/base/lockfile.js';
-import { RkvError } from '../../src/kv/errors.js';
+import { RkvError } from '../../src/common/errors.js';
+import { takeLock } from '../../src/common/lockfile.js';
 import { askControl } from '../../src/launcher/control.js';
 import { clusterLock } from '../../src/launcher/home.js';
 import {

@@ -3,9 +3,9 @@ import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { expect, it } from 'vitest';
-import type { ClusterStatus } from '../../src/kv/status.js';
-import { type LocalCluster, useSandbox, waitFor } from '../e2e/support.js';
-import { clientOf } from '../e2e/writers.js';
+import type { ClusterStatus } from '../../src/common/status.js';
+import { type LocalCluster, useSandbox, waitFor } from '../integration/support.js';
+import { clientOf } from '../integration/writers.js';
 
 const MIB = 1024 * 1024;
 const VALUES = 48;

@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { PROJECT, useSandbox } from '../e2e/support.js';
+import { PROJECT, useSandbox } from '../integration/support.js';
 
 const sandbox = useSandbox('each');
 

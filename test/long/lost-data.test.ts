@@ -1,8 +1,8 @@
 /** Local clusters whose data are not where they were: nothing acknowledged is written over. */
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { expect, it } from 'vitest';
-import { type LocalCluster, useSandbox, waitFor } from '../e2e/support.js';
-import { clientOf, settled } from '../e2e/writers.js';
+import { type LocalCluster, useSandbox, waitFor } from '../integration/support.js';
+import { clientOf, settled } from '../integration/writers.js';
 
 const sandbox = useSandbox('each');
 let cluster: LocalCluster;

@@ -1,8 +1,8 @@
 /** Two hundred shards at rest, and one node of four that dies. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
-import { type LocalCluster, useSandbox, waitFor } from '../e2e/support.js';
-import { clientOf } from '../e2e/writers.js';
+import { type LocalCluster, useSandbox, waitFor } from '../integration/support.js';
+import { clientOf } from '../integration/writers.js';
 
 const SHARDS = 200;
 const DEAD = 2;

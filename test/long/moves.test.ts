@@ -1,8 +1,8 @@
 /** Shards that move between real nodes under `kill -9`, with a history held against one order. */
 import { describe, expect, it } from 'vitest';
-import type { ClusterStatus } from '../../src/kv/status.js';
-import { kill, type LocalCluster, useSandbox, waitFor } from '../e2e/support.js';
-import { settled } from '../e2e/writers.js';
+import type { ClusterStatus } from '../../src/common/status.js';
+import { kill, type LocalCluster, useSandbox, waitFor } from '../integration/support.js';
+import { settled } from '../integration/writers.js';
 
 const sandbox = useSandbox('each');
 

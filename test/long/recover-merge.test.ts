@@ -3,12 +3,12 @@ import { rm } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { afterEach, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
+import { leaderHome } from '../../src/common/shard/turns.js';
 import { injectFault, killNode } from '../../src/launcher/local.js';
 import type { Direction } from '../../src/launcher/proxies.js';
-import { leaderHome } from '../../src/shard/turns.js';
 import { lookAll } from '../../src/tools/recover/apply.js';
-import { kill, type LocalCluster, useSandbox, waitFor } from '../e2e/support.js';
-import { clientOf, lost, settled, startWriters } from '../e2e/writers.js';
+import { kill, type LocalCluster, useSandbox, waitFor } from '../integration/support.js';
+import { clientOf, lost, settled, startWriters } from '../integration/writers.js';
 
 const sandbox = useSandbox('each');
 let cluster: LocalCluster;

@@ -2,9 +2,9 @@
 import { cp, rm } from 'node:fs/promises';
 import { afterEach, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
-import { dyingAgainAndAgain, mustStayAway, written } from '../e2e/recoveries.js';
-import { type LocalCluster, useSandbox, waitFor } from '../e2e/support.js';
-import { clientOf, lost, settled } from '../e2e/writers.js';
+import { dyingAgainAndAgain, mustStayAway, written } from '../integration/recoveries.js';
+import { type LocalCluster, useSandbox, waitFor } from '../integration/support.js';
+import { clientOf, lost, settled } from '../integration/writers.js';
 
 const sandbox = useSandbox('each');
 let cluster: LocalCluster;

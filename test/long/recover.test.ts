@@ -2,12 +2,12 @@
 import { cp, rm } from 'node:fs/promises';
 import { afterEach, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
-import type { ClusterStatus } from '../../src/kv/status.js';
-import { slotOf } from '../../src/shard/slot.js';
+import { slotOf } from '../../src/common/shard/slot.js';
+import type { ClusterStatus } from '../../src/common/status.js';
 import type { RecoveryPlan } from '../../src/tools/recover/plan.js';
-import { dyingAgainAndAgain, mustStayAway, written } from '../e2e/recoveries.js';
-import { type LocalCluster, useSandbox, waitFor } from '../e2e/support.js';
-import { clientOf, lost, settled, startWriters } from '../e2e/writers.js';
+import { dyingAgainAndAgain, mustStayAway, written } from '../integration/recoveries.js';
+import { type LocalCluster, useSandbox, waitFor } from '../integration/support.js';
+import { clientOf, lost, settled, startWriters } from '../integration/writers.js';
 
 const sandbox = useSandbox('each');
 let cluster: LocalCluster;

@@ -1,11 +1,11 @@
 /**
- * The differential test (test/e2e/redis-differential.test.ts) at length: another seed each time,
+ * The differential test (test/integration/redis-differential.test.ts) at length: another seed each time,
  * printed, on one node and on three.
  */
 import { afterAll, beforeAll, describe, it } from 'vitest';
-import { useSandbox } from '../e2e/support.js';
-import { mustAgree, STORIES, startAlone } from '../redis/differential.js';
-import { REDIS_SERVER, RedisServer, WHY_SKIPPED } from '../redis/server.js';
+import { useSandbox } from '../integration/support.js';
+import { mustAgree, STORIES, startAlone } from '../server/resp/differential/differential.js';
+import { REDIS_SERVER, RedisServer, WHY_SKIPPED } from '../server/resp/differential/server.js';
 
 const SEED = Number(process.env.RKV_SEED ?? Date.now() % 1_000_000_007);
 

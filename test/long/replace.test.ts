@@ -2,9 +2,9 @@
 import { cp, rm } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
-import type { ShardStatus } from '../../src/kv/status.js';
-import { type LocalCluster, NO_REDIS, useSandbox, waitFor } from '../e2e/support.js';
-import { clientOf, lost, settled, startWriters } from '../e2e/writers.js';
+import type { ShardStatus } from '../../src/common/status.js';
+import { type LocalCluster, NO_REDIS, useSandbox, waitFor } from '../integration/support.js';
+import { clientOf, lost, settled, startWriters } from '../integration/writers.js';
 
 const LISTEN = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...NO_REDIS];
 

@@ -5,9 +5,9 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
-import type { ClusterStatus } from '../../src/kv/status.js';
-import { kill, type LocalCluster, useSandbox, waitFor } from '../e2e/support.js';
-import { clientOf, settled } from '../e2e/writers.js';
+import type { ClusterStatus } from '../../src/common/status.js';
+import { kill, type LocalCluster, useSandbox, waitFor } from '../integration/support.js';
+import { clientOf, settled } from '../integration/writers.js';
 
 const sandbox = useSandbox('all');
 

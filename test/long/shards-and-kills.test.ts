@@ -1,8 +1,8 @@
 /** Merges, and a node that joins, while nodes are killed: rows 66 and 73 of docs/testing.md. */
 import { expect, it } from 'vitest';
-import type { ClusterStatus } from '../../src/kv/status.js';
-import { useSandbox, waitFor } from '../e2e/support.js';
-import { gaps, settled } from '../e2e/writers.js';
+import type { ClusterStatus } from '../../src/common/status.js';
+import { useSandbox, waitFor } from '../integration/support.js';
+import { gaps, settled } from '../integration/writers.js';
 
 const KILLS = ['--kill', '--rate', 'kill=6', '--duration', '30s'];
 

@@ -2,9 +2,9 @@
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
-import type { ClusterStatus } from '../../src/kv/status.js';
-import { type LocalCluster, PROJECT, useSandbox, waitFor } from '../e2e/support.js';
-import { clientOf, lost, startWriters } from '../e2e/writers.js';
+import type { ClusterStatus } from '../../src/common/status.js';
+import { type LocalCluster, PROJECT, useSandbox, waitFor } from '../integration/support.js';
+import { clientOf, lost, startWriters } from '../integration/writers.js';
 
 const sandbox = useSandbox('each');
 let client: Client;

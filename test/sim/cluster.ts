@@ -1,5 +1,5 @@
 /** A whole cluster in one process: nodes, wires and clients of one seed, put together. */
-import { type GroupId, groupId, type NodeId, nodeId } from '../../src/base/ids.js';
+import { type GroupId, groupId, type NodeId, nodeId } from '../../src/common/ids.js';
 import { Coverage } from './coverage.js';
 import { Violation } from './invariants/invariant.js';
 import { Client, type Outcome } from './load/client.js';

@@ -1,8 +1,8 @@
 /** The door for changes of members, on real nodes in a simulated world without faults. */
 import { describe, expect, it } from 'vitest';
-import { type GroupId, groupId, nodeId, type ReplicaId, replicaId } from '../../src/base/ids.js';
+import { type GroupId, groupId, nodeId, type ReplicaId, replicaId } from '../../src/common/ids.js';
 import type { ConfigChange, ConfigStep } from '../../src/raft/types.js';
-import type { Replica } from '../../src/replica/replica.js';
+import type { Replica } from '../../src/raftstore/replica/replica.js';
 import { Cluster } from './cluster.js';
 import { drawPlan } from './plan.js';
 

@@ -1,8 +1,9 @@
 /** Jobs are asked for as people do it: of the catalogue, which decides whether they may be. */
-import { META_GROUP, type MonoMs } from '../../src/base/ids.js';
-import { encodeMetaCommand } from '../../src/meta/codec.js';
-import type { MetaCommand } from '../../src/meta/commands.js';
-import type { JobPlan } from '../../src/meta/job.js';
+
+import type { JobPlan } from '../../src/cluster/jobs/job.js';
+import { encodeMetaCommand } from '../../src/cluster/metadata/codec.js';
+import type { MetaCommand } from '../../src/cluster/metadata/commands.js';
+import { META_GROUP, type MonoMs } from '../../src/common/ids.js';
 import type { Cluster } from './cluster.js';
 
 const PATIENCE_MS = 10_000;

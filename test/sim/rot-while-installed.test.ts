@@ -3,14 +3,14 @@
  * on it is fenced and built anew, like any other with a wrong row.
  */
 import { expect, it } from 'vitest';
-import { must } from '../../src/base/assert.js';
-import { groupId, type LogIndex, spaceId } from '../../src/base/ids.js';
-import { RkvError } from '../../src/kv/errors.js';
-import { encodeDescriptor } from '../../src/machine/store/descriptor-codec.js';
-import { spaceOfKey, tableOfKey } from '../../src/machine/store/keys.js';
-import type { Received } from '../../src/replica/installation.js';
-import type { Replica } from '../../src/replica/replica.js';
-import { membersOf } from '../../src/shard/members.js';
+import { must } from '../../src/common/assert.js';
+import { RkvError } from '../../src/common/errors.js';
+import { groupId, type LogIndex, spaceId } from '../../src/common/ids.js';
+import { membersOf } from '../../src/common/shard/members.js';
+import type { Received } from '../../src/raftstore/replica/installation.js';
+import type { Replica } from '../../src/raftstore/replica/replica.js';
+import { encodeDescriptor } from '../../src/storage/store/descriptor-codec.js';
+import { spaceOfKey, tableOfKey } from '../../src/storage/store/keys.js';
 import { Cluster } from './cluster.js';
 import { drawPlan } from './plan.js';
 

@@ -2,7 +2,7 @@
  * One seed from beginning to end: a cluster under faults, then the same cluster healed, and every
  * invariant over both. A run that did too little is a failure as well: it would prove nothing.
  */
-import type { BucketRange } from '../../src/shard/descriptor.js';
+import type { BucketRange } from '../../src/common/shard/descriptor.js';
 import { Cluster } from './cluster.js';
 import { watchOutages } from './faults/clocks.js';
 import { replaceDisk } from './faults/lost-disk.js';

@@ -2,10 +2,10 @@
  * Where groups shall live, as if every node's catalogue said so; where nothing is said here, the
  * catalogue itself speaks. A node that has ended for good is replaced by one that has no replica.
  */
-import type { GroupId, NodeId, ShardId } from '../../src/base/ids.js';
-import type { Host } from '../../src/host/host.js';
-import type { Placement } from '../../src/host/steps.js';
-import type { Cut, Wishes as HostWishes } from '../../src/host/wishes.js';
+import type { GroupId, NodeId, ShardId } from '../../src/common/ids.js';
+import type { Host } from '../../src/raftstore/host.js';
+import type { Placement } from '../../src/raftstore/steps.js';
+import type { Cut, Wishes as HostWishes } from '../../src/raftstore/wishes.js';
 
 interface Home {
   readonly id: NodeId;

@@ -9,8 +9,8 @@ import {
   type SpaceId,
   ZERO_INDEX,
   ZERO_TERM,
-} from '../../src/base/ids.js';
-import { type Descriptor, NO_PACT } from '../../src/shard/descriptor.js';
+} from '../../src/common/ids.js';
+import { type Descriptor, NO_PACT } from '../../src/common/shard/descriptor.js';
 
 export function descriptorWith(change: Partial<Descriptor> = {}): Descriptor {
   const range = { first: 0, last: 255 };

@@ -1,6 +1,6 @@
 /** A clock whose hands the test turns: timers run in order of their time, turns end when asked. */
-import type { Clock, Timer } from '../../src/base/clock.js';
-import type { EpochMs, MonoMs } from '../../src/base/ids.js';
+import type { Clock, Timer } from '../../src/common/clock.js';
+import type { EpochMs, MonoMs } from '../../src/common/ids.js';
 
 export interface ManualClock extends Clock {
   /** Moves monotonic and wall time on and runs what came due. */

@@ -7,9 +7,9 @@ import { join, resolve } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { renewCommands } from '../../scripts/docs/commands.mjs';
 import { renewErrors } from '../../scripts/docs/errors.mjs';
-import { CATALOG, codeOf } from '../../src/kv/catalog/catalog.js';
-import { checkCommand } from '../../src/kv/catalog/grammar.js';
-import { ERRORS } from '../../src/kv/errors.js';
+import { CATALOG, codeOf } from '../../src/common/commands/catalog.js';
+import { checkCommand } from '../../src/common/commands/grammar.js';
+import { ERRORS } from '../../src/common/errors.js';
 
 const ROOT = resolve(import.meta.dirname, '../..');
 
@@ -30,7 +30,7 @@ describe('docs/api.md', () => {
     expect(renewCommands(page, CATALOG)).toBe(page);
   });
 
-  it('has every error code as src/kv/errors.ts has it (npm run docs:commands renews them)', () => {
+  it('has every error code as src/common/errors.ts has it (npm run docs:commands renews them)', () => {
     expect(renewErrors(page, ERRORS)).toBe(page);
   });
 

@@ -5,9 +5,9 @@ import { describe, expect, it } from 'vitest';
 import { DIFFERENCES } from '../../scripts/redis/differences.mjs';
 import { MISSING } from '../../scripts/redis/missing.mjs';
 import { renew } from '../../scripts/redis/page.mjs';
-import { ROWS } from '../../src/api/resp/rows/table.js';
-import { ELSEWHERE, untested } from '../redis/coverage.js';
-import { ALL_ROWS } from '../redis/stories.js';
+import { ROWS } from '../../src/server/resp/commands/table.js';
+import { ELSEWHERE, untested } from '../server/resp/differential/coverage.js';
+import { ALL_ROWS } from '../server/resp/differential/stories.js';
 
 const ROOT = resolve(import.meta.dirname, '../..');
 const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8');

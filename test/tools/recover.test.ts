@@ -1,16 +1,16 @@
 /** What is made of surviving directories: pure, from what each of them says of its replicas. */
 import { describe, expect, it } from 'vitest';
-import { groupId, META_GROUP, type NodeId, nodeId, replicaId } from '../../src/base/ids.js';
-import type { Catalogue } from '../../src/meta/catalogue.js';
-import type { Identity } from '../../src/node/identity-file.js';
-import type { Descriptor, Member } from '../../src/shard/descriptor.js';
-import { emptyDescriptor } from '../../src/shard/empty.js';
-import { membersOf } from '../../src/shard/members.js';
+import type { Catalogue } from '../../src/cluster/metadata/catalogue.js';
+import { groupId, META_GROUP, type NodeId, nodeId, replicaId } from '../../src/common/ids.js';
+import type { Descriptor, Member } from '../../src/common/shard/descriptor.js';
+import { emptyDescriptor } from '../../src/common/shard/empty.js';
+import { membersOf } from '../../src/common/shard/members.js';
+import type { Identity } from '../../src/server/node/identity-file.js';
 import { assess, RESERVE } from '../../src/tools/recover/assess.js';
 import { aloneFrom, recordsOf } from '../../src/tools/recover/force.js';
 import { planOf } from '../../src/tools/recover/plan.js';
 import type { Copy, Survivor } from '../../src/tools/recover/survivor.js';
-import { newCatalogue } from '../meta/support.js';
+import { newCatalogue } from '../cluster/metadata/support.js';
 
 const voter = (node: number): Member => ({
   replica: replicaId(node),

@@ -1,9 +1,9 @@
 /** The offline tools read what a node wrote, name what is wrong, and touch nothing. */
 import { expect, test } from 'vitest';
-import { segmentName } from '../../src/log/segment.js';
+import { segmentName } from '../../src/storage/wal/segment.js';
 import { dumpWal } from '../../src/tools/wal-dump.js';
 import { verifyWal } from '../../src/tools/wal-verify.js';
-import { CrashFs } from '../log/support/crash-fs.js';
+import { CrashFs } from '../storage/wal/support/crash-fs.js';
 import {
   append,
   DIR,
@@ -16,7 +16,7 @@ import {
   ticking,
   tombstone,
   written,
-} from '../log/support/harness.js';
+} from '../storage/wal/support/harness.js';
 
 const file = (number: number): string => `${DIR}/${segmentName(number)}`;
 

@@ -6,8 +6,8 @@
  * (`mustHold`); committed entries are never cut; a completion makes durable only what has not been
  * overwritten since it was handed out.
  */
-import { assert } from '../../base/assert.js';
-import type { LogIndex, Term } from '../../base/ids.js';
+import { assert } from '../../common/assert.js';
+import type { LogIndex, Term } from '../../common/ids.js';
 import type {
   EntryKind,
   EntryMeta,

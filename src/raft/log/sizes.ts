@@ -2,8 +2,8 @@
  * Entry sizes as running sums, so that "how many bytes are uncommitted" and "how far do these bytes
  * reach" cost a subtraction and a binary search. Part of the Raft log.
  */
-import { assert } from '../../base/assert.js';
-import type { LogIndex } from '../../base/ids.js';
+import { assert } from '../../common/assert.js';
+import type { LogIndex } from '../../common/ids.js';
 
 /** Released sums are dropped in bulk, when they are this many and the larger half. */
 const TRIM_AT = 1024;

@@ -4,8 +4,8 @@
  *
  * Promise: runs are contiguous, terms grow strictly, the first run begins at the floor.
  */
-import { assert } from '../../base/assert.js';
-import type { LogIndex, Term } from '../../base/ids.js';
+import { assert } from '../../common/assert.js';
+import type { LogIndex, Term } from '../../common/ids.js';
 
 export class TermRuns {
   /** First index of each run; the first is the floor itself. */

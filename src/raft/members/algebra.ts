@@ -6,8 +6,8 @@
  * Promise: there is always a voter; no replica is in two lists but `voters`/`learners` beside
  * `outgoing`; `learnersNext` lies within `outgoing`.
  */
-import { assert } from '../../base/assert.js';
-import type { ReplicaId } from '../../base/ids.js';
+import { assert } from '../../common/assert.js';
+import type { ReplicaId } from '../../common/ids.js';
 import type { ConfigChange, ConfigStep, Members } from '../types.js';
 
 export type Changed =

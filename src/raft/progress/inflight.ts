@@ -2,8 +2,8 @@
  * The window of append messages sent and not yet acknowledged, bounded by count and bytes. Part of
  * a member's progress in the replicate state. When full, nothing more is sent until an answer.
  */
-import { assert } from '../../base/assert.js';
-import type { LogIndex } from '../../base/ids.js';
+import { assert } from '../../common/assert.js';
+import type { LogIndex } from '../../common/ids.js';
 
 export class Inflight {
   readonly #maxMessages: number;

@@ -5,8 +5,8 @@
  *
  * Promise: `match < next`, and `match` never falls while this leader leads.
  */
-import { assert } from '../../base/assert.js';
-import type { LogIndex, ReplicaId } from '../../base/ids.js';
+import { assert } from '../../common/assert.js';
+import type { LogIndex, ReplicaId } from '../../common/ids.js';
 import { Inflight } from './inflight.js';
 
 export type ProgressState =

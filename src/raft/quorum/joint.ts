@@ -1,7 +1,7 @@
 /**
  * Counting in a configuration: both halves of a joint one must agree (§4.3). Pure.
  */
-import type { LogIndex, ReplicaId } from '../../base/ids.js';
+import type { LogIndex, ReplicaId } from '../../common/ids.js';
 import type { Members } from '../types.js';
 import { majorityReached, majorityVote, type VoteResult } from './majority.js';
 

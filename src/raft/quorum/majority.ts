@@ -2,7 +2,7 @@
  * Counting in one set of voters. An empty set agrees to everything, so that a joint configuration
  * is the stricter of two halves also when one half is empty. Pure.
  */
-import type { ReplicaId } from '../../base/ids.js';
+import type { ReplicaId } from '../../common/ids.js';
 
 export type VoteResult = 'won' | 'lost' | 'pending';
 

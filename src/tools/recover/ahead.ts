@@ -3,16 +3,17 @@
  * behind it, and while nobody knows yet who is lost, nothing may be applied for good: what was
  * never committed, and is applied here alone, would part this copy from the others. Reads only.
  */
-import { type LogIndex, META_GROUP } from '../../base/ids.js';
-import type { ShardState } from '../../machine/types.js';
-import type { Catalogue } from '../../meta/catalogue.js';
-import { decodeCatalogue, decodeMetaCommand } from '../../meta/codec.js';
-import { applyMeta } from '../../meta/commands.js';
+
+import type { Catalogue } from '../../cluster/metadata/catalogue.js';
+import { decodeCatalogue, decodeMetaCommand } from '../../cluster/metadata/codec.js';
+import { applyMeta } from '../../cluster/metadata/commands.js';
+import { type LogIndex, META_GROUP } from '../../common/ids.js';
+import type { Descriptor } from '../../common/shard/descriptor.js';
+import { applyConfigToDescriptor, membersOf } from '../../common/shard/members.js';
+import type { ShardState } from '../../kv/types.js';
 import { changeMembers } from '../../raft/members/algebra.js';
-import type { Log, LogEntry } from '../../replica/ports.js';
-import type { Descriptor } from '../../shard/descriptor.js';
-import { applyConfigToDescriptor, membersOf } from '../../shard/members.js';
-import { decodeConfig, decodeEntry } from '../../wire/entry/codec.js';
+import type { Log, LogEntry } from '../../raftstore/replica/ports.js';
+import { decodeConfig, decodeEntry } from '../../rpc/codec/entry/codec.js';
 
 const PAGE_BYTES = 1024 * 1024;
 

@@ -1,5 +1,5 @@
 /** Carries a plan out, if all that it was made for still holds. */
-import { RkvError } from '../../kv/errors.js';
+import { RkvError } from '../../common/errors.js';
 import { recoverFrom } from './apply.js';
 import type { Assessment } from './assess.js';
 import { mustIdentity } from './data-dir.js';

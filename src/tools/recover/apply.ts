@@ -4,18 +4,18 @@
  * again: what is done already is found to need no help.
  */
 import { join } from 'node:path';
-import { replaceFile } from '../../base/atomic-file.js';
-import { epoch, type GroupId, META_GROUP, nodeId, replicaId } from '../../base/ids.js';
-import { RkvError } from '../../kv/errors.js';
-import type { Catalogue, ShardFacts } from '../../meta/catalogue.js';
-import { encodeMetaCommand } from '../../meta/codec.js';
-import { createFirstGroups } from '../../node/first-groups.js';
-import { encodeIdentity } from '../../node/identity-file.js';
-import { factsOf } from '../../node/shard-facts.js';
-import type { LogRecord } from '../../replica/ports.js';
-import type { GroupPlan } from '../../shard/bootstrap.js';
-import { NO_PACT } from '../../shard/descriptor.js';
-import type { EntryPayload } from '../../wire/entry/types.js';
+import type { Catalogue, ShardFacts } from '../../cluster/metadata/catalogue.js';
+import { encodeMetaCommand } from '../../cluster/metadata/codec.js';
+import { replaceFile } from '../../common/atomic-file.js';
+import { RkvError } from '../../common/errors.js';
+import { epoch, type GroupId, META_GROUP, nodeId, replicaId } from '../../common/ids.js';
+import type { GroupPlan } from '../../common/shard/bootstrap.js';
+import { NO_PACT } from '../../common/shard/descriptor.js';
+import type { LogRecord } from '../../raftstore/replica/ports.js';
+import type { EntryPayload } from '../../rpc/codec/entry/types.js';
+import { createFirstGroups } from '../../server/node/first-groups.js';
+import { encodeIdentity } from '../../server/node/identity-file.js';
+import { factsOf } from '../../server/node/shard-facts.js';
 import { type Assessment, assess, type Fate, type Held, nameOf } from './assess.js';
 import { withStorage } from './data-dir.js';
 import { aloneFrom, recordsOf } from './force.js';

@@ -2,11 +2,12 @@
  * What is left of a cluster, by its surviving directories: which groups can still decide, which
  * go on from their best copy, and which buckets nobody has any more. Pure.
  */
-import { type GroupId, META_GROUP, shardId } from '../../base/ids.js';
-import { RkvError } from '../../kv/errors.js';
-import type { Catalogue } from '../../meta/catalogue.js';
-import type { BucketRange, Member } from '../../shard/descriptor.js';
-import { BUCKETS } from '../../shard/slot.js';
+
+import type { Catalogue } from '../../cluster/metadata/catalogue.js';
+import { RkvError } from '../../common/errors.js';
+import { type GroupId, META_GROUP, shardId } from '../../common/ids.js';
+import type { BucketRange, Member } from '../../common/shard/descriptor.js';
+import { BUCKETS } from '../../common/shard/slot.js';
 import type { Copy, Survivor } from './survivor.js';
 
 /** The best copy of a group; `whole`: a majority survives, so it needs no help and gets none. */

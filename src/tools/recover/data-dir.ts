@@ -1,15 +1,15 @@
 /** The data directory of a node that does not run: its log and store, opened as a start would. */
 import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { takeLock } from '../../base/lockfile.js';
+import { RkvError } from '../../common/errors.js';
+import { takeLock } from '../../common/lockfile.js';
+import { silentLogger } from '../../common/logging/logger.js';
 import { adoptRecorded, defaultOptions, type Options } from '../../config/options.js';
-import { RkvError } from '../../kv/errors.js';
-import { systemEnvironment } from '../../node/environment.js';
-import { toNodeError } from '../../node/errors.js';
-import { type Identity, readIdentity } from '../../node/identity.js';
-import { decodePeerBoots, type PeerBoot } from '../../node/identity-file.js';
-import { openStorage, type Storage } from '../../node/storage.js';
-import { silentLogger } from '../../observe/logger.js';
+import { systemEnvironment } from '../../server/node/environment.js';
+import { toNodeError } from '../../server/node/errors.js';
+import { type Identity, readIdentity } from '../../server/node/identity.js';
+import { decodePeerBoots, type PeerBoot } from '../../server/node/identity-file.js';
+import { openStorage, type Storage } from '../../server/node/storage.js';
 
 /** Doors off or anywhere: who recovers a cluster serves nobody. */
 export function optionsOf(dir: string, identity: Identity): Options {

@@ -3,7 +3,7 @@
  * the only member, committed from the start. The next start of the node applies them like any
  * others.
  */
-import { must } from '../../base/assert.js';
+import { must } from '../../common/assert.js';
 import {
   type LogIndex,
   logIndex,
@@ -12,16 +12,16 @@ import {
   type ShardId,
   type Term,
   term,
-} from '../../base/ids.js';
+} from '../../common/ids.js';
+import type { Descriptor } from '../../common/shard/descriptor.js';
+import { applyConfigToDescriptor, membersOf } from '../../common/shard/members.js';
+import { planPact } from '../../common/shard/merge.js';
+import { orderSplit, planSplit } from '../../common/shard/split.js';
 import { changeMembers, isJoint } from '../../raft/members/algebra.js';
 import type { ConfigChange, ConfigStep, EntryKind, Members } from '../../raft/types.js';
-import type { LogEntry, LogRecord } from '../../replica/ports.js';
-import type { Descriptor } from '../../shard/descriptor.js';
-import { applyConfigToDescriptor, membersOf } from '../../shard/members.js';
-import { planPact } from '../../shard/merge.js';
-import { orderSplit, planSplit } from '../../shard/split.js';
-import { encodeEntry } from '../../wire/entry/codec.js';
-import type { EntryPayload } from '../../wire/entry/types.js';
+import type { LogEntry, LogRecord } from '../../raftstore/replica/ports.js';
+import { encodeEntry } from '../../rpc/codec/entry/codec.js';
+import type { EntryPayload } from '../../rpc/codec/entry/types.js';
 import { type Held, RESERVE } from './assess.js';
 import type { Copy } from './survivor.js';
 

@@ -1,10 +1,10 @@
 /** The plan that `rkv recover plan` writes, for a person to read and for `apply` to hold to. */
 import { readFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import { replaceFile } from '../../base/atomic-file.js';
-import { META_GROUP } from '../../base/ids.js';
-import { RkvError } from '../../kv/errors.js';
-import { SLOTS_PER_BUCKET } from '../../shard/slot.js';
+import { replaceFile } from '../../common/atomic-file.js';
+import { RkvError } from '../../common/errors.js';
+import { META_GROUP } from '../../common/ids.js';
+import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
 import { lookAll, needsHelp } from './apply.js';
 import { type Assessment, assess, type Fate } from './assess.js';
 import type { Copy, Survivor } from './survivor.js';

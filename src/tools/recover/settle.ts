@@ -3,17 +3,22 @@
  * nobody hears of it. In groups that have lost their majority all that the log holds counts as
  * committed, since nobody is left to say otherwise: what was acknowledged is among it.
  */
-import { elapse } from '../../base/clock.js';
-import type { GroupId, LogIndex } from '../../base/ids.js';
-import type { Host } from '../../host/host.js';
-import { RkvError } from '../../kv/errors.js';
-import type { Catalogue } from '../../meta/catalogue.js';
-import { type Environment, systemEnvironment, type Witness } from '../../node/environment.js';
-import type { Identity } from '../../node/identity.js';
-import { startNode } from '../../node/node.js';
-import { silentLogger } from '../../observe/logger.js';
-import type { Log, RestoredGroup } from '../../replica/ports.js';
-import { openGrpcTransport } from '../../transport/grpc-transport.js';
+
+import type { Catalogue } from '../../cluster/metadata/catalogue.js';
+import { elapse } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
+import type { GroupId, LogIndex } from '../../common/ids.js';
+import { silentLogger } from '../../common/logging/logger.js';
+import type { Host } from '../../raftstore/host.js';
+import type { Log, RestoredGroup } from '../../raftstore/replica/ports.js';
+import { openGrpcTransport } from '../../rpc/transport/grpc-transport.js';
+import {
+  type Environment,
+  systemEnvironment,
+  type Witness,
+} from '../../server/node/environment.js';
+import type { Identity } from '../../server/node/identity.js';
+import { startNode } from '../../server/node/node.js';
 import { optionsOf } from './data-dir.js';
 import { endOf, type Survivor } from './survivor.js';
 

@@ -1,9 +1,10 @@
 /** What one surviving data directory holds of each group, and how far it is. */
-import { logIndex, META_GROUP } from '../../base/ids.js';
-import type { Catalogue } from '../../meta/catalogue.js';
-import type { Identity, PeerBoot } from '../../node/identity-file.js';
-import type { RestoredGroup } from '../../replica/ports.js';
-import type { BucketRange, Descriptor } from '../../shard/descriptor.js';
+
+import type { Catalogue } from '../../cluster/metadata/catalogue.js';
+import { logIndex, META_GROUP } from '../../common/ids.js';
+import type { BucketRange, Descriptor } from '../../common/shard/descriptor.js';
+import type { RestoredGroup } from '../../raftstore/replica/ports.js';
+import type { Identity, PeerBoot } from '../../server/node/identity-file.js';
 import { readAhead } from './ahead.js';
 import { metBoots, withStorage } from './data-dir.js';
 

@@ -1,7 +1,8 @@
 /** Jobs of a fake node: each goes through the states a test gives it, one with every look. */
-import type { JobsAdmin } from '../../../src/api/ports.js';
-import { RkvError } from '../../../src/kv/errors.js';
-import type { JobRequest, JobStatus } from '../../../src/kv/jobs.js';
+
+import { RkvError } from '../../../src/common/errors.js';
+import type { JobRequest, JobStatus } from '../../../src/common/jobs.js';
+import type { JobsAdmin } from '../../../src/server/ports.js';
 
 export const jobLike = (change: Partial<JobStatus> = {}): JobStatus => ({
   id: 12,

@@ -3,21 +3,21 @@
  * wrong.
  */
 
-import { createGate } from '../../../src/api/gate/gate.js';
-import { startGrpcDoor } from '../../../src/api/grpc/door.js';
-import type { GrpcDoor, GrpcDoorLimits, GrpcDoorOptions } from '../../../src/api/grpc/types.js';
-import type { Admin } from '../../../src/api/ports.js';
-import { toByteKey } from '../../../src/base/bytes.js';
-import { systemClock } from '../../../src/base/clock.js';
-import type { EpochMs, Revision } from '../../../src/base/ids.js';
-import type { Buckets } from '../../../src/kv/catalog/buckets.js';
-import { rowByCode } from '../../../src/kv/catalog/catalog.js';
-import { RkvError } from '../../../src/kv/errors.js';
-import type { Reply } from '../../../src/kv/reply.js';
-import type { Command } from '../../../src/kv/request.js';
-import type { ClusterStatus, Topology } from '../../../src/kv/status.js';
-import type { RoutedAnswer, RoutedRequest, Router } from '../../../src/router/types.js';
-import { bucketOf } from '../../../src/shard/slot.js';
+import type { RoutedAnswer, RoutedRequest, Router } from '../../../src/cluster/router/types.js';
+import { toByteKey } from '../../../src/common/bytes.js';
+import { systemClock } from '../../../src/common/clock.js';
+import type { Buckets } from '../../../src/common/commands/buckets.js';
+import { rowByCode } from '../../../src/common/commands/catalog.js';
+import { RkvError } from '../../../src/common/errors.js';
+import type { EpochMs, Revision } from '../../../src/common/ids.js';
+import type { Reply } from '../../../src/common/reply.js';
+import type { Command } from '../../../src/common/request.js';
+import { bucketOf } from '../../../src/common/shard/slot.js';
+import type { ClusterStatus, Topology } from '../../../src/common/status.js';
+import { createGate } from '../../../src/server/gate.js';
+import { startGrpcDoor } from '../../../src/server/grpc/door.js';
+import type { GrpcDoor, GrpcDoorLimits, GrpcDoorOptions } from '../../../src/server/grpc/types.js';
+import type { Admin } from '../../../src/server/ports.js';
 import { FakeJobs } from './fake-jobs.js';
 
 interface Stored {

@@ -4,8 +4,8 @@ import { afterEach } from 'vitest';
 import type { Client } from '../../../src/client/client.js';
 import { connect } from '../../../src/client/connect.js';
 import type { ConnectOptions } from '../../../src/client/types.js';
-import type { Topology } from '../../../src/kv/status.js';
-import { bucketOf } from '../../../src/shard/slot.js';
+import { bucketOf } from '../../../src/common/shard/slot.js';
+import type { Topology } from '../../../src/common/status.js';
 import { type FakeNode, oneNodeTopology, startFakeNode } from './fake-node.js';
 
 export const ends: (() => Promise<void>)[] = [];

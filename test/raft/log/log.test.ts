@@ -1,7 +1,7 @@
 /** The log against a plain array, and the completions that come too late. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { LogIndex } from '../../../src/base/ids.js';
+import type { LogIndex } from '../../../src/common/ids.js';
 import { RaftLog } from '../../../src/raft/log/log.js';
 import { SizeSums } from '../../../src/raft/log/sizes.js';
 import type { EntryMeta } from '../../../src/raft/types.js';

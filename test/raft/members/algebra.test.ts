@@ -1,7 +1,7 @@
 /** The algebra of configurations: safe after every change, and void where it makes no sense. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { ReplicaId } from '../../../src/base/ids.js';
+import type { ReplicaId } from '../../../src/common/ids.js';
 import { describeMembers } from '../../../src/raft/describe.js';
 import { changeMembers, isJoint, mustHold } from '../../../src/raft/members/algebra.js';
 import type { ConfigChange, ConfigStep, Members } from '../../../src/raft/types.js';

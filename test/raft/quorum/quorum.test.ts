@@ -1,7 +1,7 @@
 /** Majority and joint counting against a model that looks at every subset. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { ReplicaId } from '../../../src/base/ids.js';
+import type { ReplicaId } from '../../../src/common/ids.js';
 import { jointReached, jointVote } from '../../../src/raft/quorum/joint.js';
 import { majorityReached, majorityVote } from '../../../src/raft/quorum/majority.js';
 

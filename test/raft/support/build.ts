@@ -1,7 +1,7 @@
 /** Short ways to build what the core eats, and one core alone whose Readys the test completes. */
 
-import type { LogIndex, ReplicaId, Term } from '../../../src/base/ids.js';
-import { createPrng, type Prng } from '../../../src/base/prng.js';
+import type { LogIndex, ReplicaId, Term } from '../../../src/common/ids.js';
+import { createPrng, type Prng } from '../../../src/common/prng.js';
 import type { RaftConfig } from '../../../src/raft/config.js';
 import { createRaft } from '../../../src/raft/core.js';
 import { describeReady, describeTrace } from '../../../src/raft/describe.js';

@@ -3,8 +3,8 @@
  * and delivers in order until nothing is left. Links can be cut, kinds of messages dropped.
  */
 
-import type { LogIndex, ReplicaId } from '../../../src/base/ids.js';
-import { createPrng } from '../../../src/base/prng.js';
+import type { LogIndex, ReplicaId } from '../../../src/common/ids.js';
+import { createPrng } from '../../../src/common/prng.js';
 import type { RaftConfig } from '../../../src/raft/config.js';
 import { createRaft } from '../../../src/raft/core.js';
 import { describeMessage, describeTrace } from '../../../src/raft/describe.js';

@@ -1,5 +1,5 @@
 /** What a swarm must come to after it was healed. */
-import type { LogIndex, ReplicaId } from '../../../src/base/ids.js';
+import type { LogIndex, ReplicaId } from '../../../src/common/ids.js';
 import type { Members, Raft } from '../../../src/raft/types.js';
 import type { Replica } from './swarm-types.js';
 

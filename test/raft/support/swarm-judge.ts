@@ -2,7 +2,7 @@
  * Judges a swarm: everything that must hold, checked where it happens (figure 3 of the paper, and
  * what clients may rely on). A broken property throws.
  */
-import type { LogIndex, ReplicaId, Term } from '../../../src/base/ids.js';
+import type { LogIndex, ReplicaId, Term } from '../../../src/common/ids.js';
 import type { Raft, Ready } from '../../../src/raft/types.js';
 import { check, key, NONE, type Replica, type Stats } from './swarm-types.js';
 

@@ -1,5 +1,5 @@
 /** What a swarm is made of: its options, its replicas and their disks. */
-import type { LogIndex, ReplicaId, Term } from '../../../src/base/ids.js';
+import type { LogIndex, ReplicaId, Term } from '../../../src/common/ids.js';
 import type { RaftConfig } from '../../../src/raft/config.js';
 import type {
   EntryMeta,

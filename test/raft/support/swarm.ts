@@ -4,8 +4,8 @@
  * durable. Every step checks the properties of Raft's figure 3; a broken one throws.
  */
 
-import type { LogIndex, ReplicaId, Term } from '../../../src/base/ids.js';
-import { createPrng, type Prng } from '../../../src/base/prng.js';
+import type { LogIndex, ReplicaId, Term } from '../../../src/common/ids.js';
+import { createPrng, type Prng } from '../../../src/common/prng.js';
 import { createRaft } from '../../../src/raft/core.js';
 import { describeMessage } from '../../../src/raft/describe.js';
 import type { ConfigChange, ConfigStep, Message, Raft, Ready } from '../../../src/raft/types.js';

@@ -1,8 +1,8 @@
 /** The identity of a simulated data directory; it outlives the processes that open it. */
-import type { NodeId } from '../../../src/base/ids.js';
-import type { DataDir, Identity, OpenDataDir } from '../../../src/node/identity.js';
-import type { PeerBoot } from '../../../src/node/identity-file.js';
-import { FIRST_VERSION } from '../../../src/node/versions.js';
+import type { NodeId } from '../../../src/common/ids.js';
+import type { DataDir, Identity, OpenDataDir } from '../../../src/server/node/identity.js';
+import type { PeerBoot } from '../../../src/server/node/identity-file.js';
+import { FIRST_VERSION } from '../../../src/server/node/versions.js';
 import type { Process } from '../world/process.js';
 import type { Disk } from './disk.js';
 

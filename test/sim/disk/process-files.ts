@@ -1,7 +1,7 @@
 /** A simulated disk as one process sees it: the log's file port and the watcher of free space. */
 import path from 'node:path';
-import type { Done, LogFs, OpenMode, Written } from '../../../src/log/fs.js';
-import type { SpaceFs } from '../../../src/log/space.js';
+import type { Done, LogFs, OpenMode, Written } from '../../../src/storage/wal/fs.js';
+import type { SpaceFs } from '../../../src/storage/wal/space.js';
 import type { Process } from '../world/process.js';
 import type { Disk } from './disk.js';
 import { SimFile } from './file.js';

@@ -1,5 +1,5 @@
 /** Changes of members while other things go wrong: voters that are learners for a while. */
-import { type GroupId, groupId, type ReplicaId } from '../../../src/base/ids.js';
+import { type GroupId, groupId, type ReplicaId } from '../../../src/common/ids.js';
 import type { Cluster } from '../cluster.js';
 import type { Chance } from '../world/chance.js';
 import type { Fault } from './fault.js';

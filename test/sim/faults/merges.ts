@@ -1,5 +1,5 @@
 /** Neighbours that shall be one shard, whatever else happens to them meanwhile. */
-import { groupId } from '../../../src/base/ids.js';
+import { groupId } from '../../../src/common/ids.js';
 import type { Cluster } from '../cluster.js';
 import { askMerge } from '../merging.js';
 import type { Chance } from '../world/chance.js';

@@ -3,10 +3,11 @@
  * become the log's but not the store's, a segment is new, a flush is over. A fault of this kind
  * waits for its moment on any node and strikes there, between the next few effects.
  */
-import type { GroupId, NodeId } from '../../../src/base/ids.js';
-import { codeOf } from '../../../src/kv/catalog/catalog.js';
+
+import { codeOf } from '../../../src/common/commands/catalog.js';
+import type { GroupId, NodeId } from '../../../src/common/ids.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
-import type { LogRecord } from '../../../src/replica/ports.js';
+import type { LogRecord } from '../../../src/raftstore/replica/ports.js';
 import type { Cluster } from '../cluster.js';
 import type { CleanUpStep } from '../node/clean-up.js';
 import type { Applied, Watcher } from '../node/observer.js';

@@ -6,12 +6,12 @@
  * A node whose stored bytes rot may be gone for good. Where that can happen, the voters left
  * without it are a majority of every configuration on the way.
  */
-import { type GroupId, META_GROUP, nodeId, type ReplicaId } from '../../../src/base/ids.js';
-import type { Host } from '../../../src/host/host.js';
+import { type GroupId, META_GROUP, nodeId, type ReplicaId } from '../../../src/common/ids.js';
+import { initialGroups } from '../../../src/common/shard/bootstrap.js';
+import type { Descriptor, Member } from '../../../src/common/shard/descriptor.js';
 import type { ConfigChange, ConfigStep } from '../../../src/raft/types.js';
-import type { Replica } from '../../../src/replica/replica.js';
-import { initialGroups } from '../../../src/shard/bootstrap.js';
-import type { Descriptor, Member } from '../../../src/shard/descriptor.js';
+import type { Host } from '../../../src/raftstore/host.js';
+import type { Replica } from '../../../src/raftstore/replica/replica.js';
 import type { Cluster } from '../cluster.js';
 import type { Chance } from '../world/chance.js';
 

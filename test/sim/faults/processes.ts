@@ -1,5 +1,5 @@
 /** Faults of processes: killed, cut from power, stopped; and an operator who moves leaders. */
-import { groupId } from '../../../src/base/ids.js';
+import { groupId } from '../../../src/common/ids.js';
 import type { Cluster } from '../cluster.js';
 import type { SimNode } from '../node/sim-node.js';
 import type { Chance } from '../world/chance.js';

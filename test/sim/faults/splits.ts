@@ -1,6 +1,6 @@
 /** Shards that shall be split, whatever else happens to them meanwhile. */
-import { groupId, shardId } from '../../../src/base/ids.js';
-import type { BucketRange } from '../../../src/shard/descriptor.js';
+import { groupId, shardId } from '../../../src/common/ids.js';
+import type { BucketRange } from '../../../src/common/shard/descriptor.js';
 import type { Cluster } from '../cluster.js';
 import { askJob } from '../merging.js';
 import type { Chance } from '../world/chance.js';

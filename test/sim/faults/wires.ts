@@ -1,7 +1,7 @@
 /**
  * Faults of the network: cut in one direction or both, in part or whole, slow, lossy, disordered.
  */
-import type { NodeId } from '../../../src/base/ids.js';
+import type { NodeId } from '../../../src/common/ids.js';
 import type { Cluster } from '../cluster.js';
 import { HOT_KEY, leadersOf } from '../load/leaders.js';
 import { CALM, type Wire } from '../network/network.js';

@@ -3,10 +3,10 @@
  * is on the disks of a majority at that moment, of both halves of a joint configuration.
  * Source: Ongaro 2014 (thesis), section 3.8 and 10.2.1; issue 3, "acknowledged is durable".
  */
-import type { GroupId, NodeId } from '../../../src/base/ids.js';
-import type { Machine } from '../../../src/machine/types.js';
+import type { GroupId, NodeId } from '../../../src/common/ids.js';
+import type { Machine } from '../../../src/kv/types.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
-import type { Log } from '../../../src/replica/ports.js';
+import type { Log } from '../../../src/raftstore/replica/ports.js';
 import type { Outcome } from '../load/client.js';
 import type { LogMirror } from '../node/log-mirror.js';
 import type { Applied } from '../node/observer.js';

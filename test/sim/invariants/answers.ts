@@ -1,9 +1,9 @@
 /**
  * A client gets what it asked for, or a refusal that is written down for the trouble it met; once
  * every fault is over it is refused nothing any more, reads and writes alike.
- * Source: DESIGN section 8, "Errors"; src/kv/errors.ts.
+ * Source: DESIGN section 8, "Errors"; src/common/errors.ts.
  */
-import type { ErrorCode } from '../../../src/kv/errors.js';
+import type { ErrorCode } from '../../../src/common/errors.js';
 import type { Outcome } from '../load/client.js';
 import { type Invariant, mustHold } from './invariant.js';
 

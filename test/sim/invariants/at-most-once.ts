@@ -4,11 +4,12 @@
  * Source: Ongaro 2014 (thesis), section 6.3; Lee et al. 2015, "Implementing linearizability at
  * large scale and low latency" (RIFL).
  */
-import type { GroupId, NodeId } from '../../../src/base/ids.js';
-import { rowOf } from '../../../src/kv/catalog/route.js';
-import type { Reply } from '../../../src/kv/reply.js';
-import type { Command } from '../../../src/kv/request.js';
-import { encodeReply } from '../../../src/wire/entry/reply.js';
+
+import { rowOf } from '../../../src/common/commands/route.js';
+import type { GroupId, NodeId } from '../../../src/common/ids.js';
+import type { Reply } from '../../../src/common/reply.js';
+import type { Command } from '../../../src/common/request.js';
+import { encodeReply } from '../../../src/rpc/codec/entry/reply.js';
 import type { Applied } from '../node/observer.js';
 import { type Invariant, mustHold } from './invariant.js';
 

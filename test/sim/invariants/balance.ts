@@ -3,7 +3,7 @@
  * spread evenly: no node has two more than another.
  * Source: issue 5, "Balancer"; the plan itself is tested in test/meta/balance.
  */
-import { META_GROUP } from '../../../src/base/ids.js';
+import { META_GROUP } from '../../../src/common/ids.js';
 import { mustHold } from './invariant.js';
 import type { Survivor } from './progress.js';
 

@@ -6,19 +6,15 @@
  * whatever crash came in the midst of the cleaning.
  * Source: DESIGN section 6 (collections are deleted by generation and cleaned up behind).
  */
-import type { ByteKey } from '../../../src/base/bytes.js';
-import { decodeField, decodeHashHead } from '../../../src/machine/collections/field-codec.js';
-import {
-  DUE_FROM,
-  dueDeadline,
-  dueMember,
-  memberOf,
-} from '../../../src/machine/collections/names.js';
+import type { ByteKey } from '../../../src/common/bytes.js';
+import { decodeField, decodeHashHead } from '../../../src/kv/collections/field-codec.js';
+import { DUE_FROM, dueDeadline, dueMember, memberOf } from '../../../src/kv/collections/names.js';
+import { HASH } from '../../../src/kv/value-type.js';
 import {
   decodeElement,
   generationName,
   nameStart,
-} from '../../../src/machine/store/element-codec.js';
+} from '../../../src/storage/store/element-codec.js';
 import {
   bucketOfKey,
   decodeDeadlineKey,
@@ -27,9 +23,8 @@ import {
   spaceOfKey,
   TABLE_CODES,
   tableOfKey,
-} from '../../../src/machine/store/keys.js';
-import { decodeHead, dueOf, headValue } from '../../../src/machine/store/row-codec.js';
-import { HASH } from '../../../src/machine/value-type.js';
+} from '../../../src/storage/store/keys.js';
+import { decodeHead, dueOf, headValue } from '../../../src/storage/store/row-codec.js';
 import { type Invariant, mustHold } from './invariant.js';
 
 /** Milliseconds in which everything must be cleaned up, once nobody asks for anything. */

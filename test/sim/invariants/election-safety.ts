@@ -3,7 +3,7 @@
  * Source: Ongaro and Ousterhout 2014, "In search of an understandable consensus algorithm",
  * figure 3, Election Safety; section 5.2.
  */
-import type { GroupId, NodeId } from '../../../src/base/ids.js';
+import type { GroupId, NodeId } from '../../../src/common/ids.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
 import { type Invariant, mustHold } from './invariant.js';
 

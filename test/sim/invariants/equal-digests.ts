@@ -3,7 +3,7 @@
  * Source: Schneider 1990, "Implementing fault-tolerant services using the state machine approach",
  * section 2 (determinism).
  */
-import type { GroupId, NodeId } from '../../../src/base/ids.js';
+import type { GroupId, NodeId } from '../../../src/common/ids.js';
 import type { Applied } from '../node/observer.js';
 import { type Invariant, mustHold } from './invariant.js';
 

@@ -1,5 +1,6 @@
 /** Each invariant is shown what must not be, and has to name itself. */
 import { describe, expect, it } from 'vitest';
+import { codeOf } from '../../../src/common/commands/catalog.js';
 import {
   type GroupId,
   groupId,
@@ -8,10 +9,9 @@ import {
   nodeId,
   type ReplicaId,
   type Term,
-} from '../../../src/base/ids.js';
-import { codeOf } from '../../../src/kv/catalog/catalog.js';
+} from '../../../src/common/ids.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
-import type { Log, LogRecord } from '../../../src/replica/ports.js';
+import type { Log, LogRecord } from '../../../src/raftstore/replica/ports.js';
 import type { Outcome } from '../load/client.js';
 import { LogMirror } from '../node/log-mirror.js';
 import type { Applied } from '../node/observer.js';

@@ -3,7 +3,7 @@
  * higher terms.
  * Source: Ongaro and Ousterhout 2014, figure 3, Leader Completeness; section 5.4.
  */
-import type { GroupId, NodeId } from '../../../src/base/ids.js';
+import type { GroupId, NodeId } from '../../../src/common/ids.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
 import type { LogMirror } from '../node/log-mirror.js';
 import { type Invariant, mustHold } from './invariant.js';

@@ -3,8 +3,8 @@
  * and its answer; what was refused never ran.
  * Source: Herlihy and Wing 1990, "Linearizability: a correctness condition for concurrent objects".
  */
-import type { HistoryOp } from '../../../src/verify/history.js';
-import { checkHistory } from '../../../src/verify/linearizability.js';
+import type { HistoryOp } from '../../../src/tools/verify/history.js';
+import { checkHistory } from '../../../src/tools/verify/linearizability.js';
 import type { Outcome } from '../load/client.js';
 import { type Invariant, mustHold } from './invariant.js';
 

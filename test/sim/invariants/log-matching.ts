@@ -4,9 +4,9 @@
  * are preceded by entries of the same term.
  * Source: Ongaro and Ousterhout 2014, figure 3, Log Matching; section 5.3.
  */
-import { crc32 } from '../../../src/base/checksum.js';
-import type { NodeId } from '../../../src/base/ids.js';
-import type { LogRecord } from '../../../src/replica/ports.js';
+import { crc32 } from '../../../src/common/checksum.js';
+import type { NodeId } from '../../../src/common/ids.js';
+import type { LogRecord } from '../../../src/raftstore/replica/ports.js';
 import type { LogMirror } from '../node/log-mirror.js';
 import { type Invariant, mustHold } from './invariant.js';
 

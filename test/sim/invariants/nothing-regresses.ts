@@ -3,9 +3,9 @@
  * and vote this holds over restarts too, for what was told to be durable. Source: Ongaro and
  * Ousterhout 2014, figure 2 (persistent state, "increases monotonically").
  */
-import type { GroupId, NodeId } from '../../../src/base/ids.js';
+import type { GroupId, NodeId } from '../../../src/common/ids.js';
 import type { HardState, TraceEvent } from '../../../src/raft/types.js';
-import type { Log, LogRecord } from '../../../src/replica/ports.js';
+import type { Log, LogRecord } from '../../../src/raftstore/replica/ports.js';
 import type { Applied } from '../node/observer.js';
 import { type Invariant, mustHold } from './invariant.js';
 

@@ -2,10 +2,10 @@
  * Every slot has exactly one owner in each epoch of its range, and none has no owner.
  * Source: DESIGN section 7 ("the larger epoch wins").
  */
-import type { GroupId, NodeId } from '../../../src/base/ids.js';
-import { META_GROUP } from '../../../src/base/ids.js';
-import type { Machine } from '../../../src/machine/types.js';
-import { BUCKETS } from '../../../src/shard/slot.js';
+import type { GroupId, NodeId } from '../../../src/common/ids.js';
+import { META_GROUP } from '../../../src/common/ids.js';
+import { BUCKETS } from '../../../src/common/shard/slot.js';
+import type { Machine } from '../../../src/kv/types.js';
 import type { Applied } from '../node/observer.js';
 import { type Invariant, mustHold } from './invariant.js';
 

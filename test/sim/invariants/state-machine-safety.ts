@@ -3,8 +3,8 @@
  * there.
  * Source: Ongaro and Ousterhout 2014, figure 3, State Machine Safety; section 5.4.3.
  */
-import { crc32 } from '../../../src/base/checksum.js';
-import type { GroupId, NodeId } from '../../../src/base/ids.js';
+import { crc32 } from '../../../src/common/checksum.js';
+import type { GroupId, NodeId } from '../../../src/common/ids.js';
 import type { Applied } from '../node/observer.js';
 import { type Invariant, mustHold } from './invariant.js';
 

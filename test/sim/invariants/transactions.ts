@@ -8,7 +8,7 @@ import {
   checkListAppend,
   describeAnomaly,
   type ListTransaction,
-} from '../../../src/verify/list-append.js';
+} from '../../../src/tools/verify/list-append.js';
 import type { Outcome } from '../load/client.js';
 import { type Invariant, mustHold } from './invariant.js';
 

@@ -8,8 +8,8 @@ import {
   type ReplicaId,
   replicaId,
   type Term,
-} from '../../../src/base/ids.js';
-import type { Machine } from '../../../src/machine/types.js';
+} from '../../../src/common/ids.js';
+import type { Machine } from '../../../src/kv/types.js';
 import type { Members, TraceEvent } from '../../../src/raft/types.js';
 import { isQuorum, VotingHistory } from './voting.js';
 

@@ -3,10 +3,10 @@
  * that moment. An entry behind a change of members may commit before the change is applied, and
  * then a majority of the old members is what it takes (Ongaro 2014, section 4.1).
  */
-import type { GroupId, NodeId, ReplicaId } from '../../../src/base/ids.js';
-import type { Machine } from '../../../src/machine/types.js';
+import type { GroupId, NodeId, ReplicaId } from '../../../src/common/ids.js';
+import { membersOf, type Placed } from '../../../src/common/shard/members.js';
+import type { Machine } from '../../../src/kv/types.js';
 import type { Members, TraceEvent } from '../../../src/raft/types.js';
-import { membersOf, type Placed } from '../../../src/shard/members.js';
 import type { Watcher } from '../node/observer.js';
 
 /** The nodes of both halves; `outgoing` is empty unless the configuration is joint. */

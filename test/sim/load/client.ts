@@ -5,13 +5,14 @@
  * answered in time is unknown. Some are plain, as those of Redis: their writes have no stamp, so
  * one that got lost is not asked again.
  */
-import type { EpochMs, MonoMs } from '../../../src/base/ids.js';
+
 import { Sequences } from '../../../src/client/sequences.js';
-import { RkvError } from '../../../src/kv/errors.js';
-import type { Reply } from '../../../src/kv/reply.js';
-import type { ReadMode, SessionStamp } from '../../../src/kv/request.js';
-import type { RoutedAnswer } from '../../../src/router/types.js';
-import type { BucketRange } from '../../../src/shard/descriptor.js';
+import type { RoutedAnswer } from '../../../src/cluster/router/types.js';
+import { RkvError } from '../../../src/common/errors.js';
+import type { EpochMs, MonoMs } from '../../../src/common/ids.js';
+import type { Reply } from '../../../src/common/reply.js';
+import type { ReadMode, SessionStamp } from '../../../src/common/request.js';
+import type { BucketRange } from '../../../src/common/shard/descriptor.js';
 import type { Coverage } from '../coverage.js';
 import type { Network } from '../network/network.js';
 import type { SimNode } from '../node/sim-node.js';

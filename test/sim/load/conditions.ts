@@ -2,8 +2,8 @@
  * Writes to registers that go by what is there: by value, revision, or whether anything is. Some
  * take two steps: the second is made of what the first has read.
  */
-import type { Reply } from '../../../src/kv/reply.js';
-import type { HistoryOut } from '../../../src/verify/history.js';
+import type { Reply } from '../../../src/common/reply.js';
+import type { HistoryOut } from '../../../src/tools/verify/history.js';
 import type { Draft, Load } from './load.js';
 import type { Mix } from './mixes.js';
 import {

@@ -5,9 +5,9 @@
  * of its fields, has seen what never was. Odd hashes live in database 1, which is flushed now and
  * then.
  */
-import type { Reply } from '../../../src/kv/reply.js';
-import type { Command } from '../../../src/kv/request.js';
-import type { HistoryOut } from '../../../src/verify/history.js';
+import type { Reply } from '../../../src/common/reply.js';
+import type { Command } from '../../../src/common/request.js';
+import type { HistoryOut } from '../../../src/tools/verify/history.js';
 import type { Draft, Load } from './load.js';
 import type { Mix } from './mixes.js';
 import {

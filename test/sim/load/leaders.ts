@@ -1,6 +1,6 @@
 /** Who leads the shard of a key, as a client that follows leaders would have heard. */
-import { META_GROUP } from '../../../src/base/ids.js';
-import { bucketOf } from '../../../src/shard/slot.js';
+import { META_GROUP } from '../../../src/common/ids.js';
+import { bucketOf } from '../../../src/common/shard/slot.js';
 import type { SimNode } from '../node/sim-node.js';
 
 /** The key that most of a seed's operations are about when its focus is on reads. */

@@ -1,6 +1,6 @@
 /** One client's share of the load: what it asks next, and what it remembers of the answers. */
-import type { BucketRange } from '../../../src/shard/descriptor.js';
-import type { HistoryOut } from '../../../src/verify/history.js';
+import type { BucketRange } from '../../../src/common/shard/descriptor.js';
+import type { HistoryOut } from '../../../src/tools/verify/history.js';
 import type { Focus } from '../plan.js';
 import type { Chance } from '../world/chance.js';
 import { everyPair } from './conditions.js';

@@ -4,8 +4,8 @@
  * another is a compare-and-set. Whoever finds it at two keys, or a part of it, has seen what never
  * was.
  */
-import type { Reply } from '../../../src/kv/reply.js';
-import type { HistoryOut } from '../../../src/verify/history.js';
+import type { Reply } from '../../../src/common/reply.js';
+import type { HistoryOut } from '../../../src/tools/verify/history.js';
 import type { Draft, Load } from './load.js';
 import type { Mix } from './mixes.js';
 import {

@@ -2,12 +2,12 @@
  * One operation of a client in the simulation: the command, and what its answer says to each judge.
  * Every value is unique in its run, so that a reader's answer names the one write it comes from.
  */
-import { codeOf } from '../../../src/kv/catalog/catalog.js';
-import { encodeExec, type Watched } from '../../../src/kv/catalog/exec.js';
-import type { Reply } from '../../../src/kv/reply.js';
-import type { Command } from '../../../src/kv/request.js';
-import type { HistoryOut } from '../../../src/verify/history.js';
-import type { ListStep } from '../../../src/verify/list-append.js';
+import { codeOf } from '../../../src/common/commands/catalog.js';
+import { encodeExec, type Watched } from '../../../src/common/commands/exec.js';
+import type { Reply } from '../../../src/common/reply.js';
+import type { Command } from '../../../src/common/request.js';
+import type { HistoryOut } from '../../../src/tools/verify/history.js';
+import type { ListStep } from '../../../src/tools/verify/list-append.js';
 
 /** One line of the history that an operation becomes. */
 export interface Line {

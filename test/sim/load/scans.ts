@@ -3,9 +3,9 @@
  * that was there when a scan began must be on one of its pages, whatever was split, merged, moved
  * or led by others between two of them.
  */
-import { encodePosition } from '../../../src/kv/catalog/walk.js';
-import type { Reply } from '../../../src/kv/reply.js';
-import type { Command } from '../../../src/kv/request.js';
+import { encodePosition } from '../../../src/common/commands/walk.js';
+import type { Reply } from '../../../src/common/reply.js';
+import type { Command } from '../../../src/common/request.js';
 import type { Draft, Load } from './load.js';
 import type { Mix } from './mixes.js';
 import { commandOf, contentOf, countOf, type Operation, read, textOf, write } from './operation.js';

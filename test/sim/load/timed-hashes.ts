@@ -3,8 +3,8 @@
  * always written together. Names end in their number; odd ones live in the database that is
  * flushed.
  */
-import type { Reply } from '../../../src/kv/reply.js';
-import type { Command } from '../../../src/kv/request.js';
+import type { Reply } from '../../../src/common/reply.js';
+import type { Command } from '../../../src/common/request.js';
 import type { Draft, Load } from './load.js';
 import type { Mix } from './mixes.js';
 import {

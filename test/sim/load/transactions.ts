@@ -3,10 +3,10 @@
  * reads, also under the condition that one has not changed (WATCH), and numbers in two hashes of
  * one tag that are always changed together.
  */
-import type { Reply } from '../../../src/kv/reply.js';
-import type { Command } from '../../../src/kv/request.js';
-import type { HistoryOut } from '../../../src/verify/history.js';
-import type { ListStep } from '../../../src/verify/list-append.js';
+import type { Reply } from '../../../src/common/reply.js';
+import type { Command } from '../../../src/common/request.js';
+import type { HistoryOut } from '../../../src/tools/verify/history.js';
+import type { ListStep } from '../../../src/tools/verify/list-append.js';
 import type { Draft, Load } from './load.js';
 import type { Mix } from './mixes.js';
 import {

@@ -1,6 +1,6 @@
 /** The model store is an adapter of the ordered store like any other. */
-import { createPrng } from '../../../src/base/prng.js';
-import { orderedStoreConformance } from '../../conformance/store/ordered-store.js';
+import { createPrng } from '../../../src/common/prng.js';
+import { orderedStoreConformance } from '../../storage/engine/conformance/ordered-store.js';
 import { createModelDisk, type Later, type ModelDiskOptions } from './model-disk.js';
 
 function conforms(name: string, later: Later, options: ModelDiskOptions = {}): void {

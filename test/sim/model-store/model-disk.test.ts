@@ -1,8 +1,8 @@
 /** What the model of LevelDB promises of crashes, power cuts and damage. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { createPrng } from '../../../src/base/prng.js';
-import type { OrderedStore } from '../../../src/machine/ports.js';
+import { createPrng } from '../../../src/common/prng.js';
+import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
 import { createModelDisk, type ModelDisk, type ModelDiskOptions } from './model-disk.js';
 
 const bytes = (text: string): Buffer => Buffer.from(text, 'latin1');

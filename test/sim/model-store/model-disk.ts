@@ -23,10 +23,10 @@
  * closed without a sync, and is safe when its table is written, which is when the log after it is
  * full or `settle` asks for it.
  */
-import { type ByteKey, toByteKey } from '../../../src/base/bytes.js';
-import type { Prng } from '../../../src/base/prng.js';
-import { StoreFailed, StoreOpenFailed } from '../../../src/engine/errors.js';
-import type { OrderedStore } from '../../../src/machine/ports.js';
+import { type ByteKey, toByteKey } from '../../../src/common/bytes.js';
+import type { Prng } from '../../../src/common/prng.js';
+import { StoreFailed, StoreOpenFailed } from '../../../src/storage/engine/errors.js';
+import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
 import { ModelStore } from './model-store.js';
 import { type Change, Rows } from './rows.js';
 

@@ -3,15 +3,15 @@
  * at some moment between call and answer; iterators and snapshots see the moment they began. A dead
  * handle never answers.
  */
-import { type ByteKey, ownCopy, toByteKey } from '../../../src/base/bytes.js';
-import { StoreFailed } from '../../../src/engine/errors.js';
+import { type ByteKey, ownCopy, toByteKey } from '../../../src/common/bytes.js';
+import { StoreFailed } from '../../../src/storage/engine/errors.js';
 import type {
   OrderedStore,
   StoreBatch,
   StoreIterator,
   StoreRange,
   StoreSnapshot,
-} from '../../../src/machine/ports.js';
+} from '../../../src/storage/engine/ordered-store.js';
 import type { ModelDisk, Until } from './model-disk.js';
 import { bytesOf, type Change, type Rows } from './rows.js';
 

@@ -2,7 +2,7 @@
  * The rows of the model store: a sorted map of byte strings whose readers each see the moment they
  * began. Keys are latin1 strings, whose order is that of their bytes.
  */
-import { type ByteKey, fromByteKey } from '../../../src/base/bytes.js';
+import { type ByteKey, fromByteKey } from '../../../src/common/bytes.js';
 
 export type Change = readonly [key: ByteKey, value: Buffer | null];
 

@@ -2,8 +2,8 @@
  * One connection of two simulated nodes. Envelopes go through the real codecs; the messages inside
  * them may be lost, doubled or delayed on their own, as the wire is told to.
  */
-import type { PeerMessage } from '../../../src/replica/ports.js';
-import { type CallFrame, decodeCalls, encodeCalls } from '../../../src/wire/call-codec.js';
+import type { PeerMessage } from '../../../src/raftstore/replica/ports.js';
+import { type CallFrame, decodeCalls, encodeCalls } from '../../../src/rpc/codec/call-codec.js';
 import {
   type AppendFrame,
   type ControlFrame,
@@ -12,7 +12,7 @@ import {
   encodeAppends,
   encodeControl,
   type Received,
-} from '../../../src/wire/peer-codec.js';
+} from '../../../src/rpc/codec/peer-codec.js';
 import type { StreamKind, Wire } from './network.js';
 import type { SimTransport } from './transport.js';
 

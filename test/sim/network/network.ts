@@ -4,7 +4,7 @@
  * breaks the connection. Beside that a wire may lose, double or reorder single messages inside the
  * envelopes, which is worse than any TCP connection and what Raft has to stand.
  */
-import type { NodeId } from '../../../src/base/ids.js';
+import type { NodeId } from '../../../src/common/ids.js';
 import type { Coverage } from '../coverage.js';
 import type { Chance } from '../world/chance.js';
 import type { Timeline } from '../world/timeline.js';

@@ -2,10 +2,10 @@
  * What a node's store cleans up behind collections that are gone, as its batches show it: a flush
  * puts a grave, slices take its elements away, the last one the grave.
  */
-import type { ByteKey } from '../../../src/base/bytes.js';
-import { PREFIX_BYTES, TABLE_CODES } from '../../../src/machine/store/keys.js';
-import { ShardRows } from '../../../src/machine/store/shard-rows.js';
-import type { ShardState } from '../../../src/machine/types.js';
+import type { ByteKey } from '../../../src/common/bytes.js';
+import type { ShardState } from '../../../src/kv/types.js';
+import { PREFIX_BYTES, TABLE_CODES } from '../../../src/storage/store/keys.js';
+import { ShardRows } from '../../../src/storage/store/shard-rows.js';
 import type { Coverage } from '../coverage.js';
 import type { Change } from '../model-store/rows.js';
 

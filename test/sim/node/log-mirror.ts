@@ -2,10 +2,10 @@
  * What every node's log holds of every group, as far as it was written and as far as it was told to
  * be durable: the ground on which the invariants of the log stand.
  */
-import { crc32 } from '../../../src/base/checksum.js';
-import type { GroupId, NodeId } from '../../../src/base/ids.js';
+import { crc32 } from '../../../src/common/checksum.js';
+import type { GroupId, NodeId } from '../../../src/common/ids.js';
 import type { HardState } from '../../../src/raft/types.js';
-import type { Log, LogEntry, LogRecord } from '../../../src/replica/ports.js';
+import type { Log, LogEntry, LogRecord } from '../../../src/raftstore/replica/ports.js';
 import type { Watcher } from './observer.js';
 
 export interface Held {

@@ -2,12 +2,12 @@
  * Looks on at every node of a simulated cluster, between the Raft cores, logs and machines and
  * those around them, and tells what it sees to the invariants. It changes nothing.
  */
-import { type GroupId, type NodeId, replicaId } from '../../../src/base/ids.js';
-import type { Host } from '../../../src/host/host.js';
-import type { AppliedEntry, CommittedEntry, Machine } from '../../../src/machine/types.js';
-import type { Witness } from '../../../src/node/environment.js';
+import { type GroupId, type NodeId, replicaId } from '../../../src/common/ids.js';
+import type { AppliedEntry, CommittedEntry, Machine } from '../../../src/kv/types.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
-import type { Log, LogRecord } from '../../../src/replica/ports.js';
+import type { Host } from '../../../src/raftstore/host.js';
+import type { Log, LogRecord } from '../../../src/raftstore/replica/ports.js';
+import type { Witness } from '../../../src/server/node/environment.js';
 import type { Coverage } from '../coverage.js';
 import type { Timeline } from '../world/timeline.js';
 import { type CleanUpStep, hasWiped } from './clean-up.js';

@@ -3,18 +3,19 @@
  * the other that runs the real node on it. What a process does when it cannot go on, and how long
  * its supervisor waits, is decided here.
  */
-import type { GrpcDoorOptions } from '../../../src/api/grpc/types.js';
-import { type GroupId, type NodeId, nodeId } from '../../../src/base/ids.js';
+
+import { type ErrorCode, RkvError, toRkvError } from '../../../src/common/errors.js';
+import { type GroupId, type NodeId, nodeId } from '../../../src/common/ids.js';
+import type { Logger } from '../../../src/common/logging/logger.js';
 import type { Options } from '../../../src/config/options.js';
-import type { Host } from '../../../src/host/host.js';
-import { type ErrorCode, RkvError, toRkvError } from '../../../src/kv/errors.js';
-import type { OrderedStore } from '../../../src/machine/ports.js';
-import type { ShardState } from '../../../src/machine/types.js';
-import type { Environment } from '../../../src/node/environment.js';
-import { startNode } from '../../../src/node/node.js';
-import type { JoinOptions, RunningNode } from '../../../src/node/types.js';
-import type { Logger } from '../../../src/observe/logger.js';
-import type { RestoredLog } from '../../../src/replica/ports.js';
+import type { ShardState } from '../../../src/kv/types.js';
+import type { Host } from '../../../src/raftstore/host.js';
+import type { RestoredLog } from '../../../src/raftstore/replica/ports.js';
+import type { GrpcDoorOptions } from '../../../src/server/grpc/types.js';
+import type { Environment } from '../../../src/server/node/environment.js';
+import { startNode } from '../../../src/server/node/node.js';
+import type { JoinOptions, RunningNode } from '../../../src/server/node/types.js';
+import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
 import type { Coverage } from '../coverage.js';
 import { SimDataDir } from '../disk/data-dir.js';
 import { Disk } from '../disk/disk.js';

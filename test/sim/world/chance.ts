@@ -1,5 +1,5 @@
 /** Everything that is drawn in a simulation comes from here: one seed, forked by purpose. */
-import { createPrng, type Prng } from '../../../src/base/prng.js';
+import { createPrng, type Prng } from '../../../src/common/prng.js';
 
 export class Chance implements Prng {
   readonly #prng: Prng;

@@ -4,8 +4,8 @@
  * effect, as if the power were gone between two of its instructions; one that is stopped gets
  * everything later.
  */
-import type { Clock, Timer } from '../../../src/base/clock.js';
-import type { EpochMs, MonoMs } from '../../../src/base/ids.js';
+import type { Clock, Timer } from '../../../src/common/clock.js';
+import type { EpochMs, MonoMs } from '../../../src/common/ids.js';
 import type { Owner, SimEvent, Timeline } from './timeline.js';
 
 /** What the hardware of a node shows its processes; survives them. */

@@ -2,7 +2,7 @@
  * The trace of a run: a hash over everything that happened, in order, so that two runs of a seed
  * can be compared with one number, and the last events in words for whoever has to look.
  */
-import { crc32 } from '../../../src/base/checksum.js';
+import { crc32 } from '../../../src/common/checksum.js';
 
 const KEPT = 256;
 

@@ -1,0 +1,160 @@
+/**
+ * The balancer's plan: steps, one at a time, each from what would be after the one before. Pure, so
+ * that what `--dry-run` shows is what would happen.
+ */
+import type { BalanceStep } from '../../common/balance.js';
+import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
+import { type ShardRecord, shardOf } from '../metadata/catalogue.js';
+import { byId } from '../metadata/result.js';
+import { Ground } from './ground.js';
+import { spreadLeaders } from './leaders.js';
+import { nextMerge } from './merges.js';
+import { nextReader } from './readers.js';
+import { spreadReplicas } from './replicas.js';
+import { type Sight, sizeOf } from './sight.js';
+import { nextSplit } from './splits.js';
+import type { Change, Reason } from './spread.js';
+
+const WHY = {
+  copy: { place: 'a replica to read from in each zone' },
+  split: { bytes: 'a large shard', load: 'a busy shard' },
+  merge: { bytes: 'small neighbours' },
+  lead: {
+    place: 'to a node that stays, in the preferred zone',
+    count: 'leaders by number',
+    bytes: 'leaders by size',
+    load: 'leaders by load',
+  },
+  move: {
+    place: 'replicas over zones',
+    count: 'replicas by number',
+    bytes: 'replicas by size',
+    load: 'replicas by load',
+  },
+} as const satisfies Record<BalanceStep['do'], Partial<Record<Reason, string>>>;
+
+const stepsOf = (kind: 'lead' | 'move', change: Change | null): readonly BalanceStep[] =>
+  change?.shifts.map(({ piece, to }) => ({
+    do: kind,
+    shard: piece.shard,
+    from: piece.node,
+    to,
+    why: WHY[kind][change.reason],
+  })) ?? [];
+
+/** Steps that belong together; none: nothing is to be done. Shards split before they move. */
+export function nextMoves(sight: Sight): readonly BalanceStep[] {
+  const split = nextSplit(sight);
+  if (split !== null) {
+    const { shard, at, reason } = split;
+    return [{ do: 'split', shard, at: at * SLOTS_PER_BUCKET, why: WHY.split[reason] }];
+  }
+  const moves = stepsOf('move', spreadReplicas(sight));
+  if (moves.length > 0) return moves;
+  const copy = nextReader(sight, new Ground(sight));
+  return copy === null ? [] : [{ do: 'copy', ...copy, why: WHY.copy.place }];
+}
+
+export const nextLeaders = (sight: Sight): readonly BalanceStep[] =>
+  stepsOf('lead', spreadLeaders(sight));
+
+/** Last of all: it is never urgent. */
+export function nextMerges(sight: Sight): readonly BalanceStep[] {
+  const merge = nextMerge(sight);
+  if (merge === null) return [];
+  const { source, target } = merge;
+  return [{ do: 'merge', shard: source.id, into: target.id, why: WHY.merge.bytes }];
+}
+
+/** What comes next, whatever it is. */
+export function nextSteps(sight: Sight): readonly BalanceStep[] {
+  for (const next of [nextMoves, nextLeaders, nextMerges]) {
+    const steps = next(sight);
+    if (steps.length > 0) return steps;
+  }
+  return [];
+}
+
+function changed(
+  shard: ShardRecord,
+  step: Exclude<BalanceStep, { readonly do: 'split' | 'merge' }>,
+): ShardRecord {
+  const { to } = step;
+  if (step.do === 'lead') return { ...shard, leaderWish: { node: to, by: 'balancer' } };
+  const replica = Math.max(...shard.members.map((member) => member.replica)) + 1;
+  if (step.do === 'copy') {
+    return { ...shard, members: [...shard.members, { replica, node: to, role: 'learner' }] };
+  }
+  const { from } = step;
+  const members = shard.members.map((member) =>
+    member.node === from ? { ...member, replica, node: to } : member,
+  );
+  const { leaderWish } = shard;
+  return { ...shard, members, leaderWish: leaderWish?.node === from ? null : leaderWish };
+}
+
+/** Each half has half of everything, as far as anybody can know. */
+function divided(sight: Sight, shard: ShardRecord, at: number): Sight {
+  const { catalogue } = sight;
+  const child = catalogue.nextShard;
+  const { bytes, load } = sizeOf(sight, shard.id);
+  const half = { bytes: Math.ceil(bytes / 2), load: Math.ceil(load / 2), halves: null };
+  const parent = { ...shard, range: { first: shard.range.first, last: at - 1 } };
+  const range = { first: at, last: shard.range.last };
+  const shards = byId(byId(catalogue.shards, parent), { ...shard, id: child, range });
+  const ownCuts = [...catalogue.ownCuts, at];
+  return {
+    ...sight,
+    catalogue: { ...catalogue, shards, nextShard: child + 1, ownCuts },
+    shards: new Map([...sight.shards, [shard.id, half], [child, half]]),
+  };
+}
+
+/** The target keeps its places, and has all that both had. */
+function joined(sight: Sight, source: ShardRecord, target: ShardRecord): Sight {
+  const { catalogue } = sight;
+  const [a, b] = [sizeOf(sight, source.id), sizeOf(sight, target.id)];
+  const size = { bytes: a.bytes + b.bytes, load: a.load + b.load, halves: null };
+  const range = {
+    first: Math.min(source.range.first, target.range.first),
+    last: Math.max(source.range.last, target.range.last),
+  };
+  const left = catalogue.shards.filter(({ id }) => id !== source.id);
+  return {
+    ...sight,
+    catalogue: { ...catalogue, shards: byId(left, { ...target, range }) },
+    shards: new Map([...sight.shards, [target.id, size]]),
+  };
+}
+
+/** As it will be when these are done. */
+export function whenDone(sight: Sight, steps: readonly BalanceStep[]): Sight {
+  let now = sight;
+  for (const step of steps) {
+    const shard = shardOf(now.catalogue, step.shard);
+    if (shard === undefined) continue;
+    if (step.do === 'split') now = divided(now, shard, step.at / SLOTS_PER_BUCKET);
+    else if (step.do === 'merge') {
+      const target = shardOf(now.catalogue, step.into);
+      if (target !== undefined) now = joined(now, shard, target);
+    } else {
+      const shards = byId(now.catalogue.shards, changed(shard, step));
+      now = { ...now, catalogue: { ...now.catalogue, shards } };
+    }
+  }
+  return now;
+}
+
+/** So many steps are shown at most. */
+const MOST_STEPS = 1_000;
+
+/** All that is to be done as things are, step by step: each takes a while to find. */
+export function* planAll(sight: Sight): Generator<BalanceStep> {
+  let now = sight;
+  for (let i = 0; i < MOST_STEPS; i++) {
+    const steps = nextSteps(now);
+    if (steps.length === 0) return;
+    yield* steps;
+    now = whenDone(now, steps);
+  }
+}

@@ -1,0 +1,51 @@
+/**
+ * Where replicas shall live: no two of a shard in one zone if there are others, and evenly. They
+ * stay where they are as long as a node is away: the cluster needs its hands for other things then,
+ * and what would be moved may be back in a moment. Pure.
+ */
+import type { ShardMember, ShardRecord } from '../metadata/catalogue.js';
+import { Ground } from './ground.js';
+import { homeOf, NOT_THERE } from './leaders.js';
+import { type Sight, sizeOf } from './sight.js';
+import { type Change, type Piece, spread } from './spread.js';
+
+function pieceOf(sight: Sight, ground: Ground, shard: ShardRecord, member: ShardMember): Piece {
+  const { node } = member;
+  const size = sizeOf(sight, shard.id);
+  const others = shard.members.filter((other) => other.node !== node);
+  const voters = others.filter(({ role }) => role === 'voter');
+  const isWhole = shard.members.every(
+    (one) => ground.isUp(one.node) && (one.role === 'voter' || !ground.votes(one.node)),
+  );
+  const stays = !isWhole || ground.isBusy(shard);
+  const shared = (there: number): number => {
+    const zone = ground.zoneOf(there);
+    return zone === null ? 0 : voters.filter(({ node }) => ground.zoneOf(node) === zone).length;
+  };
+  return {
+    shard: shard.id,
+    node,
+    ...size,
+    chosen: false,
+    // Who leads would have to hand over; a small one is copied sooner.
+    effort: size.bytes + (homeOf(shard) === node ? Number.MAX_SAFE_INTEGER / 4 : 0),
+    faultsAt(there) {
+      if (there === node) return ground.votes(node) ? shared(node) : NOT_THERE;
+      if (stays || others.some((other) => other.node === there)) return null;
+      return ground.takes(there, size.bytes) ? shared(there) : null;
+    },
+  };
+}
+
+export function spreadReplicas(sight: Sight): Change | null {
+  const ground = new Ground(sight);
+  const { counted } = ground;
+  if (!counted.every((id) => ground.isUp(id))) return null;
+  const pieces = sight.catalogue.shards.flatMap((shard) =>
+    shard.members
+      // A voter where none may be has to leave.
+      .filter(({ node, role }) => role === 'voter' && (ground.belongs(node) || !ground.votes(node)))
+      .map((member) => pieceOf(sight, ground, shard, member)),
+  );
+  return spread(pieces, counted);
+}

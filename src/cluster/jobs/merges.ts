@@ -1,0 +1,162 @@
+/**
+ * Merges as the catalogue decides them (DESIGN section 7, "Merge"). An attempt binds two
+ * neighbours; their leaders prepare it, and whether it comes to be is settled here, once: whoever
+ * asks later finds it settled. It is forgotten when the reports show that both have acted on it.
+ * Pure.
+ */
+import type { Pact } from '../../common/shard/descriptor.js';
+import { areNeighbours } from '../../common/shard/merge.js';
+import {
+  type Catalogue,
+  jobOf,
+  type MergeRecord,
+  type ShardFacts,
+  shardOf,
+  withJob,
+} from '../metadata/catalogue.js';
+import { changed, type MetaResult, unchanged } from '../metadata/result.js';
+import { reportShard } from '../metadata/shards.js';
+import { isOver, type JobRecord } from './job.js';
+
+/** Attempts of one job that may be given up before it is. */
+export const MOST_TRIES = 5;
+/** Shards that are part of others by now, and still known by name. */
+const REMEMBERED = 256;
+
+/** The attempt that binds a shard. */
+export const mergeOf = ({ merges }: Catalogue, shard: number): MergeRecord | undefined =>
+  merges.find(({ target, source }) => target === shard || source === shard);
+
+export function beginMerge(
+  catalogue: Catalogue,
+  job: JobRecord,
+  { target, source }: Pick<MergeRecord, 'target' | 'source'>,
+): Catalogue {
+  const attempt = catalogue.nextAttempt;
+  const merge: MergeRecord = {
+    attempt,
+    job: job.id,
+    tries: job.tries,
+    target,
+    source,
+    phase: 'prepare',
+    frozen: null,
+    why: null,
+  };
+  return { ...catalogue, merges: [...catalogue.merges, merge], nextAttempt: attempt + 1 };
+}
+
+function settle(
+  catalogue: Catalogue,
+  attempt: number,
+  outcome: Partial<MergeRecord> & Pick<MergeRecord, 'phase'>,
+): Catalogue {
+  const merges = catalogue.merges.map((merge) =>
+    merge.attempt === attempt && merge.phase === 'prepare' ? { ...merge, ...outcome } : merge,
+  );
+  return { ...catalogue, merges };
+}
+
+const isOpen = ({ merges }: Catalogue, attempt: number): boolean =>
+  merges.some((merge) => merge.attempt === attempt && merge.phase === 'prepare');
+
+export function abortMerge(catalogue: Catalogue, attempt: number, why: string): MetaResult {
+  if (!isOpen(catalogue, attempt)) return unchanged(catalogue);
+  return changed(settle(catalogue, attempt, { phase: 'abort', why }));
+}
+
+/** `source`: as it froze; every replica of it holds that freeze. The target is known to be held. */
+export function commitMerge(catalogue: Catalogue, attempt: number, source: ShardFacts): MetaResult {
+  const merge = catalogue.merges.find((one) => one.attempt === attempt);
+  const target = merge && shardOf(catalogue, merge.target);
+  if (merge?.phase !== 'prepare' || merge.source !== source.id) return unchanged(catalogue);
+  if (target === undefined) return unchanged(catalogue);
+  if (!isBound(target.pact, 'held', attempt)) {
+    // Only a catalogue that was recovered can be behind what it had decided.
+    return isPast(target, attempt)
+      ? abortMerge(catalogue, attempt, 'the target was let go')
+      : unchanged(catalogue);
+  }
+  if (!isBound(source.pact, 'frozen', attempt)) return unchanged(catalogue);
+  const why = obstacle(target, source);
+  if (why !== null) return abortMerge(catalogue, attempt, why);
+  const known = reportShard(catalogue, source).catalogue;
+  return changed(settle(known, attempt, { phase: 'commit', frozen: source }));
+}
+
+const isBound = (pact: Pact, kind: Pact['kind'], attempt: number): boolean =>
+  pact.kind === kind && pact.attempt === attempt;
+
+/** What bound them could not see of each other: a change decided just before. */
+function obstacle(target: ShardFacts, source: ShardFacts): string | null {
+  if (!areNeighbours(target.range, source.range)) return 'they are no neighbours any more';
+  const places = ({ members }: ShardFacts): string =>
+    members
+      .map(({ node, role }) => `${node} ${role}`)
+      .sort()
+      .join();
+  return places(target) === places(source) ? null : 'their replicas are on different nodes';
+}
+
+/** No entry of this attempt can do anything to the shard any more. */
+const isPast = (shard: ShardFacts | undefined, attempt: number): boolean =>
+  shard === undefined || (shard.pact.kind === 'none' && shard.pact.attempt >= attempt);
+
+/**
+ * A catalogue that was recovered may have forgotten what binds two shards: it goes on from where
+ * they stand. It gives out no attempt that one of them has heard of: that shard would neither merge
+ * by it nor be split.
+ */
+function recall(catalogue: Catalogue): Catalogue {
+  let { merges, nextAttempt } = catalogue;
+  for (const { id, pact } of catalogue.shards) {
+    nextAttempt = Math.max(nextAttempt, pact.attempt + 1);
+    if (pact.kind === 'none' || merges.some(({ attempt }) => attempt === pact.attempt)) continue;
+    const { attempt, partner } = pact;
+    const [target, source] = pact.kind === 'held' ? [id, partner] : [partner, id];
+    const none = { job: 0, tries: 0, frozen: null, why: null };
+    merges = [...merges, { attempt, target, source, phase: 'prepare', ...none }];
+  }
+  const knew = merges === catalogue.merges && nextAttempt === catalogue.nextAttempt;
+  return knew ? catalogue : { ...catalogue, merges, nextAttempt };
+}
+
+/** Attempts that both shards have acted on are none any more. */
+export function clearMerges(catalogue: Catalogue): Catalogue {
+  let now = recall(catalogue);
+  for (const merge of now.merges) {
+    const { attempt, target, source, phase } = merge;
+    if (!isPast(shardOf(now, target), attempt)) continue;
+    // Taken over, as a catalogue that was recovered did not know.
+    if (phase === 'prepare' && shardOf(now, source) !== undefined) continue;
+    if (phase === 'abort' && !isPast(shardOf(now, source), attempt)) continue;
+    now = { ...now, merges: now.merges.filter((one) => one !== merge) };
+    now = phase === 'abort' ? givenUp(now, merge) : done(now, merge);
+  }
+  return now;
+}
+
+function done(catalogue: Catalogue, merge: MergeRecord): Catalogue {
+  const { attempt, target, source, frozen } = merge;
+  const replicas = frozen?.members.map(({ replica }) => replica) ?? [];
+  const merged = [...catalogue.merged, { shard: source, into: target, attempt, replicas }];
+  return {
+    ...catalogue,
+    shards: catalogue.shards.filter(({ id }) => id !== source),
+    merged: merged.slice(-REMEMBERED),
+  };
+}
+
+/** Its job tries again, some times. */
+function givenUp(catalogue: Catalogue, merge: MergeRecord): Catalogue {
+  const job = jobOf(catalogue, merge.job);
+  if (job === undefined || isOver(job)) return catalogue;
+  const tries = job.tries + 1;
+  const why = merge.why ?? 'given up';
+  const error = `${tries} attempts were given up, the last one because ${why}`;
+  const next: JobRecord =
+    tries >= MOST_TRIES
+      ? { ...job, tries, state: 'failed', step: 'failed', error }
+      : { ...job, tries, step: `tries again: ${why}` };
+  return withJob(catalogue, next);
+}

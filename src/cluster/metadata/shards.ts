@@ -1,0 +1,80 @@
+/**
+ * Shards in the catalogue: a copy of what their own logs decided, put together bucket by bucket,
+ * the larger range epoch wins. Pure.
+ */
+import type { BucketRange, Pact } from '../../common/shard/descriptor.js';
+import {
+  type Catalogue,
+  type LeaderWish,
+  type ShardFacts,
+  type ShardRecord,
+  shardOf,
+  withShard,
+} from './catalogue.js';
+import { byId, changed, type MetaResult, refuse, unchanged } from './result.js';
+
+/** Along a shard's log its pacts only go up in this number. */
+const pactStep = ({ kind, attempt }: Pact): number => 2 * attempt - (kind === 'none' ? 0 : 1);
+
+type Epochs = Pick<ShardFacts, 'rangeEpoch' | 'membersEpoch'>;
+
+/** Whether range and members are those of the report, or newer. */
+export const isAsNew = (known: Epochs, report: Epochs): boolean =>
+  known.rangeEpoch >= report.rangeEpoch && known.membersEpoch >= report.membersEpoch;
+
+/** Whether the catalogue shows what this report says, or newer. */
+export const isShown = (known: ShardFacts | undefined, report: ShardFacts): boolean =>
+  known !== undefined && isAsNew(known, report) && pactStep(known.pact) >= pactStep(report.pact);
+
+export function reportShard(catalogue: Catalogue, report: ShardFacts): MetaResult {
+  const known = shardOf(catalogue, report.id);
+  if (isShown(known, report)) return unchanged(catalogue);
+  const others = catalogue.shards.filter((other) => other.id !== report.id);
+  // A leader that slept through a split or merge tells of buckets that others own by now.
+  const range = others.reduce<BucketRange | null>(
+    (rest, other) => (other.rangeEpoch >= report.rangeEpoch ? without(rest, other.range) : rest),
+    report.range,
+  );
+  if (range === null) return unchanged(catalogue);
+  const wish = known?.leaderWish ?? null;
+  const shard: ShardRecord = {
+    ...report,
+    range,
+    leaderWish: wish !== null && hasVoter(report, wish.node) ? wish : null,
+    wanted: known?.wanted ?? null,
+    cut: known?.cut ?? null,
+  };
+  const left = others.flatMap((other): ShardRecord[] => {
+    if (other.rangeEpoch >= report.rangeEpoch) return [other];
+    const rest = without(other.range, range);
+    if (rest === null) return [];
+    return [rest === other.range ? other : { ...other, range: rest }];
+  });
+  const nextShard = Math.max(catalogue.nextShard, report.id + 1);
+  return changed({ ...catalogue, shards: byId(left, shard), nextShard });
+}
+
+/**
+ * What a range keeps when another takes some of its buckets: the part before them, or else the part
+ * behind; null when nothing is left. What lies on the far side has an owner that will tell.
+ */
+function without(range: BucketRange | null, taken: BucketRange): BucketRange | null {
+  if (range === null || range.last < taken.first || taken.last < range.first) return range;
+  if (range.first < taken.first) return { first: range.first, last: taken.first - 1 };
+  if (range.last > taken.last) return { first: taken.last + 1, last: range.last };
+  return null;
+}
+
+export function wishLeader(catalogue: Catalogue, id: number, wish: LeaderWish | null): MetaResult {
+  const shard = shardOf(catalogue, id);
+  if (shard === undefined) return refuse(catalogue, 'NOT_FOUND', `there is no shard ${id}`);
+  if (wish !== null && !hasVoter(shard, wish.node)) {
+    return refuse(catalogue, 'CONFLICT', `node ${wish.node} holds no voter of shard ${id}`);
+  }
+  const { leaderWish } = shard;
+  if (leaderWish?.node === wish?.node && leaderWish?.by === wish?.by) return unchanged(catalogue);
+  return changed(withShard(catalogue, { ...shard, leaderWish: wish }));
+}
+
+const hasVoter = ({ members }: ShardFacts, node: number): boolean =>
+  members.some((member) => member.node === node && member.role === 'voter');

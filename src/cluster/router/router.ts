@@ -1,0 +1,153 @@
+/**
+ * From a checked request to its answer: slot → shard → here or there, taken apart by shard when it
+ * has several keys, and put together again by the catalogue's rules. Several shards: each part is
+ * linearizable, the whole is no snapshot and not atomic (DESIGN section 8).
+ */
+
+import { rowOf } from '../../common/commands/route.js';
+import type { CommandRow } from '../../common/commands/row.js';
+import { RkvError } from '../../common/errors.js';
+import type { MonoMs } from '../../common/ids.js';
+import { bucketOf } from '../../common/shard/slot.js';
+import { Turnstile, type TurnstileLimits } from '../../common/turnstile.js';
+import { Attempt, type AttemptParts, type AttemptRequest } from './attempt.js';
+import { type Each, gather, piecesOf } from './gather.js';
+import { type Part, partsOf, partsOfPart, whole } from './parts.js';
+import type { RouterPorts } from './ports.js';
+import { Relays } from './relays.js';
+import { OwnSessions } from './sessions.js';
+import type { RoutedAnswer, RoutedRequest, Router } from './types.js';
+
+/**
+ * Scans put together at once: each holds a page of every shard, more than anything else that waits
+ * here. Two keep this thread busy; with eight, pages live long enough to be taken for old by the
+ * collector, memory grows four times as fast, and a third of the puts go through.
+ */
+const SCANS: TurnstileLimits = { atOnce: 2, waiting: 1024 };
+/** A retry comes when something changed since the last try, or after this long. */
+const RETRY_MS = 25;
+
+export function createRouter(ports: RouterPorts): Router {
+  const sessions = new OwnSessions(() => ports.newSession());
+  const scans = new Turnstile(() => ports.monotonic(), SCANS);
+  let waiting: Attempt[] = [];
+  let armed = false;
+  let changes = 0;
+
+  const runWaiting = (): void => {
+    const attempts = waiting;
+    waiting = [];
+    for (const attempt of attempts) attempt.run();
+  };
+  const arm = (): void => {
+    if (armed) return;
+    armed = true;
+    ports.after(RETRY_MS, () => {
+      armed = false;
+      runWaiting();
+    });
+  };
+  ports.onChange(() => {
+    changes++;
+    if (waiting.length > 0) ports.endOfTurn(runWaiting);
+  });
+  const parts: AttemptParts = {
+    ports,
+    sessions,
+    relays: new Relays(ports),
+    changes: () => changes,
+    retry: (attempt, since) => {
+      waiting.push(attempt);
+      // The news of a new leader may overtake the refusal of the old one.
+      if (since === changes) arm();
+      else ports.endOfTurn(runWaiting);
+    },
+  };
+
+  const attempt: Try = (request, row, part, done, onCut = never) =>
+    new Attempt(parts, attemptOf(ports, request, row, part, { done, onCut })).run();
+
+  return {
+    execute(request, done) {
+      const { command } = request;
+      const row = rowOf(command);
+      if (row.routing === 'one') {
+        attempt(request, row, whole(bucketOf(command.args[0] as Uint8Array), command), done);
+        return;
+      }
+      const split = partsOf(ports, row, request);
+      const only = split[0];
+      if (only === undefined) {
+        done(new RkvError('NO_LEADER', 'there is no routing table yet', { hint: 'rkv status' }));
+        return;
+      }
+      const each: Each = (part, answer, onCut) => attempt(request, row, part, answer, onCut);
+      if (split.length === 1 && row.routing !== 'shards') {
+        attempt(request, row, only, done, (cut) =>
+          gather(request, row, { pieces: cut, atOnce: cut.length }, each, done),
+        );
+      } else {
+        const work = (ended: (answer: RoutedAnswer) => void): void =>
+          gather(request, row, piecesOf(row, split), each, ended);
+        if (row.reads === 'range') inTurn(scans, request.deadline, done, work);
+        else work(done);
+      }
+    },
+  };
+}
+
+/** Runs `work` when its turn comes; its answer makes room for the next. */
+function inTurn(
+  turnstile: Turnstile,
+  deadline: MonoMs,
+  done: (answer: RoutedAnswer) => void,
+  work: (done: (answer: RoutedAnswer) => void) => void,
+): void {
+  const entered = turnstile.add({
+    deadline,
+    enter: () =>
+      work((answer) => {
+        turnstile.leave();
+        done(answer);
+      }),
+    refuse: () => done(new RkvError('TIMEOUT', 'the scan waited until its deadline')),
+  });
+  if (!entered) done(new RkvError('OVERLOADED', 'too many scans wait already'));
+}
+
+const never = (): void => {
+  throw new Error('a command of one shard is not taken apart');
+};
+
+type Try = (
+  request: RoutedRequest,
+  row: CommandRow,
+  part: Part,
+  done: (answer: RoutedAnswer) => void,
+  onCut?: (parts: readonly Part[]) => void,
+) => void;
+
+function attemptOf(
+  ports: RouterPorts,
+  { stamp, read, deadline }: RoutedRequest,
+  row: CommandRow,
+  part: Part,
+  answer: Pick<AttemptRequest, 'done' | 'onCut'>,
+): AttemptRequest {
+  const { bucket, others, command, before = null } = part;
+  const { access, routing } = row;
+  const mayBeCut = routing === 'keys' || routing === 'shards';
+  return {
+    bucket,
+    others,
+    command,
+    access,
+    whole: routing === 'shards',
+    stamp: before?.stamp ?? stamp,
+    before,
+    read,
+    deadline,
+    cut: mayBeCut ? () => partsOfPart(ports, row, part) : null,
+    ...answer,
+  };
+}

@@ -1,0 +1,29 @@
+/** What a reply weighs: in memory until it is sent, on its way, and kept for a retry. */
+import { unreachable } from './assert.js';
+import type { Reply } from './reply.js';
+
+/** What an item takes on its way besides its bytes, at most: kind, length, revision, deadline. */
+export const ITEM_BYTES = 32;
+
+/** Bytes of keys and values in a reply, and `itemBytes` for each item of a list. */
+export function replyBytes(reply: Reply, itemBytes: number): number {
+  switch (reply.kind) {
+    case 'null':
+    case 'integer':
+    case 'applied':
+    case 'failed':
+      return 0;
+    case 'bytes':
+      return reply.bytes.length;
+    case 'item':
+      return reply.value.length;
+    case 'written':
+      return reply.previous === null ? 0 : reply.previous.length;
+    case 'list':
+      return reply.items.reduce((sum, one) => sum + itemBytes + replyBytes(one, itemBytes), 0);
+    case 'page':
+      return reply.items.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+    default:
+      return unreachable(reply);
+  }
+}

@@ -1,0 +1,32 @@
+/** Expiry of fields that a leader has found (`machine/due-hashes`): apply looks at each again. */
+import { assert } from '../../common/assert.js';
+import { contains } from '../../common/shard/descriptor.js';
+import { Hash } from '../collections/hash.js';
+import type { Want } from '../types.js';
+import type { PayloadOf } from './evaluated.js';
+import type { Shard } from './write.js';
+
+/**
+ * Each field goes only if the very deadline named still stands and has passed in cluster time. The
+ * bound of the hash rises only if no field has got a deadline since it was read.
+ */
+export function applyExpireFields(
+  { rows, range }: Shard,
+  payload: PayloadOf<'expireFields'>,
+  places: readonly Want[],
+): void {
+  assert(places.length === payload.hashes.length, 'a place for each hash');
+  payload.hashes.forEach(({ generation, seen, next, fields }, i) => {
+    const place = places[i] as Want;
+    if (!contains(range, place.bucket)) return;
+    const header = rows.header(place);
+    if (header?.generation !== generation) return;
+    const hash = Hash.open(rows, place);
+    if (hash === null) return;
+    for (const { field, deadline } of fields) {
+      if (deadline <= rows.time && hash.timed(field)?.deadline === deadline) hash.delete(field);
+    }
+    if (hash.dueRevision === seen) hash.setWake(next);
+    hash.commit();
+  });
+}

@@ -1,0 +1,35 @@
+/**
+ * A transaction: nothing runs if a watched key has another revision; else every command runs in
+ * order and sees what the ones before it did. One that fails does not stop the others, as in Redis.
+ */
+import type { Reply } from '../../common/reply.js';
+import type { Call } from '../apply/call.js';
+import { MAX_SEEN_BYTES } from '../apply/effort.js';
+import type { VisibleRows } from '../apply/visible-rows.js';
+import type { Place } from '../types.js';
+import { failed, NULL } from './replies.js';
+import type { Handler } from './table.js';
+
+const TOO_LARGE = failed('REPLY_TOO_LARGE');
+const TOO_MUCH = failed('TOO_LARGE');
+
+export function execWith(handlerOf: (call: Call) => Handler): Handler {
+  return (rows: VisibleRows, call: Call): Reply => {
+    const { inner, watched } = call;
+    if (inner === undefined || watched === undefined) return failed('SYNTAX');
+    const changed = watched.some(({ revision }, i) => {
+      return rows.mark(call.wants[i] as Place) !== revision;
+    });
+    if (changed) return NULL;
+    rows.readAtApply();
+    const before = rows.effort.seenBytes;
+    const answer = (one: Call): Reply => {
+      if (rows.effort.seenBytes - before > MAX_SEEN_BYTES) return TOO_MUCH;
+      const reply = handlerOf(one)(rows, one);
+      // What a write has done cannot be taken back; it has asked before, if its answer matters.
+      return rows.effort.tell(reply) || one.row.access === 'write' ? reply : TOO_LARGE;
+    };
+    const items = rows.together(inner.length, () => inner.map(answer));
+    return { kind: 'list', items };
+  };
+}

@@ -1,0 +1,255 @@
+/**
+ * The state machine of one replica, behind replica/: `prefetch` brings rows into memory, `apply`
+ * runs an entry on them, synchronously and deterministically, `read` answers from what is applied.
+ * Same entries, same rows, same replies on every replica; the descriptor's applied index, revision
+ * counter, cluster time and session horizon change with the rows, in one batch.
+ */
+import { assert, must, unreachable } from '../common/assert.js';
+import { fromByteKey } from '../common/bytes.js';
+import type { EpochMs, GroupId, LogIndex, MonoMs } from '../common/ids.js';
+import type { Command } from '../common/request.js';
+import { isDue, planMerge, planPact, type TakeoverOrder } from '../common/shard/merge.js';
+import { planSplit, type SplitOrder } from '../common/shard/split.js';
+import type { Due, EntryPayload } from '../rpc/codec/entry/types.js';
+import { MAX_MADE_BYTES, MAX_SEEN_BYTES } from './apply/effort.js';
+import { applyEffects, applyExpire } from './apply/evaluated.js';
+import { applyExpireFields } from './apply/expire-fields.js';
+import { isFrozenFor, outcomesBehind } from './apply/frozen.js';
+import { type Prepared, prepareEntry, wantsOf } from './apply/prepare.js';
+import { VisibleRows } from './apply/visible-rows.js';
+import { applyWrite, type Shard } from './apply/write.js';
+import { dueHashes } from './due-hashes.js';
+import { Reader } from './reader.js';
+import type { ScanLimits } from './scan.js';
+import { SESSION_LIMITS, type SessionLimits, Sessions } from './sessions/sessions.js';
+import type {
+  AppliedEntry,
+  CommittedEntry,
+  Machine,
+  MetaRunner,
+  Outcome,
+  Place,
+  ReadResult,
+  ShardState,
+} from './types.js';
+
+export interface MachineOptions {
+  readonly state: ShardState;
+  /** Of the meta group's machine alone. */
+  readonly meta?: MetaRunner;
+  readonly scan?: ScanLimits;
+  /** Part of the replicated rules: the same on every replica. For tests of the bounds. */
+  readonly sessions?: SessionLimits;
+  /** The machines of other shards on this node, for the one that is taken over. */
+  readonly partner?: (group: GroupId) => Machine | undefined;
+}
+
+/** One page of one shard: fits a peer's message, and no longer than a turn may take. */
+export const SCAN_LIMITS: ScanLimits = { maxKeys: 1000, maxBytes: 1024 * 1024, budgetMs: 5 };
+
+const NO_OUTCOMES: readonly Outcome[] = [];
+
+/** Loads the sessions; the machine then stands at `state.descriptor.applied`. */
+export async function createMachine(options: MachineOptions): Promise<ShardMachine> {
+  const sessions = await Sessions.open(options.state, options.sessions ?? SESSION_LIMITS);
+  return new ShardMachine(options, sessions);
+}
+
+export class ShardMachine implements Machine {
+  readonly state: ShardState;
+  readonly sessions: Sessions;
+  readonly #options: MachineOptions;
+  readonly #meta: MetaRunner | null;
+  readonly #partner: (group: GroupId) => Machine | undefined;
+  readonly #rows: VisibleRows;
+  readonly #reader: Reader;
+  /** Prefetched and not yet applied. */
+  readonly #prepared = new Map<LogIndex, Prepared>();
+
+  constructor(options: MachineOptions, sessions: Sessions) {
+    this.#options = options;
+    this.state = options.state;
+    this.sessions = sessions;
+    this.#meta = options.meta ?? null;
+    this.#partner = options.partner ?? (() => undefined);
+    this.#rows = new VisibleRows(options.state);
+    this.#reader = new Reader(options.state, this.#rows, options.scan ?? SCAN_LIMITS, () =>
+      this.#maybeEndRun('read'),
+    );
+  }
+
+  get clusterTime(): EpochMs {
+    return this.#rows.time;
+  }
+
+  /** Throws UnknownEntry, or RkvError CORRUPT, when the entry cannot be read. */
+  prefetch(entry: CommittedEntry): Promise<void> | undefined {
+    const prepared = prepareEntry(entry);
+    this.#prepared.set(entry.index, prepared);
+    const wants = wantsOf(prepared, this.state.descriptor.range);
+    if (wants.length === 0) return undefined;
+    // A few bytes of the log may ask for gigabytes; of that much only one command looks at more.
+    const looksAtMany = prepared.calls.some((call) => call !== null && call.wants.length > 1);
+    return this.state.load(wants, looksAtMany ? MAX_SEEN_BYTES : MAX_MADE_BYTES);
+  }
+
+  apply(entry: CommittedEntry): AppliedEntry {
+    const { applied } = this.state.descriptor;
+    assert(entry.index === applied.index + 1, 'entries are applied one after the other');
+    assert(entry.term >= applied.term, 'terms never go back along a log');
+    const prepared = this.#prepared.get(entry.index) ?? prepareEntry(entry);
+    this.#prepared.delete(entry.index);
+    const { payload } = prepared;
+    if (isFrozenFor(this.state.descriptor, payload)) return this.#applyNothing(entry, payload);
+    if (payload !== null && payload.kind !== 'config') {
+      this.#rows.advance(payload.stamp);
+      this.sessions.advance(this.#rows.time);
+    }
+    this.#rows.beginEntry(prepared.wholes);
+    const result = this.#applyPayload(entry, prepared);
+    this.state.update({
+      applied: { index: entry.index, term: entry.term },
+      revision: this.#rows.revision,
+      clusterTime: this.#rows.time,
+      sessionHorizon: this.sessions.horizon,
+    });
+    this.#maybeEndRun();
+    return result;
+  }
+
+  #applyNothing({ index, term }: CommittedEntry, payload: EntryPayload | null): AppliedEntry {
+    this.state.update({ applied: { index, term } });
+    this.#maybeEndRun();
+    const outcomes = outcomesBehind(payload);
+    return payload?.kind === 'digest'
+      ? { outcomes, payload, digest: this.state.digest() }
+      : { outcomes, payload };
+  }
+
+  read(
+    command: Command,
+    now: EpochMs,
+    settled: boolean,
+    deadline?: MonoMs,
+  ): ReadResult | Promise<ReadResult> {
+    return this.#reader.read(command, now, settled, deadline);
+  }
+
+  async due(now: EpochMs, count: number): Promise<EntryPayload | null> {
+    if (this.state.descriptor.pact.kind === 'frozen') return null;
+    const next = this.state.nextDeadline();
+    if (next === null || next > now) return null;
+    const rows = await this.state.due(now, count);
+    if (rows.length === 0) return null;
+    // Headers tell what is due, the key or fields of it; apply wants them next.
+    await this.state.load(rows.map(({ place }) => ({ ...place, need: 'header' })));
+    const due: Due[] = [];
+    const wakes: Place[] = [];
+    let keysFirst = false;
+    for (const { place } of rows) {
+      const header = this.state.header(place);
+      if (!header) continue;
+      const { deadline } = header;
+      // Also where a field had been due before: apply finds no fields in a hash that is dead.
+      if (deadline !== null && deadline <= now) {
+        keysFirst ||= wakes.length === 0;
+        due.push({ database: place.database, key: fromByteKey(place.key), deadline });
+      } else wakes.push(place);
+    }
+    this.#maybeEndRun('read');
+    // What has waited longest goes first, or keys could keep fields waiting for ever.
+    if (keysFirst) return { kind: 'expire', stamp: now, due };
+    const hashes = await dueHashes(this.state, wakes, now, count);
+    this.#maybeEndRun('read');
+    if (hashes.length > 0) return { kind: 'expireFields', stamp: now, hashes };
+    return due.length === 0 ? null : { kind: 'expire', stamp: now, due };
+  }
+
+  #applyPayload(entry: CommittedEntry, { payload, calls, places }: Prepared): AppliedEntry {
+    if (payload === null) return { outcomes: NO_OUTCOMES, payload };
+    const shard: Shard = {
+      rows: this.#rows,
+      sessions: this.sessions,
+      range: this.state.descriptor.range,
+      rangeEpoch: this.state.descriptor.rangeEpoch,
+    };
+    switch (payload.kind) {
+      case 'commands': {
+        const outcomes = payload.commands.map((write, i) =>
+          applyWrite(shard, calls[i] ?? null, write),
+        );
+        return { outcomes, payload };
+      }
+      case 'effects':
+        return { outcomes: [applyEffects(shard, payload, places, entry.term)], payload };
+      case 'expire':
+        applyExpire(shard, payload, places);
+        return { outcomes: NO_OUTCOMES, payload };
+      case 'expireFields':
+        applyExpireFields(shard, payload, places);
+        return { outcomes: NO_OUTCOMES, payload };
+      case 'split':
+        return { outcomes: NO_OUTCOMES, payload, ...this.#split(payload.order) };
+      case 'pact': {
+        const { index, term } = entry;
+        const change = planPact(this.state.descriptor, payload.order, { index, term });
+        if (change !== null) this.state.update(change);
+        return { outcomes: NO_OUTCOMES, payload };
+      }
+      case 'takeover':
+        return { outcomes: NO_OUTCOMES, payload, ...this.#takeOver(payload.order) };
+      case 'digest':
+        return { outcomes: NO_OUTCOMES, payload, digest: this.state.digest() };
+      case 'time':
+      case 'config':
+        return { outcomes: NO_OUTCOMES, payload };
+      case 'meta': {
+        const meta = must(this.#meta, 'the runner of the meta group');
+        const context = { time: this.#rows.time, index: entry.index, state: this.state };
+        const replies = payload.commands.map((command) => meta.apply(command, context));
+        return { outcomes: NO_OUTCOMES, payload, meta: replies };
+      }
+      default:
+        return unreachable(payload);
+    }
+  }
+
+  /** The child goes on from here: revisions, time, and what it knows of its buckets' requests. */
+  #split(order: SplitOrder): Pick<AppliedEntry, 'split'> {
+    const { state, sessions } = this;
+    const plan = planSplit(state.descriptor, order);
+    if (plan === null) return {};
+    const child = {
+      ...plan.child,
+      revision: this.#rows.revision,
+      clusterTime: this.#rows.time,
+      sessionHorizon: sessions.horizon,
+    };
+    sessions.beforeSplit(order.at);
+    const rows = state.split(plan.parent, child);
+    // Reading back what is known here would keep the child's callers waiting.
+    const machine =
+      rows && new ShardMachine({ ...this.#options, state: rows }, sessions.heir(rows, order.at));
+    sessions.afterSplit(order.at);
+    return { split: { child, machine } };
+  }
+
+  /** All that the frozen neighbour was goes on here: rows, revisions, time, answered requests. */
+  #takeOver(order: TakeoverOrder): Pick<AppliedEntry, 'merge'> {
+    const { state, sessions } = this;
+    if (!isDue(state.descriptor, order)) return {};
+    const partner = must(this.#partner(order.source), 'the source of a merge, frozen on this node');
+    const source = { ...partner.state.descriptor };
+    const merged = must(planMerge(state.descriptor, source, order), 'a takeover that is due');
+    sessions.beforeMerge(partner.sessions);
+    state.merge(order.source, merged);
+    this.#rows.goOnFrom(merged);
+    sessions.afterMerge(partner.sessions, this.#rows.time);
+    return { merge: { order, source } };
+  }
+
+  /** Rows stay pinned for entries that were prefetched and wait. */
+  #maybeEndRun(after?: 'read'): void {
+    if (this.#prepared.size === 0) this.state.endRun(after);
+  }
+}

@@ -1,0 +1,238 @@
+/**
+ * A page of a walk over a shard's keys: bucket by bucket, in byte order inside a bucket, from a
+ * place on (`kv/catalog/walk`). For SCAN, whose cursors must mean the same on every node and in
+ * every split of the shards: what they name is a bucket and a key of it, never anything of ours.
+ */
+import { must } from '../common/assert.js';
+import { asBuffer, EMPTY_BYTES, toByteKey } from '../common/bytes.js';
+import { bytesOption, integerOption } from '../common/commands/grammar.js';
+import { parseInteger } from '../common/commands/integer.js';
+import {
+  decodePosition,
+  encodePosition,
+  keyHash,
+  type WalkPosition,
+} from '../common/commands/walk.js';
+import type { MonoMs } from '../common/ids.js';
+import type { PageItem, Reply } from '../common/reply.js';
+import type { Command } from '../common/request.js';
+import { type BucketRange, contains } from '../common/shard/descriptor.js';
+import { BUCKETS, slotOf } from '../common/shard/slot.js';
+import type { Call } from './apply/call.js';
+import type { VisibleRows } from './apply/visible-rows.js';
+import type { ReadTime } from './read-time.js';
+import { larger, prefixEnd, type ScanLimits } from './scan.js';
+import type { ReadResult, ScanPage, ShardState } from './types.js';
+import { typeNamed } from './value-type.js';
+
+/** Keys read at once when a hash is looked for, or when some are skipped. */
+const SEARCH_PAGE = 1000;
+/** The first key mostly lives. */
+const FIRST_PAGE = 4;
+/** A random key is one of so many first ones of its bucket. */
+const RANDOM_REACH = 4096;
+
+const MOVED: ReadResult = { kind: 'moved' };
+const NEEDS_TIME: ReadResult = { kind: 'needs-time' };
+
+export interface Walk {
+  readonly database: number;
+  readonly position: WalkPosition;
+  /** Of the last key seen, when it is not known itself; 0: none. */
+  readonly hash: number;
+  /** Keys looked at on this page. */
+  readonly count: number;
+  /** Null: any type; a number no row has: none. */
+  readonly type: number | null;
+  /** What the keys begin with; others are not looked at. */
+  readonly prefix: Uint8Array;
+  /** Null: any slot. Else the page ends with its bucket. */
+  readonly slot: number | null;
+  readonly limits: ScanLimits;
+}
+
+const NO_TYPE = -1;
+
+/** The walk of a call that a door has checked. */
+export function walkOf({ command, options }: Call, limits: ScanLimits): Walk {
+  const type = bytesOption(options, 'TYPE');
+  return {
+    database: command.database,
+    position: must(decodePosition(command.args[0] as Uint8Array), 'a position'),
+    hash: integerOption(options, 'HASH') ?? 0,
+    count: Math.min(integerOption(options, 'LIMIT') ?? limits.maxKeys, limits.maxKeys),
+    type: type === undefined ? null : (typeNamed(toByteKey(type)) ?? NO_TYPE),
+    prefix: bytesOption(options, 'PREFIX') ?? EMPTY_BYTES,
+    slot: integerOption(options, 'SLOT') ?? null,
+    limits,
+  };
+}
+
+const owns = (state: ShardState, bucket: number): boolean =>
+  contains(state.descriptor.range, bucket);
+
+const NO_MORE: ScanPage = { items: [], done: true };
+
+/** Keys of one bucket behind `after`, without values. */
+async function pageOf(
+  state: ShardState,
+  { database, limits }: Pick<Walk, 'database' | 'limits'>,
+  { bucket, after }: WalkPosition,
+  count: number,
+  deadline: MonoMs | undefined,
+  prefix: Uint8Array = EMPTY_BYTES,
+): Promise<ScanPage> {
+  const next = after === null ? EMPTY_BYTES : Buffer.concat([asBuffer(after), Buffer.of(0)]);
+  const from = larger(next, prefix);
+  const to = prefixEnd(prefix);
+  if (to !== null && Buffer.compare(from, to) >= 0) return NO_MORE;
+  return state.scan({
+    database,
+    buckets: { first: bucket, last: bucket },
+    from,
+    to,
+    reverse: false,
+    count,
+    bytes: limits.maxBytes,
+    budgetMs: limits.budgetMs,
+    keysOnly: true,
+    ...(deadline === undefined ? {} : { deadline }),
+  });
+}
+
+/** Where a page that is not done goes on. */
+const lastOf = (page: ScanPage): Uint8Array =>
+  page.resume ?? must(page.items[page.items.length - 1], 'a page that goes on has a key').key;
+
+/** The place behind the key with this hash; the bucket's beginning when it is gone. */
+async function behindHash(state: ShardState, walk: Walk, time: ReadTime): Promise<WalkPosition> {
+  const { bucket } = walk.position;
+  let at = walk.position;
+  while (owns(state, bucket) && state.keysIn(bucket, walk.database) > 0) {
+    const page = await pageOf(state, walk, at, SEARCH_PAGE, time.deadline);
+    const found = page.items.find(({ key }) => keyHash(key) === walk.hash);
+    if (found !== undefined) return { bucket, after: found.key };
+    if (page.done) break;
+    at = { bucket, after: lastOf(page) };
+  }
+  return walk.position;
+}
+
+/** As `Machine.read`; `next` of the page is a place, null behind the last bucket of all. */
+export async function walk(
+  state: ShardState,
+  rows: VisibleRows,
+  wanted: Walk,
+  time: ReadTime,
+): Promise<ReadResult> {
+  const { hash, position, count, type, prefix, slot } = wanted;
+  if (!owns(state, position.bucket)) return MOVED;
+  let at: WalkPosition =
+    hash !== 0 && position.after === null ? await behindHash(state, wanted, time) : position;
+  const items: PageItem[] = [];
+  let left = count;
+  while (left > 0 && at.bucket < BUCKETS) {
+    const { bucket } = at;
+    if (!owns(state, bucket)) {
+      // Another shard's, or one that left while we read: what is found so far stands.
+      if (bucket === position.bucket) return MOVED;
+      break;
+    }
+    if (state.keysIn(bucket, wanted.database) > 0) {
+      const page = await pageOf(state, wanted, at, left, time.deadline, prefix);
+      left -= page.items.length;
+      for (const { key, header } of page.items) {
+        const { deadline, revision } = header;
+        if (rows.isDead(header)) continue;
+        if (!time.settled && deadline !== null && deadline <= time.now) return NEEDS_TIME;
+        if (type !== null && header.type !== type) continue;
+        if (slot !== null && slotOf(key) !== slot) continue;
+        items.push({ key, value: EMPTY_BYTES, revision, expiresAt: deadline });
+      }
+      if (!page.done) {
+        at = { bucket, after: lastOf(page) };
+        break;
+      }
+    }
+    at = { bucket: bucket + 1, after: null };
+    if (slot !== null) return { kind: 'reply', reply: { kind: 'page', items, next: null } };
+  }
+  const next = at.bucket < BUCKETS ? encodePosition(at) : null;
+  return { kind: 'reply', reply: { kind: 'page', items, next } };
+}
+
+/** A random key of these buckets. */
+interface Draw {
+  readonly command: Command;
+  readonly buckets: BucketRange;
+  readonly limits: ScanLimits;
+}
+
+const GOLDEN = 0x9e3779b97f4a7c15n;
+
+/** Which key of the shard a seed picks: bucket and how many of its keys come before. */
+function pick(
+  state: ShardState,
+  database: number,
+  { first, last }: BucketRange,
+  seed: bigint,
+): { bucket: number; skip: number } {
+  const { keys } = state.counts(database, { first, last });
+  let at = Number((BigInt.asUintN(64, seed * GOLDEN) >> 11n) % BigInt(keys));
+  for (let bucket = first; bucket <= last; bucket++) {
+    const here = state.keysIn(bucket, database);
+    if (at < here) return { bucket, skip: at % RANDOM_REACH };
+    at -= here;
+  }
+  return { bucket: first, skip: 0 };
+}
+
+/**
+ * A list of how many keys these buckets have and the key that the seed picks among them, null when
+ * there is none: odds by the buckets' counts, then one of the first keys of the bucket. An expired
+ * key gives way to the next.
+ */
+export async function randomKey(
+  state: ShardState,
+  rows: VisibleRows,
+  { command, buckets, limits }: Draw,
+  time: ReadTime,
+): Promise<ReadResult> {
+  const { database, args } = command;
+  const { keys } = state.counts(database, buckets);
+  const answer = (key: Reply): ReadResult => ({
+    kind: 'reply',
+    reply: { kind: 'list', items: [{ kind: 'integer', value: BigInt(keys) }, key] },
+  });
+  if (keys === 0) return answer({ kind: 'null' });
+  const seed = parseInteger(args[0] as Uint8Array) ?? 0n;
+  const { bucket, skip } = pick(state, database, buckets, seed);
+  const wanted = { database, limits };
+  let at: WalkPosition = { bucket, after: null };
+  let left = skip;
+  while (left > 0) {
+    const page = await pageOf(state, wanted, at, Math.min(left, SEARCH_PAGE), time.deadline);
+    if (page.done) break;
+    left -= page.items.length;
+    at = { bucket, after: lastOf(page) };
+  }
+  const { first, last } = buckets;
+  const count = last - first + 1;
+  for (let i = 0; i <= count; i++) {
+    let pageKeys = FIRST_PAGE;
+    while (state.keysIn(at.bucket, database) > 0) {
+      const page = await pageOf(state, wanted, at, pageKeys, time.deadline);
+      for (const { key, header } of page.items) {
+        const { deadline } = header;
+        if (rows.isDead(header)) continue;
+        if (!time.settled && deadline !== null && deadline <= time.now) return NEEDS_TIME;
+        return answer({ kind: 'bytes', bytes: key });
+      }
+      if (page.done) break;
+      at = { bucket: at.bucket, after: lastOf(page) };
+      pageKeys = SEARCH_PAGE;
+    }
+    at = { bucket: first + ((at.bucket - first + 1) % count), after: null };
+  }
+  return answer({ kind: 'null' });
+}

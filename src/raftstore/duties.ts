@@ -1,0 +1,164 @@
+/**
+ * What a node does for its groups by itself, on the ticker: it watches whether its disk is fit to
+ * lead, has digests compared where it leads, and sends leaders back to their place.
+ */
+import type { GroupId, LogIndex, MonoMs, NodeId, ReplicaId } from '../common/ids.js';
+import { Digests } from './digests.js';
+import type { Host } from './host.js';
+import { Leadership } from './leadership.js';
+import type { Replica } from './replica/replica.js';
+import type { DigestReport, HostParts, SpaceLevel } from './types.js';
+
+const LEADERSHIP_EVERY_MS = 500;
+
+export class Duties {
+  readonly digests = new Digests();
+  readonly #host: Host;
+  readonly #parts: HostParts;
+  readonly #leadership = new Leadership();
+  readonly #digestAt = new Map<GroupId, LogIndex>();
+  #digestDue: MonoMs;
+  #leadershipDue: MonoMs;
+  #diskHangs = false;
+  /** The node is stopping: it takes nothing back. */
+  handingOver = false;
+  #space: SpaceLevel = 'ok';
+
+  constructor(host: Host, parts: HostParts) {
+    this.#host = host;
+    this.#parts = parts;
+    const now = parts.clock.monotonic();
+    this.#digestDue = (now + parts.limits.digestEveryMs) as MonoMs;
+    this.#leadershipDue = now;
+  }
+
+  /** Below the reserve of free space this node leads nothing it can hand over. */
+  setSpace(level: SpaceLevel): void {
+    this.#space = level;
+    const low = this.spaceLow;
+    this.#parts.state.setSpaceLow(low);
+    this.#parts.log.setSpaceLow(low);
+  }
+
+  /** Whether this node may be given leadership. */
+  get fit(): boolean {
+    return this.mayLead && !this.spaceLow;
+  }
+
+  /** Whether a sound replica here may lead, if only until another takes over. */
+  get mayLead(): boolean {
+    return !this.#diskHangs && !this.handingOver;
+  }
+
+  get diskHangs(): boolean {
+    return this.#diskHangs;
+  }
+
+  get spaceLow(): boolean {
+    return this.#space !== 'ok';
+  }
+
+  get takesAppends(): boolean {
+    return this.#space !== 'critical';
+  }
+
+  onTick(): void {
+    const now = this.#parts.clock.monotonic();
+    this.#watchDisk();
+    this.#host.expiry.onTick();
+    if (now >= this.#digestDue) {
+      this.#digestDue = (now + this.#parts.limits.digestEveryMs) as MonoMs;
+      this.#proposeDigests();
+    }
+    if (now >= this.#leadershipDue) {
+      this.#leadershipDue = (now + LEADERSHIP_EVERY_MS) as MonoMs;
+      this.#returnLeaders(now);
+    }
+    this.#host.fencing.onTick();
+  }
+
+  /**
+   * A frame that takes longer than an election timeout: heartbeats would flow, writes would not.
+   */
+  #watchDisk(): void {
+    const hangs = this.#parts.log.frameAgeMs() > this.#parts.limits.electionMs;
+    if (hangs === this.#diskHangs) return;
+    this.#diskHangs = hangs;
+    this.#parts.say(hangs ? 'the disk hangs: handing leadership over' : 'the disk answers again');
+    this.#judgeFitness();
+  }
+
+  #judgeFitness(): void {
+    for (const [group, replica] of this.#host.replicas) {
+      if (replica.stopped || replica.fenced) continue;
+      replica.core.setMayLead(this.mayLead);
+      this.#host.wake(group);
+    }
+  }
+
+  #proposeDigests(): void {
+    for (const [group, replica] of this.#host.replicas) {
+      if (!replica.leads) continue;
+      const { applied } = replica;
+      if (applied <= (this.#digestAt.get(group) ?? 0)) continue;
+      // The entry itself moves the index by one: nothing new after it means nothing to compare.
+      this.#digestAt.set(group, (applied + 1) as LogIndex);
+      replica.queue({ kind: 'digest', stamp: this.#host.clusterClock.now() });
+    }
+  }
+
+  onOwnDigest(group: GroupId, index: LogIndex, digest: string): void {
+    const replica = this.#host.replicas.get(group);
+    if (replica === undefined) return;
+    const report: DigestReport = { group, replica: replica.self, index, digest };
+    this.onDigestReport(report);
+    const leader = this.#host.leaders.of(group);
+    if (leader !== null && leader !== this.#host.node)
+      this.#parts.peers.reportDigest(leader, report);
+  }
+
+  onDigestReport(report: DigestReport): void {
+    const replica = this.#host.replicas.get(report.group);
+    if (replica === undefined || replica.machine === null) return;
+    const voters = replica.descriptor.members.filter((member) => member.role === 'voter');
+    const differing = this.digests.onReport(
+      report,
+      voters.map((member) => member.replica),
+    );
+    if (!replica.leads) return;
+    for (const other of differing) this.#onDiffers(replica, other, report.index);
+  }
+
+  #onDiffers(leader: Replica, replica: ReplicaId, index: LogIndex): void {
+    const reason = `its digest at index ${index} differs from the majority's`;
+    const node = leader.where.nodeOf(replica);
+    if (replica === leader.self) this.#host.fencing.fence(leader.group, reason);
+    else if (node !== null) this.#parts.peers.fence(node, leader.group, replica, reason);
+  }
+
+  #returnLeaders(now: MonoMs): void {
+    for (const [group, replica] of this.#host.replicas) {
+      if (!replica.leads || replica.machine === null) continue;
+      const to = this.#leadership.next(
+        replica.descriptor,
+        replica.view(),
+        this.#host.node,
+        this.spaceLow ? this.#otherThanMe(replica) : this.#host.wishes.leader(group),
+        (node) => this.#host.beats.takesLead(node),
+        now,
+      );
+      if (to === null) continue;
+      replica.core.transferLeader(to);
+      this.#host.wake(group);
+    }
+  }
+
+  /** A node short of space would rather have any other lead. */
+  #otherThanMe(replica: Replica): NodeId | null {
+    const others = replica.descriptor.members.filter(
+      ({ role, node }) =>
+        role === 'voter' && node !== this.#host.node && this.#host.beats.takesLead(node),
+    );
+    return others[0]?.node ?? this.#host.wishes.leader(replica.group);
+  }
+}

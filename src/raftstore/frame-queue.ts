@@ -1,0 +1,36 @@
+/** Records of all groups on their way to the log: what one turn owes it becomes one frame. */
+import type { Log, LogRecord } from './replica/ports.js';
+
+interface QueuedRecords {
+  readonly records: readonly LogRecord[];
+  readonly onDurable: () => void;
+}
+
+export class FrameQueue {
+  readonly #log: Log;
+  #queued: QueuedRecords[] = [];
+  #sync = false;
+
+  constructor(log: Log) {
+    this.#log = log;
+  }
+
+  add(records: readonly LogRecord[], sync: boolean, onDurable: () => void): void {
+    this.#queued.push({ records, onDurable });
+    this.#sync ||= sync;
+  }
+
+  /** All of it as one unit: one frame, one sync. */
+  flush(): void {
+    if (this.#queued.length === 0) return;
+    const queued = this.#queued;
+    const sync = this.#sync;
+    this.#queued = [];
+    this.#sync = false;
+    const records: LogRecord[] = [];
+    for (const item of queued) for (const record of item.records) records.push(record);
+    this.#log.write(records, sync, () => {
+      for (const item of queued) item.onDurable();
+    });
+  }
+}

@@ -1,0 +1,58 @@
+/**
+ * Works towards the wishes of the catalogue: where a group is led here, its replicas come to live
+ * where they shall. One change at a time, each proposed only when the one before is applied; what
+ * becomes of a proposal shows in the descriptor, so nothing has to be remembered.
+ */
+import { META_GROUP, type MonoMs } from '../common/ids.js';
+import type { Host } from './host.js';
+import type { Replica } from './replica/replica.js';
+import { nextStep, type Placement } from './steps.js';
+import type { HostParts } from './types.js';
+
+/** While nothing is to be done; else it looks with every tick. */
+const EVERY_MS = 200;
+
+export class Reconciler {
+  readonly #host: Host;
+  readonly #parts: HostParts;
+  #due: MonoMs;
+
+  constructor(host: Host, parts: HostParts) {
+    this.#host = host;
+    this.#parts = parts;
+    this.#due = parts.clock.monotonic();
+  }
+
+  /** There may be something new to do. */
+  onNews(): void {
+    this.#due = this.#parts.clock.monotonic();
+  }
+
+  onTick(): void {
+    const now = this.#parts.clock.monotonic();
+    if (now < this.#due) return;
+    let busy = false;
+    for (const replica of this.#host.replicas.values()) {
+      if (!replica.leads || replica.silent) continue;
+      const wanted = this.#host.wishes.members(replica.group);
+      if (wanted === null) continue;
+      this.#workOn(replica, wanted);
+      // Where the meta group shall live is always said.
+      busy ||= replica.group !== META_GROUP;
+    }
+    this.#due = (busy ? now : now + EVERY_MS) as MonoMs;
+  }
+
+  #workOn(replica: Replica, wanted: readonly Placement[]): void {
+    const { group, descriptor } = replica;
+    const step = nextStep(wanted, {
+      descriptor,
+      progress: replica.view().progress,
+      alive: (node) => this.#host.beats.alive(node),
+    });
+    if (step === null) return;
+    const { change, placed } = step;
+    const proposal = this.#host.changeMembers(group, change, placed);
+    if (proposal.ok) this.#parts.say('members change', { group, change, placed });
+  }
+}

@@ -1,0 +1,17 @@
+/** Entries that concern the node as a whole: others of its replicas have a part in them. */
+import type { Descriptor } from '../../common/shard/descriptor.js';
+import { isSplit, isTakeover } from '../../rpc/codec/entry/codec.js';
+import type { ApplierHost } from './applier.js';
+import type { ReplicaHost } from './types.js';
+
+export const gatesOf = (
+  host: Pick<ReplicaHost, 'beforeSplit' | 'mustWait'>,
+  descriptor: () => Descriptor,
+): Pick<ApplierHost, 'before' | 'mustWait'> => ({
+  mustWait: (entry) =>
+    entry.kind === 'normal' && isTakeover(entry.bytes) && host.mustWait(descriptor(), entry),
+  before: (entry) =>
+    entry.kind === 'normal' && isSplit(entry.bytes)
+      ? host.beforeSplit(descriptor(), entry)
+      : undefined,
+});

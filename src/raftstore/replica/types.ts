@@ -1,0 +1,138 @@
+/** What a replica answers its callers, and what it needs from the host around it. */
+
+import type { RouteAnswer } from '../../common/forward.js';
+import type {
+  Epoch,
+  EpochMs,
+  GroupId,
+  LogIndex,
+  MonoMs,
+  NodeId,
+  ReplicaId,
+} from '../../common/ids.js';
+import type { Assurance, Command, ShardWrite } from '../../common/request.js';
+import type { Descriptor, Member } from '../../common/shard/descriptor.js';
+import type { AppliedMerge } from '../../common/shard/merge.js';
+import type { AppliedSplit, CommittedEntry, Machine } from '../../kv/types.js';
+import type { LogFloor, Message, Raft, SoftState } from '../../raft/types.js';
+import type { LogRecord } from './ports.js';
+import type { ReadLog, RecentLog } from './shipping.js';
+
+/** Never `unreachable`: the replica is here. */
+export type ShardAnswer = Exclude<RouteAnswer, { readonly kind: 'unreachable' }>;
+
+export type Answer = (answer: ShardAnswer) => void;
+
+export interface PendingWrite {
+  readonly write: ShardWrite;
+  readonly deadline: MonoMs;
+  readonly done: Answer;
+}
+
+export interface PendingRead {
+  readonly command: Command;
+  readonly mode: Assurance;
+  /** Of a command of all keys: refused once the shard has others than its sender believes. */
+  readonly rangeEpoch?: Epoch;
+  readonly deadline: MonoMs;
+  /** Until when it may wait for its turn, if another replica can be asked afterwards. */
+  readonly waitUntil?: MonoMs;
+  readonly done: Answer;
+}
+
+/** A command of the meta group: opaque here, answered by its runner's bytes. */
+export interface PendingMeta {
+  readonly command: Uint8Array;
+  readonly deadline: MonoMs;
+  readonly done: (answer: MetaAnswer) => void;
+}
+
+export type MetaAnswer =
+  | { readonly kind: 'reply'; readonly reply: Uint8Array }
+  | { readonly kind: 'not-leader' | 'dropped' | 'late' };
+
+/** When the replicas of a node may ask for read indexes. */
+export interface ReadPace {
+  /** If not, the group is woken when it may. */
+  mayAsk(group: GroupId): boolean;
+  /** A round of so many reads begins; the number that is returned ends it. */
+  begin(reads: number): number;
+  end(batch: number): void;
+}
+
+/** The host's side of a replica: one turn for all groups, one log, one transport. */
+export interface ReplicaHost {
+  monotonic(): MonoMs;
+  clusterNow(): EpochMs;
+  /** What the time may turn out to be: from here a time to live counts. */
+  clusterLatest(): EpochMs;
+  /** An entry applied here carries this time: the cluster clock is never behind it. */
+  atLeast(time: EpochMs): void;
+  /** What every node of the cluster speaks. */
+  clusterVersion(): number;
+  /** False until enough clocks were heard: nothing is stamped before. */
+  clockTrusted(): boolean;
+  /** The replica has something to do at the end of this turn. */
+  wake(group: GroupId): void;
+  /** A group that may have rested does so no longer: ticks come at their full rate again. */
+  stir(): void;
+  /** Every tick that is due was given; after a pause of the process it comes later. */
+  onTime(): boolean;
+  /** Free disk space is below the reserve: what makes data grow is refused. */
+  spaceLow(): boolean;
+  readonly readPace: ReadPace;
+  /** True while a frame is being written and little has gathered: proposals had better wait. */
+  logBusy(): boolean;
+  /** Up to where the log has let go of the group's entries. */
+  logFloor(group: GroupId): LogFloor | null;
+  write(records: readonly LogRecord[], sync: boolean, onDurable: () => void): void;
+  send(group: GroupId, to: NodeId, message: Message, payloads: readonly Uint8Array[]): void;
+  onSoftState(group: GroupId, soft: SoftState): void;
+  /** Whether this node leads anything now. */
+  mayLead(): boolean;
+  /** The entry splits a shard: what the node must have done before it is applied. */
+  beforeSplit(parent: Descriptor, entry: CommittedEntry): Promise<void> | undefined;
+  onSplit(group: GroupId, split: AppliedSplit): void;
+  /** The entry takes a neighbour over that does not stand at its freeze here yet. */
+  mustWait(target: Descriptor, entry: CommittedEntry): boolean;
+  onMerge(group: GroupId, merge: AppliedMerge): void;
+  /** A merge has bound the shard, or let it go. */
+  onPact(group: GroupId): void;
+  /** Keys that were due are gone. */
+  onExpired(group: GroupId): void;
+  /** A change of members is applied; `before`: who they were. */
+  onMembers(group: GroupId, before: readonly Member[]): void;
+  /** A follower needs this replica's state, streamed. */
+  sendSnapshot(group: GroupId, to: ReplicaId): void;
+  /** This replica's digest at an index, for the leader. */
+  onDigest(group: GroupId, index: LogIndex, digest: string): void;
+  onFatal(group: GroupId, error: unknown): void;
+}
+
+export interface ReplicaLimits {
+  readonly maxBatchCommands: number;
+  readonly maxBatchBytes: number;
+  /** Entries of a group without their majority, beyond which writes gather for the next. */
+  readonly maxEntriesInFlight: number;
+  readonly maxWaitingRequests: number;
+  readonly maxWaitingBytes: number;
+  readonly maxReadRounds: number;
+  /** Of entries held in memory until they are applied; beyond it they come from the log again. */
+  readonly maxUnappliedBytes: number;
+  /** A run of apply ends after this many commands or this much time. */
+  readonly runCommands: number;
+  readonly runMs: number;
+}
+
+export interface ReplicaParts {
+  readonly group: GroupId;
+  readonly self: ReplicaId;
+  readonly core: Raft;
+  /** Null: an empty replica; a snapshot brings one. */
+  readonly machine: Machine | null;
+  readonly host: ReplicaHost;
+  readonly limits: ReplicaLimits;
+  readonly readLog: ReadLog;
+  readonly recentLog: RecentLog;
+  readonly saturated: () => boolean;
+}

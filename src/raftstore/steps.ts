@@ -1,0 +1,99 @@
+/**
+ * The next change on the way from the members a shard has to where its replicas shall live. Pure,
+ * and a function of what the shard's own log has decided: whoever leads it goes on where the leader
+ * before was, and what is done already is not done again.
+ *
+ * 1. Who is missing is added, as a learner.
+ * 2. When all who shall vote have caught up, one joint change promotes them and makes learners of
+ *    all who shall not: at no moment are there fewer voters than before or after.
+ * 3. Learners that nobody wants are removed.
+ */
+import type { NodeId, ReplicaId } from '../common/ids.js';
+import type { Descriptor, MemberRole } from '../common/shard/descriptor.js';
+import type { Placed } from '../common/shard/members.js';
+import { isJoint } from '../common/shard/split.js';
+import type { ConfigChange, ConfigStep, RaftView } from '../raft/types.js';
+
+export interface Placement {
+  readonly node: NodeId;
+  readonly role: MemberRole;
+}
+
+export interface Situation {
+  readonly descriptor: Pick<Descriptor, 'members' | 'nextReplica' | 'autoLeave'>;
+  readonly progress: RaftView['progress'];
+  readonly alive: (node: NodeId) => boolean;
+}
+
+export interface Step {
+  readonly change: ConfigChange;
+  readonly placed: readonly Placed[];
+}
+
+/** Null: nothing is to be done, or not now. */
+export function nextStep(wanted: readonly Placement[], situation: Situation): Step | null {
+  if (isJoint(situation.descriptor)) {
+    return situation.descriptor.autoLeave ? null : { change: { kind: 'leave' }, placed: [] };
+  }
+  if (!wanted.some(({ role }) => role === 'voter')) return null;
+  return add(wanted, situation) ?? swap(wanted, situation) ?? remove(wanted, situation);
+}
+
+const changeOf = (steps: readonly ConfigStep[], placed: readonly Placed[] = []): Step => ({
+  change: { kind: 'change', steps, autoLeave: true },
+  placed,
+});
+
+function add(wanted: readonly Placement[], { descriptor, alive }: Situation): Step | null {
+  const { members, nextReplica } = descriptor;
+  const placed = wanted
+    .filter(({ node }) => alive(node) && !members.some((member) => member.node === node))
+    .map(({ node }, i): Placed => ({ node, replica: (nextReplica + i) as ReplicaId }));
+  if (placed.length === 0) return null;
+  const steps = placed.map(({ replica }): ConfigStep => ({ op: 'add-learner', replica }));
+  return changeOf(steps, placed);
+}
+
+/** Of voters: how many of them may still fail. */
+const spare = (voters: readonly ReplicaId[], live: ReadonlySet<ReplicaId>): number =>
+  voters.filter((replica) => live.has(replica)).length - (Math.floor(voters.length / 2) + 1);
+
+function swap(
+  wanted: readonly Placement[],
+  { descriptor, progress, alive }: Situation,
+): Step | null {
+  const { members } = descriptor;
+  const shallVote = (node: NodeId): boolean =>
+    wanted.some((place) => place.node === node && place.role === 'voter');
+  const now = members.filter(({ role }) => role === 'voter').map(({ replica }) => replica);
+  const then = members.filter(({ node }) => shallVote(node)).map(({ replica }) => replica);
+  const promoted = then.filter((replica) => !now.includes(replica));
+  const demoted = now.filter((replica) => !then.includes(replica));
+  if (promoted.length + demoted.length === 0) return null;
+  if (then.length < wanted.filter(({ role }) => role === 'voter').length) return null;
+  const live = new Set<ReplicaId>();
+  for (const { replica, state, active } of progress) {
+    // What the progress of a group at rest says is old; the node's own beats go on.
+    const isHeard = members.some((member) => member.replica === replica && alive(member.node));
+    if (state === 'replicate' && active && isHeard) live.add(replica);
+  }
+  if (!promoted.every((replica) => live.has(replica))) return null;
+  const left = spare(then, live);
+  const whole = then.every((replica) => live.has(replica));
+  if (!whole && (left < 0 || left < spare(now, live))) return null;
+  return changeOf([
+    ...promoted.map((replica): ConfigStep => ({ op: 'add-voter', replica })),
+    ...demoted.map((replica): ConfigStep => ({ op: 'add-learner', replica })),
+  ]);
+}
+
+/** Not before everybody votes who shall: a learner that was a voter is a copy more until then. */
+function remove(wanted: readonly Placement[], { descriptor: { members } }: Situation): Step | null {
+  const votes = (node: NodeId): boolean =>
+    members.some((member) => member.node === node && member.role === 'voter');
+  if (!wanted.every(({ node, role }) => role !== 'voter' || votes(node))) return null;
+  const steps = members
+    .filter(({ node, role }) => role === 'learner' && !wanted.some((place) => place.node === node))
+    .map(({ replica }): ConfigStep => ({ op: 'remove', replica }));
+  return steps.length === 0 ? null : changeOf(steps);
+}

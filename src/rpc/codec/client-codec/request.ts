@@ -1,0 +1,220 @@
+/**
+ * `ClientFrame` of proto/kv.proto ⇄ domain types, by hand: this and the answer's codec run once per
+ * request on both sides, and generated code would make every field twice.
+ */
+
+import { ARGUMENT_OVERHEAD_BYTES } from '../../../common/commands/grammar.js';
+import type { EpochMs } from '../../../common/ids.js';
+import { MAX_REQUEST_BYTES } from '../../../common/limits.js';
+import { type Command, LINEARIZABLE, type ReadMode } from '../../../common/request.js';
+import { ProtoReader } from '../proto/reader.js';
+import {
+  bytesField,
+  ProtoWriter,
+  sizeOfBytes,
+  sizeOfNumber,
+  sizeOfVarint,
+  varintField,
+} from '../proto/writer.js';
+import { WireError } from '../wire-error.js';
+
+export const SESSION_BYTES = 16;
+
+/** A request as it lies on the wire; `sequence` 0: without a session. */
+export interface WireRequest {
+  readonly id: number;
+  readonly command: Command;
+  readonly sequence: number;
+  readonly mark: number;
+  readonly firstAttempt: EpochMs;
+  /** 0: the node's default. */
+  readonly timeoutMs: number;
+  readonly read: ReadMode;
+}
+
+/** A part of a frame's requests. */
+export interface FrameSlice {
+  /** Latin1, 16 characters; empty: no session. */
+  readonly session: string;
+  /** The arguments are views of the frame. */
+  readonly requests: readonly WireRequest[];
+}
+
+/** So many, empty ones, are a whole request; one more is enough for the gate to refuse it. */
+const MAX_ARGS = MAX_REQUEST_BYTES / ARGUMENT_OVERHEAD_BYTES;
+/** A slice ends behind the request that reaches it: arguments cost time as requests do. */
+const SLICE_BYTES = 256 * 1024;
+
+const FOLLOWER: ReadMode = { kind: 'follower' };
+const LEASE: ReadMode = { kind: 'lease' };
+
+const READ_NUMBERS = { linearizable: 0, follower: 1, lease: 2, stale: 3 } as const;
+
+const SESSION = bytesField(1);
+const REQUEST = bytesField(2);
+
+const ID = varintField(1);
+const COMMAND = varintField(2);
+const DATABASE = varintField(3);
+const ARG = bytesField(4);
+const SEQUENCE = varintField(5);
+const MARK = varintField(6);
+const FIRST_ATTEMPT = varintField(7);
+const TIMEOUT = varintField(8);
+const READ = varintField(9);
+const STALENESS = varintField(10);
+
+const staleness = (read: ReadMode): number => (read.kind === 'stale' ? read.maxStalenessMs : 0);
+
+/** Bytes of the request's own message, without what wraps it in a frame. */
+export function sizeOfRequest(request: WireRequest): number {
+  const { command, read } = request;
+  let size =
+    sizeOfNumber(request.id) +
+    sizeOfNumber(command.code) +
+    sizeOfNumber(command.database) +
+    sizeOfNumber(request.timeoutMs) +
+    sizeOfNumber(READ_NUMBERS[read.kind]) +
+    sizeOfNumber(staleness(read));
+  if (request.sequence !== 0) {
+    size +=
+      sizeOfNumber(request.sequence) +
+      sizeOfNumber(request.mark) +
+      sizeOfNumber(request.firstAttempt);
+  }
+  for (const arg of command.args) size += sizeOfBytes(arg.length);
+  return size;
+}
+
+function writeRequest(writer: ProtoWriter, request: WireRequest): void {
+  const { command, read } = request;
+  writer.number(ID, request.id);
+  writer.number(COMMAND, command.code);
+  writer.number(DATABASE, command.database);
+  for (const arg of command.args) writer.bytes(ARG, arg);
+  if (request.sequence !== 0) {
+    writer.number(SEQUENCE, request.sequence);
+    writer.number(MARK, request.mark);
+    writer.number(FIRST_ATTEMPT, request.firstAttempt);
+  }
+  writer.number(TIMEOUT, request.timeoutMs);
+  writer.number(READ, READ_NUMBERS[read.kind]);
+  writer.number(STALENESS, staleness(read));
+}
+
+export function encodeClientFrame(session: string, requests: readonly WireRequest[]): Buffer {
+  let size = session === '' ? 0 : sizeOfBytes(session.length);
+  const sizes = new Array<number>(requests.length);
+  for (let i = 0; i < requests.length; i++) {
+    const own = sizeOfRequest(requests[i] as WireRequest);
+    sizes[i] = own;
+    size += 1 + sizeOfVarint(own) + own;
+  }
+  const writer = new ProtoWriter(size);
+  if (session !== '') writer.latin1(SESSION, session);
+  for (let i = 0; i < requests.length; i++) {
+    writer.tag(REQUEST);
+    writer.varint(sizes[i] as number);
+    writeRequest(writer, requests[i] as WireRequest);
+  }
+  return writer.finish();
+}
+
+function readModeOf(kind: number, maxStalenessMs: number): ReadMode {
+  switch (kind) {
+    case 0:
+      return LINEARIZABLE;
+    case 1:
+      return FOLLOWER;
+    case 2:
+      return LEASE;
+    case 3:
+      return { kind: 'stale', maxStalenessMs };
+    default:
+      throw new WireError('no such read mode');
+  }
+}
+
+function readRequest(reader: ProtoReader): WireRequest {
+  const args: Uint8Array[] = [];
+  let id = 0;
+  let code = 0;
+  let database = 0;
+  let sequence = 0;
+  let mark = 0;
+  let firstAttempt = 0;
+  let timeoutMs = 0;
+  let read = 0;
+  let maxStalenessMs = 0;
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    if (tag === ARG) {
+      if (args.length <= MAX_ARGS) args.push(reader.bytes());
+      else reader.skip(tag);
+    } else if (tag === ID) id = reader.varint();
+    else if (tag === COMMAND) code = reader.uint32();
+    else if (tag === DATABASE) database = reader.uint32();
+    else if (tag === SEQUENCE) sequence = reader.varint();
+    else if (tag === MARK) mark = reader.varint();
+    else if (tag === FIRST_ATTEMPT) firstAttempt = reader.varint();
+    else if (tag === TIMEOUT) timeoutMs = reader.uint32();
+    else if (tag === READ) read = reader.uint32();
+    else if (tag === STALENESS) maxStalenessMs = reader.uint32();
+    else reader.skip(tag);
+  }
+  return {
+    id,
+    command: { code, database, args },
+    sequence,
+    mark,
+    firstAttempt: firstAttempt as EpochMs,
+    timeoutMs,
+    read: readModeOf(read, maxStalenessMs),
+  };
+}
+
+/** Writers put it first; a frame that begins otherwise is looked through for it. */
+function findSession(reader: ProtoReader): string {
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    if (tag === SESSION) {
+      const session = reader.latin1();
+      if (session.length !== SESSION_BYTES) throw new WireError('a session has 16 bytes');
+      return session;
+    }
+    reader.skip(tag);
+  }
+  return '';
+}
+
+/** Reads a frame slice by slice: what takes a moment to send can be a million requests. */
+export class ClientFrameReader {
+  readonly #reader: ProtoReader;
+  #session: string | null = null;
+
+  constructor(bytes: Uint8Array) {
+    this.#reader = new ProtoReader(bytes);
+  }
+
+  get atEnd(): boolean {
+    return this.#reader.atEnd();
+  }
+
+  /** Throws WireError; what the values mean is for the gate to judge. */
+  next(maxRequests: number): FrameSlice {
+    const reader = this.#reader;
+    if (this.#session === null) {
+      this.#session = findSession(reader);
+      reader.position = 0;
+    }
+    const requests: WireRequest[] = [];
+    const end = reader.position + SLICE_BYTES;
+    while (requests.length < maxRequests && reader.position < end && !reader.atEnd()) {
+      const tag = reader.tag();
+      if (tag === REQUEST) {
+        const outer = reader.enter();
+        requests.push(readRequest(reader));
+        reader.leave(outer);
+      } else reader.skip(tag);
+    }
+    return { session: this.#session, requests };
+  }
+}

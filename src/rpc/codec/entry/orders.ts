@@ -1,0 +1,82 @@
+/** Orders of splits and merges inside their entries. */
+import { bucket, epoch, logIndex, nodeId, replicaId, shardId, term } from '../../../common/ids.js';
+import type { Placed } from '../../../common/shard/members.js';
+import type { PactOrder, TakeoverOrder } from '../../../common/shard/merge.js';
+import type { SplitOrder } from '../../../common/shard/split.js';
+import type { ByteReader } from './reader.js';
+import { UnknownEntry } from './unknown.js';
+import type { ByteWriter } from './writer.js';
+
+/** Numbers on disk and wire; never reused. */
+const STEPS: readonly PactOrder['step'][] = ['hold', 'freeze', 'release'];
+
+export function writePlaced(out: ByteWriter, all: readonly Placed[]): void {
+  out.varint(all.length);
+  for (const placed of all) {
+    out.varint(placed.replica);
+    out.varint(placed.node);
+  }
+}
+
+export function readPlaced(from: ByteReader): Placed[] {
+  const placed: Placed[] = [];
+  for (let left = from.count(); left > 0; left--) {
+    placed.push({ replica: replicaId(from.varint()), node: nodeId(from.varint()) });
+  }
+  return placed;
+}
+
+export function writeSplitOrder(out: ByteWriter, order: SplitOrder): void {
+  out.varint(order.at);
+  out.varint(order.child);
+  out.varint(order.rangeEpoch);
+  out.varint(order.membersEpoch);
+  writePlaced(out, order.placed);
+}
+
+export function readSplitOrder(from: ByteReader): SplitOrder {
+  const at = bucket(from.varint());
+  const child = shardId(from.varint());
+  const rangeEpoch = epoch(from.varint());
+  const membersEpoch = epoch(from.varint());
+  return { at, child, placed: readPlaced(from), rangeEpoch, membersEpoch };
+}
+
+export function writePactOrder(out: ByteWriter, order: PactOrder): void {
+  out.byte(STEPS.indexOf(order.step));
+  out.varint(order.attempt);
+  if (order.step === 'release') return;
+  out.varint(order.partner);
+  out.varint(order.rangeEpoch);
+  out.varint(order.membersEpoch);
+}
+
+export function readPactOrder(from: ByteReader): PactOrder {
+  const step = STEPS[from.byte()];
+  if (step === undefined) throw new UnknownEntry('step of a merge');
+  const attempt = from.varint();
+  if (step === 'release') return { step, attempt };
+  const partner = shardId(from.varint());
+  const rangeEpoch = epoch(from.varint());
+  return { step, attempt, partner, rangeEpoch, membersEpoch: epoch(from.varint()) };
+}
+
+export function writeTakeoverOrder(out: ByteWriter, order: TakeoverOrder): void {
+  out.varint(order.attempt);
+  out.varint(order.source);
+  out.varint(order.frozenAt.index);
+  out.varint(order.frozenAt.term);
+  out.varint(order.range.first);
+  out.varint(order.range.last);
+  out.varint(order.rangeEpoch);
+  writePlaced(out, order.placed);
+}
+
+export function readTakeoverOrder(from: ByteReader): TakeoverOrder {
+  const attempt = from.varint();
+  const source = shardId(from.varint());
+  const frozenAt = { index: logIndex(from.varint()), term: term(from.varint()) };
+  const range = { first: bucket(from.varint()), last: bucket(from.varint()) };
+  const rangeEpoch = epoch(from.varint());
+  return { attempt, source, frozenAt, range, rangeEpoch, placed: readPlaced(from) };
+}

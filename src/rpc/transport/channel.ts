@@ -1,0 +1,154 @@
+/**
+ * How this node uses gRPC: its methods, and the options of channels and servers, all from the
+ * limits. Messages go through as bytes; the codecs of src/wire make and read them, so that a
+ * malformed message is ours to log and not an internal error of gRPC.
+ */
+import type { Socket } from 'node:net';
+import {
+  type ChannelOptions,
+  Client,
+  credentials,
+  type handleBidiStreamingCall,
+  type handleServerStreamingCall,
+  type handleUnaryCall,
+  Server,
+  ServerCredentials,
+  type ServiceDefinition,
+  status,
+} from '@grpc/grpc-js';
+import { cannotListen } from '../../common/errors.js';
+import { type Listener, listen } from '../../common/listener.js';
+import { jsonCodec } from '../codec/client-codec/admin.js';
+import type { TransportLimits } from './limits.js';
+
+/** The streams of a connection, besides those of snapshots. */
+export type StreamName = 'control' | 'append' | 'call';
+export const STREAM_NAMES: readonly StreamName[] = ['control', 'append', 'call'];
+
+const PATHS = {
+  control: '/rkv.peer.Peer/Control',
+  append: '/rkv.peer.Peer/Append',
+  call: '/rkv.peer.Peer/Call',
+  snapshot: '/rkv.peer.Peer/Snapshot',
+} as const;
+
+/** For those who are no peers yet (knock.ts). */
+export const JOIN_PATH = '/rkv.peer.Peer/Join';
+
+/** What a dialling node says before it is let in is small. */
+const MAX_UP_BYTES = 64 * 1024;
+/** Streams of one connection: three, and a few that are ending. */
+const MAX_STREAMS = 64;
+
+const same = (bytes: Buffer): Buffer => bytes;
+
+function common(limits: TransportLimits): ChannelOptions {
+  return {
+    'grpc.keepalive_time_ms': limits.keepaliveMs,
+    'grpc.keepalive_timeout_ms': limits.keepaliveTimeoutMs,
+    'grpc.enable_channelz': 0,
+  };
+}
+
+export function createPeerServer(limits: TransportLimits): Server {
+  return new Server({
+    ...common(limits),
+    'grpc.max_send_message_length': limits.maxMessageBytes,
+    'grpc.max_receive_message_length': MAX_UP_BYTES,
+    'grpc.max_concurrent_streams': MAX_STREAMS,
+  });
+}
+
+/**
+ * Hands the connections that come to `server`, after `onSocket` has seen them: gRPC's own listener
+ * would tell nobody of one that calls nothing. Rejects with PORT_TAKEN, or USAGE when the address
+ * is no good.
+ */
+export async function bindPeerServer(
+  server: Server,
+  address: string,
+  onSocket: (socket: Socket) => void = () => undefined,
+): Promise<Listener> {
+  const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
+  try {
+    return await listen(address, (socket) => {
+      onSocket(socket);
+      injector.injectConnection(socket);
+    });
+  } catch (error) {
+    throw cannotListen(address, 'peers', error);
+  }
+}
+
+export function createPeerClient(address: string, limits: TransportLimits): Client {
+  return new Client(address, credentials.createInsecure(), {
+    ...common(limits),
+    'grpc.max_send_message_length': MAX_UP_BYTES,
+    'grpc.max_receive_message_length': limits.maxMessageBytes,
+    'grpc-node.flow_control_window': limits.flowWindowBytes,
+    'grpc.keepalive_permit_without_calls': 1,
+    // A connection of its own for each attempt, straight to the peer, never tried again by gRPC.
+    'grpc.use_local_subchannel_pool': 1,
+    'grpc.enable_http_proxy': 0,
+    'grpc.service_config_disable_resolution': 1,
+    'grpc.enable_retries': 0,
+  });
+}
+
+export const openStream = (client: Client, name: StreamName, hello: Buffer) =>
+  client.makeServerStreamRequest<Buffer, Buffer>(PATHS[name], same, same, hello);
+
+export const openSnapshotStream = (client: Client) =>
+  client.makeBidiStreamRequest<Buffer, Buffer>(PATHS.snapshot, same, same);
+
+const codecs = {
+  requestSerialize: same,
+  requestDeserialize: same,
+  responseSerialize: same,
+  responseDeserialize: same,
+  requestStream: false,
+  responseStream: true,
+};
+
+const ask = jsonCodec.encode;
+const asked = (bytes: Buffer): Question => ({ question: jsonCodec.decode(bytes) });
+
+/** gRPC takes a message that is not truthy for a missing one. */
+interface Question {
+  readonly question: unknown;
+}
+
+const SERVICE: ServiceDefinition = {
+  control: { ...codecs, path: PATHS.control },
+  append: { ...codecs, path: PATHS.append },
+  call: { ...codecs, path: PATHS.call },
+  snapshot: { ...codecs, path: PATHS.snapshot, requestStream: true },
+  join: {
+    path: JOIN_PATH,
+    requestStream: false,
+    responseStream: false,
+    requestSerialize: ask,
+    requestDeserialize: asked,
+    responseSerialize: ask,
+    responseDeserialize: asked,
+  },
+};
+
+export type StreamHandler = handleServerStreamingCall<Buffer, Buffer>;
+export type SnapshotHandler = handleBidiStreamingCall<Buffer, Buffer>;
+
+interface PeerHandlers extends Readonly<Record<StreamName, StreamHandler>> {
+  readonly snapshot: SnapshotHandler;
+  /** Answers who is no peer yet; null: this node is not up. */
+  readonly join?: (question: unknown) => Promise<unknown> | null;
+}
+
+export function addPeerService(server: Server, handlers: PeerHandlers): void {
+  const join: handleUnaryCall<Question, unknown> = ({ request }, callback) => {
+    const answer = handlers.join?.(request.question) ?? null;
+    const fail = (code: status): void => callback({ code, details: 'no answer' });
+    if (answer === null) fail(status.FAILED_PRECONDITION);
+    else answer.then((given) => callback(null, given)).catch(() => fail(status.INTERNAL));
+  };
+  server.addService(SERVICE, { ...handlers, join });
+}

@@ -1,0 +1,76 @@
+/**
+ * A question at a peer door by somebody who is no peer yet, and has no identity to show: one call
+ * on a connection of its own. What is asked and answered is the node's business.
+ */
+import type { LookupAddress } from 'node:dns';
+import { lookup } from 'node:dns/promises';
+import { Client, credentials, type ServiceError, status } from '@grpc/grpc-js';
+import { splitAddress } from '../../common/address.js';
+import { systemClock } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
+import { jsonCodec } from '../codec/client-codec/admin.js';
+import { JOIN_PATH } from './channel.js';
+
+/**
+ * Resolves with the answer, unchecked. Rejects with UNREACHABLE, TIMEOUT, or NOT_READY when the
+ * door is open and its node is not up yet.
+ */
+export function knock(address: string, question: unknown, timeoutMs: number): Promise<unknown> {
+  const client = new Client(address, credentials.createInsecure(), {
+    'grpc.use_local_subchannel_pool': 1,
+    'grpc.enable_http_proxy': 0,
+    'grpc.service_config_disable_resolution': 1,
+    'grpc.enable_retries': 0,
+  });
+  return new Promise((resolve, reject) => {
+    client.makeUnaryRequest(
+      JOIN_PATH,
+      jsonCodec.encode,
+      (bytes: Buffer) => ({ answer: jsonCodec.decode(bytes) }),
+      question,
+      { deadline: Date.now() + timeoutMs },
+      (error, reply) => {
+        client.close();
+        if (error === null) resolve(reply?.answer);
+        else reject(failureOf(error, address));
+      },
+    );
+  });
+}
+
+function failureOf(error: ServiceError, address: string): RkvError {
+  switch (error.code) {
+    case status.FAILED_PRECONDITION:
+      return new RkvError('NOT_READY', `${address} is starting`);
+    case status.DEADLINE_EXCEEDED:
+      return new RkvError('TIMEOUT', `${address} did not answer in time`);
+    case status.UNIMPLEMENTED:
+      return new RkvError('UNREACHABLE', `${address} is no peer door of rkv (port base + 3)`);
+    default:
+      return new RkvError('UNREACHABLE', `${address} could not be reached`);
+  }
+}
+
+/**
+ * Every address that the host of `host:port` has now; none when its name is not known, or nobody
+ * says so within the time: the system's resolver may take half a minute to give up.
+ */
+export async function recordsOf(
+  address: string,
+  timeoutMs: number,
+  resolver: typeof lookupAll = lookupAll,
+): Promise<readonly string[]> {
+  const { host, port } = splitAddress(address);
+  const found = await new Promise<readonly LookupAddress[]>((resolve) => {
+    const timer = systemClock.after(timeoutMs, () => resolve([]));
+    resolver(host)
+      .then(resolve, () => resolve([]))
+      .finally(() => timer.cancel());
+  });
+  return found.map((record) => {
+    const name = record.family === 6 ? `[${record.address}]` : record.address;
+    return `${name}:${port}`;
+  });
+}
+
+const lookupAll = (host: string): Promise<readonly LookupAddress[]> => lookup(host, { all: true });

@@ -1,0 +1,154 @@
+/** The unary calls of proto/admin.proto: rare, so each is a promise from end to end. */
+import {
+  type handleUnaryCall,
+  Metadata,
+  type MethodDefinition,
+  type ServerUnaryCall,
+  type ServiceDefinition,
+  status,
+  type UntypedServiceImplementation,
+} from '@grpc/grpc-js';
+import { parseBalanceCall } from '../../common/balance.js';
+import { type ErrorCode, RkvError, toRkvError } from '../../common/errors.js';
+import { parseJobCall } from '../../common/jobs.js';
+import { MAX_KEY_BYTES } from '../../common/limits.js';
+import {
+  ADMIN_CALLS,
+  type Call,
+  type Codec,
+  ERROR_TRAILER,
+} from '../../rpc/codec/client-codec/admin.js';
+import { encodeError } from '../../rpc/codec/client-codec/error.js';
+import type { Admin, JobsAdmin } from '../ports.js';
+import type { GrpcDoorLimits } from './types.js';
+
+/** For clients that only know gRPC; ours reads the trailer. */
+const STATUS_OF: Partial<Record<ErrorCode, status>> = {
+  USAGE: status.INVALID_ARGUMENT,
+  SYNTAX: status.INVALID_ARGUMENT,
+  LIMIT: status.INVALID_ARGUMENT,
+  UNKNOWN_COMMAND: status.UNIMPLEMENTED,
+  NOT_FOUND: status.NOT_FOUND,
+  NOT_ALLOWED: status.PERMISSION_DENIED,
+  CONFLICT: status.FAILED_PRECONDITION,
+  TIMEOUT: status.DEADLINE_EXCEEDED,
+  OUTCOME_UNKNOWN: status.DEADLINE_EXCEEDED,
+  OVERLOADED: status.RESOURCE_EXHAUSTED,
+  INTERNAL: status.INTERNAL,
+  CORRUPT: status.DATA_LOSS,
+};
+
+function statusOf(error: RkvError): {
+  code: status;
+  details: string;
+  metadata: Metadata;
+} {
+  const metadata = new Metadata();
+  metadata.set(ERROR_TRAILER, encodeError(error));
+  return { code: STATUS_OF[error.code] ?? status.UNAVAILABLE, details: error.code, metadata };
+}
+
+/**
+ * Requests stay bytes for gRPC: it would end a call whose message cannot be read, or is null, with
+ * a status of its own and no trailer.
+ */
+function definitionOf<Response>(call: Call<unknown, Response>): MethodDefinition<Buffer, Response> {
+  return {
+    path: call.path,
+    requestStream: false,
+    responseStream: false,
+    requestSerialize: (bytes) => bytes,
+    requestDeserialize: (bytes) => bytes,
+    responseSerialize: call.response.encode,
+    responseDeserialize: (bytes) => call.response.decode(bytes),
+  };
+}
+
+function read<Request>(codec: Codec<Request>, bytes: Buffer): Request {
+  try {
+    return codec.decode(bytes);
+  } catch (cause) {
+    throw new RkvError('USAGE', 'the request is not what proto/admin.proto says', { cause });
+  }
+}
+
+function handlerOf<Request, Response>(
+  { request }: Call<Request, Response>,
+  run: (request: Request) => Promise<Response>,
+): handleUnaryCall<Buffer, Response> {
+  const answer = async (bytes: Buffer): Promise<Response> => run(read(request, bytes));
+  return (call: ServerUnaryCall<Buffer, Response>, callback) => {
+    answer(call.request).then(
+      (response) => callback(null, response),
+      (thrown) => callback(statusOf(toRkvError(thrown))),
+    );
+  };
+}
+
+export const ADMIN_SERVICE: ServiceDefinition = {
+  status: definitionOf(ADMIN_CALLS.status),
+  transferLeader: definitionOf(ADMIN_CALLS.transferLeader),
+  probe: definitionOf(ADMIN_CALLS.probe),
+  options: definitionOf(ADMIN_CALLS.options),
+  startJob: definitionOf(ADMIN_CALLS.startJob),
+  cancelJob: definitionOf(ADMIN_CALLS.cancelJob),
+  watchJob: definitionOf(ADMIN_CALLS.watchJob),
+  listJobs: definitionOf(ADMIN_CALLS.listJobs),
+  balance: definitionOf(ADMIN_CALLS.balance),
+  serveNode: definitionOf(ADMIN_CALLS.serveNode),
+  removeNode: definitionOf(ADMIN_CALLS.removeNode),
+  localRead: definitionOf(ADMIN_CALLS.localRead),
+};
+
+export function adminHandlers(admin: Admin, limits: GrpcDoorLimits): UntypedServiceImplementation {
+  const bounded = (timeoutMs: number): number =>
+    Math.min(timeoutMs || limits.defaultTimeoutMs, limits.maxTimeoutMs);
+  return {
+    status: handlerOf(ADMIN_CALLS.status, ({ timeoutMs }) => admin.status(bounded(timeoutMs))),
+    transferLeader: handlerOf(ADMIN_CALLS.transferLeader, async ({ shard, toNode, timeoutMs }) => {
+      await admin.transferLeader(shard, toNode, bounded(timeoutMs));
+      return {};
+    }),
+    probe: handlerOf(
+      ADMIN_CALLS.probe,
+      async ({ timeoutMs }) => (await admin.probe(bounded(timeoutMs))).shards,
+    ),
+    options: handlerOf(ADMIN_CALLS.options, async () => admin.options()),
+    ...jobHandlers(admin.jobs, bounded),
+    balance: handlerOf(ADMIN_CALLS.balance, async (call) => {
+      const { verb, timeoutMs } = parseBalanceCall(call);
+      return admin.balance(verb, bounded(timeoutMs));
+    }),
+    serveNode: handlerOf(ADMIN_CALLS.serveNode, async ({ node, timeoutMs }) => {
+      await admin.serveNode(node, bounded(timeoutMs));
+      return {};
+    }),
+    removeNode: handlerOf(ADMIN_CALLS.removeNode, async ({ node, timeoutMs }) => {
+      await admin.removeNode(node, bounded(timeoutMs));
+      return {};
+    }),
+    localRead: handlerOf(ADMIN_CALLS.localRead, async ({ database, key }) => {
+      if (database <= 255 && key.length <= MAX_KEY_BYTES) {
+        return { value: await admin.localRead(database, key) };
+      }
+      throw new RkvError('LIMIT', 'no such database, or the key is too long');
+    }),
+  };
+}
+
+function jobHandlers(jobs: JobsAdmin, bounded: (timeoutMs: number) => number) {
+  return {
+    startJob: handlerOf(ADMIN_CALLS.startJob, async (call) => {
+      const { request, job, timeoutMs, dryRun } = parseJobCall(call);
+      if (dryRun) return jobs.preview(job);
+      return jobs.start(request, job, bounded(timeoutMs));
+    }),
+    cancelJob: handlerOf(ADMIN_CALLS.cancelJob, ({ job, timeoutMs }) =>
+      jobs.cancel(job, bounded(timeoutMs)),
+    ),
+    watchJob: handlerOf(ADMIN_CALLS.watchJob, ({ job, timeoutMs }) =>
+      jobs.watch(job, bounded(timeoutMs)),
+    ),
+    listJobs: handlerOf(ADMIN_CALLS.listJobs, () => jobs.list()),
+  };
+}

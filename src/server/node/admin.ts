@@ -1,0 +1,221 @@
+/** Administration as the doors offer it: status of everything, topology, transfers, probes. */
+import { randomBytes } from 'node:crypto';
+import type { Catalogue, ShardMember } from '../../cluster/metadata/catalogue.js';
+import { shardOf } from '../../cluster/metadata/catalogue.js';
+import type { MetaState } from '../../cluster/metadata/meta-state.js';
+import type { Router } from '../../cluster/router/types.js';
+import { must } from '../../common/assert.js';
+import { type Clock, elapse } from '../../common/clock.js';
+import { codeOf } from '../../common/commands/catalog.js';
+import { RkvError } from '../../common/errors.js';
+import { META_GROUP, type MonoMs, type NodeId, nodeId, shardId } from '../../common/ids.js';
+import { PROBE_DATABASE } from '../../common/limits.js';
+import type { Reply } from '../../common/reply.js';
+import type { Command } from '../../common/request.js';
+import { contains } from '../../common/shard/descriptor.js';
+import { bucketOf } from '../../common/shard/slot.js';
+import type { Topology } from '../../common/status.js';
+import type { Options } from '../../config/options.js';
+import type { Host } from '../../raftstore/host.js';
+import type { Admin } from '../ports.js';
+import type { Balancer } from './balancer.js';
+import { removeNode } from './departure.js';
+import { gatherReports } from './gather.js';
+import { Jobs } from './jobs.js';
+import type { MetaClient } from './meta-client.js';
+import type { PeerCalls } from './peer-calls.js';
+import { clusterStatus, type NodeReport } from './reports.js';
+
+export interface AdminParts {
+  readonly node: NodeId;
+  readonly clusterId: string;
+  readonly clock: Clock;
+  readonly host: Host;
+  readonly meta: MetaState;
+  readonly metaClient: MetaClient;
+  readonly calls: PeerCalls;
+  readonly router: Router;
+  readonly ownReport: () => NodeReport;
+  readonly balancer: Balancer;
+  readonly options: Options;
+}
+
+const POLL_MS = 20;
+/** A node that does not answer within this share of the caller's time is shown as down. */
+const STATUS_SHARE = 0.5;
+
+export function createAdmin(parts: AdminParts): Admin {
+  const watchers = new Set<(topology: Topology) => void>();
+  let version = 0;
+  let told = false;
+  const topology = (): Topology => topologyOf(parts, version);
+  const onChange = (): void => {
+    version++;
+    if (told) return;
+    told = true;
+    parts.clock.endOfTurn(() => {
+      told = false;
+      for (const watcher of watchers) watcher(topology());
+    });
+  };
+  parts.meta.watch(onChange);
+  parts.host.leaders.onChange(onChange);
+  // The time goes with the topology.
+  parts.host.beats.whenTimeIsKnown(onChange);
+
+  return {
+    status: (timeoutMs) => status(parts, timeoutMs),
+    topology,
+    watchTopology(watcher) {
+      watchers.add(watcher);
+      watcher(topology());
+      return () => watchers.delete(watcher);
+    },
+    transferLeader: (shard, toNode, timeoutMs) => transfer(parts, shard, toNode, timeoutMs),
+    probe: (timeoutMs) =>
+      probe(parts, timeoutMs).catch((thrown: unknown) => {
+        throw parts.host.duties.takesAppends ? thrown : noSpace(parts.node, thrown);
+      }),
+    options: () => parts.options,
+    jobs: new Jobs(parts),
+    balance: (verb, timeoutMs) => parts.balancer.asked(verb, timeoutMs),
+    async serveNode(node, timeoutMs) {
+      const reply = await parts.metaClient.propose({ op: 'serve-node', node }, timeoutMs);
+      if (!reply.ok) throw new RkvError(reply.code, reply.message);
+    },
+    removeNode: (node, timeoutMs) => removeNode(parts, node, timeoutMs),
+    localRead: (database, key) => localRead(parts, database, key),
+  };
+}
+
+function topologyOf(parts: AdminParts, version: number): Topology {
+  const { catalogue } = parts.meta;
+  return {
+    clusterId: parts.clusterId,
+    version: parts.host.beats.hearsMajority ? version : 0,
+    nodes: catalogue.nodes.map(({ id, addresses }) => ({ id, grpc: addresses.grpc })),
+    shards: catalogue.shards.map((shard) => ({
+      id: shard.id,
+      firstBucket: shard.range.first,
+      lastBucket: shard.range.last,
+      rangeEpoch: shard.rangeEpoch,
+      leader: parts.host.leaders.of(shardId(shard.id)),
+    })),
+  };
+}
+
+/** From whoever has a replica of it; the newest configuration wins. */
+function metaMembers(reports: ReadonlyMap<NodeId, NodeReport>): readonly ShardMember[] {
+  const told = [...reports.values()].flatMap(({ groups }) =>
+    groups.filter((one) => one.group === META_GROUP),
+  );
+  told.sort((a, b) => b.membersEpoch - a.membersEpoch);
+  return told[0]?.members ?? [];
+}
+
+async function status(parts: AdminParts, timeoutMs: number) {
+  const reports = await gatherReports(parts, timeoutMs * STATUS_SHARE);
+  return clusterStatus(parts.clusterId, parts.meta.catalogue, metaMembers(reports), reports);
+}
+
+async function transfer(
+  parts: AdminParts,
+  id: number,
+  to: number,
+  timeoutMs: number,
+): Promise<void> {
+  const shard = shardOf(parts.meta.catalogue, id);
+  if (shard === undefined) throw new RkvError('NOT_FOUND', `there is no shard ${id}`);
+  if (!parts.meta.catalogue.nodes.some((node) => node.id === to)) {
+    throw new RkvError('NOT_FOUND', `there is no node ${to}`);
+  }
+  const deadline = parts.clock.monotonic() + timeoutMs;
+  const reply = await parts.metaClient.propose(
+    { op: 'wish-leader', shard: id, wish: { node: to, by: 'person' } },
+    timeoutMs,
+  );
+  if (!reply.ok) throw new RkvError(reply.code, reply.message, { shard: id });
+  const group = shardId(id);
+  while (parts.host.leaders.of(group) !== to) {
+    if (parts.clock.monotonic() >= deadline) {
+      const hint = 'the wish stands: it is carried out as soon as that replica keeps up';
+      throw new RkvError('NOT_READY', `node ${to} does not lead shard ${id} yet`, {
+        shard: id,
+        hint,
+      });
+    }
+    const leader = parts.host.leaders.of(group);
+    if (leader === parts.node) parts.host.transfer(group, nodeId(to));
+    else if (leader !== null) parts.calls.transfer(leader, group, nodeId(to));
+    await elapse(parts.clock, POLL_MS);
+  }
+}
+
+/** What a probe that found no answer has written goes by itself. */
+const PROBE_OPTIONS = ['PX', '60000'].map((word) => Buffer.from(word));
+
+/** A key of the probe's own in the shard that begins with this bucket. */
+function probeKey(firstBucket: number, lastBucket: number, token: string): Uint8Array {
+  for (let n = 0; ; n++) {
+    const key = Buffer.from(`probe:${token}:${n}`);
+    const bucket = bucketOf(key);
+    if (bucket >= firstBucket && bucket <= lastBucket) return key;
+  }
+}
+
+/** That nobody answered in time would tell nothing of what to do about it. */
+const noSpace = (node: NodeId, cause: unknown): RkvError =>
+  new RkvError('FULL', `node ${node} has too little free disk space to take any write`, { cause });
+
+async function probe(parts: AdminParts, timeoutMs: number) {
+  const { shards } = parts.meta.catalogue;
+  const token = randomBytes(6).toString('hex');
+  const deadline = (parts.clock.monotonic() + timeoutMs) as MonoMs;
+  const run = (command: Command) => runCommand(parts, command, deadline);
+  await Promise.all(
+    shards.map(async (shard) => {
+      const key = probeKey(shard.range.first, shard.range.last, token);
+      const value = Buffer.from(token);
+      const args = [key, value, ...PROBE_OPTIONS];
+      await run({ code: codeOf('set'), database: PROBE_DATABASE, args });
+      const read = await run({ code: codeOf('get'), database: PROBE_DATABASE, args: [key] });
+      if (read.kind !== 'item' || !value.equals(read.value)) {
+        throw new RkvError('INTERNAL', `shard ${shard.id} did not return what was written`);
+      }
+      await run({ code: codeOf('del'), database: PROBE_DATABASE, args: [key] });
+    }),
+  );
+  return { shards: shards.map((shard) => shard.id) };
+}
+
+function runCommand(parts: AdminParts, command: Command, deadline: MonoMs) {
+  return new Promise<Reply>((resolve, reject) => {
+    parts.router.execute(
+      { command, stamp: null, read: { kind: 'linearizable' }, deadline },
+      (answer) => (answer instanceof RkvError ? reject(answer) : resolve(answer)),
+    );
+  });
+}
+
+async function localRead(
+  parts: AdminParts,
+  database: number,
+  key: Uint8Array,
+): Promise<Uint8Array | null> {
+  const bucket = bucketOf(key);
+  const shard = shardAt(parts.meta.catalogue, bucket);
+  const replica = parts.host.replicas.get(shardId(shard.id));
+  if (replica === undefined || replica.machine === null || replica.fenced) {
+    throw new RkvError('NOT_FOUND', `no readable replica of shard ${shard.id} is on this node`);
+  }
+  const command: Command = { code: codeOf('get'), database, args: [key] };
+  const result = await replica.machine.read(command, parts.host.clusterClock.now(), true);
+  if (result.kind !== 'reply') throw new RkvError('MOVED', 'the key has left this shard');
+  return result.reply.kind === 'item' ? result.reply.value : null;
+}
+
+const shardAt = (catalogue: Catalogue, bucket: number) =>
+  must(
+    catalogue.shards.find(({ range }) => contains(range, bucket)),
+    `shard of bucket ${bucket}`,
+  );

@@ -1,0 +1,25 @@
+/** What every part of a starting node needs to know of it. */
+import type { Clock } from '../../common/clock.js';
+import type { NodeId } from '../../common/ids.js';
+import type { Logger } from '../../common/logging/logger.js';
+import type { Host } from '../../raftstore/host.js';
+import type { Environment } from './environment.js';
+import type { Failure } from './failure.js';
+import type { DataDir } from './identity.js';
+import type { Entrance } from './join/entrance.js';
+import type { NodeOptions } from './types.js';
+
+export interface Assembly {
+  readonly nodeOptions: NodeOptions;
+  readonly logger: Logger;
+  readonly self: NodeId;
+  readonly dataDir: DataDir;
+  readonly clock: Clock;
+  readonly environment: Environment;
+  readonly failure: Failure;
+  readonly entrance: Entrance;
+  /** How to close what is open, in the order of opening. */
+  readonly opened: (() => Promise<void>)[];
+  /** Set once it stands: log, store and transport are open before it. */
+  host: Host | null;
+}

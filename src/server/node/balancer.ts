@@ -1,0 +1,254 @@
+/**
+ * The balancer at work. The node that leads the meta group looks at the cluster every so often,
+ * asks the planner, and begins what comes next: wishes for leaders, and one change of replicas at a
+ * time, as a job like any other. It remembers nothing that matters: whoever leads next goes on.
+ */
+
+import { homeOf } from '../../cluster/balancer/leaders.js';
+import { smallNeighbours } from '../../cluster/balancer/merges.js';
+import {
+  nextLeaders,
+  nextMerges,
+  nextMoves,
+  planAll,
+  whenDone,
+} from '../../cluster/balancer/plan.js';
+import {
+  type BalanceRules,
+  isOwn,
+  jobName,
+  type NodeSight,
+  type ShardSight,
+  type Sight,
+} from '../../cluster/balancer/sight.js';
+import { isOver } from '../../cluster/jobs/job.js';
+import { nodeOf, shardOf } from '../../cluster/metadata/catalogue.js';
+import type { MetaCommand } from '../../cluster/metadata/commands.js';
+import { placementOf, replaceNode } from '../../cluster/metadata/places.js';
+import { must } from '../../common/assert.js';
+import type { BalanceStatus, BalanceStep, BalanceVerb } from '../../common/balance.js';
+import { type Clock, elapse, type Timer } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
+import { META_GROUP, type MonoMs, type NodeId, nodeId, shardId } from '../../common/ids.js';
+import type { Logger } from '../../common/logging/logger.js';
+import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
+import type { Options } from '../../config/options.js';
+import { type GatherParts, gatherReports } from './gather.js';
+import type { MetaClient } from './meta-client.js';
+import type { NodeReport } from './reports.js';
+
+export interface BalancerParts extends GatherParts {
+  readonly clock: Clock;
+  readonly metaClient: MetaClient;
+  readonly options: Pick<Options, 'balanceMs' | keyof BalanceRules>;
+  readonly logger: Logger;
+}
+
+const TIMEOUT_MS = 2_000;
+/** While there is work it looks so many times more often. */
+const HASTE = 5;
+/** Leaders that change at a time. */
+const MOST_LEADERS = 8;
+
+export class Balancer {
+  readonly #parts: BalancerParts;
+  /** What was seen over some time: one busy moment moves nobody. */
+  readonly #loads = new Map<number, number>();
+  /** Since when it has been small beside a border: a lull in the load merges nothing. */
+  readonly #smallSince = new Map<number, MonoMs>();
+  #timer: Timer | null = null;
+  #stopped = false;
+
+  constructor(parts: BalancerParts) {
+    this.#parts = parts;
+  }
+
+  start(): void {
+    if (this.#parts.options.balanceMs > 0) this.#arm(false);
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    this.#timer?.cancel();
+  }
+
+  #arm(busy: boolean): void {
+    if (this.#stopped) return;
+    const { clock, options } = this.#parts;
+    const ms = busy ? options.balanceMs / HASTE : options.balanceMs;
+    this.#timer = clock.after(ms, () => void this.#round());
+  }
+
+  async #round(): Promise<void> {
+    const { host, meta, node, logger } = this.#parts;
+    let busy = false;
+    if (host.leaders.of(META_GROUP) !== node || !meta.catalogue.balancing) {
+      this.#loads.clear();
+      this.#smallSince.clear();
+    } else {
+      try {
+        const sight = this.#steadied(await this.#look(TIMEOUT_MS));
+        const begun = await this.#begin({ ...sight, calm: this.#calm(sight) });
+        busy = begun.length > 0 || this.#jobs().length > 0;
+      } catch (error) {
+        // Without a leader of the meta group, say: the next round finds out.
+        logger.debug({ error: String(error) }, 'the balancer was interrupted');
+      }
+    }
+    this.#arm(busy);
+  }
+
+  async asked(verb: BalanceVerb, timeoutMs: number): Promise<BalanceStatus> {
+    if (verb === 'pause' || verb === 'resume') {
+      const on = verb === 'resume';
+      await this.#propose({ op: 'set-balancing', on }, timeoutMs);
+      return { paused: !on, steps: [], jobs: this.#jobs(), leaving: [] };
+    }
+    const sight = await this.#look(timeoutMs / 2);
+    const steps = verb === 'plan' ? await this.#plan(sight) : await this.#begin(sight);
+    const paused = !this.#parts.meta.catalogue.balancing;
+    return { paused, steps, jobs: this.#jobs(), leaving: this.#leaving(sight) };
+  }
+
+  async #plan(sight: Sight): Promise<readonly BalanceStep[]> {
+    const plan: BalanceStep[] = [];
+    for (const step of planAll(sight)) {
+      plan.push(step);
+      // Requests go first.
+      await elapse(this.#parts.clock, 0);
+    }
+    return plan;
+  }
+
+  async #look(timeoutMs: number): Promise<Sight> {
+    const { meta, options } = this.#parts;
+    const reports = await gatherReports(this.#parts, timeoutMs);
+    const { catalogue } = meta;
+    return {
+      catalogue,
+      nodes: new Map(catalogue.nodes.map(({ id }) => [id, this.#sightOf(nodeId(id), reports)])),
+      shards: shardSights(reports),
+      rules: options,
+      // Who asks does not want to wait.
+      calm: null,
+    };
+  }
+
+  #sightOf(node: NodeId, reports: ReadonlyMap<NodeId, NodeReport>): NodeSight {
+    const report = reports.get(node);
+    if (report !== undefined) return { state: 'up', roomBytes: report.roomBytes };
+    const lost = this.#parts.host.beats.lost(node);
+    return { state: lost ? 'lost' : 'away', roomBytes: null };
+  }
+
+  #steadied(sight: Sight): Sight {
+    const shards = new Map<number, ShardSight>();
+    for (const [id, seen] of sight.shards) {
+      const load = Math.round(((this.#loads.get(id) ?? 0) + seen.load) / 2);
+      this.#loads.set(id, load);
+      shards.set(id, { ...seen, load });
+    }
+    return { ...sight, shards };
+  }
+
+  /** Borders beside which it has been small for long enough, look after look. */
+  #calm(sight: Sight): ReadonlySet<number> {
+    const now = this.#parts.clock.monotonic();
+    const small = new Set(smallNeighbours(sight).map(({ border }) => border));
+    for (const border of this.#smallSince.keys()) {
+      if (!small.has(border)) this.#smallSince.delete(border);
+    }
+    for (const border of small) {
+      if (!this.#smallSince.has(border)) this.#smallSince.set(border, now);
+    }
+    const { mergeAfterMs } = sight.rules;
+    const calm = [...this.#smallSince].filter(([, since]) => now - since >= mergeAfterMs);
+    return new Set(calm.map(([border]) => border));
+  }
+
+  /** What comes next, as far as nothing stands before it; returns what was begun. */
+  async #begin(sight: Sight): Promise<readonly BalanceStep[]> {
+    const begun: BalanceStep[] = [];
+    const work = async (steps: readonly BalanceStep[]): Promise<void> => {
+      for (const step of steps) {
+        if (await this.#propose(commandOf(sight, step), TIMEOUT_MS)) begun.push(step);
+      }
+    };
+    if (this.#jobs().length === 0) await work(nextMoves(sight));
+    let now = sight;
+    for (let i = 0; i < MOST_LEADERS; i++) {
+      const steps = nextLeaders(now);
+      if (steps.length === 0) break;
+      await work(steps);
+      now = whenDone(now, steps);
+    }
+    if (begun.length === 0 && this.#jobs().length === 0) await work(nextMerges(now));
+    for (const step of begun) this.#parts.logger.info({ ...step }, 'balancing');
+    return begun;
+  }
+
+  /** Whether it changed anything. */
+  async #propose(command: MetaCommand, timeoutMs: number): Promise<boolean> {
+    const reply = await this.#parts.metaClient.propose(command, timeoutMs);
+    if (reply.ok) return reply.changed;
+    // The catalogue has moved on since the plan was made: the next one knows.
+    if (reply.code === 'CONFLICT' || reply.code === 'NOT_FOUND') return false;
+    throw new RkvError(reply.code, reply.message);
+  }
+
+  #jobs(): readonly number[] {
+    const { jobs } = this.#parts.meta.catalogue;
+    return jobs.filter((job) => isOwn(job) && !isOver(job)).map(({ id }) => id);
+  }
+
+  /** Shards that are about to be led elsewhere. */
+  #leaving({ catalogue, nodes }: Sight): readonly number[] {
+    const { leaders } = this.#parts.host;
+    return catalogue.shards
+      .filter((shard) => {
+        const home = homeOf(shard);
+        if (home === null || nodes.get(home)?.state !== 'up') return false;
+        return nodeOf(catalogue, home) !== undefined && leaders.of(shardId(shard.id)) !== home;
+      })
+      .map(({ id }) => id);
+  }
+}
+
+function commandOf({ catalogue }: Sight, step: BalanceStep): MetaCommand {
+  const { shard: id } = step;
+  if (step.do === 'lead') {
+    return { op: 'wish-leader', shard: id, wish: { node: step.to, by: 'balancer' } };
+  }
+  const shard = must(shardOf(catalogue, id), 'shard of a step');
+  const request = jobName(catalogue, shard);
+  if (step.do === 'split') {
+    const args = { shard: id, at: step.at / SLOTS_PER_BUCKET, into: 2 };
+    return { op: 'start-job', request, plan: { kind: 'split', args } };
+  }
+  if (step.do === 'merge') {
+    const args = { target: step.into, source: id };
+    return { op: 'start-job', request, plan: { kind: 'merge', args } };
+  }
+  const places = placementOf(shard);
+  const wanted =
+    step.do === 'copy'
+      ? [...places, { node: step.to, role: 'learner' as const }]
+      : replaceNode(places, step.from, step.to);
+  return { op: 'start-job', request, plan: { kind: 'rebalance', args: { shard: id, wanted } } };
+}
+
+/** Its leader knows the size; reads are served by others, too. */
+function shardSights(reports: ReadonlyMap<NodeId, NodeReport>): ReadonlyMap<number, ShardSight> {
+  const shards = new Map<number, ShardSight>();
+  for (const { groups } of reports.values()) {
+    for (const { group, bytes, halves, leads, readsPerSecond, writesPerSecond } of groups) {
+      const known = shards.get(group);
+      shards.set(group, {
+        bytes: leads || known === undefined ? bytes : known.bytes,
+        halves: halves ?? known?.halves ?? null,
+        load: (known?.load ?? 0) + readsPerSecond + (leads ? writesPerSecond : 0),
+      });
+    }
+  }
+  return shards;
+}

@@ -1,0 +1,47 @@
+/**
+ * The catalogue of a node that has no replica of the meta group yet: asked for again and again, so
+ * that it routes and registers like any other. Ends by itself once the node's own copy speaks.
+ */
+
+import type { MetaState } from '../../cluster/metadata/meta-state.js';
+import type { Clock, Timer } from '../../common/clock.js';
+import { META_GROUP, type NodeId, nodeId } from '../../common/ids.js';
+import type { Host } from '../../raftstore/host.js';
+import type { PeerCalls } from './peer-calls.js';
+
+export interface CatalogueFeedParts {
+  readonly clock: Clock;
+  readonly host: Host;
+  readonly meta: MetaState;
+  readonly calls: PeerCalls;
+}
+
+const EVERY_MS = 250;
+const TIMEOUT_MS = 2_000;
+
+export function startCatalogueFeed(parts: CatalogueFeedParts): { stop(): void } {
+  const { clock, meta, calls } = parts;
+  const state: { timer: Timer | null; stopped: boolean } = { timer: null, stopped: false };
+  const round = async (): Promise<void> => {
+    const from = source(parts);
+    const catalogue = from === null ? null : await calls.catalogue(from, TIMEOUT_MS);
+    if (state.stopped || meta.isOwn) return;
+    if (catalogue !== null) meta.adopt(catalogue);
+    state.timer = clock.after(EVERY_MS, () => void round());
+  };
+  if (!meta.isOwn) void round();
+  return {
+    stop() {
+      state.stopped = true;
+      state.timer?.cancel();
+    },
+  };
+}
+
+/** The meta group's leader knows best; before it is known, anybody who lives. */
+function source({ host, meta }: CatalogueFeedParts): NodeId | null {
+  const leader = host.leaders.of(META_GROUP);
+  if (leader !== null && leader !== host.node) return leader;
+  const others = meta.catalogue.nodes.map(({ id }) => nodeId(id)).filter((id) => id !== host.node);
+  return others.find((id) => host.beats.alive(id)) ?? null;
+}

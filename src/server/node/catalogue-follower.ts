@@ -1,0 +1,69 @@
+/**
+ * What each change of the catalogue means for this node: the peers to keep streams to, what the
+ * host shall work towards, and the end of a node that was removed.
+ */
+
+import type { Catalogue } from '../../cluster/metadata/catalogue.js';
+import type { MetaState } from '../../cluster/metadata/meta-state.js';
+import { outsidersOf } from '../../cluster/metadata/places.js';
+import { type NodeId, nodeId } from '../../common/ids.js';
+import type { Host } from '../../raftstore/host.js';
+import type { Transport } from '../../raftstore/replica/ports.js';
+import type { Assembly } from './assembly.js';
+import { PeerAddresses } from './peer-addresses.js';
+import { leaveForGood } from './removed.js';
+import { wishesOf } from './wishes.js';
+
+export interface FollowerParts {
+  readonly assembly: Assembly;
+  readonly host: Host;
+  readonly meta: MetaState;
+  readonly transport: Transport;
+}
+
+export class CatalogueFollower {
+  readonly #parts: FollowerParts;
+  readonly #peerAddresses: PeerAddresses;
+  /** Which one each node came with last. */
+  readonly #disks = new Map<NodeId, string | null>();
+  readonly #unwatch: () => void;
+
+  constructor(parts: FollowerParts) {
+    this.#parts = parts;
+    const { clock, nodeOptions, self } = parts.assembly;
+    this.#peerAddresses = new PeerAddresses({
+      clock,
+      bootstrap: nodeOptions.bootstrap,
+      connected: (node) => node === self || parts.transport.connected(node),
+    });
+    this.#unwatch = parts.meta.watch((catalogue) => this.#onCatalogue(catalogue));
+  }
+
+  stop(): void {
+    this.#unwatch();
+  }
+
+  /** Peers that are not reached where the catalogue has them may have to be dialled elsewhere. */
+  maybeRedial(): void {
+    const { catalogue } = this.#parts.meta;
+    if (this.#peerAddresses.hasTurned(catalogue.nodes)) this.#onCatalogue(catalogue);
+  }
+
+  #onCatalogue(catalogue: Catalogue): void {
+    const { assembly, transport, host } = this.#parts;
+    if (catalogue.removedNodes.includes(assembly.self)) void leaveForGood(assembly);
+    const { dialPeers } = assembly.nodeOptions;
+    const peers = new Map<NodeId, string>();
+    for (const node of catalogue.nodes) {
+      const id = nodeId(node.id);
+      if (this.#disks.get(id) !== node.diskId) host.beats.expect(id);
+      this.#disks.set(id, node.diskId);
+      const address = dialPeers?.get(id) ?? this.#peerAddresses.of(id, node);
+      if (id !== assembly.self && address !== null) peers.set(id, address);
+    }
+    transport.setPeers(peers);
+    const outside = new Set(outsidersOf(catalogue).map(nodeId));
+    host.beats.setPeers([...peers.keys()], outside);
+    host.setWishes(wishesOf(host, catalogue));
+  }
+}

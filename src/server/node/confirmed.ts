@@ -1,0 +1,79 @@
+/**
+ * The catalogue for those who must not be told what was true a moment ago: a node's own copy may be
+ * behind what the meta group has acknowledged (it hears of commits later, or has just come back).
+ */
+
+import type { Catalogue } from '../../cluster/metadata/catalogue.js';
+import type { MetaState } from '../../cluster/metadata/meta-state.js';
+import { type Clock, elapse } from '../../common/clock.js';
+import { codeOf } from '../../common/commands/catalog.js';
+import { RkvError } from '../../common/errors.js';
+import type { RouteAnswer } from '../../common/forward.js';
+import { type GroupId, META_GROUP, type MonoMs, type NodeId } from '../../common/ids.js';
+import { LINEARIZABLE } from '../../common/request.js';
+import type { Host } from '../../raftstore/host.js';
+import type { PeerCalls } from './peer-calls.js';
+
+export interface ConfirmedParts {
+  readonly clock: Clock;
+  readonly host: Host;
+  readonly meta: MetaState;
+  readonly calls: PeerCalls;
+}
+
+const RETRY_MS = 50;
+/** A leader that is silent for longer may lead no more. */
+const LEADER_MS = 1_000;
+
+/** Any read will do: once it is answered, all that was acknowledged before it is applied there. */
+const ANY_READ = {
+  command: { code: codeOf('dbsize'), database: 0, args: [] },
+  mode: LINEARIZABLE,
+} as const;
+
+const patience = (clock: Clock, deadline: MonoMs): number =>
+  Math.min(LEADER_MS, Math.max(1, deadline - clock.monotonic()));
+
+/** With everything that was acknowledged before the call; rejects NO_LEADER when time is up. */
+export async function confirmedCatalogue(
+  parts: ConfirmedParts,
+  timeoutMs: number,
+): Promise<Catalogue> {
+  const { clock, host, meta, calls } = parts;
+  const deadline = (clock.monotonic() + timeoutMs) as MonoMs;
+  for (;;) {
+    const node = await whoKnows(parts, META_GROUP, deadline);
+    if (node === host.node) return meta.catalogue;
+    const catalogue = node === null ? null : await calls.catalogue(node, patience(clock, deadline));
+    if (catalogue !== null) return catalogue;
+    if (clock.monotonic() + RETRY_MS >= deadline) {
+      throw new RkvError('NO_LEADER', 'the meta group has no leader', { shard: META_GROUP });
+    }
+    await elapse(clock, RETRY_MS);
+  }
+}
+
+/**
+ * A node whose replica of the group has applied everything that was acknowledged before the call:
+ * this one, or the group's leader; null: neither has answered.
+ */
+export async function whoKnows(
+  { clock, host, calls }: Pick<ConfirmedParts, 'clock' | 'host' | 'calls'>,
+  group: GroupId,
+  deadline: MonoMs,
+): Promise<NodeId | null> {
+  const here = await new Promise<RouteAnswer>((done) => {
+    const replica = host.replicas.get(group);
+    if (replica === undefined) done({ kind: 'not-leader' });
+    else replica.read({ ...ANY_READ, deadline, done });
+  });
+  if (here.kind === 'reply') return host.node;
+  // There is no replica here, or one that has not heard of its leader yet.
+  const leader = host.leaders.of(group);
+  if (leader === null || leader === host.node) return null;
+  const timeoutMs = patience(clock, deadline);
+  const there = await new Promise<RouteAnswer>((done) => {
+    calls.forward(leader, { kind: 'read', group, ...ANY_READ }, timeoutMs, done);
+  });
+  return there.kind === 'reply' ? leader : null;
+}

@@ -1,0 +1,57 @@
+/**
+ * Forwards, until a leader is known that was not asked. A node that is cut off says nothing, and
+ * its connection is given up only seconds after another leads: what waits for it is asked of that
+ * one. The stamp is the same, so a write that had arrived after all is not applied twice.
+ */
+import type { Clock } from '../../common/clock.js';
+import type { Forward, RouteAnswer } from '../../common/forward.js';
+import type { GroupId, NodeId } from '../../common/ids.js';
+import type { Leaders } from '../../raftstore/leaders.js';
+import { lost, type PeerCalls } from './peer-calls.js';
+
+/** Who has handed leadership over still answers what it had committed. */
+const LAST_WORDS_MS = 200;
+
+interface Waiting {
+  readonly to: NodeId;
+  readonly forward: Forward;
+  readonly done: (answer: RouteAnswer) => void;
+}
+
+export class Forwards {
+  readonly #clock: Clock;
+  readonly #leaders: Leaders;
+  readonly #calls: PeerCalls;
+  readonly #waiting = new Map<GroupId, Set<Waiting>>();
+
+  constructor(clock: Clock, leaders: Leaders, calls: PeerCalls) {
+    this.#clock = clock;
+    this.#leaders = leaders;
+    this.#calls = calls;
+    leaders.onChange((group) => {
+      if (this.#leaders.of(group) === null || !this.#waiting.get(group)?.size) return;
+      this.#clock.after(LAST_WORDS_MS, () => this.#giveUp(group));
+    });
+  }
+
+  readonly forward: PeerCalls['forward'] = (to, forward, timeoutMs, done) => {
+    const { group } = forward;
+    const waiting = { to, forward, done };
+    const all = this.#waiting.get(group) ?? new Set();
+    this.#waiting.set(group, all.add(waiting));
+    this.#calls.forward(to, forward, timeoutMs, (answer) => {
+      if (all.delete(waiting)) done(answer);
+    });
+  };
+
+  #giveUp(group: GroupId): void {
+    const leader = this.#leaders.of(group);
+    const all = this.#waiting.get(group);
+    if (leader === null || all === undefined) return;
+    for (const waiting of [...all]) {
+      if (waiting.to === leader) continue;
+      all.delete(waiting);
+      waiting.done(lost(waiting.forward));
+    }
+  }
+}

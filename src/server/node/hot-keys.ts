@@ -1,0 +1,32 @@
+/** The hottest keys of a shard, from the samples of all nodes that serve it. */
+import { isUtf8 } from 'node:buffer';
+import { fromByteKey } from '../../common/bytes.js';
+import type { Heat } from '../../common/shard/heat.js';
+import type { HotKey, ShardStatus } from '../../common/status.js';
+
+const MOST = 5;
+/** A shard with fewer requests a second is not hot, whatever they ask for. */
+const LEAST_LOAD = 20;
+
+export function hottestOf(heat: Heat, requestsPerSecond: number): readonly HotKey[] {
+  if (requestsPerSecond < LEAST_LOAD) return [];
+  return heat.hottest(MOST).map(({ key, database, part }) => {
+    const bytes = fromByteKey(key);
+    const rate = { database, requestsPerSecond: Math.round(part * requestsPerSecond) };
+    if (isUtf8(bytes)) return { key: bytes.toString('utf8'), ...rate };
+    return { keyBase64: bytes.toString('base64'), ...rate };
+  });
+}
+
+const nameOf = (key: HotKey): string =>
+  `${key.database} ${'key' in key ? key.key : `base64 ${key.keyBase64}`}`;
+
+export function hottestOfAll(told: readonly (readonly HotKey[])[]): Pick<ShardStatus, 'hottest'> {
+  const keys = new Map<string, HotKey>();
+  for (const key of told.flat()) {
+    const known = keys.get(nameOf(key))?.requestsPerSecond ?? 0;
+    keys.set(nameOf(key), { ...key, requestsPerSecond: known + key.requestsPerSecond });
+  }
+  const hottest = [...keys.values()].sort((a, b) => b.requestsPerSecond - a.requestsPerSecond);
+  return hottest.length === 0 ? {} : { hottest: hottest.slice(0, MOST) };
+}

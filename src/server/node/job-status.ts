@@ -1,0 +1,154 @@
+/** A job as people see it: the catalogue's row, with what the leaders say of copies under way. */
+
+import { isOver, type JobRecord } from '../../cluster/jobs/job.js';
+import { stepsOf } from '../../cluster/jobs/progress.js';
+import {
+  type Catalogue,
+  type ShardRecord,
+  shardOf,
+  shardsOf,
+} from '../../cluster/metadata/catalogue.js';
+import { heldOn, isDecided, successorOf } from '../../cluster/metadata/places.js';
+import type { MonoMs, NodeId } from '../../common/ids.js';
+import type { JobStatus } from '../../common/jobs.js';
+import type { GroupReport, NodeReport } from './reports.js';
+
+export interface Copied {
+  readonly done: number;
+  readonly total: number;
+}
+
+const NOTHING: Copied = { done: 0, total: 0 };
+
+/** Bytes that new replicas of a shard have and need; an estimate until each has caught up. */
+function copiedOf(shard: ShardRecord, leader: GroupReport | undefined): Copied {
+  if (shard.wanted === null || leader === undefined) return NOTHING;
+  if (isDecided(shard, shard.wanted)) return { done: leader.bytes, total: leader.bytes };
+  const votes = (node: number): boolean =>
+    shard.members.some((member) => member.node === node && member.role === 'voter');
+  let done = 0;
+  let total = 0;
+  for (const { node } of shard.wanted.filter((place) => !votes(place.node))) {
+    const replica = leader.members.find((member) => member.node === node)?.replica;
+    const progress = leader.progress.find((one) => one.replica === replica);
+    total += leader.bytes;
+    if (progress?.state === 'replicate') done += leader.bytes;
+    else done += Math.min(leader.bytes, progress?.sentBytes ?? 0);
+  }
+  return { done, total };
+}
+
+function leaderOf(
+  reports: ReadonlyMap<NodeId, NodeReport>,
+  shard: number,
+): GroupReport | undefined {
+  return [...reports.values()]
+    .flatMap((report) => report.groups.filter((group) => group.group === shard && group.leads))
+    .sort((a, b) => b.term - a.term)[0];
+}
+
+/** What a running job copies at the moment. */
+export function copiesOf(
+  catalogue: Catalogue,
+  job: JobRecord,
+  reports: ReadonlyMap<NodeId, NodeReport>,
+): Copied {
+  if (job.state !== 'running') return NOTHING;
+  const shard = job.shards
+    .map((id) => shardOf(catalogue, id))
+    .find((one) => one !== undefined && one.wanted !== null);
+  return shard === undefined ? NOTHING : copiedOf(shard, leaderOf(reports, shard.id));
+}
+
+/** Bytes of the shards that a job copies after that one: a node is drained or filled one by one. */
+export function bytesAhead(
+  catalogue: Catalogue,
+  job: JobRecord,
+  reports: ReadonlyMap<NodeId, NodeReport>,
+): number {
+  if (job.kind !== 'drain' && job.kind !== 'replace') return 0;
+  const { node } = job.args;
+  const shards = shardsOf(catalogue, job.shards);
+  return shards
+    .filter(({ wanted }) => wanted === null)
+    .filter(({ members }) => members.some((one) => one.node === node) === (job.kind === 'drain'))
+    .reduce((sum, { id }) => sum + (leaderOf(reports, id)?.bytes ?? 0), 0);
+}
+
+/** Who keeps a running job from going on; null: nobody. */
+export function waitsFor(
+  catalogue: Catalogue,
+  job: JobRecord,
+  lives: { readonly node: (id: number) => boolean; readonly shard: (id: number) => boolean },
+): string | null {
+  if (job.state !== 'running') return null;
+  const shards = shardsOf(catalogue, job.shards);
+  const wished = shards.filter((shard) => shard.wanted !== null || shard.cut !== null);
+  const headless = wished.find(({ id }) => !lives.shard(id));
+  if (headless !== undefined) return `waits for shard ${headless.id}, which has no leader`;
+  const nodes = wished.flatMap(({ wanted }) => wanted ?? []).map(({ node }) => node);
+  const down = [...nodes, ...missedBy(catalogue, job)].find((node) => !lives.node(node));
+  return down === undefined ? null : `waits for node ${down}, which is down`;
+}
+
+/** Who could take over the next replica of a drain if they were up. */
+function missedBy(catalogue: Catalogue, job: JobRecord): readonly number[] {
+  if (job.kind !== 'drain') return [];
+  const { node } = job.args;
+  const [held] = heldOn(catalogue, node);
+  if (held === undefined || successorOf(catalogue, held, node) !== null) return [];
+  return catalogue.silentNodes.filter((id) => id !== node);
+}
+
+export function jobStatus(
+  catalogue: Catalogue,
+  job: JobRecord,
+  copied: Copied,
+  more: Pick<JobStatus, 'etaMs' | 'maxBytesPerSecond'> & { readonly waits: string | null },
+): JobStatus {
+  const { id, kind, state, shards, error } = job;
+  const { etaMs, waits, maxBytesPerSecond } = more;
+  const step = waits === null ? job.step : `${job.step}; ${waits}`;
+  return {
+    id,
+    kind,
+    state,
+    step,
+    progress: progressOf(catalogue, job, copied),
+    etaMs,
+    bytesDone: copied.done,
+    bytesTotal: copied.total,
+    maxBytesPerSecond: copied.total === 0 ? null : maxBytesPerSecond,
+    shards,
+    error,
+  };
+}
+
+function progressOf(catalogue: Catalogue, job: JobRecord, copied: Copied): number {
+  if (job.state === 'done') return 1;
+  if (isOver(job)) return 0;
+  const { done, total } = stepsOf(catalogue, job);
+  const part = copied.total === 0 ? 0 : copied.done / copied.total;
+  return total === 0 ? 0 : Math.round((Math.min(total, done + part) / total) * 1000) / 1000;
+}
+
+/** Time left, from how fast the bytes have come since they were first looked at. */
+export class Etas {
+  readonly #first = new Map<number, { readonly at: MonoMs; readonly left: number }>();
+
+  of(job: JobRecord, { done, total }: Copied, now: MonoMs, ahead = 0): number | null {
+    if (isOver(job) || total === 0) {
+      this.#first.delete(job.id);
+      return null;
+    }
+    const first = this.#first.get(job.id);
+    const left = total - done + ahead;
+    // A copy has begun anew, or nobody has looked yet.
+    if (first === undefined || left > first.left) {
+      this.#first.set(job.id, { at: now, left });
+      return null;
+    }
+    const came = first.left - left;
+    return came === 0 ? null : Math.round((left * (now - first.at)) / came);
+  }
+}

@@ -1,0 +1,202 @@
+/**
+ * Jobs for the doors: asked for in slots, started and cancelled in the meta group, watched in this
+ * node's own copy of the catalogue, which may be behind: what it lacks is asked of the group.
+ */
+
+import { isOver, type JobPlan, type JobRecord } from '../../cluster/jobs/job.js';
+import { type Catalogue, jobOf, nodeOf } from '../../cluster/metadata/catalogue.js';
+import { applyMeta, type MetaCommand } from '../../cluster/metadata/commands.js';
+import { must } from '../../common/assert.js';
+import type { Clock } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
+import { groupId, nodeId } from '../../common/ids.js';
+import type { JobRequest, JobStatus } from '../../common/jobs.js';
+import { SLOTS, SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
+import type { Options } from '../../config/options.js';
+import type { JobsAdmin } from '../ports.js';
+import { confirmedCatalogue } from './confirmed.js';
+import { type GatherParts, gatherReports } from './gather.js';
+import { bytesAhead, copiesOf, Etas, jobStatus, waitsFor } from './job-status.js';
+import type { MetaClient } from './meta-client.js';
+
+export interface JobParts extends GatherParts {
+  readonly clock: Clock;
+  readonly metaClient: MetaClient;
+  readonly options: Pick<Options, 'jobBytesPerSecond'>;
+}
+
+/** Progress may be told without those that do not answer. */
+const REPORT_MS = 500;
+/** Less than callers wait as a rule, so that they hear why. */
+const CONFIRM_MS = 4_000;
+
+function bucketAt(slot: number): number {
+  if (slot % SLOTS_PER_BUCKET === 0 && slot <= SLOTS) return slot / SLOTS_PER_BUCKET;
+  const message = `slot ${slot} is on no border: shards begin at multiples of ${SLOTS_PER_BUCKET}`;
+  throw new RkvError('USAGE', message);
+}
+
+function planOf(request: JobRequest): JobPlan {
+  switch (request.kind) {
+    case 'split': {
+      const { shard, at, into } = request;
+      return { kind: 'split', args: { shard, at: at === null ? null : bucketAt(at), into } };
+    }
+    case 'create': {
+      const [from, to] = request.slots;
+      const first = bucketAt(from);
+      const last = bucketAt(to + 1) - 1;
+      if (last < first) throw new RkvError('USAGE', `slots ${from}-${to} are none`);
+      return { kind: 'create', args: { first, last, nodes: request.nodes } };
+    }
+    case 'move': {
+      const { shard, from, to } = request;
+      return { kind: 'move', args: { shard, from, to } };
+    }
+    case 'merge': {
+      const { target, source } = request;
+      return { kind: 'merge', args: { target, source } };
+    }
+    case 'drain':
+    case 'replace':
+      return { kind: request.kind, args: { node: request.node } };
+  }
+}
+
+export class Jobs implements JobsAdmin {
+  readonly #parts: JobParts;
+  readonly #etas = new Etas();
+
+  constructor(parts: JobParts) {
+    this.#parts = parts;
+  }
+
+  async start(request: string, asked: JobRequest, timeoutMs: number): Promise<JobStatus> {
+    const plan = planOf(asked);
+    this.#mustAnswer(plan);
+    const id = await this.#propose({ op: 'start-job', request, plan }, timeoutMs);
+    return this.#shown(id, timeoutMs, () => true);
+  }
+
+  /** What the meta group would make of it now: its decisions are a pure function. */
+  async preview(asked: JobRequest): Promise<JobStatus> {
+    const plan = planOf(asked);
+    this.#mustAnswer(plan);
+    const now = await confirmedCatalogue(this.#parts, CONFIRM_MS);
+    const { catalogue, reply } = applyMeta(now, { op: 'start-job', request: 'preview', plan });
+    if (!reply.ok) throw new RkvError(reply.code, reply.message);
+    const job = must(jobOf(catalogue, reply.job ?? 0), 'the job that would be');
+    const none = { done: 0, total: 0 };
+    const more = { etaMs: null, waits: null, maxBytesPerSecond: null };
+    return { ...jobStatus(catalogue, job, none, more), state: 'queued' };
+  }
+
+  async cancel(job: number, timeoutMs: number): Promise<JobStatus> {
+    const id = await this.#propose({ op: 'cancel-job', job }, timeoutMs);
+    return this.#shown(id, timeoutMs, isOver);
+  }
+
+  async watch(job: number, waitMs: number): Promise<JobStatus> {
+    const { meta } = this.#parts;
+    const known = await this.#knowing(job);
+    const before = jobOf(known, job);
+    if (before === undefined) throw new RkvError('NOT_FOUND', `there is no job ${job}`);
+    if (isOver(before)) return this.#status(before, known);
+    await this.#until(waitMs, (catalogue) => {
+      const found = jobOf(catalogue, job);
+      return found !== undefined && isOver(found);
+    });
+    const found = jobOf(meta.catalogue, job);
+    return found === undefined ? this.#status(before, known) : this.#status(found, meta.catalogue);
+  }
+
+  async list(): Promise<readonly JobStatus[]> {
+    const catalogue = await confirmedCatalogue(this.#parts, CONFIRM_MS);
+    return Promise.all(catalogue.jobs.map((job) => this.#status(job, catalogue)));
+  }
+
+  /** This node's catalogue if the job is in it; that it is nowhere only the meta group can say. */
+  async #knowing(job: number): Promise<Catalogue> {
+    const { catalogue } = this.#parts.meta;
+    if (jobOf(catalogue, job) !== undefined) return catalogue;
+    return confirmedCatalogue(this.#parts, CONFIRM_MS);
+  }
+
+  /**
+   * A replica cannot come to a node that is down: the job would wait for it without end. And who is
+   * up has not lost its disk.
+   */
+  #mustAnswer(plan: JobPlan): void {
+    const { meta, host, node } = this.#parts;
+    if (plan.kind === 'replace' && host.beats.alive(nodeId(plan.args.node))) {
+      const { node: id } = plan.args;
+      throw new RkvError('CONFLICT', `node ${id} is up: only one whose disk is lost is replaced`, {
+        hint: `stop it first, or move its replicas away: rkv node drain ${id}`,
+      });
+    }
+    const nodes = plan.kind === 'move' ? [plan.args.to] : [];
+    if (plan.kind === 'create') nodes.push(...(plan.args.nodes ?? []));
+    const silent = nodes.find(
+      (id) =>
+        id !== node && nodeOf(meta.catalogue, id) !== undefined && !host.beats.alive(nodeId(id)),
+    );
+    if (silent === undefined) return;
+    throw new RkvError('CONFLICT', `node ${silent} is down`, { hint: 'rkv node list' });
+  }
+
+  async #propose(command: MetaCommand, timeoutMs: number): Promise<number> {
+    const reply = await this.#parts.metaClient.propose(command, timeoutMs);
+    if (reply.ok && reply.job !== undefined) return reply.job;
+    if (reply.ok) throw new Error(`a reply to ${command.op} without a job`);
+    throw new RkvError(reply.code, reply.message);
+  }
+
+  /** The job as soon as this node's catalogue shows it so; it may be a little behind. */
+  async #shown(
+    id: number,
+    timeoutMs: number,
+    isSo: (job: JobRecord) => boolean,
+  ): Promise<JobStatus> {
+    await this.#until(timeoutMs, (catalogue) => {
+      const job = jobOf(catalogue, id);
+      return job !== undefined && isSo(job);
+    });
+    const { catalogue } = this.#parts.meta;
+    const job = jobOf(catalogue, id);
+    if (job !== undefined) return this.#status(job, catalogue);
+    const message = `job ${id} stands, but this node has not heard of it yet`;
+    throw new RkvError('NOT_READY', message, { hint: `rkv job watch ${id}` });
+  }
+
+  async #status(job: JobRecord, catalogue: Catalogue): Promise<JobStatus> {
+    const { clock, host } = this.#parts;
+    const copies = job.state === 'running' && job.kind !== 'split';
+    const reports = copies ? await gatherReports(this.#parts, REPORT_MS) : new Map();
+    const copied = copiesOf(catalogue, job, reports);
+    const ahead = bytesAhead(catalogue, job, reports);
+    const etaMs = this.#etas.of(job, copied, clock.monotonic(), ahead);
+    const waits = waitsFor(catalogue, job, {
+      node: (id) => host.beats.alive(nodeId(id)),
+      shard: (id) => host.leaders.of(groupId(id)) !== null,
+    });
+    const maxBytesPerSecond = this.#parts.options.jobBytesPerSecond;
+    return jobStatus(catalogue, job, copied, { etaMs, waits, maxBytesPerSecond });
+  }
+
+  /** Resolves when the catalogue is so, or after `ms`. */
+  #until(ms: number, isSo: (catalogue: Catalogue) => boolean): Promise<void> {
+    const { meta, clock } = this.#parts;
+    if (isSo(meta.catalogue)) return Promise.resolve();
+    return new Promise((resolve) => {
+      const end = (): void => {
+        unwatch();
+        timer.cancel();
+        resolve();
+      };
+      const timer = clock.after(ms, end);
+      const unwatch = meta.watch((catalogue) => {
+        if (isSo(catalogue)) end();
+      });
+    });
+  }
+}

@@ -1,0 +1,112 @@
+/**
+ * The members' side of joining: any of them answers at its peer door, the meta group decides.
+ * Asking twice is harmless, since a disk keeps the id it was given.
+ */
+
+import { nodeOf } from '../../../cluster/metadata/catalogue.js';
+import type { MetaState } from '../../../cluster/metadata/meta-state.js';
+import { type Clock, elapse } from '../../../common/clock.js';
+import { toRkvError } from '../../../common/errors.js';
+import { META_GROUP } from '../../../common/ids.js';
+import { NO_ADDRESSES } from '../../../common/status.js';
+import type { HardOptions } from '../../../config/options.js';
+import { type ConfirmedParts, confirmedCatalogue } from '../confirmed.js';
+import type { GatherParts } from '../gather.js';
+import type { MetaClient } from '../meta-client.js';
+import { untoldShard } from './untold.js';
+import { type JoinAnswer, type JoinQuestion, parseQuestion } from './words.js';
+
+export interface AdmissionParts extends ConfirmedParts, GatherParts {
+  readonly clusterId: string;
+  readonly hard: HardOptions;
+  readonly metaClient: MetaClient;
+}
+
+const PROPOSE_MS = 2_000;
+/** The command is applied elsewhere first; a moment later this node has it too. */
+const SHOWN_MS = 1_000;
+const POLL_MS = 10;
+
+/** Answers whoever asks at the peer door without being a peer. */
+export async function admit(parts: AdmissionParts, question: unknown): Promise<JoinAnswer> {
+  const asked = parseQuestion(question);
+  if (asked === null) {
+    return { kind: 'refused', code: 'CONFLICT', message: 'this build does not know the question' };
+  }
+  const { clusterId, hard, meta } = parts;
+  const { clusterName } = meta.catalogue;
+  if (asked.ask === 'cluster') return { kind: 'cluster', cluster: { clusterId, clusterName } };
+  if (asked.clusterId !== null && asked.clusterId !== clusterId) {
+    const message = `this is cluster ${clusterId} ('${clusterName}'), not ${asked.clusterId}`;
+    return { kind: 'refused', code: 'WRONG_IDENTITY', message };
+  }
+  const other = Object.keys(asked.hard).find((name) => asked.hard[name] !== hard[name]);
+  if (other !== undefined) {
+    const message = `the cluster was born with ${other} ${hard[other]}, not ${asked.hard[other]}`;
+    return { kind: 'refused', code: 'WRONG_IDENTITY', message };
+  }
+  try {
+    return await propose(parts, asked);
+  } catch (thrown) {
+    const { code, message } = toRkvError(thrown);
+    return { kind: 'refused', code, message };
+  }
+}
+
+const notYet = (message: string): JoinAnswer => ({ kind: 'refused', code: 'NOT_READY', message });
+
+async function propose(
+  parts: AdmissionParts,
+  { id, fresh, node }: Extract<JoinQuestion, { readonly ask: 'join' }>,
+): Promise<JoinAnswer> {
+  const { clock, host, meta, metaClient } = parts;
+  // A member that starts again needs no decision; when all start, there may be nobody to take one
+  // until it is up.
+  const known = meta.catalogue.nodes.find(({ diskId }) => diskId === node.diskId);
+  const isMember = known !== undefined && known.duty !== 'lost' && (id === null || id === known.id);
+  if (isMember) return welcome(parts, known.id, fresh);
+  // A founder that listens at a port of the system's choice: the other would never find it again.
+  if (nodeOf(meta.catalogue, host.node)?.addresses.peer?.endsWith(':0') === true) {
+    return notYet('this node has yet to tell its address');
+  }
+  const untold = id === null ? null : await untoldOf(parts, id);
+  if (untold !== null) return notYet(`shard ${untold} has yet to tell where it lives`);
+  const facts = { ...node, addresses: NO_ADDRESSES };
+  const reply = await metaClient.propose({ op: 'join-node', id, node: facts }, PROPOSE_MS);
+  if (!reply.ok) return { kind: 'refused', code: reply.code, message: reply.message };
+  const given = reply.node ?? 0;
+  // What it is told must not be older than its admission.
+  return (await shown(meta, clock, given, node.diskId))
+    ? welcome(parts, given, fresh)
+    : notYet(`node ${given} is a member, but this one has not heard of it yet`);
+}
+
+/** Of a node whose disk is lost: the shard that may have had a replica there unheard of. */
+async function untoldOf(parts: AdmissionParts, id: number): Promise<number | null> {
+  const catalogue = await confirmedCatalogue(parts, PROPOSE_MS);
+  return nodeOf(catalogue, id)?.duty === 'lost' ? untoldShard(parts, catalogue, PROPOSE_MS) : null;
+}
+
+function welcome(parts: AdmissionParts, node: number, fresh: boolean): JoinAnswer {
+  const { clusterId, hard, host, meta } = parts;
+  const { catalogue } = meta;
+  const own = host.replicas.get(META_GROUP)?.descriptor;
+  if (fresh && (own === undefined || own.members.length === 0)) {
+    return notYet('this node has no replica of the meta group yet');
+  }
+  const now = own?.members.find((member) => member.node === node)?.replica;
+  const former = (now ?? own?.nextReplica ?? 1) - 1;
+  const { clusterName } = catalogue;
+  return {
+    kind: 'member',
+    member: { clusterId, clusterName, node, hard, catalogue, former },
+  };
+}
+
+/** The command is applied elsewhere first. */
+async function shown(meta: MetaState, clock: Clock, id: number, diskId: string): Promise<boolean> {
+  const until = clock.monotonic() + SHOWN_MS;
+  const isShown = (): boolean => nodeOf(meta.catalogue, id)?.diskId === diskId;
+  while (!isShown() && clock.monotonic() < until) await elapse(clock, POLL_MS);
+  return isShown();
+}

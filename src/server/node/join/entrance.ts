@@ -1,0 +1,86 @@
+/**
+ * How a node that founds nothing comes by its identity, and by the catalogue until it has a replica
+ * of the meta group: from members of the cluster, found by `--join` or by what it was told when it
+ * joined.
+ */
+
+import { formerReplicas, versionAhead } from '../../../cluster/metadata/nodes.js';
+import type { NodeId } from '../../../common/ids.js';
+import { META_GROUP, nodeId } from '../../../common/ids.js';
+import type { Logger } from '../../../common/logging/logger.js';
+import type { Environment } from '../environment.js';
+import type { Admitted, Identity } from '../identity.js';
+import { RELEASE } from '../release.js';
+import type { NodeOptions } from '../types.js';
+import { SPOKEN } from '../versions.js';
+import { join, mustBeOfCluster, type Search } from './joining.js';
+import type { Membership } from './words.js';
+
+/** For a node that was let in before and is not told how long to look for the others. */
+const DEFAULT_TIMEOUT_MS = 30_000;
+
+interface Applicant {
+  readonly diskId: string;
+  readonly id: NodeId | null;
+  readonly clusterId: string | null;
+  readonly fresh: boolean;
+}
+
+export class Entrance {
+  readonly #nodeOptions: NodeOptions;
+  readonly #environment: Environment;
+  readonly #logger: Logger;
+  #member: Membership | null = null;
+
+  constructor(nodeOptions: NodeOptions, environment: Environment, logger: Logger) {
+    this.#nodeOptions = nodeOptions;
+    this.#environment = environment;
+    this.#logger = logger;
+  }
+
+  /** For a fresh directory: a new member of the cluster that `--join` leads to. */
+  async admit(diskId: string): Promise<Admitted> {
+    const { options, join: wish } = this.#nodeOptions;
+    const id = wish?.nodeId ?? null;
+    await this.#environment.mustHavePorts?.(options);
+    const member = await this.#ask([], { diskId, id, clusterId: options.clusterId, fresh: true });
+    const { clusterId, node, hard, catalogue } = member;
+    const seeds = catalogue.nodes.flatMap(({ id, addresses }) =>
+      id === node || addresses.peer === null ? [] : [addresses.peer],
+    );
+    this.#member = member;
+    const former = [[META_GROUP, member.former] as const, ...formerReplicas(catalogue, node)];
+    const format = versionAhead(catalogue);
+    return { format, clusterId, nodeId: nodeId(node), hard, seeds, former };
+  }
+
+  /** What the members know, for a node that has no replica of the meta group. */
+  async member({ diskId, nodeId: id, clusterId, seeds }: Identity): Promise<Membership> {
+    this.#member ??= await this.#ask(seeds ?? [], { diskId, id, clusterId, fresh: false });
+    return this.#member;
+  }
+
+  /** Throws WRONG_IDENTITY when `--join` leads to another cluster than the directory's. */
+  async check({ clusterId }: Identity): Promise<void> {
+    if (this.#nodeOptions.join !== null) await mustBeOfCluster(this.#search([]), clusterId);
+  }
+
+  #ask(seeds: readonly string[], { diskId, ...who }: Applicant): Promise<Membership> {
+    const { labels, join: wish } = this.#nodeOptions;
+    const node = { diskId, labels, release: RELEASE, versions: SPOKEN };
+    return join(this.#search(seeds), { ask: 'join', ...who, hard: wish?.hard ?? {}, node });
+  }
+
+  #search(seeds: readonly string[]): Search {
+    const { strangers, clock, random } = this.#environment;
+    const { join: wish } = this.#nodeOptions;
+    return {
+      strangers,
+      clock,
+      random,
+      logger: this.#logger,
+      addresses: [...new Set([...(wish?.addresses ?? []), ...seeds])],
+      timeoutMs: wish?.timeoutMs ?? DEFAULT_TIMEOUT_MS,
+    };
+  }
+}

@@ -1,0 +1,32 @@
+/**
+ * Where shards live, before a node with a new disk is let in again. A shard's leader may have given
+ * the lost disk a replica of which the catalogue has not heard yet: let in now, the node would be
+ * spoken to as that replica, without its memory.
+ */
+
+import type { Catalogue } from '../../../cluster/metadata/catalogue.js';
+import { isAsNew } from '../../../cluster/metadata/shards.js';
+import { type GroupId, groupId, type MonoMs } from '../../../common/ids.js';
+import { type ConfirmedParts, whoKnows } from '../confirmed.js';
+import { type GatherParts, gatherReports } from '../gather.js';
+
+/** A shard that has moved on from what the catalogue shows, or that nobody answers for; or null. */
+export async function untoldShard(
+  parts: ConfirmedParts & GatherParts,
+  { shards }: Catalogue,
+  timeoutMs: number,
+): Promise<GroupId | null> {
+  const deadline = (parts.clock.monotonic() + timeoutMs) as MonoMs;
+  const knowing = await Promise.all(
+    shards.map((shard) => whoKnows(parts, groupId(shard.id), deadline)),
+  );
+  // Asked now, each node tells of everything that its shards had acknowledged before.
+  const reports = await gatherReports(parts, timeoutMs);
+  const untold = shards.find((shard, i) => {
+    const node = knowing[i] ?? null;
+    const groups = node === null ? [] : (reports.get(node)?.groups ?? []);
+    const now = groups.find(({ group }) => group === shard.id);
+    return now === undefined || !isAsNew(shard, now);
+  });
+  return untold === undefined ? null : groupId(untold.id);
+}

@@ -1,0 +1,140 @@
+/**
+ * The transport of a node: its identity in the handshake, its rules for peers, and the handler that
+ * leads into the host. It is open before the host stands: what comes until then is dropped, as a
+ * slow network would.
+ */
+
+import type { MetaState } from '../../cluster/metadata/meta-state.js';
+import { RkvError } from '../../common/errors.js';
+import { type EpochMs, META_GROUP, type NodeId } from '../../common/ids.js';
+import { createPrng } from '../../common/prng.js';
+import type { TransportHandler } from '../../raftstore/replica/ports.js';
+import type { GrpcTransport } from '../../rpc/transport/grpc-transport.js';
+import type { Assembly } from './assembly.js';
+import { transportLimits } from './limits.js';
+import { PeerRefusals } from './peer-refusals.js';
+import { PeerRules } from './peer-rules.js';
+import { leaveForGood } from './removed.js';
+import { SPOKEN } from './versions.js';
+
+type Serve = (method: number, body: Uint8Array, answer: (body: Uint8Array) => void) => void;
+type Admit = (question: unknown) => Promise<unknown>;
+
+/** What is there only when the transport has long been open. */
+interface Late {
+  serve: Serve | null;
+  admit: Admit | null;
+  met: (() => void) | null;
+}
+
+export interface PeerLink {
+  readonly transport: GrpcTransport;
+  /** Peers that are connected, both ways, and since when by this node's wall clock. */
+  readonly connected: ReadonlyMap<NodeId, EpochMs>;
+  /** Called when one more peer is connected. */
+  onMet(tell: () => void): void;
+  /** Calls of peers, and of those who want to be, are answered from here on. */
+  serve(calls: Serve, strangers: Admit): void;
+}
+
+export async function openPeerLink(assembly: Assembly, meta: MetaState): Promise<PeerLink> {
+  const { nodeOptions, self, dataDir, clock, logger, environment } = assembly;
+  const { options } = nodeOptions;
+  const { clusterId, diskId, bootCount, boots } = dataDir.identity;
+  const late: Late = { serve: null, admit: null, met: null };
+  const connected = new Map<NodeId, EpochMs>();
+  const applied = () => assembly.host?.replicas.get(META_GROUP)?.applied ?? null;
+  const rules = new PeerRules({ self, meta, dataDir, applied });
+  const transport = await environment.openTransport({
+    self,
+    listen: options.listenPeer,
+    // Behind proxies nobody may learn the way around them.
+    advertise: nodeOptions.dialPeers === undefined ? options.advertisePeer : '',
+    identity: {
+      clusterId,
+      diskId,
+      bootId: dataDir.bootId,
+      bootCount,
+      earlierBoots: boots.slice(1),
+      versions: SPOKEN,
+      get catalogueAt() {
+        return rules.catalogueAt;
+      },
+    },
+    checkPeer: rules.check,
+    handler: handlerOf(assembly, { meta, late, connected, rules }),
+    onStranger: (question) => late.admit?.(question) ?? null,
+    limits: transportLimits(options),
+    clock,
+    random: createPrng(environment.random(0xffff_ffff)),
+    logger,
+  });
+  return {
+    transport,
+    connected,
+    onMet(tell) {
+      late.met = tell;
+    },
+    serve(calls, strangers) {
+      late.serve = calls;
+      late.admit = strangers;
+    },
+  };
+}
+
+interface HandlerParts {
+  readonly meta: MetaState;
+  readonly late: Readonly<Late>;
+  readonly connected: Map<NodeId, EpochMs>;
+  readonly rules: PeerRules;
+}
+
+function handlerOf(
+  assembly: Assembly,
+  { meta, late, connected, rules }: HandlerParts,
+): TransportHandler {
+  const refusals = new PeerRefusals({
+    nodes: () => meta.catalogue.nodes.length,
+    bootstrapped: () => assembly.dataDir.identity.bootstrapped,
+  });
+  return {
+    onMessages: (from, messages) => assembly.host?.onMessages(from, messages),
+    onBeat: (from, beat) => assembly.host?.onBeat(from, beat),
+    onPeerUp(peer, process) {
+      rules.onPeerUp(peer, process);
+      refusals.onPeerUp(peer);
+      connected.set(peer, assembly.clock.wall() as EpochMs);
+      late.met?.();
+      assembly.host?.onPeerUp(peer);
+    },
+    onPeerDown(peer) {
+      connected.delete(peer);
+      assembly.host?.onPeerDown(peer);
+    },
+    onDropped: (peer, group) => assembly.host?.onDropped(peer, group),
+    onCall: (_from, method, body, answer) => late.serve?.(method, body, answer),
+    onSnapshot(from, header) {
+      if (assembly.host === null) throw new Error('the node is starting');
+      return assembly.host.onSnapshot(from, header);
+    },
+    onRefused(peer, reason, mutual) {
+      // That is no opinion of one node: its catalogue shows what the meta group decided.
+      if (reason === 'removed-node') void leaveForGood(assembly);
+      const why = refusals.judge(peer, reason, mutual);
+      if (why !== null) void leaveRefused(assembly, reason, why);
+    },
+  };
+}
+
+async function leaveRefused(
+  { self, dataDir, failure }: Assembly,
+  reason: string,
+  why: string,
+): Promise<void> {
+  if (reason === 'old-boot') await dataDir.markInVain().catch(() => undefined);
+  failure.report(
+    new RkvError('WRONG_IDENTITY', `the other nodes refuse node ${self}: ${why}`, {
+      hint: `start it on its own data directory; if that is lost: rkv node replace ${self}`,
+    }),
+  );
+}

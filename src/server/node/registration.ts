@@ -1,0 +1,136 @@
+/**
+ * This node in the catalogue: its disk, addresses and labels, told until the meta group shows them.
+ * By the same clock the shards led here are reported, and by the meta group's leader who is silent.
+ */
+
+import { type NodeFacts, nodeOf } from '../../cluster/metadata/catalogue.js';
+import { nextVersion, sameFacts, versionAhead } from '../../cluster/metadata/nodes.js';
+import type { Timer } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
+import { META_GROUP, nodeId } from '../../common/ids.js';
+import { type Addresses, NO_ADDRESSES } from '../../common/status.js';
+import { CatalogueFollower, type FollowerParts } from './catalogue-follower.js';
+import { RELEASE } from './release.js';
+import { REPORT_TIMEOUT_MS, type ShardReportParts, ShardReports } from './shard-reports.js';
+import { SPOKEN } from './versions.js';
+
+const EVERY_MS = 1_000;
+/** More than a restart takes: who is silent for longer gets no new replicas. */
+const SILENT_MS = 10_000;
+/** A node whose start is not over asks more often: nobody can reach its doors before. */
+const FIRST_MS = 50;
+
+export type RegistrationParts = FollowerParts & ShardReportParts;
+
+export class Registration {
+  readonly #parts: RegistrationParts;
+  readonly #follower: CatalogueFollower;
+  readonly #reports: ShardReports;
+  #addresses = NO_ADDRESSES;
+  /** The data directory is durably marked with it. */
+  #version: number;
+  #timer: Timer | null = null;
+  #stopped = false;
+
+  constructor(parts: RegistrationParts) {
+    this.#parts = parts;
+    this.#follower = new CatalogueFollower(parts);
+    this.#reports = new ShardReports(parts);
+    this.#version = parts.assembly.dataDir.identity.format;
+  }
+
+  get addresses(): Addresses {
+    return this.#addresses;
+  }
+
+  start(addresses: Addresses): void {
+    this.#addresses = addresses;
+    void this.#round();
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    this.#timer?.cancel();
+    this.#follower.stop();
+    this.#reports.stop();
+  }
+
+  #facts(): NodeFacts {
+    const { self, dataDir, nodeOptions } = this.#parts.assembly;
+    return {
+      id: self,
+      diskId: dataDir.identity.diskId,
+      addresses: this.#addresses,
+      labels: nodeOptions.labels,
+      release: RELEASE,
+      versions: { min: this.#version, max: SPOKEN.max },
+      ...(this.#parts.host.duties.spaceLow ? { nearlyFull: true } : {}),
+    };
+  }
+
+  async #round(): Promise<void> {
+    this.#follower.maybeRedial();
+    await this.#markVersion();
+    const registered = await this.#register();
+    if (registered) await this.#reports.report();
+    // By the one node whose word counts: it leads the group that keeps the catalogue.
+    if (this.#parts.host.replicas.get(META_GROUP)?.leads === true) {
+      await this.#reportSilent();
+      await this.#raiseVersion();
+    }
+    if (this.#stopped) return;
+    this.#timer = this.#parts.assembly.clock.after(
+      registered ? EVERY_MS : FIRST_MS,
+      () => void this.#round(),
+    );
+  }
+
+  /**
+   * The cluster is raised when all nodes tell that they have done this. It is tried again every
+   * round: a full disk holds up the next version, and nothing else.
+   */
+  async #markVersion(): Promise<void> {
+    const { assembly, meta } = this.#parts;
+    const version = Math.min(versionAhead(meta.catalogue), SPOKEN.max);
+    if (version <= this.#version) return;
+    await assembly.dataDir.markVersion(version).then(
+      () => {
+        this.#version = version;
+      },
+      () => undefined,
+    );
+  }
+
+  /** True when the catalogue shows this node as it is. */
+  async #register(): Promise<boolean> {
+    const { assembly, meta, metaClient } = this.#parts;
+    const facts = this.#facts();
+    if (sameFacts(nodeOf(meta.catalogue, assembly.self), facts)) return true;
+    const command = { op: 'register-node', node: facts } as const;
+    const reply = await metaClient.propose(command, REPORT_TIMEOUT_MS).catch(() => null);
+    if (reply === null) return false;
+    if (!reply.ok) {
+      assembly.failure.report(new RkvError(reply.code, reply.message));
+      return false;
+    }
+    return true;
+  }
+
+  async #reportSilent(): Promise<void> {
+    const { host, meta, metaClient } = this.#parts;
+    const { nodes: all, silentNodes } = meta.catalogue;
+    const nodes = all
+      .map(({ id }) => id)
+      .filter((id) => host.beats.silentMs(nodeId(id)) > SILENT_MS);
+    if (nodes.join() === silentNodes.join()) return;
+    await metaClient.propose({ op: 'report-silent', nodes }, REPORT_TIMEOUT_MS).catch(() => null);
+  }
+
+  /** After the last node of an upgrade: only now may anybody propose what the old build did not. */
+  async #raiseVersion(): Promise<void> {
+    const { meta, metaClient } = this.#parts;
+    const version = nextVersion(meta.catalogue);
+    if (version === null) return;
+    await metaClient.propose({ op: 'raise-version', version }, REPORT_TIMEOUT_MS).catch(() => null);
+  }
+}

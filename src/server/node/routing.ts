@@ -1,0 +1,117 @@
+/** The router's ports, from the catalogue, the known leaders and this node's replicas. */
+
+import type { Catalogue, ShardFacts } from '../../cluster/metadata/catalogue.js';
+import type { MetaState } from '../../cluster/metadata/meta-state.js';
+import type { LocalShard, RouterPorts, ShardPlace } from '../../cluster/router/ports.js';
+import type { Clock } from '../../common/clock.js';
+import type { GroupId, NodeId } from '../../common/ids.js';
+import { epoch, nodeId, shardId } from '../../common/ids.js';
+import { BUCKETS } from '../../common/shard/slot.js';
+import type { Host } from '../../raftstore/host.js';
+import type { Replica } from '../../raftstore/replica/replica.js';
+import type { Forwards } from './forwards.js';
+import { factsOf } from './shard-facts.js';
+
+export interface RoutingParts {
+  readonly node: NodeId;
+  readonly clock: Clock;
+  readonly host: Host;
+  readonly meta: MetaState;
+  readonly forwards: Forwards;
+  readonly randomBytes: (count: number) => Buffer;
+}
+
+interface Table {
+  readonly places: readonly (ShardPlace | null)[];
+  readonly firstBuckets: readonly number[];
+}
+
+/** Bucket by bucket the larger range epoch wins; of equals the first. */
+function tableOf(shards: readonly ShardFacts[]): Table {
+  const places: (ShardPlace | null)[] = new Array(BUCKETS).fill(null);
+  for (const { id, range, rangeEpoch, members } of shards) {
+    const voters = members.filter((member) => member.role === 'voter');
+    const place: ShardPlace = {
+      group: shardId(id),
+      rangeEpoch: epoch(rangeEpoch),
+      nodes: voters.map((member) => nodeId(member.node)),
+    };
+    for (let bucket = range.first; bucket <= range.last; bucket++) {
+      if (rangeEpoch > (places[bucket]?.rangeEpoch ?? 0)) places[bucket] = place;
+    }
+  }
+  const firstBuckets: number[] = [];
+  for (const [bucket, place] of places.entries()) {
+    if (place?.group !== places[bucket - 1]?.group) firstBuckets.push(bucket);
+  }
+  return { places, firstBuckets };
+}
+
+/** A replica as the router meets it. */
+const localShard = (replica: Replica, { duties }: Host): LocalShard => ({
+  get leads() {
+    return replica.leads && !replica.fenced && !replica.stopped;
+  },
+  get readable() {
+    // While the disk hangs nothing new is applied here.
+    return !duties.diskHangs && !replica.fenced && !replica.stopped && replica.machine !== null;
+  },
+  write: (pending) => replica.write(pending),
+  read: (pending) => replica.read(pending),
+});
+
+export function createRouting(parts: RoutingParts): RouterPorts {
+  const { clock, host, meta, forwards } = parts;
+  let table: Table = { places: [], firstBuckets: [] };
+  const listeners: (() => void)[] = [];
+  const tell = (): void => {
+    for (const listener of listeners) listener();
+  };
+  // A split or merge that was applied here counts before the catalogue has heard of it.
+  let news: readonly ShardFacts[] = [];
+  const rebuild = ({ shards, merged }: Catalogue): void => {
+    const known = (id: number): number => shards.find((one) => one.id === id)?.rangeEpoch ?? 0;
+    const isOver = (id: number): boolean => merged.some(({ shard }) => shard === id);
+    news = news.filter(({ id, rangeEpoch }) => rangeEpoch > known(id) && !isOver(id));
+    table = tableOf([...shards, ...news]);
+    tell();
+  };
+  meta.watch(rebuild);
+  host.splits.onSplit(({ parent, child }) => {
+    news = [...news, factsOf(parent), factsOf(child)];
+    rebuild(meta.catalogue);
+  });
+  host.takeovers.onMerge(({ target }) => {
+    news = [...news, factsOf(target)];
+    rebuild(meta.catalogue);
+  });
+  host.leaders.onChange(tell);
+  const locals = new WeakMap<Replica, LocalShard>();
+  const local = (group: GroupId): LocalShard | null => {
+    const replica = host.replicas.get(group);
+    if (replica === undefined) return null;
+    let shard = locals.get(replica);
+    if (shard === undefined) {
+      shard = localShard(replica, host);
+      locals.set(replica, shard);
+    }
+    return shard;
+  };
+  return {
+    node: parts.node,
+    monotonic: () => clock.monotonic(),
+    clusterNow: () => host.clusterClock.now(),
+    after: (ms, run) => void clock.after(ms, run),
+    endOfTurn: (run) => clock.endOfTurn(run),
+    // Before the time of day is known no request can be stamped: it waits.
+    place: (bucket) => (host.clusterClock.trusted ? (table.places[bucket] ?? null) : null),
+    firstBuckets: () => table.firstBuckets,
+    leader: (group) => host.leaders.of(group),
+    alive: (node) => host.beats.alive(node),
+    isCutOff: () => !host.beats.hearsMajority,
+    local,
+    forward: forwards.forward,
+    onChange: (listener) => void listeners.push(listener),
+    newSession: () => parts.randomBytes(16).toString('latin1'),
+  };
+}

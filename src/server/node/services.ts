@@ -1,0 +1,61 @@
+/** What this node does when a peer calls: see `peer-calls.ts` for the table. */
+
+import type { Catalogue } from '../../cluster/metadata/catalogue.js';
+import { rowByCode } from '../../common/commands/catalog.js';
+import { groupId, type MonoMs, nodeId, replicaId } from '../../common/ids.js';
+import type { Host } from '../../raftstore/host.js';
+import type { MetaClient } from './meta-client.js';
+import type { PeerCalls, PeerServices } from './peer-calls.js';
+
+export interface ServiceParts {
+  readonly host: Host;
+  readonly metaClient: MetaClient;
+  readonly status: () => unknown;
+  readonly catalogue: () => Catalogue;
+  /** To another node. */
+  readonly forward: PeerCalls['forward'];
+  readonly now: () => MonoMs;
+}
+
+export function peerServices(parts: ServiceParts): PeerServices {
+  const { host, metaClient, status, catalogue } = parts;
+  return {
+    forward(forward, deadline, done) {
+      const replica = host.replicas.get(forward.group);
+      const { command } = forward.kind === 'write' ? forward.write : forward;
+      const leader = host.leaders.of(forward.group);
+      if (forward.kind === 'write' && forward.relay && leader !== null && leader !== host.node) {
+        const { relay: _handedOn, ...write } = forward;
+        parts.forward(leader, write, deadline - parts.now(), done);
+      } else if (replica === undefined || rowByCode(command.code) === undefined) {
+        done({ kind: 'not-leader' });
+      } else if (forward.kind === 'write') {
+        replica.write({ write: forward.write, deadline, done });
+      } else {
+        const { mode, rangeEpoch } = forward;
+        const whole = rangeEpoch === undefined ? {} : { rangeEpoch };
+        replica.read({ command, mode, deadline, done, ...whole });
+      }
+    },
+    digest: (report) => host.duties.onDigestReport(report),
+    fence(group, replica, reason) {
+      const local = host.replicas.get(groupId(group));
+      if (local?.self === replica) host.fencing.fence(local.group, reason);
+    },
+    snapshot(group, replica) {
+      const local = host.replicas.get(groupId(group));
+      if (local?.leads) host.sendSnapshot(local.group, replicaId(replica));
+    },
+    gone: (name) => host.life.onGone(name),
+    applied: (groups) =>
+      groups.flatMap((group) => {
+        const applied = host.replicas.get(group)?.descriptor.applied;
+        return applied === undefined ? [] : [{ group, ...applied }];
+      }),
+    whoIsGone: (replicas) => replicas.filter((name) => host.life.isGone(name)),
+    transfer: (group, to) => host.transfer(groupId(group), nodeId(to)),
+    status,
+    catalogue,
+    meta: (command, timeoutMs, done) => metaClient.here(command, timeoutMs, done),
+  };
+}

@@ -1,0 +1,84 @@
+/**
+ * What the shards led here have decided, told to the meta group until the catalogue shows it; and
+ * what their leaders ask it to decide.
+ */
+
+import { shardOf } from '../../cluster/metadata/catalogue.js';
+import type { MetaState } from '../../cluster/metadata/meta-state.js';
+import { isShown } from '../../cluster/metadata/shards.js';
+import { META_GROUP } from '../../common/ids.js';
+import type { Descriptor } from '../../common/shard/descriptor.js';
+import type { Host } from '../../raftstore/host.js';
+import type { DecisionRequest } from '../../raftstore/merges.js';
+import type { SplitNews } from '../../raftstore/splits.js';
+import type { MetaClient } from './meta-client.js';
+import { factsOf } from './shard-facts.js';
+
+export const REPORT_TIMEOUT_MS = 2_000;
+
+export interface ShardReportParts {
+  readonly host: Host;
+  readonly meta: MetaState;
+  readonly metaClient: MetaClient;
+}
+
+export class ShardReports {
+  readonly #parts: ShardReportParts;
+  #stopped = false;
+
+  constructor(parts: ShardReportParts) {
+    this.#parts = parts;
+    const { life, splits, merges, takeovers } = parts.host;
+    life.onPlaced((shard) => void this.#onPlaced(shard));
+    splits.onSplit((split) => void this.#onSplit(split));
+    takeovers.onMerge(({ target, leads }) => {
+      if (leads) void this.#reportShard(target);
+    });
+    merges.onPact((shard) => void this.#reportShard(shard));
+    merges.setDecider((request) => void this.#decideMerge(request));
+  }
+
+  stop(): void {
+    this.#stopped = true;
+  }
+
+  /** All that the catalogue does not show yet. */
+  async report(): Promise<void> {
+    const { host, meta } = this.#parts;
+    for (const [group, replica] of host.replicas) {
+      if (group === META_GROUP || !replica.leads || replica.machine === null) continue;
+      // Of a shard that is part of another by now nobody wants to hear.
+      const isOver = meta.catalogue.merged.some(({ shard }) => shard === group);
+      const facts = factsOf(replica.descriptor);
+      if (isOver || isShown(shardOf(meta.catalogue, group), facts)) continue;
+      await this.#reportShard(replica.descriptor);
+    }
+  }
+
+  /** The leaders of two shards that merge have the outcome decided. */
+  async #decideMerge(request: DecisionRequest): Promise<void> {
+    const { attempt } = request;
+    const command =
+      request.kind === 'commit'
+        ? ({ op: 'commit-merge', attempt, source: factsOf(request.source) } as const)
+        : ({ op: 'abort-merge', attempt, why: request.why } as const);
+    await this.#parts.metaClient.propose(command, REPORT_TIMEOUT_MS).catch(() => null);
+  }
+
+  async #reportShard(descriptor: Descriptor): Promise<void> {
+    const command = { op: 'report-shard', shard: factsOf(descriptor) } as const;
+    await this.#parts.metaClient.propose(command, REPORT_TIMEOUT_MS).catch(() => null);
+  }
+
+  /** A job goes on when the catalogue shows what was done. */
+  async #onPlaced(shard: Descriptor): Promise<void> {
+    if (shard.shard !== META_GROUP && !this.#stopped) await this.#reportShard(shard);
+  }
+
+  /** Callers on other nodes wait for the catalogue to show both; no bucket is ever without one. */
+  async #onSplit({ parent, child, leads }: SplitNews): Promise<void> {
+    if (!leads || this.#stopped) return;
+    await this.#reportShard(child);
+    await this.#reportShard(parent);
+  }
+}

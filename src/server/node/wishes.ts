@@ -1,0 +1,71 @@
+/**
+ * What the catalogue wants of the groups led here, and where it says that groups live, in the
+ * host's words.
+ */
+
+import { mergeOf } from '../../cluster/jobs/merges.js';
+import { type Catalogue, type MergeRecord, shardOf } from '../../cluster/metadata/catalogue.js';
+import { metaPlacement } from '../../cluster/metadata/placement.js';
+import { type GroupId, groupId, META_GROUP, nodeId, replicaId, shardId } from '../../common/ids.js';
+import { orderTakeover } from '../../common/shard/merge.js';
+import type { Host } from '../../raftstore/host.js';
+import type { Placement } from '../../raftstore/steps.js';
+import type { MergeWish, Wishes } from '../../raftstore/wishes.js';
+
+export const wishesOf = (host: Host, catalogue: Catalogue): Wishes => ({
+  leader(group) {
+    const wish = shardOf(catalogue, group)?.leaderWish ?? null;
+    return wish === null ? null : nodeId(wish.node);
+  },
+  members(group) {
+    const wanted =
+      group === META_GROUP ? ofMeta(host, catalogue) : shardOf(catalogue, group)?.wanted;
+    return wanted?.map(({ node, role }): Placement => ({ node: nodeId(node), role })) ?? null;
+  },
+  cut(group) {
+    const cut = shardOf(catalogue, group)?.cut ?? null;
+    return cut === null ? null : { ...cut, child: shardId(cut.child) };
+  },
+  merge(group) {
+    const merge = mergeOf(catalogue, group);
+    return merge === undefined ? null : mergeWishOf(catalogue, merge, group);
+  },
+  merged(group) {
+    const merged = catalogue.merged.find(({ shard }) => shard === group);
+    if (merged === undefined) return null;
+    const { into, attempt, replicas } = merged;
+    return { into: groupId(into), attempt, replicas: replicas.map(replicaId) };
+  },
+  homes(group) {
+    if (group === META_GROUP) return catalogue.nodes.map(({ id }) => nodeId(id));
+    return shardOf(catalogue, group)?.members.map(({ node }) => nodeId(node)) ?? [];
+  },
+});
+
+function ofMeta(host: Host, { nodes }: Catalogue) {
+  const members = host.replicas.get(META_GROUP)?.descriptor.members ?? [];
+  const voters = new Set<number>();
+  for (const { node, role } of members) if (role === 'voter') voters.add(node);
+  return metaPlacement(nodes, {
+    votes: (node) => voters.has(node),
+    alive: (node) => host.beats.alive(nodeId(node)),
+    lost: (node) => host.beats.lost(nodeId(node)),
+  });
+}
+
+/** What an attempt asks of one of the two shards that it binds. */
+function mergeWishOf(catalogue: Catalogue, merge: MergeRecord, group: GroupId): MergeWish {
+  const { attempt, tries, target, source, phase, frozen } = merge;
+  const isTarget = group === target;
+  const wish = { attempt, partner: shardId(isTarget ? source : target) };
+  if (phase === 'abort') return { ...wish, phase: 'release' };
+  if (phase === 'commit') {
+    return isTarget && frozen !== null
+      ? { ...wish, phase: 'take-over', order: orderTakeover(frozen) }
+      : { ...wish, phase: 'wait' };
+  }
+  if (isTarget) return { ...wish, phase: 'hold', tries };
+  const { pact } = shardOf(catalogue, target) ?? { pact: null };
+  const held = pact?.kind === 'held' && pact.attempt === attempt;
+  return { ...wish, phase: held ? 'freeze' : 'wait' };
+}

@@ -1,0 +1,18 @@
+/** What becomes of a handler that throws: bad news of the shards, or a bug that the log tells. */
+import { RkvError } from '../../common/errors.js';
+import type { DoorContext } from './context.js';
+import { errorText } from './errors.js';
+import type { Entry } from './registry.js';
+
+/** The error to answer with; it is counted. */
+export function brokenText({ logger, stats }: DoorContext, entry: Entry, thrown: unknown): string {
+  const error = thrown instanceof RkvError ? thrown : null;
+  const text = error === null ? 'ERR internal error, see the log of this node' : errorText(error);
+  if (error === null || error.code === 'INTERNAL') {
+    stats.unexpected++;
+    logger.error({ command: entry.fullName, error: String(thrown) }, 'redis command failed');
+  }
+  stats.onError(text);
+  entry.stats.failed++;
+  return text;
+}

@@ -1,0 +1,401 @@
+/**
+ * The commands of one connection between parser and socket: each is started when the order allows
+ * it, and answered in the order in which it came.
+ *
+ * Commands for the shards run side by side; one that touches a key waits for earlier ones that
+ * touch it when either writes (key-order.ts). A barrier (a command on all keys, or one that this
+ * node answers with more than one step) waits for everything before it, and what comes after it
+ * waits for the barrier. No promise per request: a command of the catalogue costs one `Pending` and
+ * one closure.
+ */
+
+import type { RoutedAnswer } from '../../cluster/router/types.js';
+import { toByteKey } from '../../common/bytes.js';
+import type { MonoMs } from '../../common/ids.js';
+import { type Command, LINEARIZABLE, type ReadMode } from '../../common/request.js';
+import { answerBytes, writeAnswer } from './answer.js';
+import { brokenText } from './broken.js';
+import { HTTP_REFUSED, speaksHttp } from './browser.js';
+import { type Client, readModeOf } from './client.js';
+import type { Command as Parsed } from './codec/command.js';
+import { ReplyWriter } from './codec/reply-writer.js';
+import type { DataRow, LocalRow } from './commands/row.js';
+import type { DoorContext } from './context.js';
+import { withinReach } from './database.js';
+import { errorText } from './errors.js';
+import { KeyOrder } from './key-order.js';
+import { tellMonitors } from './monitor.js';
+import { enqueue, spoil } from './multi.js';
+import { Pending } from './pending.js';
+import { keyIndexes } from './registry.js';
+import { resolve } from './resolve.js';
+import { answersOf, commandOf, runFrom } from './together.js';
+import { RUNS_IN_MULTI } from './transaction.js';
+import { Window } from './window.js';
+
+/** Answers without a command behind them cost little: the clock is read for so many at once. */
+const SAID_PER_LOOK = 64;
+
+export interface PipelineHost {
+  /** Something was answered: there may be bytes to send, and room for more commands. */
+  onProgress(): void;
+}
+
+export class Pipeline {
+  readonly #door: DoorContext;
+  readonly #client: Client;
+  readonly #out: ReplyWriter;
+  readonly #host: PipelineHost;
+  readonly #order = new KeyOrder();
+  #head: Pending | null = null;
+  #tail: Pending | null = null;
+  /** Commands under way at the shards, and the only one of them whose keys are not in the order. */
+  #running = 0;
+  #alone: Pending | null = null;
+  #barrier: Pending | null = null;
+  #barrierRuns = false;
+  /** The barrier waits for the end of CLIENT PAUSE too. */
+  #held = false;
+  #closed = false;
+  /** Requests without an answer. */
+  inFlight = 0;
+  inFlightBytes = 0;
+  /** Bytes of answers that wait behind an earlier command. */
+  held = 0;
+  readonly #window: Window;
+  /** Refusals and the like since the clock was read for them. */
+  #said = 0;
+  /** It has had its share of this turn with them. */
+  #rests = false;
+
+  constructor(door: DoorContext, client: Client, out: ReplyWriter, host: PipelineHost) {
+    this.#door = door;
+    this.#client = client;
+    this.#out = out;
+    this.#host = host;
+    this.#window = new Window(door.limits);
+  }
+
+  /** False: the next command must wait. */
+  get open(): boolean {
+    if (this.#rests) return false;
+    if (this.inFlight === 0) return true;
+    return (
+      this.#barrier === null &&
+      this.inFlightBytes < this.#door.limits.inFlightBytes &&
+      this.#window.allows(this.inFlight)
+    );
+  }
+
+  get idle(): boolean {
+    return this.#head === null;
+  }
+
+  /** Late answers fall to the ground. */
+  close(): void {
+    this.#closed = true;
+    this.#head = null;
+    this.#tail = null;
+  }
+
+  onCommand(parsed: Parsed, arrived: number): void {
+    const client = this.#client;
+    const { stats, registry } = this.#door;
+    stats.commands++;
+    client.commands++;
+    client.lastUsed = arrived;
+    const off = client.reply === 'off';
+    let silent = off;
+    if (client.reply === 'skip') {
+      client.reply = 'on';
+      silent = true;
+    }
+    const entry = resolve(registry, parsed);
+    if (typeof entry === 'string') {
+      if (speaksHttp(parsed)) {
+        this.#door.strangers.warn(client.address, { client: client.address }, HTTP_REFUSED);
+        client.control.destroy();
+        return;
+      }
+      this.refuse(spoil(client, entry), silent);
+      return;
+    }
+    client.lastCommand = entry.fullName;
+    if (this.#door.monitors.size > 0) tellMonitors(this.#door, client, entry, parsed);
+    if (client.transaction !== null && !RUNS_IN_MULTI.has(entry.fullName)) {
+      const problem = enqueue(this.#door, client, entry, parsed);
+      if (problem === null) this.#say((out) => out.queued(), silent);
+      else this.refuse(problem, silent);
+      return;
+    }
+    const size = parsed.end(parsed.argc - 1) - parsed.start(0);
+    const pending = new Pending(entry, parsed.args(entry.words), size, arrived);
+    // Both may turn answers on again, and are answered then.
+    const speaks = entry.fullName === 'client|reply' || (off && entry.fullName === 'reset');
+    pending.silent = silent && !speaks;
+    if (this.#door.pause.active && this.#door.pause.holds(entry)) this.#hold();
+    const { row } = entry;
+    if (row.kind === 'data') this.#startData(pending, row);
+    else if (row.kind === 'local') this.#startLocal(pending, row);
+  }
+
+  #hold(): void {
+    this.#held = true;
+    this.#door.pause.whenOver(this.#client, () => {
+      this.#held = false;
+      this.#maybeRunBarrier();
+    });
+  }
+
+  /** Answers with an error, in its place. */
+  refuse(text: string, silent = false): void {
+    this.#door.stats.onError(text);
+    this.#say((out) => out.error(text), silent);
+  }
+
+  #say(write: (out: ReplyWriter) => void, silent: boolean): void {
+    if (++this.#said >= SAID_PER_LOOK) this.#maybeRest();
+    if (silent) return;
+    if (this.#head === null) write(this.#out);
+    else {
+      const writer = new ReplyWriter(this.#out.protocol);
+      write(writer);
+      this.#append(Pending.said(writer.take()));
+    }
+    this.#host.onProgress();
+  }
+
+  #maybeRest(): void {
+    const { turns, clock } = this.#door;
+    this.#said = 0;
+    turns.charge(clock.monotonic());
+    if (!turns.full) return;
+    this.#rests = true;
+    turns.run(() => {
+      this.#rests = false;
+      if (!this.#closed) this.#host.onProgress();
+    });
+  }
+
+  #append(pending: Pending): void {
+    if (this.#tail === null) this.#head = pending;
+    else this.#tail.next = pending;
+    this.#tail = pending;
+    this.inFlight++;
+    this.inFlightBytes += pending.size;
+  }
+
+  #startData(pending: Pending, row: DataRow): void {
+    const { entry } = pending;
+    const command = this.#translated(row, pending);
+    if (typeof command === 'string') {
+      entry.stats.rejected++;
+      this.refuse(command, pending.silent);
+      return;
+    }
+    pending.command = command;
+    this.#append(pending);
+    if (entry.touchesAll || this.#held) {
+      this.#barrier = pending;
+      this.#maybeRunBarrier();
+      return;
+    }
+    if (this.#running === 0) this.#alone = pending;
+    else {
+      if (this.#alone !== null) this.#enter(this.#alone);
+      this.#alone = null;
+      this.#enter(pending);
+    }
+    this.#running++;
+    if (pending.blockers === 0) this.#execute(pending);
+  }
+
+  #translated(row: DataRow, { args, entry }: Pending): Command | string {
+    const command = row.translate(args, this.#client.database);
+    if (typeof command === 'string') return command;
+    const refused = this.#door.gate.check(command);
+    if (refused !== null) return errorText(refused);
+    const { fullName } = entry;
+    const moved = this.#door.misdirected(this.#client, entry, args);
+    return moved ?? withinReach(command, fullName, this.#client.mode);
+  }
+
+  #enter(pending: Pending): void {
+    const { entry, args } = pending;
+    const only = entry.onlyKey;
+    const keys =
+      only >= 0
+        ? [toByteKey(args[only] as Uint8Array)]
+        : (keyIndexes(entry, args) ?? []).map((i) => toByteKey(args[i] as Uint8Array));
+    this.#order.enter(pending, keys, entry.writes);
+  }
+
+  /** Its turn has come; those that wait for nothing but it may go with it. */
+  #start(first: Pending): void {
+    const run = runFrom(first);
+    if (run.length === 1) {
+      this.#execute(first);
+      return;
+    }
+    for (const one of run) one.started = true;
+    this.#route(commandOf(run), LINEARIZABLE, (answer) => this.#onRun(run, answer));
+  }
+
+  #onRun(run: readonly Pending[], answer: RoutedAnswer): void {
+    if (this.#closed) return;
+    const answers = answersOf(answer, run.length);
+    for (const again of run.slice(answers.length)) again.started = false;
+    for (const [i, one] of answers.entries()) this.#onAnswer(run[i] as Pending, one);
+    // Nobody was answered whose end would start the next.
+    if (answers.length === 0) this.#execute(run[0] as Pending);
+  }
+
+  #execute(pending: Pending): void {
+    const read = readModeOf(this.#client, this.#door.limits);
+    this.#route(pending.command, read, (answer) => this.#onAnswer(pending, answer));
+  }
+
+  #route(command: Command, read: ReadMode, done: (answer: RoutedAnswer) => void): void {
+    const { router, clock, limits } = this.#door;
+    // counted from now: what waited for an earlier command of its client has its whole time
+    const deadline = (clock.monotonic() + limits.timeoutMs) as MonoMs;
+    router.execute({ command, stamp: null, read, deadline }, done);
+  }
+
+  #onAnswer(pending: Pending, answer: RoutedAnswer): void {
+    if (this.#closed) return;
+    pending.answer = answer;
+    pending.held = answerBytes(answer);
+    this.#window.onAnswer(pending.held);
+    if (pending !== this.#barrier) {
+      this.#running--;
+      if (this.#alone === pending) this.#alone = null;
+      else this.#leave(pending);
+    }
+    this.#finish(pending);
+  }
+
+  #leave(pending: Pending): void {
+    this.#order.leave(pending);
+    const { dependents } = pending;
+    if (dependents === null) return;
+    pending.dependents = null;
+    for (const later of dependents) {
+      if (--later.blockers === 0 && !later.started) this.#start(later);
+    }
+  }
+
+  #startLocal(pending: Pending, row: LocalRow): void {
+    // WATCH: whoever leads its keys is to know of it.
+    const moved = this.#door.misdirected(this.#client, pending.entry, pending.args);
+    if (moved !== null) {
+      pending.entry.stats.rejected++;
+      this.refuse(moved, pending.silent);
+      return;
+    }
+    const { turns } = this.#door;
+    if (this.#held || turns.full || (row.waits === true && this.#head !== null)) {
+      this.#append(pending);
+      this.#barrier = pending;
+      this.#barrierRuns = false;
+      this.#maybeRunBarrier();
+      return;
+    }
+    this.#runLocal(pending, row, false);
+  }
+
+  /** `queued`: it has its place in the order already, and is at its head. */
+  #runLocal(pending: Pending, row: LocalRow, queued: boolean): void {
+    const direct = (queued || this.#head === null) && !pending.silent;
+    const out = direct ? this.#out : new ReplyWriter(this.#out.protocol);
+    const done = (): void => {
+      if (this.#closed) return;
+      pending.bytes = direct || pending.silent ? [] : out.take();
+      this.#finish(pending);
+    };
+    const failed = (thrown: unknown): void => {
+      out.error(brokenText(this.#door, pending.entry, thrown));
+      done();
+    };
+    let ends: void | Promise<void>;
+    try {
+      ends = row.handle({
+        args: pending.args,
+        client: this.#client,
+        door: this.#door,
+        out,
+        execute: (command) => this.#door.execute(command),
+      });
+    } catch (thrown) {
+      out.error(brokenText(this.#door, pending.entry, thrown));
+      ends = undefined;
+    }
+    if (!(ends instanceof Promise)) {
+      const { turns, slowlog, clock } = this.#door;
+      if (!queued && this.#head === null) {
+        turns.charge(slowlog.onAnswered(this.#client, pending));
+        this.#host.onProgress();
+        return;
+      }
+      turns.charge(clock.monotonic());
+      if (!queued) this.#append(pending);
+      done();
+      return;
+    }
+    if (!queued) this.#append(pending);
+    this.#barrier = pending;
+    this.#barrierRuns = true;
+    ends.then(done, failed);
+  }
+
+  #maybeRunBarrier(): void {
+    const barrier = this.#barrier;
+    if (barrier === null || this.#barrierRuns || this.#held || this.#head !== barrier) return;
+    this.#barrierRuns = true;
+    const { row } = barrier.entry;
+    if (row.kind === 'local') {
+      this.#door.turns.run(() => {
+        if (!this.#closed) this.#runLocal(barrier, row, true);
+      });
+    } else this.#execute(barrier);
+  }
+
+  #finish(pending: Pending): void {
+    pending.answered = true;
+    if (pending === this.#barrier) {
+      this.#barrier = null;
+      this.#barrierRuns = false;
+    }
+    this.#door.turns.begin(this.#door.slowlog.onAnswered(this.#client, pending));
+    if (pending === this.#head) this.#drain();
+    else this.held += pending.held;
+    this.#maybeRunBarrier();
+    this.#host.onProgress();
+  }
+
+  /** Writes what is answered, in order, up to the first that is not. */
+  #drain(): void {
+    const first = this.#head;
+    let head = first;
+    while (head?.answered) {
+      this.inFlight--;
+      this.inFlightBytes -= head.size;
+      // the head itself never counted as held: it went out when its answer came
+      if (head !== first) this.held -= head.held;
+      const { next } = head;
+      this.#write(head);
+      this.#head = next;
+      head = next;
+    }
+    if (head === null) this.#tail = null;
+  }
+
+  #write(pending: Pending): void {
+    const { answer, bytes, silent, entry } = pending;
+    if (bytes !== null) {
+      for (const part of bytes) this.#out.raw(part);
+      return;
+    }
+    if (answer !== null) writeAnswer(this.#door, entry, answer, silent ? null : this.#out, pending);
+  }
+}

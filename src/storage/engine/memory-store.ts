@@ -1,0 +1,20 @@
+/**
+ * The ordered store in memory: memory-level, a red-black tree whose snapshots cost nothing. For
+ * `--engine memory` and for tests; passes the same suite as LevelDB.
+ */
+import { MemoryLevel } from 'memory-level';
+import { type LevelDatabase, storeOver } from './abstract-store.js';
+import type { OrderedStore } from './ordered-store.js';
+import { createReadSlots } from './read-slots.js';
+
+export async function openMemoryStore(): Promise<OrderedStore> {
+  const db = new MemoryLevel<Buffer, Buffer>({
+    keyEncoding: 'buffer',
+    valueEncoding: 'buffer',
+  }) as unknown as LevelDatabase & { open(): Promise<void> };
+  await db.open();
+  // No thread is held by a read here, so nothing has to wait for one.
+  const nothing = async (): Promise<void> => undefined;
+  const slots = createReadSlots(Number.MAX_SAFE_INTEGER);
+  return storeOver(db, slots, { settle: nothing, size: async () => 0, compact: nothing });
+}

@@ -1,0 +1,66 @@
+/** The replicas that a node's store has, and whose rows are whose. */
+import type { GroupId, LogIndex, SpaceId, Term } from '../../common/ids.js';
+import type { Descriptor, Piece } from '../../common/shard/descriptor.js';
+import type { OrderedStore, StoreBatch } from '../engine/ordered-store.js';
+import { decodeDescriptor } from './descriptor-codec.js';
+import { NODE_ROWS, nodeKey } from './keys.js';
+import { decodeRow } from './row-codec.js';
+import type { ShardRows } from './shard-rows.js';
+
+export class Replicas {
+  readonly shards = new Map<GroupId, ShardRows>();
+  readonly descriptors = new Map<GroupId, Descriptor>();
+  /** Durable applied positions. */
+  readonly positions = new Map<GroupId, { readonly index: LogIndex; readonly term: Term }>();
+
+  show(shard: ShardRows): void {
+    this.shards.set(shard.descriptor.shard, shard);
+    this.descriptors.set(shard.descriptor.shard, shard.descriptor);
+  }
+
+  /** It is this node's no more; what a flush has sealed of it is still written. */
+  forget(group: GroupId): ShardRows | undefined {
+    const shard = this.shards.get(group);
+    if (shard !== undefined) shard.dead = true;
+    this.shards.delete(group);
+    this.descriptors.delete(group);
+    this.positions.delete(group);
+    return shard;
+  }
+
+  /**
+   * Whose the rows of a bucket are by now: splits and merges may have come since they were sealed
+   * or buried. Undefined: nobody's.
+   */
+  ownerOf(space: SpaceId, bucket: number): ShardRows | undefined {
+    for (const shard of this.shards.values()) if (shard.spaceOf(bucket) === space) return shard;
+    return undefined;
+  }
+
+  get pieces(): readonly Piece[] {
+    return [...this.shards.values()].flatMap(({ descriptor }) => descriptor.pieces);
+  }
+}
+
+/** What says of a group that it is here. */
+export function deleteReplica(batch: StoreBatch, group: GroupId): void {
+  batch.del(nodeKey(NODE_ROWS.replica, group));
+  batch.del(nodeKey(NODE_ROWS.counts, group));
+}
+
+/**
+ * The same of a replica that was dropped, in the writer's turn: a newer one of its group may have
+ * been written since, and those rows are its own.
+ */
+export async function deleteDropped(
+  { store }: { readonly store: OrderedStore },
+  batch: StoreBatch,
+  { descriptor, swallowed }: ShardRows,
+): Promise<void> {
+  for (const gone of swallowed) deleteReplica(batch, gone);
+  const key = nodeKey(NODE_ROWS.replica, descriptor.shard);
+  const [stored] = await store.getMany([key]);
+  const bytes = stored === undefined ? null : decodeRow(key, stored);
+  const isNewer = bytes !== null && decodeDescriptor(bytes).replica > descriptor.replica;
+  if (!isNewer) deleteReplica(batch, descriptor.shard);
+}

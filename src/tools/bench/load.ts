@@ -1,0 +1,218 @@
+/**
+ * The load generator: callers that keep a number of requests on the way (closed loop), or requests
+ * at a fixed rate whose latency counts from when they should have been sent (open loop), so that a
+ * stall is paid by every request that had to wait for it.
+ */
+import { setTimeout as delay } from 'node:timers/promises';
+import { codeOf } from '../../common/commands/catalog.js';
+import { RkvError } from '../../common/errors.js';
+import { createPrng } from '../../common/prng.js';
+import type { Reply } from '../../common/reply.js';
+import type { Command } from '../../common/request.js';
+import { Histogram } from './histogram.js';
+import { type KeyChooser, keyChooser, keyName } from './keys.js';
+import type { LoadOptions, LoadResult, Observer, Operation, Target } from './types.js';
+import { type ValueMaker, valueMaker } from './value.js';
+
+/** Microseconds on one monotonic clock for all parts of a run. */
+export function microClock(): () => number {
+  const begin = performance.now();
+  return () => (performance.now() - begin) * 1000;
+}
+
+/** Due requests of an open loop are sent in groups: a timer cannot do better than this. */
+const OPEN_LOOP_STEP_MS = 1;
+/** After a refusal a caller rests, or it would spin while there is no leader. */
+const REST_AFTER_REFUSAL_MS = 5;
+const SHARES = 1_000_000;
+
+const GET = codeOf('get');
+const SET = codeOf('set');
+
+export class LoadRun {
+  readonly #target: Target;
+  readonly #options: LoadOptions;
+  readonly #observe: Observer | null;
+  readonly #keys: KeyChooser;
+  readonly #values: ValueMaker;
+  readonly #prng;
+  readonly #writes = new Histogram();
+  readonly #reads = new Histogram();
+  readonly #errors = new Map<string, number>();
+  /** Open loop: callers with nothing to do, and intended starts that wait for one of them. */
+  readonly #idle: number[] = [];
+  readonly #due: number[] = [];
+  readonly #nowUs: () => number;
+  #beginUs = 0;
+  #lastId: number;
+  #onTheWay = 0;
+  #resting = 0;
+  /** When nothing more is sent. */
+  #endUs = Number.POSITIVE_INFINITY;
+  #stopped = false;
+  /** Operations that ended well in the measured time. */
+  #inTime = 0;
+  #lastGoodUs = 0;
+  #longestStallUs = 0;
+  #drained: (() => void) | null = null;
+
+  constructor(
+    target: Target,
+    options: LoadOptions,
+    observe: Observer | null = null,
+    nowUs = microClock(),
+  ) {
+    this.#target = target;
+    this.#options = options;
+    this.#observe = observe;
+    this.#nowUs = nowUs;
+    this.#lastId = options.lastId;
+    this.#prng = createPrng(options.seed);
+    this.#keys = keyChooser(options.distribution, options.keys, createPrng(options.seed + 1));
+    this.#values = valueMaker(options.valueBytes, options.seed + 2, options.word);
+  }
+
+  /**
+   * Runs warm-up and measured part, or until the signal comes; resolves when the last answer is
+   * there.
+   */
+  async run(signal: AbortSignal = new AbortController().signal): Promise<LoadResult> {
+    const { callers, inFlight, rate, warmupMs, durationMs } = this.#options;
+    const slots = callers * inFlight;
+    this.#beginUs = this.#nowUs();
+    this.#lastGoodUs = this.#beginUs;
+    if (signal.aborted) this.#stopped = true;
+    else if (rate === null) for (let slot = 0; slot < slots; slot += 1) this.#issue(slot % callers);
+    else this.#openLoop(slots, rate);
+    await delay(warmupMs + durationMs, undefined, { signal }).catch(() => undefined);
+    this.#stopped = true;
+    this.#endUs = this.#nowUs();
+    this.#noteStall(this.#endUs);
+    if (this.#onTheWay + this.#resting > 0) {
+      await new Promise<void>((done) => {
+        this.#drained = done;
+      });
+    }
+    const measuredMs = Math.round((this.#endUs - this.#beginUs) / 1000) - warmupMs;
+    return this.#result(signal.aborted ? Math.max(0, measuredMs) : durationMs);
+  }
+
+  #openLoop(slots: number, rate: number): void {
+    for (let slot = 0; slot < slots; slot += 1) this.#idle.push(slot % this.#options.callers);
+    const beginUs = this.#nowUs();
+    let step = 0;
+    let sent = 0;
+    const send = (): void => {
+      if (this.#stopped) return;
+      while (beginUs + step * OPEN_LOOP_STEP_MS * 1000 <= this.#nowUs()) {
+        const intendedUs = beginUs + step * OPEN_LOOP_STEP_MS * 1000;
+        const wanted = Math.floor(((step + 1) * OPEN_LOOP_STEP_MS * rate) / 1000);
+        for (; sent < wanted; sent += 1) this.#due.push(intendedUs);
+        step += 1;
+      }
+      this.#sendDue();
+      setTimeout(send, OPEN_LOOP_STEP_MS);
+    };
+    send();
+  }
+
+  #sendDue(): void {
+    let next = 0;
+    for (; next < this.#due.length && this.#idle.length > 0; next += 1) {
+      this.#issue(this.#idle.pop() as number, this.#due[next]);
+    }
+    if (next > 0) this.#due.splice(0, next);
+  }
+
+  #issue(caller: number, intendedUs?: number): void {
+    const isRead = this.#prng.below(SHARES) < this.#options.reads * SHARES;
+    const key = this.#keys.next();
+    const id = isRead ? 0 : ++this.#lastId;
+    const name = Buffer.from(keyName(key), 'latin1');
+    const command: Command = isRead
+      ? { code: GET, database: 0, args: [name] }
+      : { code: SET, database: 0, args: [name, this.#values(id)] };
+    const callUs = this.#nowUs();
+    const kind = isRead ? 'get' : 'set';
+    this.#onTheWay += 1;
+    this.#target.submit(command, (answer) =>
+      this.#finished(
+        { caller, kind, key, id, callUs, returnUs: this.#nowUs(), answer },
+        intendedUs,
+      ),
+    );
+  }
+
+  /** `intendedUs`: when it should have been sent; its latency counts from there. */
+  #finished(operation: Operation, intendedUs = operation.callUs): void {
+    const { caller, kind, returnUs, answer } = operation;
+    this.#onTheWay -= 1;
+    this.#count(kind, intendedUs, returnUs, answer);
+    // A judge needs the true start: operations that followed each other must not seem to overlap.
+    this.#observe?.(operation);
+    if (answer instanceof RkvError && !this.#stopped) {
+      this.#resting += 1;
+      setTimeout(() => {
+        this.#resting -= 1;
+        this.#next(caller);
+      }, REST_AFTER_REFUSAL_MS);
+    } else this.#next(caller);
+  }
+
+  #next(caller: number): void {
+    if (this.#stopped) {
+      if (this.#onTheWay + this.#resting === 0) this.#drained?.();
+    } else if (this.#options.rate === null) this.#issue(caller);
+    else {
+      this.#idle.push(caller);
+      this.#sendDue();
+    }
+  }
+
+  #count(
+    kind: Operation['kind'],
+    sinceUs: number,
+    returnUs: number,
+    answer: Reply | RkvError,
+  ): void {
+    const code = answer instanceof RkvError || answer.kind === 'failed' ? answer.code : null;
+    // Whoever was caught by a stall at the end of the run has waited too.
+    const lastUs = Math.min(returnUs, this.#endUs);
+    const measured = lastUs - this.#beginUs >= this.#options.warmupMs * 1000;
+    if (code !== null) {
+      if (measured) this.#errors.set(code, (this.#errors.get(code) ?? 0) + 1);
+      return;
+    }
+    if (!measured) {
+      this.#lastGoodUs = lastUs;
+      return;
+    }
+    if (!this.#stopped) {
+      this.#inTime += 1;
+      this.#noteStall(returnUs);
+    }
+    (kind === 'get' ? this.#reads : this.#writes).record(returnUs - sinceUs);
+  }
+
+  #noteStall(nowUs: number): void {
+    this.#longestStallUs = Math.max(this.#longestStallUs, nowUs - this.#lastGoodUs);
+    this.#lastGoodUs = nowUs;
+  }
+
+  #result(elapsedMs: number): LoadResult {
+    const all = new Histogram();
+    all.add(this.#writes);
+    all.add(this.#reads);
+    return {
+      elapsedMs,
+      operations: all.count,
+      perSecond: elapsedMs === 0 ? 0 : Math.round((this.#inTime / elapsedMs) * 1000),
+      writes: this.#writes.summary(),
+      reads: this.#reads.summary(),
+      all: all.summary(),
+      longestStallMs: Math.round(this.#longestStallUs / 100) / 10,
+      errors: Object.fromEntries(this.#errors),
+      unsent: this.#due.length,
+    };
+  }
+}

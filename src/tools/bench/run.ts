@@ -1,0 +1,294 @@
+/**
+ * One bench run from beginning to end: read the configuration back, fill the keys that will be
+ * read, load, read back what was acknowledged, delete what was written.
+ */
+import { setTimeout as delay } from 'node:timers/promises';
+import type { Client } from '../../client/client.js';
+import { must } from '../../common/assert.js';
+import { codeOf } from '../../common/commands/catalog.js';
+import { RkvError, toRkvError } from '../../common/errors.js';
+import { MAX_VALUE_BYTES } from '../../common/limits.js';
+import type { Command, ReadMode } from '../../common/request.js';
+import { type Bulk, runBulk } from './bulk.js';
+import { type Configuration, configurationOf, deviations, passing } from './configuration.js';
+import { keyName } from './keys.js';
+import { Ledger, type Loss } from './ledger.js';
+import { LoadRun, microClock } from './load.js';
+import { Recorder } from './record.js';
+import type { LoadOptions, LoadResult, Observer, Operation, Target } from './types.js';
+import { MIN_NAMED_BYTES, newRunWord, valueMaker } from './value.js';
+
+/** Keys of one deletion. */
+const DELETED_AT_ONCE = 256;
+/**
+ * What is on its way when the client leaves is remembered for its retries, ten minutes long and
+ * for each bucket: all deletions at once would leave a hundred thousand records to the next run.
+ */
+const DELETIONS_IN_FLIGHT = 4;
+/** A cluster that has just come up is given so long to spread its leaders. */
+const SETTLE_MS = 10_000;
+const SETTLE_POLL_MS = 200;
+
+export interface BenchOptions extends Omit<LoadOptions, 'lastId' | 'word'> {
+  readonly read: ReadMode;
+  readonly timeoutMs: number;
+  /** Runs on any configuration, not only on the default one. */
+  readonly any: boolean;
+  readonly verify: boolean;
+  /** A file for the history of the run, or null. */
+  readonly record: string | null;
+  /** Leaves the keys where they are. */
+  readonly keep: boolean;
+}
+
+export interface BenchReport {
+  readonly configuration: Configuration;
+  readonly deviations: readonly string[];
+  readonly result: LoadResult;
+  readonly verified: { readonly acknowledged: number; readonly keys: number } | null;
+  /** Why what was acknowledged is not verified; null: it is, or that was not asked for. */
+  readonly unverified: string | null;
+  /** Also of a run that is not verified: what was found until then. */
+  readonly losses: readonly Loss[];
+  /** A signal ended the run before its time. */
+  readonly interrupted: boolean;
+  /** Why the recorded history is not whole; null: it is, or none was asked for. */
+  readonly unrecorded: string | null;
+}
+
+function mustBeSensible(options: BenchOptions): void {
+  const named = options.verify || options.record !== null;
+  if (named && options.valueBytes < MIN_NAMED_BYTES) {
+    throw new RkvError('USAGE', `--verify and --record need --value-bytes ${MIN_NAMED_BYTES}`);
+  }
+  if (options.valueBytes > MAX_VALUE_BYTES) {
+    throw new RkvError('USAGE', `--value-bytes: a value has at most ${MAX_VALUE_BYTES}`);
+  }
+}
+
+async function readConfiguration(
+  client: Client,
+  any: boolean,
+  signal: AbortSignal,
+): Promise<Configuration> {
+  const read = async (): Promise<Configuration> => {
+    const [status, options] = await Promise.all([client.admin.status(), client.admin.options()]);
+    return configurationOf(status, options);
+  };
+  const until = performance.now() + SETTLE_MS;
+  let configuration = await read();
+  const settles = (): boolean => {
+    const differs = deviations(configuration).length;
+    return differs > 0 && differs === passing(configuration).length;
+  };
+  while (!any && !signal.aborted && settles() && performance.now() < until) {
+    await delay(SETTLE_POLL_MS);
+    configuration = await read();
+  }
+  const differs = deviations(configuration);
+  if (differs.length === 0 || any) return configuration;
+  throw new RkvError('CONFLICT', `not the default configuration: ${differs.join(', ')}`, {
+    hint: '--any measures it all the same',
+  });
+}
+
+export interface BenchOutcome extends BenchReport {
+  /** Why keys of the run may be left; null: none is, or that was asked for. */
+  readonly undeleted: string | null;
+}
+
+/** What a run tells while it goes on, and what ends it. */
+export interface BenchContext {
+  /** Aborted: the run ends in order, with what it has. */
+  readonly signal?: AbortSignal;
+  /** Gets the report before the keys are deleted: that may take long, or not come to its end. */
+  readonly report?: (report: BenchReport) => Promise<void>;
+}
+
+interface Means {
+  readonly recorder: Recorder | null;
+  readonly signal: AbortSignal;
+  /** What the values of the run begin with. */
+  readonly word: string;
+}
+
+class Bench {
+  readonly #target: Target;
+  readonly #options: BenchOptions;
+  readonly #ledger: Ledger | null;
+  readonly #recorder: Recorder | null;
+  readonly #touched: Uint8Array;
+  readonly #signal: AbortSignal;
+  readonly #word: string;
+  readonly #nowUs = microClock();
+
+  constructor(client: Client, options: BenchOptions, { recorder, signal, word }: Means) {
+    const { read, timeoutMs } = options;
+    this.#options = options;
+    this.#target = {
+      submit: (command, done) => client.submit(command, done, { read, timeoutMs }),
+    };
+    this.#ledger = options.verify ? new Ledger(word) : null;
+    this.#recorder = recorder;
+    this.#signal = signal;
+    this.#word = word;
+    this.#touched = new Uint8Array(options.keys);
+  }
+
+  /** Writes every key once, so that reads find what they ask for. Gives the last write's number. */
+  async fill(): Promise<number> {
+    const { keys, valueBytes, seed } = this.#options;
+    const values = valueMaker(valueBytes, seed, this.#word);
+    const set = codeOf('set');
+    const writes = new Map<Command, Pick<Operation, 'key' | 'id' | 'callUs'>>();
+    let lastId = 0;
+    const write = (key: number): Command => {
+      lastId += 1;
+      const args = [Buffer.from(keyName(key), 'latin1'), values(lastId)];
+      const command = { code: set, database: 0, args };
+      writes.set(command, { key, id: lastId, callUs: this.#nowUs() });
+      return command;
+    };
+    const ended = (command: Command, answer: Operation['answer']): number => {
+      const begun = must(writes.get(command), 'a write of this run');
+      writes.delete(command);
+      this.#note({ caller: 0, kind: 'set', ...begun, returnUs: this.#nowUs(), answer });
+      return begun.key;
+    };
+    let next = 0;
+    await this.#bulk({
+      next: () => (next === keys || this.#signal.aborted ? undefined : write(next++)),
+      take: ended,
+      // A write of its own: the one before may still come, later than others of the run.
+      again: (command, error) => {
+        const key = ended(command, error);
+        return this.#signal.aborted ? undefined : write(key);
+      },
+    });
+    return lastId;
+  }
+
+  /** Four times as long as a caller waits without one answer: nobody is there. */
+  #bulk(bulk: Bulk): Promise<void> {
+    return runBulk(this.#target, bulk, 4 * this.#options.timeoutMs);
+  }
+
+  #note(operation: Operation): void {
+    if (operation.kind === 'set') this.#touched[operation.key] = 1;
+    this.#ledger?.note(operation);
+    this.#recorder?.note(operation);
+  }
+
+  load(lastId: number): Promise<LoadResult> {
+    const observe: Observer = (operation) => this.#note(operation);
+    const options = { ...this.#options, lastId, word: this.#word };
+    return new LoadRun(this.#target, options, observe, this.#nowUs).run(this.#signal);
+  }
+
+  /** Reads back what was acknowledged, as far as that goes. */
+  async verify(): Promise<Pick<BenchReport, 'verified' | 'unverified' | 'losses'>> {
+    const ledger = this.#ledger;
+    if (ledger === null) return { verified: null, unverified: null, losses: [] };
+    const keys = ledger.keys();
+    const losses: Loss[] = [];
+    let read = 0;
+    const failure = await this.#readBack(keys, (key, value) => {
+      read += 1;
+      const loss = ledger.check(key, value);
+      if (loss !== null) losses.push(loss);
+    }).then(
+      () => (this.#signal.aborted ? 'interrupted' : null),
+      (error: unknown) => toRkvError(error).message,
+    );
+    // Answers that are still on their way come too late for the report.
+    const found = [...losses];
+    if (failure !== null) {
+      const unverified = `${failure}, after ${read} of ${keys.length} keys`;
+      return { verified: null, unverified, losses: found };
+    }
+    const verified = { acknowledged: ledger.acknowledged, keys: keys.length };
+    return { verified, unverified: null, losses: found };
+  }
+
+  async #readBack(
+    keys: readonly number[],
+    take: (key: number, value: Uint8Array | null) => void,
+  ): Promise<void> {
+    const numbers = new Map<Command, number>();
+    const get = codeOf('get');
+    let next = 0;
+    await this.#bulk({
+      next: () => {
+        const key = keys[next];
+        if (key === undefined || this.#signal.aborted) return undefined;
+        next += 1;
+        const command = { code: get, database: 0, args: [Buffer.from(keyName(key), 'latin1')] };
+        numbers.set(command, key);
+        return command;
+      },
+      take: (command, answer) => {
+        const key = must(numbers.get(command), 'a read of this run');
+        numbers.delete(command);
+        take(key, answer.kind === 'item' ? answer.value : null);
+      },
+      again: (command) => (this.#signal.aborted ? undefined : command),
+    });
+  }
+
+  /** Resolves with the reason why keys may be left, or null. */
+  async cleanUp(): Promise<string | null> {
+    const mdel = codeOf('mdel');
+    let key = 0;
+    const next = (): Command | undefined => {
+      const args: Buffer[] = [];
+      for (; key < this.#touched.length && args.length < DELETED_AT_ONCE; key += 1) {
+        if (this.#touched[key] === 1) args.push(Buffer.from(keyName(key), 'latin1'));
+      }
+      return args.length === 0 ? undefined : { code: mdel, database: 0, args };
+    };
+    const bulk = { next, take: () => undefined, inFlight: DELETIONS_IN_FLIGHT };
+    return this.#bulk(bulk).then(
+      () => null,
+      (error: unknown) => toRkvError(error).message,
+    );
+  }
+}
+
+/**
+ * `progress` hears what is going on, for people. A run that is interrupted has every operation that
+ * began in its history, reads nothing back and deletes its keys. Rejects CONFLICT on another
+ * configuration, USAGE when the file of the history cannot be opened.
+ */
+export async function runBench(
+  client: Client,
+  options: BenchOptions,
+  progress: (sentence: string) => void,
+  { signal = new AbortController().signal, report: tell }: BenchContext = {},
+): Promise<BenchOutcome> {
+  mustBeSensible(options);
+  const onAbort = (): void => progress('ending in order; a second signal ends it at once');
+  signal.addEventListener('abort', onAbort, { once: true });
+  const configuration = await readConfiguration(client, options.any, signal);
+  const word = newRunWord();
+  // Before anything is written: a run whose history has no place is no run.
+  const recorder = options.record === null ? null : await Recorder.open(options.record, word);
+  const bench = new Bench(client, options, { recorder, signal, word });
+  if (options.reads > 0) progress(`writing ${options.keys} keys to be read`);
+  const lastId = options.reads > 0 ? await bench.fill() : 0;
+  progress(`running ${(options.warmupMs + options.durationMs) / 1000} s`);
+  const result = await bench.load(lastId);
+  const unrecorded = (await recorder?.end()) ?? null;
+  if (options.verify && !signal.aborted) progress('reading back every acknowledged key');
+  const report: BenchReport = {
+    configuration,
+    deviations: deviations(configuration),
+    result,
+    ...(await bench.verify()),
+    interrupted: signal.aborted,
+    unrecorded,
+  };
+  await tell?.(report);
+  if (options.keep) return { ...report, undeleted: null };
+  progress('deleting the keys of the run');
+  return { ...report, undeleted: await bench.cleanUp() };
+}

@@ -1,0 +1,117 @@
+/** Sights of random clusters, and measures that know nothing of how the planner thinks. */
+import fc from 'fast-check';
+import { homeOf } from '../../../src/cluster/balancer/leaders.js';
+import type { NodeSight, ShardSight, Sight } from '../../../src/cluster/balancer/sight.js';
+import type {
+  Catalogue,
+  NodeRecord,
+  ShardRecord,
+} from '../../../src/cluster/metadata/catalogue.js';
+import { newCatalogue } from '../metadata/support.js';
+
+const MIB = 1024 * 1024;
+
+export interface Drawn {
+  readonly zone: 'a' | 'b' | 'c' | null;
+  readonly duty: NodeRecord['duty'];
+  readonly state: NodeSight['state'];
+  readonly roomBytes: number | null;
+  readonly votes: boolean;
+}
+
+export const PLAIN: Drawn = {
+  zone: null,
+  duty: 'serving',
+  state: 'up',
+  roomBytes: null,
+  votes: true,
+};
+
+export interface DrawnShard extends ShardSight {
+  /** Picks its nodes. */
+  readonly places: readonly number[];
+  readonly leaderWish: ShardRecord['leaderWish'];
+}
+
+export const anyNode: fc.Arbitrary<Drawn> = fc.record({
+  zone: fc.constantFrom('a', 'b', 'c', null),
+  duty: fc.constantFrom('serving', 'serving', 'serving', 'draining'),
+  state: fc.constantFrom('up', 'up', 'up', 'up', 'up', 'lost', 'away'),
+  roomBytes: fc.constantFrom(null, null, 0, 500 * MIB, 1e12),
+  votes: fc.constantFrom(true, true, true, true, false),
+});
+
+export const anyShard: fc.Arbitrary<DrawnShard> = fc.record({
+  places: fc.uniqueArray(fc.nat(8), { minLength: 1, maxLength: 3 }),
+  bytes: fc.constantFrom(0, 1000, 10 * MIB, 200 * MIB, 900 * MIB),
+  load: fc.constantFrom(0, 10, 900, 20_000),
+  halves: fc.option(fc.record({ at: fc.nat(255), part: fc.constantFrom(0.1, 0.3, 0.5) })),
+  leaderWish: fc.option(
+    fc.record({ node: fc.integer({ min: 1, max: 9 }), by: fc.constantFrom('person', 'balancer') }),
+  ),
+});
+
+/** A cluster of these nodes, numbered from 1, and shards. */
+export function sightOf(
+  nodes: readonly Drawn[],
+  shards: readonly DrawnShard[],
+  leaderZone: string | null = null,
+  rules: Partial<Sight['rules']> = {},
+): Sight {
+  const born = newCatalogue(nodes.length, shards.length);
+  const catalogue: Catalogue = {
+    ...born,
+    nodes: born.nodes.map((node, i) => {
+      const { zone, duty, votes } = nodes[i] as Drawn;
+      const labels = { ...(zone === null ? {} : { zone }), ...(votes ? {} : { votes: 'no' }) };
+      return { ...node, duty, labels };
+    }),
+    shards: born.shards.map((shard, i): ShardRecord => {
+      const { places, leaderWish } = shards[i] as DrawnShard;
+      const members = [...new Set(places.map((place) => (place % nodes.length) + 1))].map(
+        (node, at) => ({ node, replica: at + 1, role: 'voter' as const }),
+      );
+      return { ...shard, members, leaderWish };
+    }),
+  };
+  return {
+    catalogue,
+    nodes: new Map(nodes.map(({ state, roomBytes }, i) => [i + 1, { state, roomBytes }])),
+    shards: new Map(shards.map(({ bytes, load, halves }, i) => [i + 1, { bytes, load, halves }])),
+    rules: { leaderZone, splitBytes: 0, splitLoad: 0, mergeAfterMs: 0, ...rules },
+    calm: null,
+  };
+}
+
+const tally = (nodes: readonly (number | null)[], all: readonly NodeRecord[]): readonly number[] =>
+  all.map(({ id }) => nodes.filter((node) => node === id).length);
+
+/** Leaders and replicas by node. */
+export const leadersOf = ({ catalogue }: Sight): readonly number[] =>
+  tally(catalogue.shards.map(homeOf), catalogue.nodes);
+
+export const replicasOf = ({ catalogue }: Sight): readonly number[] =>
+  tally(
+    catalogue.shards.flatMap((shard) => shard.members.map(({ node }) => node)),
+    catalogue.nodes,
+  );
+
+export const gap = (counts: readonly number[]): number => Math.max(...counts) - Math.min(...counts);
+
+export const votersWhereNoneMayBe = ({ catalogue }: Sight): number => {
+  const mayNot = new Set(
+    catalogue.nodes.filter(({ labels }) => labels.votes === 'no').map(({ id }) => id),
+  );
+  const members = catalogue.shards.flatMap((shard) => shard.members);
+  return members.filter(({ node, role }) => role === 'voter' && mayNot.has(node)).length;
+};
+
+/** Pairs of voters of one shard that stand in one zone. */
+export const sharedZones = ({ catalogue }: Sight): number =>
+  catalogue.shards.reduce((sum, { members }) => {
+    const zones = members
+      .filter(({ role }) => role === 'voter')
+      .map(({ node }) => catalogue.nodes.find(({ id }) => id === node)?.labels.zone)
+      .filter((zone) => zone !== undefined);
+    return sum + zones.filter((zone, i) => zones.indexOf(zone) !== i).length;
+  }, 0);

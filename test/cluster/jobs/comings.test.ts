@@ -1,0 +1,126 @@
+/** Replicas on their way to a node that leaves, or that dies before it has them. */
+import { describe, expect, it } from 'vitest';
+import type { JobPlan } from '../../../src/cluster/jobs/job.js';
+import type { Catalogue } from '../../../src/cluster/metadata/catalogue.js';
+import { applyMeta, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
+import { ModelLeaders } from '../metadata/model-leaders.js';
+import { newCatalogue, nodeFacts, taken, theShard } from '../metadata/support.js';
+
+const starts = (plan: JobPlan, request: string = plan.kind): MetaCommand => ({
+  op: 'start-job',
+  request,
+  plan,
+});
+const drain = (node: number): MetaCommand => starts({ kind: 'drain', args: { node } });
+const move = (from: number, to: number): MetaCommand =>
+  starts({ kind: 'move', args: { shard: 1, from, to } });
+/** As the balancer gives node 4 a replica. */
+const give = (request = 'balance-1-1-1'): MetaCommand => {
+  const wanted = [1, 2, 4].map((node) => ({ node, role: 'voter' as const }));
+  return starts({ kind: 'rebalance', args: { shard: 1, wanted } }, request);
+};
+/** Node 4 has joined three others. */
+const four = (): Catalogue =>
+  taken(newCatalogue(), { op: 'join-node', id: 4, node: nodeFacts(4, 'disk-4') });
+const ends = ({ jobs }: Catalogue) => jobs.map(({ kind, state, error }) => [kind, state, error]);
+const homesOf = (catalogue: Catalogue, shard = 1) =>
+  theShard(catalogue, shard).members.map(({ node }) => node);
+
+describe('a node that is drained', () => {
+  it.each([
+    ['a move', move(3, 4)],
+    ['the balancer', give()],
+  ])('gets nothing that %s was bringing', (_, bring) => {
+    const before = taken(four(), bring);
+    const leaders = new ModelLeaders(before);
+    const now = taken(before, drain(4));
+    expect(now.jobs[0]).toMatchObject({ state: 'failed', error: 'node 4 is being drained' });
+    expect(now.jobs[1]).toMatchObject({ state: 'done' });
+    expect(homesOf(leaders.settle(now))).toEqual([1, 2, 3]);
+  });
+
+  it('waits for a learner on its way to go, and needs nobody to take it', () => {
+    const before = taken(four(), move(3, 4));
+    const leaders = new ModelLeaders(before);
+    leaders.work(1, before);
+    const now = taken(before, leaders.report(1), drain(4));
+    expect(now.jobs[1]).toMatchObject({ state: 'running', step: /settled/ });
+    expect(applyMeta(now, { op: 'remove-node', node: 4 }).reply).toMatchObject({ ok: false });
+    const settled = leaders.settle(now);
+    expect(ends(settled)[1]).toEqual(['drain', 'done', null]);
+    expect(homesOf(settled)).toEqual([1, 2, 3]);
+  });
+
+  it('is drained again when a shard tells late that it had moved there', () => {
+    const before = taken(four(), move(3, 4));
+    const leaders = new ModelLeaders(before);
+    while (leaders.work(1, before));
+    const drained = taken(before, drain(4));
+    expect(drained.jobs[1]).toMatchObject({ state: 'done' });
+    const told = taken(drained, leaders.report(1));
+    expect(homesOf(told)).toContain(4);
+    const settled = leaders.settle(told);
+    expect(homesOf(settled)).toEqual([1, 2, 3]);
+    expect(settled.jobs.slice(1).map(({ state }) => state)).toEqual(['done', 'done']);
+    taken(settled, { op: 'remove-node', node: 4 });
+  });
+
+  it('gets no new shard that was still being cut', () => {
+    const create = starts({ kind: 'create', args: { first: 10, last: 20, nodes: [1, 2, 4] } });
+    const now = taken(four(), create, drain(4));
+    const settled = new ModelLeaders(now).settle(now);
+    expect(ends(settled)[0]).toEqual(['create', 'failed', 'node 4 is being drained']);
+    expect(settled.shards.flatMap(({ members }) => members.map(({ node }) => node))).not.toContain(
+      4,
+    );
+  });
+
+  it('and is dead is not to be started first', () => {
+    const now = taken(newCatalogue(), { op: 'report-silent', nodes: [3] });
+    expect(applyMeta(now, drain(3)).reply).toMatchObject({
+      message: 'no other node can take shard 1 from node 3: add a node first',
+    });
+  });
+});
+
+describe('a node that dies before it has its replica', () => {
+  const dead = { op: 'report-silent', nodes: [4] } as const;
+
+  it('is not waited for by the cluster itself, which may try again', () => {
+    const now = taken(four(), give(), dead);
+    expect(ends(now)).toEqual([['rebalance', 'failed', 'node 4 is down']]);
+    expect(theShard(now, 1).wanted).toBeNull();
+    taken(now, drain(4), { op: 'remove-node', node: 4 });
+    const again = taken(now, { op: 'report-silent', nodes: [] }, give());
+    expect(homesOf(new ModelLeaders(again).settle(again))).toEqual([1, 2, 4]);
+  });
+
+  it('is waited for by who has asked for it, until it is removed', () => {
+    const now = taken(four(), move(3, 4), dead);
+    expect(now.jobs[0]).toMatchObject({ state: 'running' });
+    const removed = taken(now, drain(4), { op: 'remove-node', node: 4 });
+    expect(ends(removed)[0]).toEqual(['move', 'failed', 'node 4 is being drained']);
+  });
+
+  it('a growing shard tries again as often as that happens', () => {
+    const join = (id: number): MetaCommand => {
+      return { op: 'join-node', id, node: nodeFacts(id, `disk-${id}`) };
+    };
+    let now = taken(newCatalogue(1, 1), join(2), join(3));
+    for (let i = 0; i < 4; i++) {
+      now = taken(now, { op: 'report-silent', nodes: [3] });
+      expect(theShard(now, 1).wanted).toBeNull();
+      now = taken(now, { op: 'report-silent', nodes: [] });
+    }
+    expect(homesOf(new ModelLeaders(now).settle(now))).toEqual([1, 2, 3]);
+  });
+});
+
+it('a voter on a node that was removed before anybody knew is replaced', () => {
+  const before = taken(newCatalogue(4, 1), move(1, 4));
+  const leaders = new ModelLeaders(before);
+  while (leaders.work(1, before));
+  const cancelled = taken(before, { op: 'cancel-job', job: 1 });
+  const removed = taken(cancelled, drain(4), { op: 'remove-node', node: 4 });
+  expect(homesOf(leaders.settle(removed)).sort()).toEqual([1, 2, 3]);
+});

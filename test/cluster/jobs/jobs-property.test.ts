@@ -1,0 +1,164 @@
+/**
+ * Random jobs and cancels while leaders work, sleep and report late, and nodes leave: in the end
+ * every job is over, no wish is left, every bucket has one owner and every shard its replicas, none
+ * of them where it was drained.
+ */
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { advanceJobs } from '../../../src/cluster/jobs/advance-jobs.js';
+import { isOver, type JobPlan } from '../../../src/cluster/jobs/job.js';
+import { type Catalogue, nodeOf } from '../../../src/cluster/metadata/catalogue.js';
+import { applyMeta, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
+import { BUCKETS } from '../../../src/common/shard/slot.js';
+import { ModelLeaders } from '../metadata/model-leaders.js';
+import { newCatalogue, nodeFacts } from '../metadata/support.js';
+
+const shard = fc.integer({ min: 1, max: 9 });
+const node = fc.integer({ min: 1, max: 6 });
+const bucket = fc.nat(255);
+
+const plan: fc.Arbitrary<JobPlan> = fc.oneof(
+  fc.record({
+    kind: fc.constant('split' as const),
+    args: fc.record({
+      shard,
+      at: fc.option(bucket, { nil: null }),
+      into: fc.integer({ min: 2, max: 5 }),
+    }),
+  }),
+  fc.record({
+    kind: fc.constant('move' as const),
+    args: fc.record({ shard, from: node, to: node }),
+  }),
+  fc.record({ kind: fc.constant('drain' as const), args: fc.record({ node }) }),
+  fc.record({ kind: fc.constant('replace' as const), args: fc.record({ node }) }),
+  fc.record({
+    kind: fc.constant('merge' as const),
+    args: fc.record({ target: shard, source: shard }),
+  }),
+  fc.tuple(shard, fc.uniqueArray(node, { minLength: 3, maxLength: 3 })).map(([id, nodes]) => ({
+    kind: 'rebalance' as const,
+    args: { shard: id, wanted: nodes.map((one) => ({ node: one, role: 'voter' as const })) },
+  })),
+  fc
+    .tuple(bucket, bucket, fc.option(fc.uniqueArray(node, { minLength: 3, maxLength: 3 })))
+    .map(([a, b, nodes]) => ({
+      kind: 'create' as const,
+      args: { first: Math.min(a, b), last: Math.max(a, b), nodes },
+    })),
+);
+
+const event = fc.oneof(
+  { weight: 2, arbitrary: plan.map((asked) => ({ do: 'start' as const, asked })) },
+  {
+    weight: 1,
+    arbitrary: fc.integer({ min: 1, max: 12 }).map((id) => ({ do: 'cancel' as const, id })),
+  },
+  {
+    weight: 2,
+    arbitrary: fc.integer({ min: 1, max: 12 }).map((id) => ({ do: 'again' as const, id })),
+  },
+  {
+    weight: 1,
+    arbitrary: fc
+      .uniqueArray(node, { maxLength: 2 })
+      .map((nodes) => ({ do: 'silent' as const, nodes: nodes.sort((a, b) => a - b) })),
+  },
+  {
+    weight: 6,
+    arbitrary: fc.record({ do: fc.constant('work' as const), id: shard, ago: fc.nat(6) }),
+  },
+  { weight: 4, arbitrary: shard.map((id) => ({ do: 'report' as const, id })) },
+  { weight: 2, arbitrary: shard.map((id) => ({ do: 'settle' as const, id })) },
+  { weight: 1, arbitrary: node.map((id) => ({ do: 'leave' as const, id })) },
+  {
+    weight: 1,
+    arbitrary: fc.integer({ min: 1, max: 6 }).map((attempt) => ({ do: 'abort' as const, attempt })),
+  },
+);
+
+function check(catalogue: Catalogue): void {
+  const owners: number[] = new Array(BUCKETS).fill(0);
+  for (const { range } of catalogue.shards) {
+    for (let at = range.first; at <= range.last; at++) owners[at] = (owners[at] ?? 0) + 1;
+  }
+  expect(Math.max(...owners)).toBe(1);
+  // Nothing moves on without news.
+  expect(advanceJobs(catalogue)).toBe(catalogue);
+}
+
+/** With success, as the last one who wanted it has heard. */
+function isDrained({ nodes, jobs }: Catalogue, id: number): boolean {
+  const drains = jobs.filter((job) => job.kind === 'drain' && job.args.node === id);
+  const isLeaving = nodes.some((one) => one.id === id && one.duty === 'draining');
+  return isLeaving && drains.at(-1)?.state === 'done';
+}
+
+let disks = 0;
+const lostNode = ({ nodes }: Catalogue) => nodes.find(({ duty }) => duty === 'lost');
+
+it('all jobs end, whatever their leaders sleep through', () => {
+  fc.assert(
+    fc.property(fc.array(event, { maxLength: 60, size: 'max' }), (events) => {
+      let catalogue = newCatalogue(5);
+      const leaders = new ModelLeaders(catalogue);
+      const applyChecked: typeof applyMeta = (now, command) => {
+        const result = applyMeta(now, command);
+        check(result.catalogue);
+        return result;
+      };
+      const past: Catalogue[] = [catalogue];
+      const apply = (command: MetaCommand): void => {
+        catalogue = applyChecked(catalogue, command).catalogue;
+        past.push(catalogue);
+      };
+      events.forEach((one, i) => {
+        if (one.do === 'start') apply({ op: 'start-job', request: `${i}`, plan: one.asked });
+        else if (one.do === 'cancel') apply({ op: 'cancel-job', job: one.id });
+        else if (one.do === 'again') {
+          const job = catalogue.jobs.find(({ id }) => id === one.id);
+          apply({ op: 'cancel-job', job: one.id });
+          if (job !== undefined) apply({ op: 'start-job', request: `${i}`, plan: job });
+        } else if (one.do === 'silent') apply({ op: 'report-silent', nodes: one.nodes });
+        else if (one.do === 'leave') apply({ op: 'remove-node', node: one.id });
+        else if (one.do === 'work')
+          leaders.work(one.id, past.at(-1 - (one.ago % past.length)) as Catalogue);
+        else if (one.do === 'abort')
+          apply({ op: 'abort-merge', attempt: one.attempt, why: 'late' });
+        else if (one.do === 'settle') {
+          const verdict = leaders.verdict(one.id);
+          if (verdict !== null) apply(verdict);
+        } else if (leaders.shards.has(one.id)) apply(leaders.report(one.id));
+      });
+      apply({ op: 'report-silent', nodes: [] });
+      catalogue = leaders.settle(catalogue, applyChecked);
+      // Whose disk was lost comes with another one as soon as it is let in.
+      for (let lost = lostNode(catalogue); lost !== undefined; lost = lostNode(catalogue)) {
+        const before = catalogue;
+        apply({ op: 'join-node', id: lost.id, node: nodeFacts(lost.id, `disk ${++disks}`) });
+        expect(catalogue).not.toBe(before);
+        catalogue = leaders.settle(catalogue, applyChecked);
+      }
+      expect(catalogue.jobs.filter((job) => !isOver(job))).toEqual([]);
+      expect(catalogue.merges).toEqual([]);
+      expect(catalogue.shards.filter((one) => one.wanted !== null || one.cut !== null)).toEqual([]);
+      expect(catalogue.shards).toHaveLength(leaders.shards.size);
+      const covered = catalogue.shards.reduce(
+        (sum, { range }) => sum + range.last - range.first + 1,
+        0,
+      );
+      expect(covered).toBe(BUCKETS);
+      // Disks that are lost while others are drained may leave two nodes.
+      const isRoom = catalogue.nodes.filter(({ duty }) => duty === 'serving').length >= 3;
+      for (const { members } of catalogue.shards) {
+        expect(members.every(({ role }) => role === 'voter')).toBe(true);
+        expect(members.filter(({ node }) => isDrained(catalogue, node))).toEqual([]);
+        if (isRoom) expect(members).toHaveLength(3);
+        const isKnown = ({ node }: { readonly node: number }) => nodeOf(catalogue, node);
+        if (isRoom) expect(members.every(isKnown)).toBe(true);
+        expect(new Set(members.map(({ node }) => node)).size).toBe(members.length);
+      }
+    }),
+    { numRuns: 300 },
+  );
+}, 120_000);

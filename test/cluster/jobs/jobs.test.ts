@@ -1,0 +1,389 @@
+import { describe, expect, it } from 'vitest';
+import { FINISHED_JOBS } from '../../../src/cluster/jobs/advance-jobs.js';
+import type { JobPlan, JobRecord } from '../../../src/cluster/jobs/job.js';
+import { OPEN_JOBS } from '../../../src/cluster/jobs/jobs.js';
+import type { Catalogue } from '../../../src/cluster/metadata/catalogue.js';
+import { applyMeta } from '../../../src/cluster/metadata/commands.js';
+import { ModelLeaders } from '../metadata/model-leaders.js';
+import { newCatalogue, nodeFacts, taken, theShard } from '../metadata/support.js';
+
+const { id: _, ...newcomer } = nodeFacts(0, 'disk-new');
+const fourNodes = (): Catalogue =>
+  taken(newCatalogue(), { op: 'join-node', id: null, node: newcomer });
+
+let asked = 0;
+const start = (catalogue: Catalogue, plan: JobPlan) =>
+  applyMeta(catalogue, { op: 'start-job', request: `request ${++asked}`, plan });
+const started = (catalogue: Catalogue, plan: JobPlan): Catalogue => {
+  const { catalogue: next, reply } = start(catalogue, plan);
+  expect(reply).toMatchObject({ ok: true, changed: true });
+  return next;
+};
+const split = (shard: number, at: number | null = null, into = 2): JobPlan => ({
+  kind: 'split',
+  args: { shard, at, into },
+});
+const move = (shard: number, from: number, to: number): JobPlan => ({
+  kind: 'move',
+  args: { shard, from, to },
+});
+const theJob = (catalogue: Catalogue, id = 1): JobRecord =>
+  catalogue.jobs.find((job) => job.id === id) ?? expect.fail(`job ${id}`);
+
+const settle = (catalogue: Catalogue) => new ModelLeaders(catalogue).settle(catalogue);
+const ranges = (catalogue: Catalogue) =>
+  [...catalogue.shards]
+    .sort((a, b) => a.range.first - b.range.first)
+    .map(({ id, range }) => [id, range.first, range.last]);
+const nodesOf = (catalogue: Catalogue, id: number) =>
+  theShard(catalogue, id)
+    .members.map((member) => member.node)
+    .sort();
+
+describe('a split', () => {
+  it('wishes a cut in the middle, and is done when parent and child have reported', () => {
+    const running = started(newCatalogue(), split(4));
+    expect(theShard(running, 4).cut).toEqual({ at: 224, child: 5, attempt: 1 });
+    expect(theJob(running)).toMatchObject({ state: 'running', shards: [4, 5] });
+    const done = settle(running);
+    expect(theJob(done)).toMatchObject({ state: 'done', shards: [4, 5], error: null });
+    expect(theShard(done, 4)).toMatchObject({ cut: null, range: { first: 192, last: 223 } });
+    expect(theShard(done, 5).range).toEqual({ first: 224, last: 255 });
+  });
+
+  it('into several cuts from the end, one after the other', () => {
+    const done = settle(started(newCatalogue(), split(1, null, 4)));
+    expect(ranges(done).slice(0, 4)).toEqual([
+      [1, 0, 15],
+      [7, 16, 31],
+      [6, 32, 47],
+      [5, 48, 63],
+    ]);
+    expect(theJob(done)).toMatchObject({ state: 'done', shards: [1, 5, 6, 7] });
+  });
+
+  it('behind another of the same shard finds the middle of what is left', () => {
+    const two = started(started(newCatalogue(), split(4)), split(4));
+    expect(theJob(two, 2)).toMatchObject({ state: 'queued', step: 'waits for job 1' });
+    expect(ranges(settle(two)).slice(3)).toEqual([
+      [4, 192, 207],
+      [6, 208, 223],
+      [5, 224, 255],
+    ]);
+  });
+
+  it.each([
+    [split(9), 'NOT_FOUND', 'there is no shard 9'],
+    [split(4, 192), 'CONFLICT', 'shard 4 begins at slot 12288 already'],
+    [split(4, 3), 'CONFLICT', 'slot 192 is not in shard 4, which has 12288-16383'],
+    [split(4, null, 65), 'CONFLICT', 'shard 4 has 64 x 64 slots: it cannot become 65 shards'],
+  ])('that cannot be is refused and nothing begun: %j', (plan, code, message) => {
+    const catalogue = newCatalogue();
+    const result = start(catalogue, plan);
+    expect(result.reply).toEqual({ ok: false, code, message });
+    expect(result.catalogue).toBe(catalogue);
+  });
+});
+
+describe('a split that is decided after it was cancelled', () => {
+  /** Its leader has proposed it by then; the next job comes before anybody tells of it. */
+  const late = (next: JobPlan): Catalogue => {
+    const running = started(newCatalogue(), split(1, 32));
+    const leaders = new ModelLeaders(running);
+    const again = started(taken(running, { op: 'cancel-job', job: 1 }), next);
+    leaders.work(1, running);
+    // The parent tells first: what has left it has no owner yet.
+    const told = taken(again, leaders.report(1));
+    expect(theJob(told, 2)).toMatchObject({ state: 'running', shards: [1, 6] });
+    return leaders.settle(told);
+  };
+
+  it('is what the next one asks for, and its shard is the one that this tells of', () => {
+    const done = late(split(1, 32));
+    expect(theJob(done, 2)).toMatchObject({ state: 'done', shards: [1, 5] });
+    expect(done.shards.map(({ id, cut }) => [id, cut])).toEqual(
+      [1, 2, 3, 4, 5].map((id) => [id, null]),
+    );
+  });
+
+  it('leaves the cut of the next one to the part that has the slot', () => {
+    const done = late(split(1, 48));
+    expect(theJob(done, 2)).toMatchObject({ state: 'done', shards: [1, 5, 7] });
+    expect(ranges(done).slice(0, 3)).toEqual([
+      [1, 0, 31],
+      [5, 32, 47],
+      [7, 48, 63],
+    ]);
+  });
+
+  it('fails a new shard whose slots it has divided', () => {
+    const create = (first: number, last: number): JobPlan => ({
+      kind: 'create',
+      args: { first, last, nodes: null },
+    });
+    expect(theJob(late(create(24, 39)), 2)).toMatchObject({
+      state: 'failed',
+      error: 'these slots are in shards 1, 5: a new shard is cut out of one',
+    });
+    expect(ranges(late(create(40, 47))).slice(0, 4)).toEqual([
+      [1, 0, 31],
+      [5, 32, 39],
+      [8, 40, 47],
+      [7, 48, 63],
+    ]);
+  });
+});
+
+describe('a move', () => {
+  it('wishes the new place and is done when only that one is left', () => {
+    const running = started(fourNodes(), move(2, 1, 4));
+    expect(
+      theShard(running, 2)
+        .wanted?.map((place) => place.node)
+        .sort(),
+    ).toEqual([2, 3, 4]);
+    const done = settle(running);
+    expect(theJob(done).state).toBe('done');
+    expect(nodesOf(done, 2)).toEqual([2, 3, 4]);
+    expect(theShard(done, 2).wanted).toBeNull();
+  });
+
+  it.each([
+    [move(9, 1, 4), 'NOT_FOUND', 'there is no shard 9'],
+    [move(2, 8, 4), 'NOT_FOUND', 'there is no node 8'],
+    [move(2, 1, 8), 'NOT_FOUND', 'there is no node 8'],
+    [move(2, 4, 1), 'CONFLICT', 'node 4 has no replica of shard 2: nodes 2, 3, 1 have'],
+    [move(2, 1, 3), 'CONFLICT', 'node 3 has a replica of shard 2 already'],
+  ])('that cannot be is refused and nothing begun: %j', (plan, code, message) => {
+    expect(start(fourNodes(), plan).reply).toEqual({ ok: false, code, message });
+  });
+});
+
+it('no replica that votes goes to where none may', () => {
+  const reader = { ...newcomer, labels: { votes: 'no' } };
+  const catalogue = taken(newCatalogue(), { op: 'join-node', id: null, node: reader });
+  const create: JobPlan = { kind: 'create', args: { first: 0, last: 63, nodes: [1, 2, 4] } };
+  const wanted = [1, 2, 4].map((node) => ({ node, role: 'voter' as const }));
+  for (const plan of [
+    move(1, 1, 4),
+    create,
+    { kind: 'rebalance', args: { shard: 1, wanted } } as const,
+  ]) {
+    expect(start(catalogue, plan).reply).toEqual({
+      ok: false,
+      code: 'CONFLICT',
+      message: 'node 4 takes no replicas that vote: its label says votes=no',
+    });
+  }
+});
+
+describe('a drain', () => {
+  it('moves every replica away and gives the node no new ones', () => {
+    const running = started(fourNodes(), { kind: 'drain', args: { node: 2 } });
+    expect(running.nodes.find((node) => node.id === 2)?.duty).toBe('draining');
+    expect(start(running, move(1, 1, 2)).reply).toMatchObject({ code: 'CONFLICT' });
+    const done = settle(running);
+    expect(theJob(done).state).toBe('done');
+    for (const shard of done.shards) expect(nodesOf(done, shard.id)).toEqual([1, 3, 4]);
+    expect(applyMeta(done, { op: 'remove-node', node: 2 }).reply).toMatchObject({ ok: true });
+  });
+
+  it('that is asked for again is the same job', () => {
+    const drain: JobPlan = { kind: 'drain', args: { node: 2 } };
+    const running = started(fourNodes(), drain);
+    // With its first replica under way no other node is left that could take it.
+    const leaders = new ModelLeaders(running);
+    leaders.work(1, running);
+    const underWay = taken(running, leaders.report(1));
+    expect(nodesOf(underWay, 1)).toEqual([1, 2, 3, 4]);
+    const again = start(underWay, drain);
+    expect(again.reply).toMatchObject({ ok: true, job: 1 });
+    const back = taken(again.catalogue, { op: 'serve-node', node: 2 });
+    expect(settle(back).nodes.every(({ duty }) => duty === 'serving')).toBe(true);
+  });
+
+  it('counts on what other jobs will have moved by then', () => {
+    const moving = started(fourNodes(), move(1, 1, 4));
+    const leaders = new ModelLeaders(moving);
+    leaders.work(1, moving);
+    const underWay = taken(moving, leaders.report(1));
+    const done = settle(started(underWay, { kind: 'drain', args: { node: 2 } }));
+    expect(theJob(done, 2)).toMatchObject({ state: 'done' });
+    for (const shard of done.shards) expect(nodesOf(done, shard.id)).toEqual([1, 3, 4]);
+  });
+
+  it('without a node that could take over is refused', () => {
+    expect(start(newCatalogue(), { kind: 'drain', args: { node: 2 } }).reply).toEqual({
+      ok: false,
+      code: 'CONFLICT',
+      message: 'no other node can take shard 1 from node 2: add a node first',
+    });
+  });
+});
+
+describe('a drained node', () => {
+  const drain = (node: number): JobPlan => ({ kind: 'drain', args: { node } });
+  const dutyOf = (catalogue: Catalogue, id: number) =>
+    catalogue.nodes.find((node) => node.id === id)?.duty;
+
+  it('serves again when that is asked for, while it is drained and afterwards', () => {
+    const running = started(fourNodes(), drain(2));
+    for (const drained of [running, settle(running)]) {
+      const back = taken(drained, { op: 'serve-node', node: 2 });
+      expect(dutyOf(back, 2)).toBe('serving');
+      expect(settle(back).shards.every(({ members }) => members.length === 3)).toBe(true);
+      expect(start(back, move(1, 1, 2)).reply).not.toMatchObject({ code: 'NOT_FOUND' });
+      expect(applyMeta(back, { op: 'serve-node', node: 2 }).catalogue).toBe(back);
+    }
+    expect(theJob(taken(running, { op: 'serve-node', node: 2 })).state).toBe('cancelled');
+    expect(applyMeta(running, { op: 'serve-node', node: 9 }).reply).toMatchObject({
+      code: 'NOT_FOUND',
+    });
+  });
+
+  it('its replicas go to no node that is silent, nor wait for one that has become so', () => {
+    const five = taken(fourNodes(), {
+      op: 'join-node',
+      id: null,
+      node: { ...newcomer, diskId: 'disk-five' },
+    });
+    const running = started(five, drain(2));
+    const [first] = running.shards.filter(({ wanted }) => wanted !== null);
+    const chosen = first?.wanted?.find(({ node }) => node > 3)?.node ?? 0;
+    const silent = taken(running, { op: 'report-silent', nodes: [chosen] });
+    const places = theShard(silent, first?.id ?? 0).wanted?.map(({ node }) => node);
+    expect(places).toEqual(expect.arrayContaining([9 - chosen]));
+    const done = settle(silent);
+    expect(theJob(done).state).toBe('done');
+    const holders = done.shards.flatMap(({ members }) => members.map(({ node }) => node));
+    expect(holders).not.toContain(chosen);
+    expect(holders).not.toContain(2);
+  });
+
+  it('without another node that is up is refused, or waits for one', () => {
+    const silent = taken(fourNodes(), { op: 'report-silent', nodes: [4] });
+    expect(start(silent, drain(2)).reply).toMatchObject({
+      message: 'no other node can take shard 1 from node 2: start node 4 first',
+    });
+    const waiting = taken(started(fourNodes(), drain(2)), { op: 'report-silent', nodes: [4] });
+    expect(theJob(waiting)).toMatchObject({
+      state: 'running',
+      step: 'no other node can take shard 1',
+    });
+    const back = taken(waiting, { op: 'report-silent', nodes: [] });
+    expect(theJob(settle(back)).state).toBe('done');
+  });
+});
+
+describe('a new shard', () => {
+  const create = (first: number, last: number, nodes: number[] | null = null): JobPlan => ({
+    kind: 'create',
+    args: { first, last, nodes },
+  });
+
+  it('is cut out of the one around it, then placed', () => {
+    const done = settle(started(fourNodes(), create(200, 215, [2, 3, 4])));
+    expect(ranges(done).slice(3)).toEqual([
+      [4, 192, 199],
+      [6, 200, 215],
+      [5, 216, 255],
+    ]);
+    expect(nodesOf(done, 6)).toEqual([2, 3, 4]);
+    expect(nodesOf(done, 5)).toEqual(nodesOf(done, 4));
+  });
+
+  it.each([
+    [[], 'replicas vote, so their number is odd: a shard cannot have 0'],
+    [[1, 2], 'replicas vote, so their number is odd: a shard cannot have 2'],
+    [[1, 4, 1], 'node 1 stands there twice'],
+  ])('cannot have its replicas on nodes %j', (nodes, message) => {
+    const { reply } = start(fourNodes(), create(0, 63, nodes));
+    expect(reply).toEqual({ ok: false, code: 'USAGE', message });
+  });
+
+  it('over the border of two shards, or there already, is refused', () => {
+    expect(start(fourNodes(), create(60, 70)).reply).toMatchObject({
+      code: 'CONFLICT',
+      message: 'these slots are in shards 1, 2: a new shard is cut out of one',
+    });
+    expect(start(fourNodes(), create(64, 127)).reply).toMatchObject({ code: 'CONFLICT' });
+    expect(start(fourNodes(), create(64, 70, [1, 2, 9])).reply).toMatchObject({
+      code: 'NOT_FOUND',
+    });
+  });
+});
+
+describe('cancelling', () => {
+  const cancel = (job: number) => ({ op: 'cancel-job', job }) as const;
+
+  it('takes back a move whose copy is under way; the next job waits until that is so', () => {
+    const running = started(fourNodes(), move(2, 1, 4));
+    const leaders = new ModelLeaders(running);
+    leaders.work(2, running);
+    const copying = taken(running, leaders.report(2));
+    expect(nodesOf(copying, 2)).toEqual([1, 2, 3, 4]);
+    const back = taken(copying, cancel(1));
+    expect(theJob(back).state).toBe('cancelled');
+    const next = started(back, split(2));
+    expect(theJob(next, 2).step).toBe('waits until shard 2 has settled');
+    const settled = settle(next);
+    expect(nodesOf(settled, 2)).toEqual([1, 2, 3]);
+    expect(theJob(settled, 2).state).toBe('done');
+  });
+
+  it('comes too late once the shard has decided its members', () => {
+    const running = started(fourNodes(), move(2, 1, 4));
+    const { leaderWish, wanted, cut, ...facts } = theShard(running, 2);
+    const joint = [...facts.members, { replica: 9, node: 4, role: 'voter' }] as const;
+    const shard = { ...facts, members: joint, membersEpoch: facts.membersEpoch + 2 };
+    const decided = taken(running, { op: 'report-shard', shard });
+    expect(applyMeta(decided, cancel(1)).reply).toMatchObject({ code: 'CONFLICT' });
+  });
+
+  it('leaves the cuts that are made, and takes the node of a drain back into service', () => {
+    const cutting = taken(started(newCatalogue(), split(4)), cancel(1));
+    expect(theShard(cutting, 4).cut).toBeNull();
+    const drained = started(fourNodes(), { kind: 'drain', args: { node: 2 } });
+    expect(taken(drained, cancel(1)).nodes.every((node) => node.duty === 'serving')).toBe(true);
+  });
+
+  it('what is over or was never there is refused', () => {
+    const done = settle(started(newCatalogue(), split(4)));
+    expect(applyMeta(done, cancel(1)).reply).toMatchObject({ code: 'CONFLICT' });
+    expect(applyMeta(done, cancel(7)).reply).toMatchObject({ code: 'NOT_FOUND' });
+  });
+});
+
+describe('the list of jobs', () => {
+  it('has one job for a request that came twice', () => {
+    const command = { op: 'start-job', request: 'once', plan: split(4) } as const;
+    const first = applyMeta(newCatalogue(), command);
+    const again = applyMeta(first.catalogue, command);
+    expect(again.reply).toEqual({ ok: true, changed: false, job: 1 });
+    expect(again.catalogue).toBe(first.catalogue);
+  });
+
+  it('is bounded: old ones are forgotten, too many open ones refused', () => {
+    let catalogue = newCatalogue();
+    for (let i = 0; i < OPEN_JOBS; i++) catalogue = started(catalogue, split(1, 1 + (i % 60)));
+    expect(start(catalogue, split(2)).reply).toMatchObject({ code: 'OVERLOADED' });
+    for (const job of catalogue.jobs) {
+      catalogue = taken(catalogue, { op: 'cancel-job', job: job.id });
+    }
+    expect(catalogue.jobs).toHaveLength(FINISHED_JOBS);
+    expect(catalogue.jobs.at(-1)?.id).toBe(OPEN_JOBS);
+  });
+
+  it('keeps those that ended last, whenever they were started', () => {
+    let catalogue = started(newCatalogue(), split(1));
+    for (let id = 2; id <= FINISHED_JOBS + 2; id++) {
+      catalogue = taken(started(catalogue, split(2)), { op: 'cancel-job', job: id });
+    }
+    const ids = ({ jobs }: Catalogue) => jobs.map(({ id }) => id);
+    expect(ids(catalogue).slice(0, 2)).toEqual([1, 3]);
+    const done = settle(catalogue);
+    expect(theJob(done).state).toBe('done');
+    expect(ids(done).slice(0, 2)).toEqual([1, 4]);
+    expect(done.jobs).toHaveLength(FINISHED_JOBS);
+  });
+});

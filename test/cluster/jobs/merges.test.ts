@@ -1,0 +1,192 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { isOver, type JobPlan } from '../../../src/cluster/jobs/job.js';
+import { MOST_TRIES } from '../../../src/cluster/jobs/merges.js';
+import type { Catalogue } from '../../../src/cluster/metadata/catalogue.js';
+import { applyMeta, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
+import { BUCKETS } from '../../../src/common/shard/slot.js';
+import { ModelLeaders } from '../metadata/model-leaders.js';
+import { newCatalogue, taken, theShard } from '../metadata/support.js';
+
+const merge = (target: number, source: number): JobPlan => ({
+  kind: 'merge',
+  args: { target, source },
+});
+const start = (catalogue: Catalogue, plan: JobPlan, request = 'merge') =>
+  applyMeta(catalogue, { op: 'start-job', request, plan });
+const started = (catalogue: Catalogue, plan: JobPlan): Catalogue => {
+  const { catalogue: next, reply } = start(catalogue, plan);
+  expect(reply).toMatchObject({ ok: true, changed: true });
+  return next;
+};
+const theJob = (catalogue: Catalogue) => catalogue.jobs[0] ?? expect.fail('a job');
+const abort = (attempt: number): MetaCommand => ({ op: 'abort-merge', attempt, why: 'a test' });
+
+/** A merge of 2 into 1 whose source is frozen, not yet settled. */
+function frozen() {
+  const running = started(newCatalogue(), merge(1, 2));
+  const leaders = new ModelLeaders(running);
+  leaders.work(1, running);
+  const held = taken(running, leaders.report(1));
+  leaders.work(2, held);
+  const commit = leaders.verdict(2) ?? expect.fail('the source is not frozen');
+  return { leaders, held, commit };
+}
+
+describe('a merge', () => {
+  it('leaves the target with all buckets, and the source is no more', () => {
+    const done = new ModelLeaders(newCatalogue()).settle(started(newCatalogue(), merge(2, 3)));
+    expect(theJob(done)).toMatchObject({ state: 'done', shards: [2, 3], error: null });
+    expect(done.shards.map(({ id }) => id)).toEqual([1, 2, 4]);
+    expect(theShard(done, 2).range).toEqual({ first: 64, last: 191 });
+    expect(done.merged).toMatchObject([{ shard: 3, into: 2, attempt: 1, replicas: [1, 2, 3] }]);
+    expect(done.merges).toEqual([]);
+  });
+
+  it("moves the source to the target's nodes first", () => {
+    const running = started(newCatalogue(5), merge(1, 2));
+    expect(theShard(running, 2).wanted?.map(({ node }) => node)).toEqual([1, 2, 3]);
+    expect(running.merges).toEqual([]);
+    const done = new ModelLeaders(running).settle(running);
+    expect(theJob(done).state).toBe('done');
+    expect(theShard(done, 1).range).toEqual({ first: 0, last: 127 });
+  });
+
+  it.each([
+    [merge(1, 1), 'CONFLICT', 'a shard cannot be merged with itself'],
+    [merge(1, 9), 'NOT_FOUND', 'there is no shard 9'],
+    [merge(9, 1), 'NOT_FOUND', 'there is no shard 9'],
+    [
+      merge(1, 3),
+      'CONFLICT',
+      'shards 1 and 3 are no neighbours: they have slots 0-4095 and 8192-12287',
+    ],
+  ])('that cannot be is refused and nothing begun: %j', (plan, code, message) => {
+    const catalogue = newCatalogue();
+    const result = start(catalogue, plan);
+    expect(result.reply).toEqual({ ok: false, code, message });
+    expect(result.catalogue).toBe(catalogue);
+  });
+});
+
+describe('the decision of an attempt', () => {
+  it('is the first of commit and abort, whatever comes after it', () => {
+    const { held, commit } = frozen();
+    const yes = taken(held, commit);
+    expect(yes.merges[0]).toMatchObject({ phase: 'commit' });
+    expect(taken(yes, abort(1))).toBe(yes);
+    const no = taken(held, abort(1));
+    expect(no.merges[0]).toMatchObject({ phase: 'abort', why: 'a test' });
+    expect(taken(no, commit)).toBe(no);
+  });
+
+  it('is no commit before the target is known to be held', () => {
+    const { commit } = frozen();
+    const unaware = started(newCatalogue(), merge(1, 2));
+    expect(taken(unaware, commit)).toBe(unaware);
+  });
+
+  it('is an abort when the replicas turn out to be on different nodes', () => {
+    const { held, commit } = frozen();
+    if (commit.op !== 'commit-merge') return expect.fail('a commit');
+    const members = commit.source.members.map((member, i) => ({ ...member, node: i + 2 }));
+    const moved = taken(held, { ...commit, source: { ...commit.source, members } });
+    expect(moved.merges[0]).toMatchObject({ phase: 'abort' });
+  });
+
+  it('ends the attempt only when both have acted on it; then the next begins', () => {
+    const { held, leaders } = frozen();
+    const given = taken(held, abort(1));
+    leaders.work(1, given);
+    const one = taken(given, leaders.report(1));
+    expect(one.merges).toHaveLength(1);
+    leaders.work(2, one);
+    const both = taken(one, leaders.report(2));
+    expect(both.merges).toMatchObject([{ attempt: 2, phase: 'prepare', tries: 1 }]);
+    expect(theJob(both).tries).toBe(1);
+    expect(theJob(leaders.settle(both)).state).toBe('done');
+  });
+
+  it('that is no too often fails the job, with the reason', () => {
+    let now = started(newCatalogue(), merge(1, 2));
+    const leaders = new ModelLeaders(now);
+    for (let attempt = 1; attempt <= MOST_TRIES; attempt++) {
+      now = taken(now, abort(attempt));
+      for (const id of [1, 2]) {
+        leaders.work(id, now);
+        now = taken(now, leaders.report(id));
+      }
+    }
+    expect(theJob(now)).toMatchObject({
+      state: 'failed',
+      error: `${MOST_TRIES} attempts were given up, the last one because a test`,
+    });
+    expect(now.merges).toEqual([]);
+  });
+});
+
+describe('cancelling a merge', () => {
+  const cancel = { op: 'cancel-job', job: 1 } as const;
+
+  it('gives the attempt up, and both shards serve on', () => {
+    const { held, leaders } = frozen();
+    const back = taken(held, cancel);
+    expect(theJob(back).state).toBe('cancelled');
+    const settled = leaders.settle(back);
+    expect(settled.merges).toEqual([]);
+    for (const id of [1, 2]) expect(theShard(settled, id).pact.kind).toBe('none');
+  });
+
+  it('comes too late once it is decided', () => {
+    const { held, commit } = frozen();
+    const decided = taken(held, commit);
+    expect(applyMeta(decided, cancel).reply).toMatchObject({ ok: false, code: 'CONFLICT' });
+  });
+});
+
+/** Whoever leads a shard may see a catalogue of long ago, and repeat what it has asked before. */
+it('leaders with old catalogues never merge what was not decided', () => {
+  const one = <What extends string>(what: What, ago: number) =>
+    fc.record({ do: fc.constant(what), id: fc.integer({ min: 1, max: 4 }), ago: fc.nat(ago) });
+  const event = fc.oneof(
+    { weight: 6, arbitrary: one('work', 6) },
+    { weight: 6, arbitrary: one('report', 0) },
+    { weight: 2, arbitrary: one('again', 40) },
+    { weight: 1, arbitrary: one('abort', 0) },
+    { weight: 1, arbitrary: one('start', 3) },
+  );
+  fc.assert(
+    fc.property(fc.array(event, { maxLength: 120, size: 'max' }), (events) => {
+      const past: Catalogue[] = [newCatalogue()];
+      const asked: MetaCommand[] = [];
+      const leaders = new ModelLeaders(newCatalogue());
+      const apply = (command: MetaCommand): void => {
+        asked.push(command);
+        past.push(applyMeta(past.at(-1) as Catalogue, command).catalogue);
+      };
+      events.forEach(({ do: what, id, ago }, i) => {
+        const seen = past.at(-1 - (ago % past.length)) as Catalogue;
+        if (what === 'work') leaders.workOnMerge(id, seen);
+        else if (what === 'abort') apply(abort(past.at(-1)?.merges[0]?.attempt ?? id));
+        else if (what === 'again' && asked.length > 0)
+          apply(asked.at(-1 - (ago % asked.length)) as MetaCommand);
+        else if (what === 'start') {
+          const plan = merge(id, id + (ago % 2 === 0 ? 1 : -1));
+          apply({ op: 'start-job', request: `${i}`, plan });
+        } else if (leaders.shards.has(id)) {
+          const verdict = leaders.verdict(id);
+          if (verdict !== null) apply(verdict);
+          apply(leaders.report(id));
+        }
+      });
+      const end = leaders.settle(past.at(-1) as Catalogue);
+      expect(end.jobs.filter((job) => !isOver(job))).toEqual([]);
+      expect(end.merges).toEqual([]);
+      expect(end.shards.map(({ id }) => id)).toEqual([...leaders.shards.keys()].sort());
+      expect(end.shards.every(({ pact }) => pact.kind === 'none')).toBe(true);
+      const covered = end.shards.reduce((sum, { range }) => sum + range.last - range.first + 1, 0);
+      expect(covered).toBe(BUCKETS);
+    }),
+    { numRuns: 500 },
+  );
+}, 120_000);

@@ -1,0 +1,174 @@
+/** A lost disk: nobody keeps a place for what was on it, then its node comes with another one. */
+import { describe, expect, it } from 'vitest';
+import type { Catalogue } from '../../../src/cluster/metadata/catalogue.js';
+import { applyMeta, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
+import { formerReplicas } from '../../../src/cluster/metadata/nodes.js';
+import { ModelLeaders } from '../metadata/model-leaders.js';
+import { newCatalogue, nodeFacts, taken, theShard } from '../metadata/support.js';
+
+const plan = { kind: 'replace', args: { node: 2 } } as const;
+const replace: MetaCommand = { op: 'start-job', request: 'r', plan };
+const comes = (disk: string, id = 2): MetaCommand => ({
+  op: 'join-node',
+  id,
+  node: nodeFacts(id, disk),
+});
+const registers = (disk: string): MetaCommand => ({
+  op: 'register-node',
+  node: nodeFacts(2, disk),
+});
+const young = (nodes = 3): Catalogue => taken(newCatalogue(nodes), registers('old'));
+const stepOf = ({ jobs }: Catalogue) => [jobs[0]?.state, jobs[0]?.step];
+const nodesOf = (catalogue: Catalogue) =>
+  catalogue.shards.map(({ members }) => members.map(({ node }) => node).sort());
+
+describe('a lost disk', () => {
+  it('is forgotten by every shard first; the next one gets all of its replicas', () => {
+    const lost = taken(young(), replace);
+    const leaders = new ModelLeaders(lost);
+    expect(applyMeta(lost, comes('new')).reply).toMatchObject({ code: 'NOT_READY' });
+    const forgotten = leaders.settle(lost);
+    expect(stepOf(forgotten)).toEqual(['running', 'waits for node 2 with a new disk']);
+    expect(nodesOf(forgotten)).toEqual(Array(4).fill([1, 3]));
+    // Its replica of the meta group would be made again without its memory.
+    expect(applyMeta(forgotten, comes('new'), [1, 2, 3]).reply).toMatchObject({
+      code: 'NOT_READY',
+    });
+    for (const command of [comes('old'), registers('old'), registers('new')]) {
+      expect(applyMeta(forgotten, command).reply).toMatchObject({ code: 'WRONG_IDENTITY' });
+    }
+    const back = leaders.settle(taken(forgotten, comes('new')));
+    expect(stepOf(back)).toEqual(['done', 'done']);
+    expect(nodesOf(back)).toEqual(Array(4).fill([1, 2, 3]));
+    expect(back.shards.flatMap(({ members }) => members).every((one) => one.role === 'voter')).toBe(
+      true,
+    );
+    expect(applyMeta(back, comes('third')).reply).toMatchObject({
+      code: 'WRONG_IDENTITY',
+      message: expect.stringContaining('rkv node replace 2'),
+    });
+  });
+
+  it('ends merges, which need all replicas, and is looked after at once', () => {
+    const merge = (target: number, source: number): MetaCommand => {
+      const args = { target, source };
+      return { op: 'start-job', request: `${source}`, plan: { kind: 'merge', args } };
+    };
+    const lost = taken(young(), merge(1, 2), merge(2, 3), replace);
+    const forgotten = new ModelLeaders(lost).settle(lost);
+    const why = 'node 2 has lost its disk';
+    expect(forgotten.jobs.map(({ error }) => error)).toEqual([why, why, null]);
+    expect(nodesOf(forgotten)).toEqual(Array(4).fill([1, 3]));
+  });
+
+  it('ends a move to it that began while its replacement had to wait', () => {
+    const moves = (shard: number, from: number, to: number): MetaCommand => {
+      const args = { shard, from, to };
+      return { op: 'start-job', request: `${shard} to ${to}`, plan: { kind: 'move', args } };
+    };
+    const lose = { kind: 'replace', args: { node: 4 } } as const;
+    const lost: MetaCommand = { op: 'start-job', request: 'lose', plan: lose };
+    let now = taken(newCatalogue(5), moves(2, 4, 5), lost, moves(1, 3, 4));
+    const leaders = new ModelLeaders(now);
+    const states = () => now.jobs.map(({ state }) => state);
+    expect(states()).toEqual(['running', 'queued', 'running']);
+    while (states()[0] === 'running' && leaders.work(2, now)) now = taken(now, leaders.report(2));
+    expect(states()).toEqual(['done', 'running', 'failed']);
+    expect(theShard(now, 1).wanted).toBeNull();
+  });
+
+  it('leaves each shard whole, also when another one was lost with it and never comes back', () => {
+    const lose = (node: number): MetaCommand => {
+      return { op: 'start-job', request: `${node}`, plan: { kind: 'replace', args: { node } } };
+    };
+    const drain = { kind: 'drain', args: { node: 2 } } as const;
+    const asked: MetaCommand = { op: 'start-job', request: 'drain', plan: drain };
+    const lost = taken(newCatalogue(5), lose(2), lose(1), asked);
+    const leaders = new ModelLeaders(lost);
+    const back = leaders.settle(taken(leaders.settle(lost), comes('new', 1)));
+    for (const { members } of back.shards) {
+      expect(members.map(({ role }) => role)).toEqual(['voter', 'voter', 'voter']);
+    }
+  });
+
+  it('its replicas are remembered for the next one, however long ago they left', () => {
+    const before = young();
+    const leaders = new ModelLeaders(before);
+    const forgotten = leaders.settle(taken(before, replace));
+    expect(formerReplicas(forgotten, 2)).toEqual([1, 2, 3, 4].map((id) => [id, 3]));
+    const back = leaders.settle(taken(forgotten, comes('new')));
+    for (const [shard, former] of formerReplicas(back, 2)) {
+      const own = theShard(back, shard).members.find(({ node }) => node === 2);
+      expect(own?.replica).toBe(former + 1);
+    }
+  });
+
+  it('a child of a split that is yet to tell where it lives is waited for', () => {
+    const lost = taken(newCatalogue(4, 1), replace);
+    const [shard] = lost.shards;
+    const { range } = shard ?? expect.fail('a shard');
+    // Its leader has cut it, and has moved away from node 2; the child is unknown.
+    const parent = { ...theShard(lost, 1), range: { first: range.first, last: 99 }, rangeEpoch: 2 };
+    const members = parent.members.filter(({ node }) => node !== 2);
+    const told = taken(lost, {
+      op: 'report-shard',
+      shard: { ...parent, members, membersEpoch: 9 },
+    });
+    expect(applyMeta(told, comes('new')).reply).toMatchObject({ code: 'NOT_READY' });
+  });
+
+  it('asked for twice it is one job; taken back, the old disk may come again', () => {
+    const lost = new ModelLeaders(young()).settle(taken(young(), replace));
+    const again = applyMeta(lost, { ...replace, request: 'other' });
+    expect(again.reply).toEqual({ ok: true, changed: false, job: 1 });
+    const back = taken(lost, { op: 'cancel-job', job: 1 });
+    expect(applyMeta(back, registers('old')).reply).toMatchObject({ ok: true });
+    expect(applyMeta(back, comes('new')).reply).toMatchObject({ code: 'WRONG_IDENTITY' });
+  });
+
+  it('the disk that came for it may be lost as well, before all its replicas were copied', () => {
+    const lost = taken(young(), replace);
+    const leaders = new ModelLeaders(lost);
+    const silent: MetaCommand = { op: 'report-silent', nodes: [2] };
+    let now = taken(leaders.settle(taken(lost, silent)), comes('second'));
+    while (!leaders.work(1, now)) now = taken(now, leaders.report(1));
+    now = taken(now, leaders.report(1));
+    const again: MetaCommand = { ...replace, request: 'again' };
+    // It may just be starting.
+    expect(applyMeta(now, again).reply).toMatchObject({ code: 'NOT_READY' });
+    expect(applyMeta(now, replace).reply).toEqual({ ok: true, changed: false, job: 1 });
+    now = taken(now, silent, again);
+    expect(applyMeta(now, registers('second')).reply).toMatchObject({ code: 'WRONG_IDENTITY' });
+    const forgotten = leaders.settle(now);
+    expect(nodesOf(forgotten)).toEqual(Array(4).fill([1, 3]));
+    expect(applyMeta(forgotten, again).reply).toEqual({ ok: true, changed: false, job: 1 });
+    const back = leaders.settle(taken(forgotten, comes('third')));
+    expect(stepOf(back)).toEqual(['done', 'done']);
+    expect(nodesOf(back)).toEqual(Array(4).fill([1, 2, 3]));
+  });
+
+  it('ends the jobs that wait for the node to take a replica', () => {
+    const move = { kind: 'move', args: { shard: 1, from: 1, to: 4 } } as const;
+    const moving = taken(newCatalogue(4), { op: 'start-job', request: 'm', plan: move });
+    const lost = taken(moving, {
+      op: 'start-job',
+      request: 'r',
+      plan: { kind: 'replace', args: { node: 4 } },
+    });
+    expect(lost.jobs).toMatchObject([
+      { kind: 'move', state: 'failed', error: 'node 4 has lost its disk' },
+      { kind: 'replace', state: 'running' },
+    ]);
+    expect(lost.nodes.find(({ id }) => id === 4)?.duty).toBe('lost');
+  });
+
+  it('that had the only replica of a shard cannot be replaced', () => {
+    expect(applyMeta(newCatalogue(3, 4, 1), replace).reply).toEqual({
+      ok: false,
+      code: 'CONFLICT',
+      message: 'shard 2 was on node 2 alone: nobody else has its data',
+    });
+    const unknown = { ...replace, plan: { kind: 'replace', args: { node: 9 } } } as const;
+    expect(applyMeta(newCatalogue(), unknown).reply).toMatchObject({ code: 'NOT_FOUND' });
+  });
+});

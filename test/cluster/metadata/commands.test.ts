@@ -1,0 +1,112 @@
+import { describe, expect, it } from 'vitest';
+import { nodeOf, shardOf } from '../../../src/cluster/metadata/catalogue.js';
+import { decodeCatalogue, encodeCatalogue } from '../../../src/cluster/metadata/codec.js';
+import { applyMeta } from '../../../src/cluster/metadata/commands.js';
+import { nextVersion, versionAhead } from '../../../src/cluster/metadata/nodes.js';
+import { newCatalogue, nodeFacts, taken } from './support.js';
+
+describe('nodes in the catalogue', () => {
+  it('a node registers once and may change its address', () => {
+    const first = applyMeta(newCatalogue(), { op: 'register-node', node: nodeFacts(1, 'disk-a') });
+    expect(first.reply).toEqual({ ok: true, changed: true });
+    const again = applyMeta(first.catalogue, { op: 'register-node', node: nodeFacts(1, 'disk-a') });
+    expect(again.reply).toEqual({ ok: true, changed: false });
+    expect(again.catalogue).toBe(first.catalogue);
+    const addresses = { ...nodeFacts(1, 'disk-a').addresses, grpc: 'b:9' };
+    const moved = applyMeta(first.catalogue, {
+      op: 'register-node',
+      node: { ...nodeFacts(1, 'disk-a'), addresses },
+    });
+    expect(nodeOf(moved.catalogue, 1)?.addresses.grpc).toBe('b:9');
+  });
+
+  it('another disk under a known number is refused', () => {
+    const { catalogue } = applyMeta(newCatalogue(), {
+      op: 'register-node',
+      node: nodeFacts(2, 'disk-a'),
+    });
+    const wiped = applyMeta(catalogue, { op: 'register-node', node: nodeFacts(2, 'disk-b') });
+    expect(wiped.reply).toMatchObject({ ok: false, code: 'WRONG_IDENTITY' });
+    expect(wiped.catalogue).toBe(catalogue);
+  });
+
+  it('a node nobody knows is refused', () => {
+    const unknown = applyMeta(newCatalogue(), { op: 'register-node', node: nodeFacts(9, 'disk') });
+    expect(unknown.reply).toMatchObject({ ok: false, code: 'NOT_FOUND' });
+  });
+});
+
+describe('shards in the catalogue', () => {
+  it('the larger epoch wins, an older report changes nothing, the wish stays', () => {
+    const wished = applyMeta(newCatalogue(), {
+      op: 'wish-leader',
+      shard: 2,
+      wish: { node: 3, by: 'person' },
+    }).catalogue;
+    const { leaderWish: _, wanted, cut, ...known } = shardOf(wished, 2) ?? expect.fail('shard 2');
+    const newer = { ...known, membersEpoch: 5 };
+    const reported = applyMeta(wished, { op: 'report-shard', shard: newer });
+    expect(shardOf(reported.catalogue, 2)).toEqual({
+      ...newer,
+      leaderWish: { node: 3, by: 'person' },
+      wanted,
+      cut,
+    });
+    const late = applyMeta(reported.catalogue, { op: 'report-shard', shard: known });
+    expect(late.reply).toEqual({ ok: true, changed: false });
+  });
+
+  it('a leader can be wished for among the voters only', () => {
+    expect(
+      applyMeta(newCatalogue(), { op: 'wish-leader', shard: 1, wish: { node: 9, by: 'person' } })
+        .reply,
+    ).toMatchObject({
+      code: 'CONFLICT',
+    });
+    expect(
+      applyMeta(newCatalogue(), { op: 'wish-leader', shard: 77, wish: { node: 1, by: 'person' } })
+        .reply,
+    ).toMatchObject({
+      code: 'NOT_FOUND',
+    });
+  });
+});
+
+describe('the cluster version', () => {
+  it('is raised only when every node speaks it', () => {
+    const op = 'register-node' as const;
+    const one = applyMeta(newCatalogue(), {
+      op: 'register-node',
+      node: nodeFacts(1, 'a', 3),
+    }).catalogue;
+    expect(applyMeta(one, { op: 'raise-version', version: 3 }).reply).toMatchObject({
+      code: 'CONFLICT',
+    });
+    const all = [2, 3].reduce(
+      (catalogue, id) =>
+        applyMeta(catalogue, { op: 'register-node', node: nodeFacts(id, `d${id}`, 3) }).catalogue,
+      one,
+    );
+    expect([nextVersion(one), versionAhead(one)]).toEqual([null, one.clusterVersion]);
+    // Their directories are not marked yet: an older build could open them.
+    expect([nextVersion(all), versionAhead(all)]).toEqual([null, 3]);
+    const marked = [1, 2, 3].map((id) => nodeFacts(id, id === 1 ? 'a' : `d${id}`, 3, 3));
+    const two = taken(all, ...marked.slice(1).map((node) => ({ op, node })));
+    const ready = taken(all, ...marked.map((node) => ({ op, node })));
+    expect([nextVersion(two), nextVersion(ready)]).toEqual([null, 3]);
+    const raised = applyMeta(all, { op: 'raise-version', version: 3 });
+    expect(nextVersion(raised.catalogue)).toBeNull();
+    expect(raised.catalogue.clusterVersion).toBe(3);
+    const old = applyMeta(raised.catalogue, { op: 'register-node', node: nodeFacts(3, 'd3', 1) });
+    expect(old.reply).toMatchObject({ ok: false, code: 'CONFLICT' });
+  });
+});
+
+describe('the stored catalogue', () => {
+  it('comes back as it was; another format is refused, never guessed', () => {
+    const catalogue = newCatalogue();
+    expect(decodeCatalogue(encodeCatalogue(catalogue))).toEqual(catalogue);
+    const other = encodeCatalogue({ ...catalogue, formatVersion: 99 });
+    expect(() => decodeCatalogue(other)).toThrow(/format 99/);
+  });
+});

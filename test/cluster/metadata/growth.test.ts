@@ -1,0 +1,108 @@
+/** A cluster born on one node that grows: each shard gets the replicas that were asked for. */
+import { describe, expect, it } from 'vitest';
+import { isOver } from '../../../src/cluster/jobs/job.js';
+import type { Catalogue } from '../../../src/cluster/metadata/catalogue.js';
+import { applyMeta } from '../../../src/cluster/metadata/commands.js';
+import { ModelLeaders } from './model-leaders.js';
+import { newCatalogue, nodeFacts, taken } from './support.js';
+
+const come = (catalogue: Catalogue, id: number): Catalogue => {
+  const node = nodeFacts(id, `disk-${id}`);
+  const joined = taken(catalogue, { op: 'join-node', id, node });
+  return taken(joined, { op: 'register-node', node });
+};
+const homes = ({ shards }: Catalogue) =>
+  shards.map(({ members }) => members.map(({ node }) => node).sort((a, b) => a - b));
+const open = ({ jobs }: Catalogue) => jobs.filter((job) => !isOver(job));
+
+describe('the replication factor', () => {
+  it('stays at one with two nodes and comes to three with the third', () => {
+    const two = come(newCatalogue(1, 2), 2);
+    expect(open(two)).toEqual([]);
+    const three = come(two, 3);
+    expect(open(three)).toHaveLength(2);
+    const grown = new ModelLeaders(three).settle(three);
+    expect(homes(grown)).toEqual([
+      [1, 2, 3],
+      [1, 2, 3],
+    ]);
+    expect(open(grown)).toEqual([]);
+    expect(open(come(grown, 4))).toEqual([]);
+  });
+
+  it('counts a node when it has come, not when it was let in', () => {
+    const two = come(newCatalogue(1, 1), 2);
+    const { addresses, ...node } = nodeFacts(3, 'disk-3');
+    const nowhere = { ...addresses, peer: null };
+    const invited = taken(two, {
+      op: 'join-node',
+      id: 3,
+      node: { ...node, addresses: nowhere },
+    });
+    expect(open(invited)).toEqual([]);
+    expect(open(come(invited, 3))).toHaveLength(1);
+  });
+
+  it('counts nobody who does not vote', () => {
+    const two = come(newCatalogue(1, 1), 2);
+    const third = nodeFacts(3, 'disk-3');
+    const reader = { ...third, labels: { votes: 'no' } };
+    const three = taken(two, { op: 'join-node', id: 3, node: reader });
+    expect(open(taken(three, { op: 'register-node', node: reader }))).toEqual([]);
+    expect(open(come(three, 4))).toMatchObject([
+      { args: { wanted: [{ node: 1 }, { node: 2 }, { node: 4 }] } },
+    ]);
+  });
+
+  it('is what was asked for: one stays one', () => {
+    expect(open(come(come(newCatalogue(1, 2, 1), 2), 3))).toEqual([]);
+  });
+
+  it('is the least that a new shard is made with: it would get the others at once', () => {
+    const create = (catalogue: Catalogue) =>
+      applyMeta(catalogue, {
+        op: 'start-job',
+        request: 'new',
+        plan: { kind: 'create', args: { first: 200, last: 215, nodes: [2] } },
+      });
+    expect(create(newCatalogue(3)).reply).toEqual({
+      ok: false,
+      code: 'CONFLICT',
+      message: 'shards have 3 replicas here: name 3 nodes, not 1',
+    });
+    for (const young of [newCatalogue(2), newCatalogue(3, 4, 1)]) {
+      const { catalogue } = create(young);
+      expect(homes(new ModelLeaders(catalogue).settle(catalogue))[5]).toEqual([2]);
+    }
+  });
+
+  it('leaves a shard alone whose job an operator has cancelled', () => {
+    const three = come(come(newCatalogue(1, 1), 2), 3);
+    const [job] = open(three);
+    const cancelled = taken(three, { op: 'cancel-job', job: job?.id ?? 0 });
+    const settled = new ModelLeaders(cancelled).settle(cancelled);
+    expect(homes(settled)).toEqual([[1]]);
+    expect(open(come(settled, 4))).toEqual([]);
+  });
+
+  it.each([1, 2, 3])(
+    'comes after a node has lost its disk %d times before its replica',
+    (times) => {
+      let now = come(come(newCatalogue(1, 1), 2), 3);
+      for (let i = 1; i <= times; i++) {
+        const plan = { kind: 'replace', args: { node: 3 } } as const;
+        const lost = taken(now, { op: 'start-job', request: `lost-${i}`, plan });
+        const node = nodeFacts(3, `another disk ${i}`);
+        now = taken(new ModelLeaders(lost).settle(lost), { op: 'join-node', id: 3, node });
+      }
+      expect(homes(new ModelLeaders(now).settle(now))).toEqual([[1, 2, 3]]);
+    },
+  );
+
+  it('many shards grow some at a time, until all have', () => {
+    const young = come(come(newCatalogue(1, 40), 2), 3);
+    expect(open(young).length).toBeLessThan(40);
+    const grown = new ModelLeaders(young).settle(young);
+    expect(new Set(homes(grown).map((nodes) => nodes.join()))).toEqual(new Set(['1,2,3']));
+  });
+});

@@ -1,0 +1,145 @@
+/**
+ * Leaders as the catalogue meets them: they work towards the wishes in small steps, in their own
+ * logs, and report what these have decided, sometimes late.
+ */
+import { expect } from 'vitest';
+import { mergeOf } from '../../../src/cluster/jobs/merges.js';
+import type {
+  Catalogue,
+  MergeRecord,
+  ShardFacts,
+  ShardMember,
+  ShardRecord,
+} from '../../../src/cluster/metadata/catalogue.js';
+import { applyMeta, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
+import { must } from '../../../src/common/assert.js';
+import { logIndex, shardId, term } from '../../../src/common/ids.js';
+
+const bare = ({ leaderWish: _, wanted: __, cut: ___, ...facts }: ShardRecord): ShardFacts => facts;
+
+export class ModelLeaders {
+  /** The truth: what each shard's log has decided. */
+  readonly shards = new Map<number, ShardFacts>();
+  #nextReplica = 100;
+
+  constructor(catalogue: Catalogue) {
+    for (const shard of catalogue.shards) this.shards.set(shard.id, bare(shard));
+  }
+
+  /** One step of one shard's leader, who sees this catalogue; false: nothing is left to do. */
+  work(id: number, catalogue: Catalogue): boolean {
+    const shard = this.shards.get(id);
+    const known = catalogue.shards.find((one) => one.id === id);
+    if (shard === undefined || known === undefined) return false;
+    if (this.workOnMerge(id, catalogue)) return true;
+    const { cut, wanted } = known;
+    // What binds a shard leaves its range and members alone.
+    if (shard.pact.kind !== 'none') return false;
+    const isOld = cut === null || shard.pact.attempt >= cut.attempt;
+    if (!isOld && shard.range.first < cut.at && cut.at <= shard.range.last) {
+      const rangeEpoch = shard.rangeEpoch + 1;
+      const { first, last } = shard.range;
+      this.shards.set(id, { ...shard, rangeEpoch, range: { first, last: cut.at - 1 } });
+      const child = { ...shard, id: cut.child, rangeEpoch, range: { first: cut.at, last } };
+      this.shards.set(cut.child, child);
+      return true;
+    }
+    return wanted !== null && this.#move(shard, wanted);
+  }
+
+  #move(shard: ShardFacts, wanted: readonly { node: number; role: 'voter' | 'learner' }[]) {
+    const has = (node: number) => shard.members.some((member) => member.node === node);
+    const missing = wanted.find((place) => !has(place.node));
+    let members: readonly ShardMember[];
+    let { nextReplica } = shard;
+    if (missing !== undefined) {
+      const replica = this.#nextReplica++;
+      nextReplica = replica + 1;
+      members = [...shard.members, { replica, node: missing.node, role: 'learner' }];
+    } else {
+      const roleOf = (node: number) => wanted.find((place) => place.node === node)?.role;
+      // Who shall leave is a learner first.
+      const swapped = shard.members.map((one) => ({ ...one, role: roleOf(one.node) ?? 'learner' }));
+      const isSwapped = JSON.stringify(swapped) === JSON.stringify(shard.members);
+      members = isSwapped ? swapped.filter(({ node }) => roleOf(node) !== undefined) : swapped;
+    }
+    if (JSON.stringify(members) === JSON.stringify(shard.members)) return false;
+    const membersEpoch = shard.membersEpoch + 1;
+    this.shards.set(shard.id, { ...shard, members, membersEpoch, nextReplica });
+    return true;
+  }
+
+  /** Towards the attempt that this catalogue shows, which may be an old one. */
+  workOnMerge(id: number, catalogue: Catalogue): boolean {
+    const shard = this.shards.get(id);
+    const merge = mergeOf(catalogue, id);
+    if (shard === undefined || merge === undefined) return false;
+    const { attempt, phase } = merge;
+    if (phase === 'abort') return this.#release(shard, attempt);
+    if (phase === 'commit') return id === merge.target && this.#takeOver(shard, merge);
+    if (shard.pact.kind !== 'none' || shard.pact.attempt >= attempt) return false;
+    if (id === merge.target) {
+      const pact = { kind: 'held', attempt, partner: shardId(merge.source) } as const;
+      this.shards.set(id, { ...shard, pact });
+      return true;
+    }
+    const target = catalogue.shards.find((one) => one.id === merge.target);
+    if (target?.pact.kind !== 'held' || target.pact.attempt !== attempt) return false;
+    const at = { index: logIndex(100), term: term(6) };
+    const pact = { kind: 'frozen', attempt, partner: shardId(merge.target), at } as const;
+    this.shards.set(id, { ...shard, pact, rangeEpoch: shard.rangeEpoch + 1 });
+    return true;
+  }
+
+  #release(shard: ShardFacts, attempt: number): boolean {
+    const { kind, attempt: heard } = shard.pact;
+    if (kind === 'none' ? heard >= attempt : heard !== attempt) return false;
+    const rangeEpoch = shard.rangeEpoch + (kind === 'frozen' ? 1 : 0);
+    this.shards.set(shard.id, { ...shard, rangeEpoch, pact: { kind: 'none', attempt } });
+    return true;
+  }
+
+  #takeOver(target: ShardFacts, { attempt, source: id }: MergeRecord): boolean {
+    if (target.pact.kind !== 'held' || target.pact.attempt !== attempt) return false;
+    const source = must(this.shards.get(id), `source ${id} of a merge that was decided`);
+    expect(source.pact).toMatchObject({ kind: 'frozen', attempt });
+    const [low, high] =
+      target.range.first < source.range.first ? [target, source] : [source, target];
+    expect(low.range.last + 1).toBe(high.range.first);
+    this.shards.delete(id);
+    this.shards.set(target.id, {
+      ...target,
+      range: { first: low.range.first, last: high.range.last },
+      rangeEpoch: Math.max(target.rangeEpoch, source.rangeEpoch) + 1,
+      pact: { kind: 'none', attempt },
+    });
+    return true;
+  }
+
+  /** What the leader of a source asks the meta group to decide; null: it is not frozen. */
+  verdict(id: number): MetaCommand | null {
+    const source = this.shards.get(id);
+    if (source?.pact.kind !== 'frozen') return null;
+    return { op: 'commit-merge', attempt: source.pact.attempt, source };
+  }
+
+  report(id: number): MetaCommand {
+    const shard = must(this.shards.get(id), `shard ${id}`);
+    return { op: 'report-shard', shard };
+  }
+
+  /** All work and report until there is nothing left to do and no news. */
+  settle(catalogue: Catalogue, apply = applyMeta): Catalogue {
+    let now = catalogue;
+    for (let before: Catalogue | null = null; before !== now; ) {
+      before = now;
+      for (const id of [...this.shards.keys()]) {
+        while (this.work(id, now));
+        const verdict = this.verdict(id);
+        if (verdict !== null) now = apply(now, verdict).catalogue;
+        if (this.shards.has(id)) now = apply(now, this.report(id)).catalogue;
+      }
+    }
+    return now;
+  }
+}

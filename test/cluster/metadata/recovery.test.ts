@@ -1,0 +1,99 @@
+/** The catalogue of a cluster that goes on from what was left of it. */
+import { describe, expect, it } from 'vitest';
+import type { Catalogue, ShardFacts } from '../../../src/cluster/metadata/catalogue.js';
+import { applyMeta, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
+import { logIndex, shardId, term } from '../../../src/common/ids.js';
+import { ModelLeaders } from './model-leaders.js';
+import { newCatalogue, taken } from './support.js';
+
+it('only who is left counts; shards let go of the others, and open jobs have failed', () => {
+  const drain = { kind: 'drain', args: { node: 5 } } as const;
+  const before = taken(newCatalogue(5, 5), { op: 'start-job', request: 'r', plan: drain });
+  const facts = before.shards.map(({ leaderWish: _, wanted: __, cut: ___, ...rest }) => rest);
+  const recovery = { lost: [3, 4, 5], shards: facts, kept: [], nextShard: 1_006 };
+  const command: MetaCommand = { op: 'recover', recovery };
+  const after = taken(before, command);
+  expect(after.nodes.map(({ id }) => id)).toEqual([1, 2]);
+  expect(after).toMatchObject({ removedNodes: [3, 4, 5], nextShard: 1_006 });
+  expect(after.jobs).toMatchObject([{ state: 'failed', error: 'the cluster lost its majority' }]);
+  expect(after.shards[0]?.wanted?.map(({ node }) => node)).toEqual([1, 2]);
+  expect(applyMeta(after, command).catalogue).toBe(after);
+  const nobody = { op: 'recover', recovery: { ...recovery, lost: [1, 2, 3, 4, 5] } } as const;
+  expect(applyMeta(before, nobody).reply).toMatchObject({ code: 'CONFLICT' });
+});
+
+describe('a merge', () => {
+  const attempt = 3;
+  const before = newCatalogue(3, 2);
+  const facts = before.shards.map(({ leaderWish: _, wanted: __, cut: ___, ...rest }) => rest);
+  const [target, source] = facts as [ShardFacts, ShardFacts];
+  const at = { index: logIndex(20), term: term(5) };
+  const held = { ...target, pact: { kind: 'held', attempt, partner: shardId(2) } } as const;
+  const frozen = {
+    ...source,
+    pact: { kind: 'frozen', attempt, partner: shardId(1), at },
+    rangeEpoch: 2,
+  } as const;
+  const merge = { attempt, job: 1, tries: 0, target: 1, source: 2, why: null } as const;
+  const prepared = { ...merge, phase: 'prepare', frozen: null } as const;
+  const decided = { ...merge, phase: 'commit', frozen } as const;
+  const over = { kind: 'none', attempt } as const;
+  const widened = { ...target, range: { first: 0, last: 255 }, rangeEpoch: 3, pact: over };
+
+  const recovered = (merges: Catalogue['merges'], shards: readonly ShardFacts[], kept = [0]) => {
+    const recovery = { lost: [3], shards, kept, nextShard: 2_000 };
+    return taken({ ...before, merges }, { op: 'recover', recovery });
+  };
+
+  it('is off where one copy is all that is left, and goes on where a majority is', () => {
+    const released = [target, source].map((shard) => ({ ...shard, pact: over }));
+    for (const kept of [[1, 2], []]) {
+      const now = recovered([decided], released, kept);
+      expect(now).toMatchObject({ merges: [], merged: [], shards: [{ id: 1 }, { id: 2 }] });
+    }
+    expect(recovered([decided], [held, frozen]).merges).toEqual([decided]);
+    expect(recovered([prepared], [held, frozen]).merges).toEqual([prepared]);
+  });
+
+  it('that the target has taken part in is done, whatever the catalogue knew of it', () => {
+    const part = { shard: 2, into: 1, attempt };
+    const replicas = source.members.map(({ replica }) => replica);
+    for (const merge of [decided, prepared]) {
+      const now = recovered([merge], [widened]);
+      expect(now).toMatchObject({ merges: [], merged: [{ ...part, replicas }] });
+    }
+    // It stood in the target's log, and nobody had applied it yet.
+    const later = recovered([prepared], [held, frozen]);
+    const told = taken(later, { op: 'report-shard', shard: widened });
+    expect(told).toMatchObject({ merges: [], merged: [part] });
+  });
+
+  it('that the catalogue has forgotten binds nobody for ever', () => {
+    const now = recovered([], [held, frozen]);
+    expect(now.merges).toMatchObject([{ attempt, target: 1, source: 2, phase: 'prepare' }]);
+    expect(now.nextAttempt).toBe(attempt + 1);
+    const settled = taken(now, { op: 'commit-merge', attempt, source: frozen });
+    expect(settled.merges[0]?.phase).toBe('commit');
+    // The target was let go by what was decided then.
+    const late = recovered([], [{ ...target, pact: over }, frozen]);
+    const off = taken(late, { op: 'commit-merge', attempt, source: frozen });
+    expect(off.merges).toMatchObject([{ phase: 'abort' }]);
+    const free = { ...source, pact: over, rangeEpoch: 3 };
+    expect(taken(off, { op: 'report-shard', shard: free }).merges).toEqual([]);
+  });
+
+  it('or a split that comes later has a number that no shard has heard of', () => {
+    const free = [target, source].map((shard) => ({ ...shard, pact: over }));
+    const now = recovered([], free);
+    expect(now.nextAttempt).toBe(attempt + 1);
+    for (const plan of [
+      { kind: 'merge', args: { target: 1, source: 2 } },
+      { kind: 'split', args: { shard: 1, at: null, into: 2 } },
+    ] as const) {
+      const settled = new ModelLeaders(now).settle(
+        taken(now, { op: 'start-job', request: plan.kind, plan }),
+      );
+      expect(settled.jobs).toMatchObject([{ state: 'done' }]);
+    }
+  });
+});

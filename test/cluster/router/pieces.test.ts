@@ -1,0 +1,91 @@
+/** Very many keys of several shards: scenario 97. */
+import { describe, expect, it } from 'vitest';
+import type { Part } from '../../../src/cluster/router/parts.js';
+import { inPieces, PIECE_KEYS } from '../../../src/cluster/router/pieces.js';
+import { codeOf } from '../../../src/common/commands/catalog.js';
+import { bucketOf } from '../../../src/common/shard/slot.js';
+import { ok, setup } from './support.js';
+
+/** A part with these keys, each followed by a word that says where it stood. */
+const partOf = (keys: readonly string[]): Part => ({
+  bucket: 0,
+  others: [],
+  command: {
+    code: codeOf('mset'),
+    database: 0,
+    args: keys.flatMap((key, i) => [Buffer.from(key), Buffer.from(String(i))]),
+  },
+  positions: keys.map((_, i) => 2 * i),
+});
+
+describe('the pieces of a part', () => {
+  const keys = Array.from({ length: 5_000 }, (_, i) => `k${i % 4_000}`);
+  const pieces = inPieces([partOf(keys), partOf(['other'])], 2).filter(
+    ({ command }) => command.args.length > 2,
+  );
+  const keysOf = ({ command }: Part) => command.args.filter((_, i) => i % 2 === 0).map(String);
+
+  it('never share a bucket: a session would take the second for a copy of the first', () => {
+    const seen = new Set<number>();
+    for (const piece of pieces) {
+      const buckets = new Set(keysOf(piece).map((key) => bucketOf(Buffer.from(key))));
+      for (const bucket of buckets) expect(seen).not.toContain(bucket);
+      for (const bucket of buckets) seen.add(bucket);
+      expect(keysOf(piece).length).toBeLessThanOrEqual(PIECE_KEYS);
+    }
+    expect(pieces.flatMap(keysOf)).toHaveLength(keys.length);
+  });
+
+  it('keep every key with its words and its number, and those of one name in their order', () => {
+    for (const piece of pieces) {
+      const places = piece.command.args.filter((_, i) => i % 2 === 1).map(Number);
+      expect(piece.positions).toEqual(places.map((at) => 2 * at));
+      expect(places).toEqual([...places].sort((a, b) => a - b));
+      expect(keysOf(piece)).toEqual(places.map((at) => keys[at]));
+    }
+  });
+
+  it('are larger when one bucket alone has more', () => {
+    const tagged = Array.from({ length: 3_000 }, (_, i) => `{t}${i}`);
+    const [first] = inPieces([partOf(tagged), partOf(['other'])], 2);
+    expect(first?.command.args).toHaveLength(6_000);
+  });
+});
+
+describe('pieces', () => {
+  it('very many keys go to each shard in pieces, a few at once', () => {
+    const { state, run, answers } = setup();
+    const keys = Array.from({ length: 20_000 }, (_, i) => `k${i}`);
+    run('exists', keys);
+    const sizes: number[] = [];
+    for (;;) {
+      expect(state.local.length + state.forwarded.length).toBeLessThanOrEqual(8);
+      const own = state.local.shift();
+      const sent = state.forwarded.shift();
+      if (own === undefined && sent === undefined) break;
+      if (sent?.forward.kind === 'read') sizes.push(sent.forward.command.args.length);
+      own?.done(ok);
+      sent?.done(ok);
+    }
+    expect(Math.max(...sizes)).toBeLessThanOrEqual(1024);
+    expect(answers).toHaveLength(1);
+    const pieces = (answers[0] as { value: bigint }).value;
+    expect(pieces).toBeGreaterThanOrEqual(20n);
+    expect(pieces).toBeLessThanOrEqual(24n);
+  });
+
+  it('no further piece begins when one has failed', () => {
+    const { state, run, answers } = setup();
+    run(
+      'exists',
+      Array.from({ length: 20_000 }, (_, i) => `k${i}`),
+    );
+    const begun = state.local.length + state.forwarded.length;
+    expect(begun).toBe(8);
+    state.local.shift()?.done({ kind: 'refused', code: 'OVERLOADED' });
+    for (const own of state.local.splice(0)) own.done(ok);
+    for (const sent of state.forwarded.splice(0)) sent.done(ok);
+    expect([state.local.length, state.forwarded.length]).toEqual([0, 0]);
+    expect(answers).toMatchObject([{ code: 'OVERLOADED' }]);
+  });
+});

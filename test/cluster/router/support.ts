@@ -1,0 +1,109 @@
+/** A router over two shards whose answers the test gives. */
+
+import type { RouterPorts } from '../../../src/cluster/router/ports.js';
+import { createRouter } from '../../../src/cluster/router/router.js';
+import type { RoutedAnswer, RoutedRequest } from '../../../src/cluster/router/types.js';
+import { codeOf } from '../../../src/common/commands/catalog.js';
+import type { Forward, RouteAnswer } from '../../../src/common/forward.js';
+import type { EpochMs, GroupId, MonoMs, NodeId } from '../../../src/common/ids.js';
+import { epoch, groupId, nodeId } from '../../../src/common/ids.js';
+import {
+  type Command,
+  LINEARIZABLE,
+  type ReadMode,
+  type SessionStamp,
+} from '../../../src/common/request.js';
+import { manualClock } from '../../support/manual-clock.js';
+
+export const here = nodeId(1);
+export const ok = {
+  kind: 'reply',
+  reply: { kind: 'integer', value: 1n },
+} as const satisfies RouteAnswer;
+
+const wordsOf = ({ args }: Command): string => args.map(String).join(' ');
+
+/** Two shards of 128 buckets; this node holds a replica of the first. */
+export function setup() {
+  const clock = manualClock();
+  const state = {
+    leaders: new Map<GroupId, NodeId>([
+      [groupId(1), here],
+      [groupId(2), nodeId(2)],
+    ]),
+    localLeads: true,
+    localReadable: true,
+    local: [] as {
+      stamp: SessionStamp | null;
+      words: string;
+      done: (answer: RouteAnswer) => void;
+    }[],
+    forwarded: [] as { node: NodeId; forward: Forward; done: (answer: RouteAnswer) => void }[],
+    change: (): void => undefined,
+    /** From this bucket on the first shard has become a third one. */
+    cutAt: 128,
+    /** The first shard has taken over the second. */
+    merged: false,
+  };
+  const groupOf = (bucket: number): number => {
+    if (bucket >= 128) return state.merged ? 1 : 2;
+    return bucket < state.cutAt ? 1 : 3;
+  };
+  const place = (bucket: number) => ({
+    group: groupId(groupOf(bucket)),
+    rangeEpoch: epoch(state.merged ? 3 : state.cutAt < 128 && bucket < 128 ? 2 : 1),
+    nodes: [1, 2, 3].map(nodeId),
+  });
+  let session = 0;
+  const ports: RouterPorts = {
+    node: here,
+    monotonic: () => clock.monotonic(),
+    clusterNow: () => 5 as EpochMs,
+    after: (ms, run) => void clock.after(ms, run),
+    endOfTurn: (run) => clock.endOfTurn(run),
+    place,
+    firstBuckets: () => {
+      if (state.merged) return [0];
+      return state.cutAt < 128 ? [0, state.cutAt, 128] : [0, 128];
+    },
+    leader: (group) => state.leaders.get(group) ?? null,
+    alive: () => true,
+    isCutOff: () => false,
+    local: (group) =>
+      group !== 1
+        ? null
+        : {
+            leads: state.localLeads,
+            readable: state.localReadable,
+            write: ({ write: { command, stamp }, done }) =>
+              void state.local.push({ stamp, words: wordsOf(command), done }),
+            read: ({ command, done }) =>
+              void state.local.push({ stamp: null, words: wordsOf(command), done }),
+          },
+    forward: (node, forward, _timeout, done) => void state.forwarded.push({ node, forward, done }),
+    onChange: (listener) => {
+      state.change = listener;
+    },
+    newSession: () => String(++session).padStart(16, '0'),
+  };
+  const router = createRouter(ports);
+  const answers: RoutedAnswer[] = [];
+  const run = (
+    name: string,
+    args: readonly (string | Uint8Array)[],
+    read: ReadMode = LINEARIZABLE,
+    timeoutMs = 1000,
+    part: Pick<RoutedRequest, 'buckets'> = {},
+  ) =>
+    router.execute(
+      {
+        command: { code: codeOf(name), database: 0, args: args.map((arg) => Buffer.from(arg)) },
+        stamp: null,
+        read,
+        deadline: (clock.monotonic() + timeoutMs) as MonoMs,
+        ...part,
+      },
+      (answer) => answers.push(answer),
+    );
+  return { clock, state, run, answers };
+}

@@ -1,0 +1,27 @@
+import { lookup } from 'node:dns/promises';
+import { once } from 'node:events';
+import { connect, type Socket } from 'node:net';
+import { expect, it } from 'vitest';
+import { farEnd, listen } from '../../src/common/listener.js';
+
+it('takes connections at every address of a name, and says when a port is taken', async () => {
+  const came: string[] = [];
+  const onSocket = (socket: Socket): void => {
+    came.push(farEnd(socket));
+    socket.end();
+  };
+  const listener = await listen('localhost:0', onSocket);
+  const left: string[] = [];
+  for (const { address } of await lookup('localhost', { all: true })) {
+    const socket = connect(listener.port, address);
+    await once(socket, 'connect');
+    left.push(`${socket.localAddress}:${socket.localPort}`);
+    await once(socket.resume(), 'close');
+  }
+  expect(came).toEqual(left);
+  const taken = listen(`localhost:${listener.port}`, onSocket);
+  await expect(taken).rejects.toMatchObject({ code: 'EADDRINUSE' });
+  listener.close();
+  const again = await listen(`localhost:${listener.port}`, onSocket);
+  again.close();
+});

@@ -1,0 +1,79 @@
+/** What a split comes to, and when it is void. */
+import { describe, expect, it } from 'vitest';
+import { epoch, nodeId, replicaId, type SpaceId, shardId } from '../../../src/common/ids.js';
+import type { Descriptor, Member } from '../../../src/common/shard/descriptor.js';
+import { orderSplit, planSplit, type SplitOrder } from '../../../src/common/shard/split.js';
+import { descriptorWith } from '../../support/descriptor.js';
+
+const CHILD = shardId(9);
+
+const member = (replica: number, node: number, change: Partial<Member> = {}): Member => ({
+  replica: replicaId(replica),
+  node: nodeId(node),
+  role: 'voter',
+  outgoing: null,
+  demoted: false,
+  ...change,
+});
+
+const PARENT: Descriptor = descriptorWith({
+  replica: replicaId(7),
+  nextReplica: replicaId(8),
+  range: { first: 64, last: 127 },
+  pieces: [
+    { range: { first: 64, last: 95 }, space: 3 as SpaceId },
+    { range: { first: 96, last: 127 }, space: 4 as SpaceId },
+  ],
+  rangeEpoch: epoch(4),
+  membersEpoch: epoch(6),
+  members: [member(2, 1), member(5, 3), member(7, 4, { role: 'learner' })],
+});
+
+const order = (at: number): SplitOrder => {
+  const found = orderSplit(PARENT, at, CHILD);
+  if (found === null) throw new Error('no such split');
+  return found;
+};
+
+describe('a split', () => {
+  it('cuts range and pieces, and raises the epoch of both', () => {
+    const split = planSplit(PARENT, order(80));
+    expect(split?.parent).toEqual({
+      range: { first: 64, last: 79 },
+      pieces: [{ range: { first: 64, last: 79 }, space: 3 }],
+      rangeEpoch: 5,
+    });
+    expect(split?.child).toMatchObject({
+      shard: CHILD,
+      range: { first: 80, last: 127 },
+      pieces: [
+        { range: { first: 80, last: 95 }, space: 3 },
+        { range: { first: 96, last: 127 }, space: 4 },
+      ],
+      rangeEpoch: 5,
+      applied: { index: 10, term: 5 },
+    });
+  });
+
+  it('gives the child a replica beside each of the parent, with its role', () => {
+    const child = planSplit(PARENT, order(96))?.child;
+    expect(child?.members).toEqual([member(1, 1), member(2, 3), member(3, 4, { role: 'learner' })]);
+    expect(child?.replica).toBe(3);
+    expect(child?.nextReplica).toBe(4);
+  });
+
+  it('is not ordered where nothing would be left, or outside', () => {
+    for (const at of [0, 63, 64, 128]) expect(orderSplit(PARENT, at, CHILD)).toBeNull();
+  });
+
+  it('is void when an epoch has moved since', () => {
+    expect(planSplit({ ...PARENT, rangeEpoch: epoch(5) }, order(96))).toBeNull();
+    expect(planSplit({ ...PARENT, membersEpoch: epoch(7) }, order(96))).toBeNull();
+  });
+
+  it('neither is ordered nor stands between two configurations', () => {
+    const joint = { ...PARENT, members: [member(2, 1, { outgoing: 'voter' }), member(5, 3)] };
+    expect(orderSplit(joint, 96, CHILD)).toBeNull();
+    expect(planSplit(joint, order(96))).toBeNull();
+  });
+});

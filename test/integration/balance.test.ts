@@ -1,0 +1,90 @@
+/** A cluster that spreads its work by itself, on real processes, by its command line. */
+import { writeFile } from 'node:fs/promises';
+import { afterEach, describe, expect, it } from 'vitest';
+import type { Client } from '../../src/client/client.js';
+import type { BalanceStatus } from '../../src/common/balance.js';
+import { type LocalCluster, useSandbox, waitFor } from './support.js';
+import { clientOf, gaps, lost, startWriters } from './writers.js';
+
+const sandbox = useSandbox('each');
+let cluster: LocalCluster;
+let client: Client;
+afterEach(() => client?.close());
+
+const balance = async (...args: string[]): Promise<BalanceStatus> =>
+  (
+    await sandbox.json<{ balance: BalanceStatus }>(
+      ['balance', ...args, '--cluster', cluster.name],
+      { timeoutMs: 120_000 },
+    )
+  ).balance;
+
+describe('the balancer', () => {
+  it('gives a node that joins its part under load, and no client sees an error', async () => {
+    sandbox.env.RKV_BALANCE_MS = '1000';
+    cluster = await sandbox.up(['-n', '3', '--shards', '8']);
+    client = await clientOf(cluster);
+    const writers = startWriters(client, 16);
+    await waitFor('some writes', () => writers.acknowledged.size > 500);
+    expect(await cluster.rkv('node', 'add')).toMatchObject({ code: 0, stderr: '' });
+    await waitFor(
+      'leaders and replicas within one of each other',
+      async () => {
+        const status = await client.admin.status();
+        const settled = status.shards.every(({ members }) => members.length === 3);
+        return status.nodes.length === 4 && settled && gaps(status).every((gap) => gap <= 1);
+      },
+      120_000,
+    );
+    await writers.stop();
+    expect([...writers.errors]).toEqual([]);
+    expect(await lost(client, writers.acknowledged)).toEqual([]);
+  });
+
+  it('splits what outgrows its size, merges it when it is small again, and leaves the rest', async () => {
+    sandbox.env.RKV_BALANCE_MS = '500';
+    const file = sandbox.path('merging.yaml');
+    await writeFile(file, 'shards: 1\noptions:\n  splitBytes: 200KiB\n  mergeAfterMs: 2000\n');
+    cluster = await sandbox.up(['-f', file]);
+    client = await clientOf(cluster);
+    expect(await cluster.rkv('shard', 'split', '1')).toMatchObject({ code: 0, stdout: '1 2\n' });
+    const shards = async () => (await client.admin.status()).shards.map(({ id }) => id);
+    const writers = startWriters(client, 8, { valueBytes: 1_000 });
+    await waitFor('splits', async () => (await shards()).length >= 4, 120_000);
+    await writers.stop();
+    const keys = [...writers.acknowledged.keys()];
+    const [gone, left] = [keys.slice(20), new Map([...writers.acknowledged].slice(0, 20))];
+    for (let i = 0; i < gone.length; i += 500) await client.mdel(gone.slice(i, i + 500));
+    await waitFor('merges', async () => (await shards()).join() === '1,2', 120_000);
+    expect([...writers.errors]).toEqual([]);
+    expect(await lost(client, left)).toEqual([]);
+    expect(await balance('--dry-run')).toMatchObject({ steps: [] });
+  });
+
+  it('does nothing by itself while it is paused, shows its plan, and works when asked', async () => {
+    cluster = await sandbox.up(['-n', '4', '--shards', '4']);
+    client = await clientOf(cluster);
+    expect(await balance('pause')).toMatchObject({ paused: true });
+    const [shard] = (await client.admin.status()).shards;
+    const [from = 0] = shard?.members.map(({ node }) => node) ?? [];
+    const to = [1, 2, 3, 4].find((id) => !shard?.members.some(({ node }) => node === id)) ?? 0;
+    expect(
+      await cluster.rkv('shard', 'move', '1', '--from', `${from}`, '--to', `${to}`),
+    ).toMatchObject({
+      code: 0,
+    });
+    const plan = await balance('--dry-run');
+    expect(plan.paused).toBe(true);
+    expect(plan.steps[0]).toMatchObject({ do: 'move', from: to, to: from });
+    expect(gaps(await client.admin.status())[1]).toBe(2);
+
+    const { steps, jobs } = await balance();
+    expect(jobs).toEqual([]);
+    expect(steps.some((step) => step.do === 'move')).toBe(true);
+    expect(gaps(await client.admin.status()).every((gap) => gap <= 1)).toBe(true);
+    expect(await balance('--dry-run')).toMatchObject({ steps: [] });
+    expect(await balance('resume')).toMatchObject({ paused: false });
+    expect((await cluster.rkv('balance', 'pause', '--dry-run')).code).toBe(2);
+    expect((await cluster.rkv('balance', 'faster')).code).toBe(2);
+  });
+});

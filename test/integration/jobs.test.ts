@@ -1,0 +1,204 @@
+/** Shards are split and moved on a running cluster by its commands, under load and under kills. */
+import { once } from 'node:events';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import type { Client } from '../../src/client/client.js';
+import { connect } from '../../src/client/connect.js';
+import { RkvError } from '../../src/common/errors.js';
+import type { JobStatus } from '../../src/common/jobs.js';
+import { slotOf } from '../../src/common/shard/slot.js';
+import type { ShardStatus } from '../../src/common/status.js';
+import { jobLike } from '../client/support/fake-jobs.js';
+import { startFakeNode } from '../client/support/fake-node.js';
+import { kill, type LocalCluster, useSandbox, waitFor } from './support.js';
+import { clientOf, endpointsOf, lost, startWriters, whole } from './writers.js';
+
+const sandbox = useSandbox('all');
+
+it('whoever stops waiting for a job is told that it goes on', async () => {
+  const node = await startFakeNode();
+  try {
+    node.jobs.states = [jobLike()];
+    const watch = sandbox.start(['job', 'watch', '12', '--endpoints', node.address]);
+    const said: Buffer[] = [];
+    watch.stderr?.on('data', (bytes: Buffer) => said.push(bytes));
+    // The first look only finds the job; from the second on it is followed.
+    await waitFor('the job to be followed', () => node.jobs.looks > 1);
+    watch.kill('SIGINT');
+    const [code] = await once(watch, 'close');
+    expect([code, Buffer.concat(said).toString()]).toEqual([
+      130,
+      'job 12 goes on; to watch it: rkv job watch 12\n',
+    ]);
+  } finally {
+    await node.close();
+  }
+});
+
+/** Its hash tag brings every key that begins with it into this shard. */
+function keyIn({ slots: [first, last] }: Pick<ShardStatus, 'slots'>): string {
+  for (let i = 0; ; i++) {
+    const slot = slotOf(Buffer.from(`${i}`));
+    if (slot >= first && slot <= last) return `{${i}}`;
+  }
+}
+
+it('one shard moves, another is down: callers of all others get every answer', async () => {
+  // With one copy of each, a shard is down with its node.
+  const cluster = await sandbox.up(['-n', '3', '--replicas', '1']);
+  const caller = await connect({ endpoints: endpointsOf(cluster).slice(0, 2) });
+  const { shards } = await caller.admin.status();
+  const shardOn = (id: number): ShardStatus =>
+    shards.find(({ members }) => members[0]?.node === id) ?? expect.fail(`none on node ${id}`);
+  const [moving, down] = [shardOn(1), shardOn(3)];
+  const pid = cluster.nodes[2]?.pid ?? expect.fail('node 3 has no pid');
+  kill(pid, 'SIGSTOP');
+  const others = shards.filter(({ id }) => id !== moving.id && id !== down.id);
+  const writers = others.map((shard) => startWriters(caller, 2, { prefix: keyIn(shard) }));
+  const counts = () => writers.map(({ acknowledged }) => acknowledged.size);
+  try {
+    const read = caller.get(keyIn(down), { timeoutMs: 500 });
+    await expect(read).rejects.toBeInstanceOf(RkvError);
+    const words = ['shard', 'move', `${moving.id}`, '--from', '1', '--to', '2'];
+    const moved = await cluster.rkv(...words);
+    expect(moved).toMatchObject({ code: 0, stderr: '' });
+    const atEnd = counts();
+    await waitFor('writes go on', () => counts().every((count, i) => count > (atEnd[i] ?? 0)));
+  } finally {
+    kill(pid, 'SIGCONT');
+    await Promise.all(writers.map((writer) => writer.stop()));
+    await caller.close();
+  }
+  expect(writers.flatMap(({ errors }) => [...errors])).toEqual([]);
+  await sandbox.rkv(['cluster', 'down', '--name', cluster.name]);
+});
+
+describe('jobs on four nodes', () => {
+  let cluster: LocalCluster;
+  let client: Client;
+  beforeAll(async () => {
+    cluster = await sandbox.up(['-n', '4']);
+    client = await clientOf(cluster);
+  });
+  beforeEach(async () => {
+    cluster = await whole(sandbox, cluster, client);
+  });
+  afterAll(() => client?.close());
+
+  const pidOf = (id: number): number =>
+    cluster.nodes.find((node) => node.id === id)?.pid ?? expect.fail(`node ${id} has no pid`);
+
+  /** Slots and nodes of a shard. */
+  async function shard(id: number) {
+    const { shards } = await client.admin.status();
+    const found = shards.find((one) => one.id === id) ?? expect.fail(`no shard ${id}`);
+    return { slots: found.slots, nodes: found.members.map((member) => member.node).sort() };
+  }
+
+  it('what cannot be is refused with its exit code, and nothing begun', async () => {
+    const refusals: [number, ...string[]][] = [
+      [1, 'shard', 'split', '9'],
+      [2, 'shard', 'split', '4', '--at', '14337'],
+      [7, 'shard', 'split', '4', '--at', '64'],
+      [1, 'shard', 'move', '1', '--from', '1', '--to', '9'],
+      [7, 'shard', 'move', '1', '--from', '1', '--to', '2'],
+      [7, 'shard', 'create', '--slots', '4032-4159'],
+      [7, 'shard', 'create', '--slots', '64-127', '--nodes', '1'],
+      [1, 'job', 'watch', '12'],
+      [1, 'job', 'cancel', '12'],
+    ];
+    for (const [code, ...words] of refusals) {
+      expect([words, (await cluster.rkv(...words)).code]).toEqual([words, code]);
+    }
+    const bad = { kind: 'split', shard: 4, at: 14_337, into: 2 } as const;
+    await expect(client.admin.startJob(bad)).rejects.toMatchObject({ code: 'USAGE' });
+    await expect(client.admin.startJob({} as never)).rejects.toBeInstanceOf(RkvError);
+    expect(await client.admin.jobs()).toEqual([]);
+  });
+
+  it('a job that waits can be cancelled; what it began is taken back', async () => {
+    // It was heard a moment ago, so the move begins; but it never takes the copy.
+    kill(pidOf(4), 'SIGSTOP');
+    const { id } = await client.admin.startJob({ kind: 'move', shard: 1, from: 1, to: 4 });
+    await waitFor('the reason to be told', async () => {
+      const { step } = await client.admin.watchJob(id, 1);
+      return step.endsWith('waits for node 4, which is down');
+    });
+    expect(JSON.parse((await cluster.rkv('job', 'cancel', `${id}`)).stdout)).toMatchObject({
+      job: { id, state: 'cancelled' },
+    });
+    expect((await cluster.rkv('job', 'watch', `${id}`)).code).toBe(7);
+    kill(pidOf(4), 'SIGCONT');
+    await waitFor('the old members alone', async () => (await shard(1)).nodes.join() === '1,2,3');
+  });
+
+  it('a drained node is taken back into service', async () => {
+    const stateOf = async () =>
+      (await client.admin.status()).nodes.find(({ id }) => id === 4)?.state;
+    expect(await cluster.rkv('node', 'drain', '4')).toMatchObject({ code: 0, stderr: '' });
+    expect(await stateOf()).toBe('draining');
+    expect(await cluster.rkv('node', 'drain', '4', '--undo')).toMatchObject({
+      code: 0,
+      stderr: '',
+    });
+    await waitFor('it to serve', async () => (await stateOf()) === 'up');
+    expect((await cluster.rkv('node', 'drain', '9', '--undo')).code).toBe(1);
+  });
+
+  it('split, move and create under load: no error, nothing lost', async () => {
+    const writers = startWriters(client, 8);
+    await waitFor('some writes', () => writers.acknowledged.size > 100);
+    expect(await cluster.rkv('shard', 'split', '4')).toMatchObject({ code: 0, stdout: '4 5\n' });
+    expect(await shard(5)).toMatchObject({ slots: [14_336, 16_383] });
+    const words = ['shard', 'move', '1', '--from', '1', '--to', '4'];
+    expect(
+      JSON.parse((await cluster.rkv(...words, '--dry-run', '-o', 'json')).stdout),
+    ).toMatchObject({
+      job: { state: 'queued', step: 'moves shard 1 to nodes 2, 3, 4' },
+    });
+    expect((await shard(1)).nodes).toEqual([1, 2, 3]);
+    const moved = await cluster.rkv(...words);
+    expect(moved).toMatchObject({ code: 0, stderr: '' });
+    expect((await shard(1)).nodes).toEqual([2, 3, 4]);
+    const made = await cluster.rkv('shard', 'create', '--slots', '4160-4223', '--nodes', '1,2,3');
+    expect(made).toMatchObject({ code: 0, stdout: '7\n' });
+    expect(await shard(7)).toEqual({ slots: [4160, 4223], nodes: [1, 2, 3] });
+    const atEnd = writers.acknowledged.size;
+    await waitFor('writes go on', () => writers.acknowledged.size > atEnd + 100);
+    await writers.stop();
+    expect([...writers.errors]).toEqual([]);
+    expect(await lost(client, writers.acknowledged)).toEqual([]);
+    const { jobs } = JSON.parse((await cluster.rkv('job', 'list')).stdout) as { jobs: JobStatus[] };
+    expect(jobs.slice(-3).map((job) => [job.kind, job.state])).toEqual([
+      ['split', 'done'],
+      ['move', 'done'],
+      ['create', 'done'],
+    ]);
+  });
+
+  it('a job survives the death of the leader at work and of the new node', async () => {
+    const writers = startWriters(client, 8, { valueBytes: 4096, prefix: 'dying' });
+    await waitFor('some writes', () => writers.acknowledged.size > 500);
+    const { leader } = (await client.admin.status()).shards[0] ?? expect.fail('no shard');
+    const job = await client.admin.startJob({ kind: 'move', shard: 1, from: 2, to: 1 });
+    kill(pidOf(1));
+    kill(pidOf(leader ?? 2));
+    expect(await cluster.rkv('job', 'watch', `${job.id}`)).toMatchObject({ code: 0, stderr: '' });
+    expect((await shard(1)).nodes).toEqual([1, 3, 4]);
+    await writers.stop();
+    expect(await lost(client, writers.acknowledged)).toEqual([]);
+  });
+
+  it('a job is known to every node as soon as it is started', async () => {
+    const { nodes, shards } = await client.admin.status();
+    const wide = shards.filter(({ slots: [first, last] }) => last - first > 1_000);
+    for (const [at, { id: asked }] of nodes.entries()) {
+      const job = { kind: 'split', shard: wide[at]?.id ?? 0, at: null, into: 2 } as const;
+      const { id } = await client.admin.startJob(job, { node: asked });
+      const answers = nodes.map(async ({ id: node }) => [
+        (await client.admin.watchJob(id, 1, { node })).id,
+        (await client.admin.jobs({ node })).some((one) => one.id === id),
+      ]);
+      expect(await Promise.all(answers)).toEqual(nodes.map(() => [id, true]));
+    }
+  });
+});

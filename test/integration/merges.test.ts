@@ -1,0 +1,59 @@
+/** Shards become one while callers write and count: row 74 of docs/testing.md. */
+import { expect, it } from 'vitest';
+import { RkvError } from '../../src/common/errors.js';
+import type { ClusterStatus } from '../../src/common/status.js';
+import { type LocalCluster, useSandbox, waitFor } from './support.js';
+import { clientOf, lost, pause, settled, startWriters } from './writers.js';
+
+const sandbox = useSandbox('each');
+
+const rest = ({ name }: LocalCluster): Promise<ClusterStatus> =>
+  waitFor('all shards to be whole', async () => {
+    const now = await sandbox.json<ClusterStatus>(['status', '--cluster', name]);
+    return settled(now) && now;
+  });
+
+const idsOf = ({ shards }: ClusterStatus): readonly number[] => shards.map(({ id }) => id);
+
+it('merged under load: no errors, nothing is lost or counted twice', async () => {
+  const { name, ...cluster } = await sandbox.up(['--nodes', '3']);
+  const client = await clientOf({ name, ...cluster });
+  const writers = startWriters(client, 8);
+  const counted = { times: 0, errors: [] as string[], stopped: false };
+  const counting = (async () => {
+    while (!counted.stopped) {
+      try {
+        await client.incr('count', 1, { timeoutMs: 10_000 });
+        counted.times++;
+      } catch (error) {
+        counted.errors.push(error instanceof RkvError ? error.code : String(error));
+      }
+      await pause();
+    }
+  })();
+  const merge = (into: number, from: number) =>
+    sandbox.rkv(['shard', 'merge', `${into}`, `${from}`, '--cluster', name, '--timeout', '60s']);
+  expect(await merge(1, 3)).toMatchObject({ code: 7 });
+  for (const [into, from] of [
+    [1, 2],
+    [4, 3],
+    [1, 4],
+  ] as const) {
+    const { code, stdout } = await merge(into, from);
+    expect({ code, stdout }).toEqual({
+      code: 0,
+      stdout: `shard ${from} is part of shard ${into}\n`,
+    });
+  }
+  await sandbox.json(['shard', 'split', '1', '--cluster', name, '--timeout', '60s']);
+  await writers.stop();
+  counted.stopped = true;
+  await counting;
+  expect([...writers.errors]).toEqual([]);
+  expect(counted.errors).toEqual([]);
+  expect(writers.acknowledged.size).toBeGreaterThan(100);
+  expect(await lost(client, writers.acknowledged)).toEqual([]);
+  expect((await client.get('count'))?.value.toString()).toBe(String(counted.times));
+  expect(idsOf(await rest({ name, ...cluster }))).toEqual([1, 5]);
+  await client.close();
+}, 300_000);

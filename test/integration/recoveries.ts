@@ -1,0 +1,53 @@
+/** What tests of a recovery share: data worth losing, and commands that die in their midst. */
+import { once } from 'node:events';
+import { expect } from 'vitest';
+import type { Client } from '../../src/client/client.js';
+import type { ClusterStatus } from '../../src/common/status.js';
+import { type LocalCluster, NO_REDIS, type Sandbox, waitFor } from './support.js';
+import { clientOf, settled, startWriters } from './writers.js';
+
+export interface Wanted {
+  readonly least?: number;
+  /** Has everybody who shall have it all of it? */
+  readonly isThere?: (status: ClusterStatus) => boolean;
+}
+
+/** Writes until there is something to lose, and lets every node have all of it, or who shall. */
+export async function written(
+  cluster: LocalCluster,
+  { least = 500, isThere = settled }: Wanted = {},
+): Promise<ReadonlyMap<string, string>> {
+  const client: Client = await clientOf(cluster);
+  try {
+    const writers = startWriters(client, 4);
+    await waitFor('some writes', () => writers.acknowledged.size > least);
+    await writers.stop();
+    await waitFor('all to keep up', async () => isThere(await client.admin.status()));
+    return writers.acknowledged;
+  } finally {
+    await client.close();
+  }
+}
+
+/** Killed a little later each time, until it comes to its end: the code it ended with. */
+export async function dyingAgainAndAgain(
+  sandbox: Sandbox,
+  ...args: string[]
+): Promise<number | null> {
+  for (let ms = 400; ; ms *= 2) {
+    const child = sandbox.start(args);
+    const ended = once(child, 'exit');
+    const timer = setTimeout(() => child.kill('SIGKILL'), ms);
+    const [code] = (await ended) as [number | null];
+    clearTimeout(timer);
+    if (code !== null) return code;
+  }
+}
+
+/** A node that a recovery has taken for lost is told so when it comes back with its old disk. */
+export async function mustStayAway(sandbox: Sandbox, id: number, dir: string): Promise<void> {
+  const node = ['serve', '--node-id', `${id}`, '--data-dir', dir];
+  const listen = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...NO_REDIS];
+  const { code, stderr } = await sandbox.rkv([...node, ...listen], { timeoutMs: 180_000 });
+  expect([code, stderr]).toEqual([7, expect.stringContaining('was removed')]);
+}

@@ -1,0 +1,308 @@
+/**
+ * Redis clients on real processes: plain and cluster clients of ioredis and node-redis in one
+ * process while a leader moves (issue 4, "plain and cluster clients"), counters and pipelines while
+ * a leader dies (scenarios 82, 88), and the loop under KEYS (97).
+ */
+import { cpus, loadavg } from 'node:os';
+import { Cluster, Redis } from 'ioredis';
+import { createClient, createCluster } from 'redis';
+import { beforeAll, describe, expect, it } from 'vitest';
+import { slotOf } from '../../src/common/shard/slot.js';
+import { type Plain, RespClient } from '../server/resp/support/resp-client.js';
+import { kill, type LocalCluster, useSandbox, waitFor } from './support.js';
+
+const sandbox = useSandbox('all');
+let cluster: LocalCluster;
+
+interface Shards {
+  readonly shards: readonly {
+    readonly id: number;
+    readonly slots: readonly [number, number];
+    readonly leader: number | null;
+  }[];
+}
+
+const address = (door: 'redis' | 'redisCluster', node: number): string =>
+  cluster.nodes.find(({ id }) => id === node)?.addresses[door] ?? '';
+const portOf = (door: 'redis' | 'redisCluster', node: number): number =>
+  Number(address(door, node).split(':')[1]);
+
+const shardsNow = async () =>
+  (await sandbox.json<Shards>(['shard', 'list', '--cluster', cluster.name])).shards;
+
+async function shardOf(key: string) {
+  const slot = slotOf(Buffer.from(key));
+  const found = (await shardsNow()).find(({ slots }) => slots[0] <= slot && slot <= slots[1]);
+  if (found === undefined) throw new Error(`no shard has slot ${slot}`);
+  return found;
+}
+
+/** Requests that the nodes have sent on to each other. */
+async function forwarded(): Promise<number> {
+  let sum = 0;
+  for (const { id } of cluster.nodes) {
+    const client = await RespClient.connect(address('redis', id));
+    const stats = String(await client.ask('INFO', 'stats'));
+    client.close();
+    sum += Number(/rkv_forwarded_requests:(\d+)/.exec(stats)?.[1]);
+  }
+  return sum;
+}
+
+beforeAll(async () => {
+  cluster = await sandbox.up();
+}, 60_000);
+
+describe('status', () => {
+  it('shows where both listeners are', async () => {
+    const { nodes } = await sandbox.json<{ nodes: LocalCluster['nodes'] }>([
+      'status',
+      '--cluster',
+      cluster.name,
+    ]);
+    for (const { id, addresses } of nodes) {
+      expect(addresses.redis).toBe(address('redis', id));
+      expect(addresses.redisCluster).toBe(address('redisCluster', id));
+      expect(addresses.http).toBeNull();
+    }
+  });
+});
+
+describe('what a node says of itself', () => {
+  it('connections to the others, and how many keys have a deadline: the same on each', async () => {
+    const clients = await Promise.all(
+      cluster.nodes.map(({ id }) => RespClient.connect(address('redis', id))),
+    );
+    const [client] = clients as [RespClient];
+    for (let i = 0; i < 20; i++) await client.ask('SET', `ttl:${i}`, 'v', 'EX', '1000');
+    for (let i = 0; i < 10; i++) await client.ask('PERSIST', `ttl:${i}`);
+    await client.ask('DEL', 'ttl:19');
+    await client.ask('SET', 'ttl:18', 'v');
+    for (const one of clients) {
+      const own = await one.ask('CLUSTER', 'MYID');
+      const links = (await one.ask('CLUSTER', 'LINKS')) as Plain[][];
+      const told = links.map((link) => [link[1], link[3]]);
+      expect(told.map(([direction]) => direction)).toEqual(['to', 'from', 'to', 'from']);
+      expect(new Set(told.map(([, node]) => node)).size).toBe(2);
+      expect(told.some(([, node]) => node === own)).toBe(false);
+      // a follower has applied it a little later
+      await waitFor('every replica to count them', async () =>
+        /db0:keys=\d+,expires=8,/.test(String(await one.ask('INFO', 'keyspace'))),
+      );
+    }
+    for (let i = 0; i < 20; i++) await client.ask('DEL', `ttl:${i}`);
+    for (const one of clients) one.close();
+  });
+});
+
+describe('clients of both kinds', () => {
+  it('work with their defaults while a leader moves; cluster clients go to the new one', async () => {
+    const key = 'moving';
+    const plainIo = new Redis(portOf('redis', 1));
+    const plainNode = createClient({ socket: { port: portOf('redis', 2) } });
+    const clusterIo = new Cluster([{ host: '127.0.0.1', port: portOf('redis', 1) }]);
+    const clusterNode = createCluster({
+      rootNodes: [{ url: `redis://${address('redisCluster', 1)}` }],
+    });
+    const errors: unknown[] = [];
+    plainNode.on('error', (error) => errors.push(error));
+    clusterNode.on('error', (error) => errors.push(error));
+    await Promise.all([plainNode.connect(), clusterNode.connect()]);
+    try {
+      const incrAll = () =>
+        Promise.all([
+          plainIo.incr(key),
+          plainNode.incr(key),
+          clusterIo.incr(key),
+          clusterNode.incr(key),
+        ]);
+      for (let i = 0; i < 25; i++) await incrAll();
+      expect(await plainIo.get(key)).toBe('100');
+
+      const { id, leader } = await shardOf(key);
+      const next = ((leader ?? 1) % 3) + 1;
+      const moved = sandbox.rkv([
+        'shard',
+        'transfer',
+        `${id}`,
+        '--to',
+        `${next}`,
+        '--cluster',
+        cluster.name,
+      ]);
+      let running = true;
+      let asked = 100;
+      const load = (async () => {
+        while (running) {
+          await incrAll();
+          asked += 4;
+        }
+      })();
+      expect((await moved).code).toBe(0);
+      const until = performance.now() + 1000;
+      while (performance.now() < until) await new Promise((done) => setTimeout(done, 50));
+      running = false;
+      await load;
+      expect(await plainNode.get(key)).toBe(`${asked}`);
+
+      // single hop again: writes of cluster clients reach the leader at once
+      const before = await forwarded();
+      for (let i = 0; i < 20; i++) {
+        await clusterIo.incr(key);
+        await clusterNode.incr(key);
+      }
+      expect((await forwarded()) - before).toBe(0);
+      expect(errors).toEqual([]);
+    } finally {
+      plainIo.disconnect();
+      clusterIo.disconnect();
+      plainNode.destroy();
+      clusterNode.destroy();
+    }
+  }, 60_000);
+
+  it('RESP2 and RESP3, MULTI and WATCH, through ioredis and node-redis', async () => {
+    for (const protocol of [2, 3] as const) {
+      const io = new Redis(portOf('redis', 2), { protocol } as never);
+      const node = createClient({ socket: { port: portOf('redis', 3) }, RESP: protocol });
+      await node.connect();
+      try {
+        expect(await io.multi().set('{t}a', '1').incr('{t}a').get('{t}a').exec()).toEqual([
+          [null, 'OK'],
+          [null, 2],
+          [null, '2'],
+        ]);
+        expect(await node.multi().incr('{t}a').get('{t}a').exec()).toEqual([3, '3']);
+        await node.watch('{t}a');
+        await io.set('{t}a', '9');
+        await expect(node.multi().incr('{t}a').exec()).rejects.toThrow();
+        expect(await io.get('{t}a')).toBe('9');
+        const found = await node.scan('0', { MATCH: '{t}*', COUNT: 1000 });
+        expect(Array.isArray(found.keys)).toBe(true);
+      } finally {
+        io.disconnect();
+        node.destroy();
+      }
+    }
+  }, 30_000);
+});
+
+describe('numbers near the ends', () => {
+  it('are exact, and beyond 64 bits nothing changes', async () => {
+    const client = await RespClient.connect(address('redis', 2));
+    const overflow = '-ERR increment or decrement would overflow';
+    for (const [start, command, by, end] of [
+      ['9007199254740992', 'INCRBY', '1', 9007199254740993n],
+      ['9223372036854775806', 'INCRBY', '1', 9223372036854775807n],
+      ['9223372036854775807', 'INCRBY', '1', overflow],
+      ['-9223372036854775807', 'DECRBY', '1', -9223372036854775808n],
+      ['-9223372036854775808', 'DECRBY', '1', overflow],
+      ['0', 'DECRBY', '-9223372036854775808', '-ERR decrement would overflow'],
+    ] as const) {
+      expect(await client.ask('SET', 'n', start)).toBe('+OK');
+      expect(await client.ask(command, 'n', by)).toEqual(end);
+      expect(await client.ask('GET', 'n')).toBe(typeof end === 'bigint' ? `${end}` : start);
+    }
+    client.close();
+  });
+});
+
+/**
+ * The leader of each shard, from now on where an operator wants it: else a hand-over to the
+ * preferred node, which may still be due, would look like a leader that was lost.
+ */
+async function leadersByOrder(): Promise<number[]> {
+  const leaders: number[] = [];
+  for (const { id } of await shardsNow()) {
+    const to = ((id - 1) % cluster.nodes.length) + 1;
+    const words = ['shard', 'transfer', `${id}`, '--to', `${to}`, '--cluster', cluster.name];
+    await waitFor(`node ${to} to lead shard ${id}`, async () => {
+      return (await sandbox.rkv(words)).code === 0;
+    });
+    leaders.push(to);
+  }
+  return leaders;
+}
+
+/** Asks again what was surely not done, as its error says: other tests take the processors. */
+async function patiently(client: RespClient, words: readonly string[]): Promise<Plain> {
+  for (let tries = 1; ; tries++) {
+    const reply = await client.askAll(words);
+    if (tries === 5 || !String(reply).startsWith('-TRYAGAIN')) return reply;
+  }
+}
+
+describe('the loop', () => {
+  it('KEYS, 200,000 arguments and large values change no leader', async () => {
+    const client = await RespClient.connect(address('redis', 1));
+    const before = await leadersByOrder();
+    for (let from = 0; from < 100_000; from += 10_000) {
+      const words: string[] = ['MSET'];
+      for (let i = from; i < from + 10_000; i++) words.push(`many:${i}`, 'v');
+      expect(await client.askAll(words)).toBe('+OK');
+    }
+    const keys = await client.ask('KEYS', 'many:*');
+    expect(Array.isArray(keys) && keys.length).toBe(100_000);
+    const all: string[] = ['EXISTS'];
+    for (let i = 0; i < 200_000; i++) all.push(`many:${i}`);
+    expect(await patiently(client, all)).toBe(100_000);
+    expect(await client.ask('SET', 'big', Buffer.alloc(64 * 1024 * 1024))).toMatch(/^-ERR .*limit/);
+    expect(await client.ask('SET', 'big', Buffer.alloc(8 * 1024 * 1024, 1))).toBe('+OK');
+    expect(String(await client.ask('GET', 'big')).length).toBe(8 * 1024 * 1024);
+    const slot = slotOf(Buffer.from('many:1'));
+    const here = await client.ask('CLUSTER', 'GETKEYSINSLOT', `${slot}`, '100000');
+    expect(here).toContain('many:1');
+    const count = Array.isArray(here) ? here.length : -1;
+    expect(await client.ask('CLUSTER', 'COUNTKEYSINSLOT', `${slot}`)).toBe(count);
+    const after = (await shardsNow()).map(({ leader }) => leader);
+    expect(after).not.toContain(null);
+    // where others take the processors from the nodes, a lost heartbeat says nothing of the loop
+    if ((loadavg()[0] ?? 0) < 2 * cpus().length) expect(after).toEqual(before);
+    client.close();
+  }, 60_000);
+});
+
+describe('a leader that dies', () => {
+  it('acknowledged ≤ value ≤ attempted, replies in order, the connection stays open', async () => {
+    const key = 'counted';
+    const { leader } = await shardOf(key);
+    const victim = cluster.nodes.find(({ id }) => id === leader);
+    const other = cluster.nodes.find(({ id }) => id !== leader);
+    const client = await RespClient.connect(address('redis', other?.id ?? 0));
+    const commands: string[][] = [];
+    for (let i = 0; i < 10_000; i++) {
+      commands.push(
+        i % 20 === 0 ? ['INCR', key] : i % 2 === 0 ? ['ECHO', `${i}`] : ['GET', `k${i % 97}`],
+      );
+    }
+    const running = client.pipeline(commands);
+    await waitFor('the first answers', () => client.received > 5000);
+    kill(victim?.pid ?? 0);
+    const replies = await running;
+    expect(replies.length).toBe(commands.length);
+    let acknowledged = 0;
+    let attempted = 0;
+    let last = 0;
+    commands.forEach(([name, arg], i) => {
+      const reply = replies[i];
+      if (name === 'ECHO') expect(reply).toBe(arg);
+      else if (name === 'INCR') {
+        attempted++;
+        if (typeof reply === 'number') {
+          acknowledged++;
+          expect(reply).toBeGreaterThan(last);
+          last = reply;
+        } else expect(reply).toMatch(/^-(UNKNOWNOUTCOME|CLUSTERDOWN|TRYAGAIN) /);
+      } else if (reply !== null) expect(reply).toMatch(/^-(CLUSTERDOWN|TRYAGAIN) /);
+    });
+    const value = Number(await client.ask('GET', key));
+    expect(value).toBeGreaterThanOrEqual(acknowledged);
+    expect(value).toBeLessThanOrEqual(attempted);
+    expect(client.closed).toBe(false);
+    client.close();
+    await waitFor('the node to be back', async () => {
+      const { nodes } = await sandbox.cluster(cluster.name);
+      return nodes.every(({ state }) => state === 'up');
+    });
+  }, 60_000);
+});

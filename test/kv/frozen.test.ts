@@ -1,0 +1,77 @@
+/** A frozen shard: whatever its log brings behind the freeze, it stays what it was. */
+import { describe, expect, it } from 'vitest';
+import type { EpochMs, Revision, ShardId, Term } from '../../src/common/ids.js';
+import { orderPact, type PactOrder } from '../../src/common/shard/merge.js';
+import type { EntryPayload } from '../../src/rpc/codec/entry/types.js';
+import { at, bytes, command, Driver, session } from './driver.js';
+
+const freeze = async (one: Driver, attempt: number): Promise<void> => {
+  const order = orderPact(one.state.descriptor, {
+    step: 'freeze',
+    attempt,
+    partner: 2 as ShardId,
+  }) as PactOrder;
+  await one.apply({ kind: 'pact', stamp: at(one.time), order });
+};
+
+const effects = (one: Driver): EntryPayload => ({
+  kind: 'effects',
+  stamp: at(one.time),
+  proposer: 1 as Term,
+  session: one.stamp(),
+  reads: [],
+  effects: [{ database: 0, key: bytes('k'), value: bytes('other'), deadline: null }],
+  reply: { kind: 'applied' },
+});
+
+describe('behind a freeze', () => {
+  it('nothing changes but the applied index', async () => {
+    const one = await Driver.open();
+    await one.write('set', 'k', 'v', 'px', 5000);
+    one.time += 1000;
+    await freeze(one, 1);
+    const { applied, ...before } = structuredClone(one.state.descriptor);
+    expect(before.pact).toEqual({ kind: 'frozen', attempt: 1, partner: 2, at: applied });
+    expect(before.clusterTime).toBe(one.time);
+    const { digest } = await one.apply({ kind: 'digest', stamp: at(one.time) });
+
+    one.time += 3_600_000;
+    const due = { database: 0, key: bytes('k'), deadline: (1_000_000 + 5000) as EpochMs };
+    expect(await one.write('set', 'k', 'w')).toBe('moved');
+    expect((await one.apply(effects(one))).outcomes).toEqual([{ kind: 'moved' }]);
+    await one.apply({ kind: 'expire', stamp: at(one.time), due: [due] });
+    await one.advance();
+    expect(await one.machine.due(at(one.time), 10)).toBeNull();
+    expect((await one.apply({ kind: 'digest', stamp: at(one.time) })).digest).toBe(digest);
+
+    const { applied: last, ...after } = one.state.descriptor;
+    expect(after).toEqual(before);
+    expect(last.index).toBe(applied.index + 6);
+  });
+
+  it('a release of another attempt does nothing either; its own lets everything go on', async () => {
+    const one = await Driver.open();
+    await freeze(one, 2);
+    const lost = one.stamp();
+    expect(await one.send(command('set', 'k', 'v'), lost)).toBe('moved');
+    const release = (attempt: number): EntryPayload => ({
+      kind: 'pact',
+      stamp: at(one.time),
+      order: { step: 'release', attempt },
+    });
+    await one.apply(release(1));
+    expect(one.state.descriptor.pact.kind).toBe('frozen');
+    one.time += 1000;
+    await one.apply(release(2));
+    expect(one.state.descriptor).toMatchObject({
+      pact: { kind: 'none', attempt: 2 },
+      rangeEpoch: 3,
+      clusterTime: one.time,
+    });
+    // What was answered `moved` left no record: it may run now.
+    expect(await one.send(command('set', 'k', 'v'), lost)).toBe('written r1');
+    expect(one.state.descriptor.revision).toBe(1 as Revision);
+    expect(one.machine.sessions.counts).toMatchObject({ sessions: 1, records: 1 });
+    expect(lost.session).toBe(session('driver'));
+  });
+});

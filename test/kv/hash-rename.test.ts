@@ -1,0 +1,235 @@
+/**
+ * A hash that gets another name in its bucket takes its fields along as they lie, whatever its size
+ * and whatever then becomes of both names.
+ */
+import { expect, it } from 'vitest';
+import { encodeExec } from '../../src/common/commands/exec.js';
+import type { Epoch, EpochMs, LogIndex, Term } from '../../src/common/ids.js';
+import type { Command } from '../../src/common/request.js';
+import { createMachine, type ShardMachine } from '../../src/kv/machine.js';
+import { encodeEntry } from '../../src/rpc/codec/entry/codec.js';
+import type { EntryPayload } from '../../src/rpc/codec/entry/types.js';
+import { openMemoryStore } from '../../src/storage/engine/memory-store.js';
+import { TABLE_CODES } from '../../src/storage/store/keys.js';
+import type { OpenedNodeState } from '../../src/storage/store/node-state.js';
+import { rowsOf, until } from '../storage/store/collection-helpers.js';
+import { descriptorOf, GROUP, mortal, openState } from '../storage/store/helpers.js';
+import { descriptorWith } from '../support/descriptor.js';
+import { command, outcome, session, show } from './driver.js';
+
+const exec = (...commands: Command[]): Command => encodeExec({ watched: [], commands }, 0);
+const inDatabase = (database: number, one: Command): Command => ({ ...one, database });
+/** Three of them are more than a copy may have. */
+const BIG = 'x'.repeat(3_000_000);
+
+class Node {
+  readonly store = openMemoryStore();
+  time = 1_000_000 as EpochMs;
+  #state: OpenedNodeState | null = null;
+  #machine: ShardMachine | null = null;
+  #kill = async () => {};
+  #sequence = 0;
+
+  static async open(): Promise<Node> {
+    const node = new Node();
+    await node.#open((state) => {
+      const { applied } = descriptorWith();
+      state.create({ ...descriptorOf(state.allocateSpace()), applied });
+    });
+    await node.state.flush();
+    return node;
+  }
+
+  get state(): OpenedNodeState {
+    return this.#state as OpenedNodeState;
+  }
+
+  get machine(): ShardMachine {
+    return this.#machine as ShardMachine;
+  }
+
+  async #open(begin: (state: OpenedNodeState) => void = () => {}): Promise<void> {
+    const { store, kill } = mortal(await this.store);
+    this.#kill = kill;
+    const { state } = await openState({ store });
+    begin(state);
+    this.#state = state;
+    this.#machine = await createMachine({ state: state.shard(GROUP) });
+  }
+
+  /** What was not flushed is gone. */
+  async crash(): Promise<void> {
+    await this.#kill();
+    await this.#open();
+  }
+
+  async apply(payload: EntryPayload): Promise<string> {
+    const index = (this.machine.state.descriptor.applied.index + 1) as LogIndex;
+    const entry = { index, term: 1 as Term, kind: 'normal', bytes: encodeEntry(payload) } as const;
+    await this.machine.prefetch(entry);
+    return this.machine.apply(entry).outcomes.map(outcome).join(' ');
+  }
+
+  async send(one: Command, rules = 2): Promise<string> {
+    const sequence = ++this.#sequence;
+    const stamp = { session: session('s'), sequence, mark: sequence, firstAttempt: this.time };
+    const commands = [{ command: one, stamp, rangeEpoch: 1 as Epoch }];
+    return this.apply({ kind: 'commands', stamp: this.time, commands, rules });
+  }
+
+  write(name: string, ...args: (string | number)[]): Promise<string> {
+    return this.send(command(name, ...args));
+  }
+
+  async ask(one: Command): Promise<string> {
+    const result = await this.machine.read(one, this.time, true);
+    return result.kind === 'reply' ? show(result.reply) : result.kind;
+  }
+
+  read(name: string, ...args: (string | number)[]): Promise<string> {
+    return this.ask(command(name, ...args));
+  }
+
+  /** Everything that nobody has any more is deleted; so many elements are left. */
+  async clean(): Promise<number> {
+    await this.state.flush();
+    const store = await this.store;
+    await until(async () => (await rowsOf(store, TABLE_CODES.b)) === 0);
+    expect((await this.state.scrub(GROUP, { bytesPerSecond: 1e9 })).wrong).toBeNull();
+    return rowsOf(store, TABLE_CODES.c);
+  }
+}
+
+it('has no limit, where a copy has one', async () => {
+  const node = await Node.open();
+  for (const field of ['f', 'g', 'h']) await node.write('hset', '{k}', field, BIG);
+  expect(await node.send(command('rename', '{k}', '{k}new'), 1)).toBe('TOO_LARGE');
+  expect(await node.write('copy', '{k}', '{k}new')).toBe('TOO_LARGE');
+  expect(await node.write('rename', '{k}', 'elsewhere')).toBe('TOO_LARGE');
+  expect(await node.write('rename', '{k}', '{k}new')).toBe('1');
+  expect(await node.read('exists', '{k}')).toBe('0');
+  expect(await node.read('hget', '{k}new', 'g')).toBe(BIG);
+  expect(await node.write('rename', '{k}new', '{k}', 'NX')).toBe('1');
+  expect(await node.send(command('move', '{k}', '{k}', 'DB', 3))).toBe('1');
+  expect(await node.ask(inDatabase(3, command('hlen', '{k}')))).toBe('3');
+  expect(await node.clean()).toBe(3);
+});
+
+it('loses no field to the cleaning behind either name, whenever the process dies', async () => {
+  for (const crashes of [false, true]) {
+    const node = await Node.open();
+    const pause = async (): Promise<void> => {
+      await node.state.flush();
+      if (crashes) await node.crash();
+    };
+    await node.write('hset', '{k}live', 'old', '1');
+    await node.write('hset', '{k}next', 'f', '1', 'g', '2');
+    await pause();
+    expect(await node.write('rename', '{k}next', '{k}live')).toBe('1');
+    await pause();
+    // The old name begins anew, and ends.
+    await node.write('hset', '{k}next', 'f', 'other');
+    await pause();
+    await node.write('del', '{k}next');
+    expect(await node.clean()).toBe(2);
+    await pause();
+    expect(await node.write('hset', '{k}live', 'f', '3', 'h', '4')).toBe('1');
+    expect(await node.read('hmget', '{k}live', 'f', 'g', 'h', 'old')).toBe('[3, 2, 4, null]');
+    // There and back again.
+    await node.write('rename', '{k}live', '{k}next');
+    await pause();
+    expect(await node.read('hlen', '{k}next')).toBe('3');
+    expect(await node.clean()).toBe(3);
+    await node.write('set', '{k}next', 'text');
+    await pause();
+    expect(await node.clean()).toBe(0);
+  }
+});
+
+it('goes with the database it is in, and not with the one it was in', async () => {
+  const node = await Node.open();
+  await node.write('hset', 'stays', 'f', '1');
+  await node.write('hset', 'goes', 'f', '1');
+  await node.write('move', 'stays', 'stays', 'DB', 3);
+  await node.send(inDatabase(0, command('rename', 'goes', '{goes}new')));
+  await node.state.flush();
+  await node.crash();
+  const left = async (count: number): Promise<boolean> => {
+    await node.state.flush();
+    return (await rowsOf(await node.store, TABLE_CODES.c)) === count;
+  };
+  await node.write('flush');
+  await until(() => left(1));
+  expect(await node.clean()).toBe(1);
+  expect(await node.ask(inDatabase(3, command('hget', 'stays', 'f')))).toBe('1');
+  await node.send(inDatabase(3, command('flush')));
+  await until(() => left(0));
+});
+
+it('keeps the deadlines of its fields', async () => {
+  const node = await Node.open();
+  await node.write('hset', 'h', 'a', '1', 'b', '2', 'c', '3');
+  await node.write('hexpire', 'h', 'ANY', 'PXAT', node.time + 100, 'a');
+  await node.write('hexpire', 'h', 'ANY', 'PXAT', node.time + 200, 'b');
+  const late = await node.machine.due((node.time + 100) as EpochMs, 10);
+  await node.write('rename', 'h', '{h}new');
+  await node.state.flush();
+  await node.crash();
+  node.time = (node.time + 100) as EpochMs;
+  // Found under the old name, and void by now.
+  await node.apply(late as EntryPayload);
+  expect(await node.read('hlen', '{h}new')).toBe('3');
+  await node.apply((await node.machine.due(node.time, 10)) as EntryPayload);
+  expect(await node.read('hlen', '{h}new')).toBe('2');
+  expect(await node.read('hpttl', '{h}new', 'b', 'c')).toBe('[100, -1]');
+  expect(await node.clean()).toBe(3);
+  expect(await rowsOf(await node.store, TABLE_CODES.x)).toBe(1);
+});
+
+it('is a change of both names to whoever watches them', async () => {
+  const node = await Node.open();
+  await node.write('hset', 'h', 'f', '1');
+  const seen = new Set<string>();
+  for (const [from, to] of [
+    ['h', '{h}'],
+    ['{h}', 'h'],
+    ['h', '{h}'],
+  ] as const) {
+    seen.add(await node.read('rev', 'h')).add(await node.read('rev', '{h}'));
+    const before = seen.size;
+    expect(await node.write('rename', from, to)).toBe('1');
+    seen.add(await node.read('rev', 'h')).add(await node.read('rev', '{h}'));
+    expect(seen.size).toBe(before + 2);
+  }
+  const before = await node.read('rev', '{h}');
+  expect(await node.write('rename', '{h}', '{h}')).toBe('1');
+  expect(await node.read('rev', '{h}')).toBe(before);
+});
+
+it('can be read and copied as a whole under its new name, in the same entry', async () => {
+  const node = await Node.open();
+  await node.write('hset', 'h', 'f', '1');
+  await node.write('hset', '{h}old', 'g', '2');
+  await node.state.flush();
+  await node.crash();
+  const moved = exec(
+    command('rename', 'h', '{h}old'),
+    command('rename', '{h}old', '{h}new'),
+    command('hset', '{h}new', 'h', '3'),
+    command('hgetall', '{h}new'),
+    command('copy', '{h}new', 'h'),
+    command('hget', 'h', 'f'),
+  );
+  expect(await node.send(moved)).toBe('[1, 1, 1, [h, 3, f, 1], 1, 1]');
+  expect(await node.clean()).toBe(4);
+  for (const field of ['a', 'b', 'c']) await node.write('hset', 'h', field, BIG);
+  await node.state.flush();
+  await node.crash();
+  const tooLarge = exec(
+    command('rename', 'h', '{h}big'),
+    command('hkeys', '{h}big'),
+    command('copy', '{h}big', 'h'),
+    command('hlen', '{h}big'),
+  );
+  expect(await node.send(tooLarge)).toBe('[1, REPLY_TOO_LARGE, TOO_LARGE, 5]');
+});

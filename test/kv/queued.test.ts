@@ -1,0 +1,93 @@
+/**
+ * Commands queued on one hash: each is a change with a revision of its own, but the head is put
+ * once. Nobody may see that: replies, revisions and rows are those of the same commands one by one.
+ */
+import fc from 'fast-check';
+import { expect, it, vi } from 'vitest';
+import { encodeExec } from '../../src/common/commands/exec.js';
+import type { Epoch, EpochMs, LogIndex, Term } from '../../src/common/ids.js';
+import type { Command } from '../../src/common/request.js';
+import { createMachine } from '../../src/kv/machine.js';
+import { encodeEntry } from '../../src/rpc/codec/entry/codec.js';
+import { ENTRY_VERSION } from '../../src/rpc/codec/entry/types.js';
+import { descriptorOf, openState } from '../storage/store/helpers.js';
+import { descriptorWith } from '../support/descriptor.js';
+import { command, outcome, session } from './driver.js';
+
+const NOW = 1_000_000 as EpochMs;
+
+const exec = (commands: readonly Command[]): Command => encodeExec({ watched: [], commands }, 0);
+
+/** A machine over an empty store; each command is an entry, and what it changed is flushed. */
+async function open(rules = ENTRY_VERSION) {
+  const { state } = await openState();
+  const { applied } = descriptorWith();
+  const shard = state.create({ ...descriptorOf(state.allocateSpace()), applied });
+  const machine = await createMachine({ state: shard });
+  let sequence = 0;
+  const send = async (one: Command): Promise<string> => {
+    sequence++;
+    const stamp = { session: session('s'), sequence, mark: sequence, firstAttempt: NOW };
+    const commands = [{ command: one, stamp, rangeEpoch: 1 as Epoch }];
+    const bytes = encodeEntry({ kind: 'commands', stamp: NOW, commands, rules });
+    const index = (shard.descriptor.applied.index + 1) as LogIndex;
+    const entry = { index, term: 1 as Term, kind: 'normal' as const, bytes };
+    await machine.prefetch(entry);
+    const answer = outcome(machine.apply(entry).outcomes[0]);
+    await state.flush();
+    return answer;
+  };
+  return { state, shard, send };
+}
+
+it('puts the head of their hash once, however many they are', async () => {
+  const { state, shard, send } = await open();
+  const putHead = vi.spyOn(shard, 'putHead');
+  const queued = Array.from({ length: 300 }, (_, i) => command('hset', 'h', `f${i}`, 'v'));
+  await send(exec(queued));
+  expect(putHead).toHaveBeenCalledTimes(1);
+  expect(shard.descriptor.revision).toBe(300);
+  await send(exec([...queued, command('rev', 'h'), ...queued]));
+  expect(putHead).toHaveBeenCalledTimes(3);
+  await state.close();
+});
+
+const key = fc.constantFrom('a', 'a', 'a', '{a}b');
+const field = fc.constantFrom('f', 'g');
+const deadline = fc.constantFrom(NOW - 1, NOW + 5, NOW + 9);
+const one: fc.Arbitrary<Command> = fc.oneof(
+  { weight: 4, arbitrary: fc.tuple(key, field).map(([k, f]) => command('hset', k, f, 1, 'h', 2)) },
+  { weight: 4, arbitrary: fc.tuple(key, field).map(([k, f]) => command('hdel', k, f, 'h')) },
+  fc.tuple(key, field).map(([k, f]) => command('hincrby', k, f, 1)),
+  fc.tuple(key, field).map(([k, f]) => command('hgetdel', k, f)),
+  fc.tuple(key, field, deadline).map(([k, f, at]) => command('hgetex', k, 'PXAT', at, f)),
+  fc.tuple(key, deadline).map(([k, at]) => command('expire', k, 'PXAT', at)),
+  fc.tuple(fc.constantFrom('hlen', 'type', 'rev', 'hgetall', 'del'), key).map(([name, k]) => {
+    return command(name, k);
+  }),
+  fc.tuple(fc.constantFrom('rename', 'copy'), key, key).map(([name, from, to]) => {
+    return command(name, from, to);
+  }),
+  key.map((k) => command('set', k, 'text')),
+);
+
+it('comes to the same as one by one', async () => {
+  const lists = fc.array(fc.array(one, { minLength: 1, maxLength: 12 }), { maxLength: 4 });
+  const anyRules = fc.constantFrom(1, ENTRY_VERSION);
+  await fc.assert(
+    fc.asyncProperty(lists, anyRules, async (transactions, rules) => {
+      const alone = await open(rules);
+      const together = await open(rules);
+      for (const commands of transactions) {
+        const answers: string[] = [];
+        // Each alone in its transaction, where reads are entries, too.
+        for (const each of commands) answers.push((await alone.send(exec([each]))).slice(1, -1));
+        expect(await together.send(exec(commands))).toBe(`[${answers.join(', ')}]`);
+        expect(together.shard.digest()).toBe(alone.shard.digest());
+      }
+      await alone.state.close();
+      await together.state.close();
+    }),
+    { numRuns: 100 },
+  );
+});

@@ -1,0 +1,50 @@
+/** Many reads of one turn, of rows that only the store has. */
+import { expect, it } from 'vitest';
+import type { Epoch, EpochMs, LogIndex, Term } from '../../src/common/ids.js';
+import { createMachine, type ShardMachine } from '../../src/kv/machine.js';
+import { encodeEntry } from '../../src/rpc/codec/entry/codec.js';
+import { descriptorOf, openState } from '../storage/store/helpers.js';
+import { descriptorWith } from '../support/descriptor.js';
+import { command, session } from './driver.js';
+
+const NOW = 1_000_000 as EpochMs;
+const KEYS = 300;
+
+async function machineWith(name: string, ...args: string[]) {
+  // No look-up is synchronous, so all loads end together.
+  const { state } = await openState({ syncReadBudgetMs: 0 });
+  const { applied } = descriptorWith();
+  const shard = state.create({ ...descriptorOf(state.allocateSpace()), applied });
+  const machine = await createMachine({ state: shard });
+  const commands = Array.from({ length: KEYS }, (_, i) => ({
+    command: command(name, `k${i}`, ...args),
+    stamp: { session: session('s'), sequence: i + 1, mark: 1, firstAttempt: NOW },
+    rangeEpoch: 1 as Epoch,
+  }));
+  const bytes = encodeEntry({ kind: 'commands', stamp: NOW, commands });
+  const entry = { index: 1 as LogIndex, term: 1 as Term, kind: 'normal' as const, bytes };
+  await machine.prefetch(entry);
+  machine.apply(entry);
+  await state.flush();
+  for (let i = 0; i < 4; i++) shard.endRun();
+  expect(state.stats().rowsInMemory).toBe(0);
+  return { state, machine };
+}
+
+const readAll = (machine: ShardMachine, name: string) =>
+  Promise.all(
+    Array.from({ length: KEYS }, (_, i) => machine.read(command(name, `k${i}`), NOW, true)),
+  );
+
+it.each([
+  ['values', 'set', ['v'], 'get'],
+  ['hashes', 'hset', ['f', 'v', 'g', 'w'], 'hgetall'],
+])(
+  '%s are all answered, whoever has done with its rows meanwhile',
+  async (_, write, args, read) => {
+    const { state, machine } = await machineWith(write, ...args);
+    const answers = await readAll(machine, read);
+    expect(answers.filter(({ kind }) => kind === 'reply')).toHaveLength(KEYS);
+    await state.close();
+  },
+);

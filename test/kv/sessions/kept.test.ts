@@ -1,0 +1,29 @@
+import { describe, expect, it } from 'vitest';
+import { MAX_KEPT_LIST_BYTES } from '../../../src/common/limits.js';
+import type { Reply } from '../../../src/common/reply.js';
+import { keptReply } from '../../../src/kv/sessions/kept.js';
+
+const integers = (count: number): Reply => ({
+  kind: 'list',
+  items: Array.from({ length: count }, (_, i) => ({ kind: 'integer', value: BigInt(i) })),
+});
+
+describe('what is kept of a reply', () => {
+  it('is all of what a common transaction answers', () => {
+    expect(keptReply(integers(5_000), false)).toEqual(integers(5_000));
+  });
+
+  it('is only that it was done, of a list beyond the bound and when there is no room', () => {
+    const items = [{ kind: 'bytes', bytes: Buffer.alloc(MAX_KEPT_LIST_BYTES) }] as const;
+    expect(keptReply({ kind: 'list', items }, false)).toEqual({ kind: 'applied' });
+    expect(keptReply({ kind: 'bytes', bytes: Buffer.alloc(1) }, true)).toEqual({ kind: 'applied' });
+    expect(keptReply({ kind: 'integer', value: 7n }, true)).toEqual({ kind: 'integer', value: 7n });
+  });
+
+  it('owns its bytes', () => {
+    const value = Buffer.from('value');
+    const kept = keptReply({ kind: 'bytes', bytes: value }, false);
+    value.fill(0);
+    expect(kept).toMatchObject({ bytes: Buffer.from('value') });
+  });
+});

@@ -1,0 +1,72 @@
+/** What a shard's table of sessions holds in memory, and who goes when the horizon passes. */
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import type { RecordPart } from '../../../src/kv/sessions/session.js';
+import { SessionTable, slotOfTime, timeOfSlot } from '../../../src/kv/sessions/table.js';
+import { descriptorWith } from '../../support/descriptor.js';
+import { at, session } from '../driver.js';
+import { FakeState } from '../fake-state.js';
+
+const open = (): SessionTable => new SessionTable(new FakeState(descriptorWith()));
+const partAt = (firstAttempt: number): RecordPart => ({
+  bucket: 0,
+  firstAttempt: at(firstAttempt),
+  reply: { kind: 'null' },
+  saved: false,
+  next: null,
+});
+
+describe('the list of seconds', () => {
+  it('has a session once, however long it writes', () => {
+    const table = open();
+    const clients = Array.from({ length: 20 }, (_, i) =>
+      table.create(session(`client ${i}`), 1, at(0)),
+    );
+    for (let second = 1; second <= 600; second++) {
+      for (const client of clients) {
+        table.add(client, second, partAt(second * 1_000));
+        table.drop(client, second - 1);
+      }
+    }
+    expect(table.listed).toBe(clients.length);
+  });
+
+  it('finds all that the horizon passes, and nothing else', () => {
+    const step = fc.record({
+      name: fc.constantFrom('a', 'b', 'c'),
+      what: fc.constantFrom('record', 'record', 'mark', 'horizon'),
+      ahead: fc.integer({ min: 0, max: 9_999 }),
+    });
+    fc.assert(
+      fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
+        const table = open();
+        // What keeps a session alive, in no order at all.
+        let signs: { name: string; time: number; isRecord: boolean }[] = [];
+        let horizon = at(0);
+        for (const [sequence, { name, what, ahead }] of steps.entries()) {
+          const time = at(horizon + ahead);
+          if (what === 'horizon') {
+            horizon = timeOfSlot(slotOfTime(time));
+            table.dropOlder(horizon);
+            signs = signs.filter((one) => one.time >= horizon);
+          } else if (what === 'record') {
+            table.add(table.get(name) ?? table.create(name, 0, at(0)), sequence, partAt(time));
+            signs.push({ name, time, isRecord: true });
+          } else {
+            const sender = table.get(name) ?? table.create(name, 0, at(0));
+            sender.markTime = at(Math.max(sender.markTime, time));
+            table.list(sender, sender.markTime);
+            table.dropBelow(sender, sequence);
+            signs = signs.filter((one) => one.name !== name || !one.isRecord);
+            signs.push({ name, time, isRecord: false });
+          }
+          const sessions = new Set(signs.map((one) => one.name)).size;
+          const records = signs.filter((one) => one.isRecord).length;
+          expect(table.counts).toMatchObject({ sessions, records });
+          expect(table.listed).toBe(sessions);
+        }
+      }),
+      { numRuns: 500 },
+    );
+  });
+});

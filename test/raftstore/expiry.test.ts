@@ -1,0 +1,74 @@
+/** Keys whose time is over. */
+import { describe, expect, it } from 'vitest';
+import { RkvError } from '../../src/common/errors.js';
+import { type EpochMs, groupId } from '../../src/common/ids.js';
+import { Expiry } from '../../src/raftstore/expiry.js';
+import type { Host } from '../../src/raftstore/host.js';
+import type { EntryPayload } from '../../src/rpc/codec/entry/types.js';
+
+const GROUP = groupId(1);
+
+/** A leader whose machine always has something due; `due` answers its searches. */
+function leaderWith(due: () => Promise<EntryPayload>) {
+  const fatal: unknown[] = [];
+  const queued: EntryPayload[] = [];
+  const replica = {
+    leads: true,
+    group: GROUP,
+    stopped: false,
+    machine: { state: { nextDeadline: () => 1 }, due },
+    descriptor: { shard: GROUP, members: [] },
+    view: () => ({ progress: [], lastIndex: 0 }),
+    queue: (payload: EntryPayload) => queued.push(payload),
+  };
+  const host = {
+    replicas: new Map([[GROUP, replica]]),
+    clusterClock: { now: () => 2 },
+    fencing: { onReplicaFatal: (_group: number, error: unknown) => fatal.push(error) },
+  } as unknown as Host;
+  return { expiry: new Expiry(host), fatal, queued };
+}
+
+const turn = () => new Promise((resolve) => setImmediate(resolve));
+
+describe('expiry', () => {
+  it('is asked for again when the search was refused, and ends the node when it failed', async () => {
+    const answers = [
+      new RkvError('OVERLOADED', 'too many pages of scans wait already'),
+      new RkvError('NOT_READY', 'the replica was replaced'),
+      new Error('unforeseen'),
+    ];
+    let asked = 0;
+    const { expiry, fatal } = leaderWith(() => Promise.reject(answers[asked++]));
+    for (const _ of answers) {
+      expect(fatal).toEqual([]);
+      expiry.onTick();
+      await turn();
+    }
+    expect(asked).toBe(3);
+    expect(fatal).toEqual([answers[2]]);
+  });
+
+  it('goes on at once behind a full batch, some times a tick', async () => {
+    const one = { database: 0, key: Buffer.from('k'), deadline: 1 as EpochMs };
+    let count = 256;
+    const { expiry, queued } = leaderWith(async () => ({
+      kind: 'expire',
+      stamp: 2 as EpochMs,
+      due: Array(count).fill(one),
+    }));
+    const searchesAfter = async (what: () => void): Promise<number> => {
+      const before = queued.length;
+      what();
+      await turn();
+      return queued.length - before;
+    };
+    const tick = () => searchesAfter(() => expiry.onTick());
+    const applied = () => searchesAfter(() => expiry.onExpired(GROUP));
+    expect([await tick(), await applied(), await applied(), await applied()]).toEqual([1, 1, 1, 0]);
+    // One that is not applied by the next tick is waited for once.
+    expect([await tick(), await tick(), await tick()]).toEqual([1, 0, 1]);
+    count = 255;
+    expect([await applied(), await applied(), await tick()]).toEqual([1, 0, 1]);
+  });
+});

@@ -1,0 +1,155 @@
+import { describe, expect, it } from 'vitest';
+import { codeOf } from '../../../src/common/commands/catalog.js';
+import { encodeExec } from '../../../src/common/commands/exec.js';
+import {
+  type EpochMs,
+  epoch,
+  groupId,
+  logIndex,
+  type MonoMs,
+  term,
+} from '../../../src/common/ids.js';
+import { PROBE_DATABASE } from '../../../src/common/limits.js';
+import type { Command } from '../../../src/common/request.js';
+import { NO_PACT } from '../../../src/common/shard/descriptor.js';
+import type { Machine } from '../../../src/kv/types.js';
+import { dumpString } from '../../../src/kv/values/dump.js';
+import type { Raft } from '../../../src/raft/types.js';
+import { Callers } from '../../../src/raftstore/replica/callers.js';
+import type {
+  ReplicaHost,
+  ReplicaLimits,
+  ShardAnswer,
+} from '../../../src/raftstore/replica/types.js';
+
+/** A leader whose host may not know the time of day yet, or has a nearly full disk. */
+function leader(trusted: boolean, spaceLow = false, clusterVersion = 1) {
+  const host = {
+    clusterNow: () => 0 as EpochMs,
+    clusterLatest: () => 0 as EpochMs,
+    clockTrusted: () => trusted,
+    clusterVersion: () => clusterVersion,
+    spaceLow: () => spaceLow,
+    logBusy: () => false,
+  } as unknown as ReplicaHost;
+  const state = { descriptor: { pact: NO_PACT } };
+  const machine = { clusterTime: 0 as EpochMs, state } as unknown as Machine;
+  let last = 10;
+  const propose = () => ({ ok: true, index: logIndex(++last), term: term(1) });
+  return new Callers({
+    group: groupId(1),
+    core: { propose } as unknown as Raft,
+    host,
+    limits: {
+      maxWaitingRequests: 100,
+      maxWaitingBytes: 10_000,
+      maxBatchBytes: 10_000,
+      maxBatchCommands: 100,
+      maxEntriesInFlight: 2,
+    } as unknown as ReplicaLimits,
+    standing: { leads: true, silent: false, applied: logIndex(10), machine },
+    wake: () => undefined,
+    fail: (error) => {
+      throw error;
+    },
+  });
+}
+
+/** What a forwarded write is answered at once; null: it waits for its turn. */
+function answerTo(
+  callers: Callers,
+  name: string,
+  args: readonly (string | Uint8Array)[],
+  database = 0,
+): ShardAnswer | null {
+  const given: ShardAnswer[] = [];
+  callers.write({
+    write: {
+      command: {
+        code: codeOf(name),
+        database,
+        args: args.map((arg) => Buffer.from(arg as string)),
+      },
+      stamp: { session: 's'.repeat(16), sequence: 1, mark: 1, firstAttempt: 1 as EpochMs },
+      rangeEpoch: epoch(1),
+    },
+    deadline: 1000 as MonoMs,
+    done: (answer) => void given.push(answer),
+  });
+  return given[0] ?? null;
+}
+
+describe('a write that reaches a leader', () => {
+  it('gets no deadline from a clock that nobody trusts yet', () => {
+    const callers = leader(false);
+    expect(answerTo(callers, 'set', ['k', 'v', 'PX', '9000'])).toEqual({ kind: 'not-leader' });
+    expect(answerTo(callers, 'set', ['k', 'v'])).toBeNull();
+    expect(answerTo(callers, 'set', ['k', 'v', 'PXAT', '1800000000000'])).toBeNull();
+  });
+
+  it('gets its deadline from one that is trusted', () => {
+    expect(answerTo(leader(true), 'set', ['k', 'v', 'PX', '9000'])).toBeNull();
+  });
+
+  it('is refused on a nearly full disk when data would grow; what a probe writes goes again', () => {
+    const callers = leader(true, true);
+    expect(answerTo(callers, 'set', ['k', 'v'])).toEqual({ kind: 'refused', code: 'FULL' });
+    expect(answerTo(callers, 'del', ['k'])).toBeNull();
+    expect(answerTo(callers, 'set', ['k', 'v'], PROBE_DATABASE)).toBeNull();
+  });
+
+  it('waits for the version of the cluster from which on every node takes it', () => {
+    // As Redis 8.8 and Redis 7.0 dump them.
+    const late = Buffer.from('00036162630e00abf7e8421241b693', 'hex');
+    const early = dumpString(Buffer.from('abc'));
+    const restore = (payload: Uint8Array): Command => {
+      return { code: codeOf('restore'), database: 0, args: [Buffer.from('k'), payload] };
+    };
+    const exec = (payload: Uint8Array): readonly Uint8Array[] =>
+      encodeExec({ watched: [], commands: [restore(payload)] }, 0).args;
+    const notReady = { kind: 'refused', code: 'NOT_READY' };
+    for (const [version, answer] of [
+      [1, notReady],
+      [2, null],
+    ] as const) {
+      const callers = leader(true, false, version);
+      expect(answerTo(callers, 'restore', ['k', late])).toEqual(answer);
+      expect(answerTo(callers, 'exec', exec(late))).toEqual(answer);
+      expect(answerTo(callers, 'restore', ['k', early])).toBeNull();
+      expect(answerTo(callers, 'exec', exec(early))).toBeNull();
+    }
+  });
+
+  it('waits beside an entry of many writes until as many have gathered', () => {
+    const callers = leader(true);
+    /** How many writes the entry has that leaves now, when so many more have come. */
+    const leaving = (more: number): number => {
+      for (let i = 0; i < more; i++) answerTo(callers, 'set', ['k', 'v']);
+      let writes = 0;
+      callers.gather((_index, _term, _bytes, payload) => {
+        if (payload.kind === 'commands') writes += payload.commands.length;
+      });
+      return writes;
+    };
+    expect(leaving(10)).toBe(10);
+    expect(leaving(9)).toBe(0);
+    expect(leaving(1)).toBe(10);
+    // Two entries are on their way: the third waits whatever gathers.
+    expect(leaving(30)).toBe(0);
+  });
+});
+
+describe('a command of the meta group', () => {
+  it('is told at its deadline that it was never proposed', () => {
+    const callers = leader(false);
+    const given: unknown[] = [];
+    const done = (answer: unknown) => void given.push(answer);
+    callers.meta({ command: Buffer.of(1), deadline: 1000 as MonoMs, done });
+    callers.gather(() => expect.fail('nothing is stamped yet'));
+    callers.sweep(999 as MonoMs);
+    expect(given).toEqual([]);
+    callers.sweep(1000 as MonoMs);
+    expect(given).toEqual([{ kind: 'not-leader' }]);
+    expect(callers.waiting).toBe(false);
+  });
+});

@@ -1,0 +1,76 @@
+import { describe, expect, it } from 'vitest';
+import { logIndex, term } from '../../../src/common/ids.js';
+import { EntryCache } from '../../../src/raftstore/replica/entry-cache.js';
+
+const MAX_BYTES = 100;
+
+const entry = (index: number, inTerm: number, size: number) => ({
+  index: logIndex(index),
+  term: term(inTerm),
+  kind: 'normal' as const,
+  bytes: new Uint8Array(size).fill(index),
+});
+
+describe('entries in memory', () => {
+  it('an entry is found by index and term; a conflict replaces it', () => {
+    const cache = new EntryCache(MAX_BYTES);
+    cache.put(entry(5, 1, 10));
+    expect(cache.get(logIndex(5), term(2))).toBeUndefined();
+    cache.put(entry(5, 2, 30));
+    expect(cache.get(logIndex(5), term(1))).toBeUndefined();
+    expect(cache.get(logIndex(5), null)?.term).toBe(2);
+    expect(cache.size).toBe(1);
+  });
+
+  it('what was applied is let go of, what was not stays', () => {
+    const cache = new EntryCache(MAX_BYTES);
+    for (let i = 1; i <= 5; i++) cache.put(entry(i, 1, 10));
+    cache.trim(logIndex(2));
+    expect(cache.get(logIndex(2), null)).toBeUndefined();
+    expect(cache.get(logIndex(3), null)).toBeDefined();
+    expect(cache.size).toBe(3);
+    cache.trim(logIndex(9));
+    expect(cache.size).toBe(0);
+    cache.put(entry(20, 2, 10));
+    cache.trim(logIndex(19));
+    expect(cache.size).toBe(1);
+  });
+
+  it('beyond its bytes lets go of what is durable, and what remains is trimmed as ever', () => {
+    const cache = new EntryCache(MAX_BYTES);
+    const all = Array.from({ length: 6 }, (_, i) => entry(i + 1, 1, 30));
+    const metas = all.map(({ bytes, ...rest }) => ({ ...rest, size: bytes.length }));
+    for (const one of all.slice(0, 3)) cache.put(one);
+    cache.onDurable(metas.slice(0, 3));
+    expect(cache.size).toBe(3);
+    for (const one of all.slice(3)) cache.put(one);
+    // Entry 5 was overwritten meanwhile: what came instead is not durable yet.
+    cache.put(entry(5, 2, 30));
+    cache.onDurable(metas.slice(3, 5));
+    expect([4, 5, 6].map((i) => cache.get(logIndex(i), null)?.term)).toEqual([undefined, 2, 1]);
+    cache.fill(all.slice(3, 4));
+    cache.trim(logIndex(5));
+    expect(cache.size).toBe(1);
+    cache.put(entry(7, 1, 60));
+    cache.onDurable([...metas, { ...entry(7, 1, 0), size: 60 }]);
+    expect(cache.size).toBe(2);
+  });
+
+  it('payloads of an append count only for the entries the core takes', () => {
+    const cache = new EntryCache(MAX_BYTES);
+    cache.put(entry(7, 3, 4));
+    const meta = (index: number, inTerm: number, size: number) => ({
+      index: logIndex(index),
+      term: term(inTerm),
+      kind: 'normal' as const,
+      size,
+    });
+    // A stale leader's append brings another entry 7: it must not replace what is here.
+    cache.arrive([meta(7, 2, 2), meta(8, 3, 1)], [new Uint8Array([9, 9]), new Uint8Array([8])]);
+    expect(cache.get(logIndex(7), term(3))?.bytes).toHaveLength(4);
+    expect(cache.take(meta(8, 3, 1)).bytes).toEqual(new Uint8Array([8]));
+    cache.dropArrived();
+    expect(() => cache.take(meta(9, 3, 5))).toThrow(/entry bytes/);
+    expect(cache.take(meta(10, 3, 0)).bytes).toHaveLength(0);
+  });
+});

@@ -1,0 +1,99 @@
+/** One replica with its real core: what its parts make of each other's news. */
+import { describe, expect, it } from 'vitest';
+import { epoch, epochMs, shardId } from '../../../src/common/ids.js';
+import { encodeEntry } from '../../../src/rpc/codec/entry/codec.js';
+import { at, term } from '../../raft/support/build.js';
+import { Follower } from './support/follower.js';
+
+const ENTRY = Uint8Array.of(0, 0);
+
+describe('entries that a restarted replica reads back from its log', () => {
+  it('are applied', async () => {
+    const follower = new Follower([ENTRY, ENTRY]).turn();
+    await follower.sync();
+    expect(follower.replica.applied).toBe(2);
+  });
+
+  it('tell the host what is wrong with them', async () => {
+    const follower = new Follower([ENTRY, ENTRY]);
+    follower.apply = ({ index }) => {
+      if (index === 2) throw new Error('written by a newer version');
+    };
+    await follower.turn().sync();
+    expect(follower.fatal).toEqual(['Error: written by a newer version']);
+  });
+});
+
+describe('a follower whose store is slower than its log', () => {
+  it('holds so many bytes in memory, and applies the others from its log', async () => {
+    const follower = new Follower([], { maxUnappliedBytes: 10 });
+    const applied: number[] = [];
+    follower.apply = ({ index }) => void applied.push(index);
+    follower.saturated = true;
+    for (let i = 1; i <= 9; i++) await follower.append(i, [new Uint8Array(4)], i).sync();
+    follower.saturated = false;
+    await follower.turn().sync();
+    expect(applied).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9]);
+    expect(follower.reads).toEqual([3]);
+  });
+});
+
+describe('a snapshot whose record is on its way to the disk', () => {
+  const order = {
+    attempt: 1,
+    source: shardId(2),
+    placed: [],
+    frozenAt: { index: at(9), term: term(1) },
+    range: { first: 0, last: 0 },
+    rangeEpoch: epoch(1),
+  };
+  const TAKEOVER = encodeEntry({ kind: 'takeover', stamp: epochMs(0), order });
+
+  it('is not overtaken by a replica that waited for a takeover', async () => {
+    const follower = new Follower();
+    follower.mustWait = true;
+    await follower.append(1, [ENTRY, TAKEOVER, ENTRY, ENTRY], 4).sync();
+    expect(follower.replica.applied).toBe(1);
+    follower.offer(3);
+    follower.mustWait = false;
+    follower.turn();
+    await follower.sync();
+    expect([follower.snapshots, follower.fatal]).toEqual([['installed'], []]);
+    expect(follower.replica.applied).toBe(4);
+  });
+
+  it('is not overtaken by one that was behind with applying while its disk hung', async () => {
+    const follower = new Follower();
+    follower.saturated = true;
+    follower.diskHangs = true;
+    follower.replica.core.setMayLead(false);
+    await follower.append(1, [ENTRY, ENTRY, ENTRY, ENTRY], 4).sync();
+    follower.offer(3);
+    follower.saturated = false;
+    follower.turn();
+    await follower.sync();
+    expect([follower.snapshots, follower.fatal]).toEqual([['installed'], []]);
+    expect(follower.replica.applied).toBe(4);
+  });
+});
+
+it('a snapshot of a leader that leads no more is refused for that, not for its age', () => {
+  const follower = new Follower().heartbeat(1, 1).heartbeat(3, 2).offer(500, 1, 1);
+  expect(follower.snapshots).toEqual(['refused: leadership has moved since it was begun']);
+});
+
+it('a snapshot is judged also when the next entry to be applied meets a bad row', async () => {
+  const follower = new Follower();
+  follower.saturated = true;
+  await follower.append(1, [ENTRY, ENTRY], 2).sync();
+  follower.saturated = false;
+  follower.apply = () => {
+    throw new Error('a row fails its check');
+  };
+  follower.offer(1);
+  expect(follower.snapshots).toEqual(['refused: the snapshot is older than what is here']);
+  expect(() => follower.turn()).toThrow('a row fails its check');
+  follower.replica.fence();
+  await follower.offer(500).sync();
+  expect(follower.snapshots.slice(1)).toEqual(['installed']);
+});

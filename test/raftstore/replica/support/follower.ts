@@ -1,0 +1,188 @@
+/** Replica 2 of a shard, which follows: its core is the real one, disk, store and host are not. */
+import {
+  type EpochMs,
+  groupId,
+  type LogIndex,
+  type MonoMs,
+  nodeId,
+  spaceId,
+} from '../../../../src/common/ids.js';
+import { createPrng } from '../../../../src/common/prng.js';
+import type { Descriptor } from '../../../../src/common/shard/descriptor.js';
+import { emptyDescriptor } from '../../../../src/common/shard/empty.js';
+import type { CommittedEntry, Machine } from '../../../../src/kv/types.js';
+import { createRaft } from '../../../../src/raft/core.js';
+import type { Message, MessageOf } from '../../../../src/raft/types.js';
+import type { LogEntry, LogRecord } from '../../../../src/raftstore/replica/ports.js';
+import { Replica } from '../../../../src/raftstore/replica/replica.js';
+import type { ReplicaHost, ReplicaLimits } from '../../../../src/raftstore/replica/types.js';
+import { at, CONFIG, id, members, message, restored, term } from '../../../raft/support/build.js';
+
+const GROUP = groupId(1);
+const VOTERS = [1, 2, 3];
+const LIMITS = { runCommands: 1000, runMs: 1000, maxUnappliedBytes: 1000 };
+
+export class Follower {
+  readonly replica: Replica;
+  readonly sent: Message[] = [];
+  /** What ended the node. */
+  readonly fatal: string[] = [];
+  /** What became of the snapshots it was offered. */
+  readonly snapshots: string[] = [];
+  /** Where reads of the log began. */
+  readonly reads: number[] = [];
+  /** The store is behind with its flushes. */
+  saturated = false;
+  diskHangs = false;
+  /** A shard that is to be taken over does not stand at its freeze yet. */
+  mustWait = false;
+  apply: (entry: CommittedEntry) => void = () => undefined;
+  readonly #log = new Map<LogIndex, LogEntry>();
+  readonly #writes: (() => void)[] = [];
+
+  /** `logged`: what its log holds at its start, all of it committed and nothing of it applied. */
+  constructor(logged: readonly Uint8Array[] = [], limits: Partial<ReplicaLimits> = {}) {
+    const entries = logged.map((bytes, i) => entryOf(i + 1, bytes));
+    for (const entry of entries) this.#log.set(entry.index, entry);
+    const start = restored(
+      { log: entries.map(metaOf), commit: entries.length, applied: 0, term: 1 },
+      members(VOTERS),
+    );
+    this.replica = new Replica({
+      group: GROUP,
+      self: id(2),
+      core: createRaft({ ...CONFIG, self: id(2) }, start, createPrng(1)),
+      machine: this.#machineAt(at(0)),
+      host: this.#host(),
+      limits: { ...LIMITS, ...limits } as ReplicaLimits,
+      readLog: async (from, to) => {
+        this.reads.push(from);
+        return [...this.#log.values()].filter(({ index }) => index >= from && index <= to);
+      },
+      recentLog: () => null,
+      saturated: () => this.saturated,
+    });
+  }
+
+  /** The leader's next entries, from `first` on. */
+  append(first: number, payloads: readonly Uint8Array[], commit: number): this {
+    const entries = payloads.map((bytes, i) => metaOf(entryOf(first + i, bytes)));
+    const prevTerm = term(first === 1 ? 0 : 1);
+    const body = { prevIndex: at(first - 1), prevTerm, entries, commit: at(commit), round: 0 };
+    this.replica.step(message('append', 1, 2, 1, body), payloads);
+    return this.turn();
+  }
+
+  heartbeat(from: number, inTerm: number): this {
+    this.replica.step(message('heartbeat', from, 2, inTerm, { commit: at(0), round: 0 }), []);
+    return this.turn();
+  }
+
+  /** A turn, and what it writes stays on its way to the disk. */
+  turn(): this {
+    this.replica.turn();
+    return this;
+  }
+
+  /** All that was written is durable, and what follows from it is done. */
+  async sync(): Promise<this> {
+    do {
+      for (const durable of this.#writes.splice(0)) durable();
+      await new Promise<void>((resolve) => setImmediate(resolve));
+      this.turn();
+    } while (this.#writes.length > 0);
+    return this;
+  }
+
+  /** A snapshot of what was applied up to `index` has come from the leader of a term. */
+  offer(index: number, from = 1, inTerm = 1): this {
+    const floor = { index: at(index), term: term(1) };
+    const told = (what: string) => () => void this.snapshots.push(what);
+    this.replica.offer(
+      {
+        record: {
+          kind: 'snapshot',
+          group: GROUP,
+          replica: id(2),
+          ...floor,
+          space: spaceId(9),
+          keepsAbove: false,
+          descriptor: new Uint8Array(0),
+        },
+        install: async () => this.#machineAt(floor.index),
+        refused: (reason) => told(`refused: ${reason}`)(),
+        installed: told('installed'),
+        failed: (error) => told(`failed: ${error.message}`)(),
+      },
+      message('snapshot', from, 2, inTerm, {
+        floor,
+        members: members(VOTERS),
+      }) as MessageOf<'snapshot'>,
+    );
+    return this;
+  }
+
+  #machineAt(index: LogIndex): Machine {
+    const state = {
+      descriptor: {
+        ...emptyDescriptor(GROUP, id(2)),
+        state: 'live',
+        applied: { index, term: term(1) },
+        members: VOTERS.map((n) => {
+          return { replica: id(n), node: nodeId(n), role: 'voter', outgoing: null, demoted: false };
+        }),
+      } as Descriptor,
+      update(change: Partial<Descriptor>) {
+        state.descriptor = { ...state.descriptor, ...change };
+      },
+    };
+    const apply = (entry: CommittedEntry) => {
+      this.apply(entry);
+      state.update({ applied: { index: entry.index, term: entry.term } });
+      return { outcomes: [], payload: null };
+    };
+    const machine = { state, clusterTime: 0 as EpochMs, prefetch: () => undefined, apply };
+    return machine as unknown as Machine;
+  }
+
+  #host(): ReplicaHost {
+    const nothing = (): void => undefined;
+    const host: Partial<ReplicaHost> = {
+      monotonic: () => 0 as MonoMs,
+      clusterNow: () => 0 as EpochMs,
+      clusterLatest: () => 0 as EpochMs,
+      atLeast: nothing,
+      clockTrusted: () => true,
+      clusterVersion: () => 1,
+      wake: nothing,
+      stir: nothing,
+      onTime: () => true,
+      logBusy: () => false,
+      logFloor: () => null,
+      write: (records, _sync, onDurable) => {
+        for (const record of records) this.#note(record);
+        this.#writes.push(onDurable);
+      },
+      send: (_group, _node, sent) => void this.sent.push(sent),
+      onSoftState: nothing,
+      mayLead: () => !this.diskHangs,
+      mustWait: () => this.mustWait,
+      onFatal: (_group, error) => {
+        this.fatal.push(String(error));
+        this.replica.stop();
+      },
+    };
+    return host as ReplicaHost;
+  }
+
+  #note(record: LogRecord): void {
+    if (record.kind !== 'append') return;
+    for (const entry of record.entries) this.#log.set(entry.index, entry);
+  }
+}
+
+const entryOf = (index: number, bytes: Uint8Array): LogEntry => {
+  return { index: at(index), term: term(1), kind: 'normal', bytes };
+};
+
+const metaOf = ({ bytes, ...entry }: LogEntry) => ({ ...entry, size: bytes.length });

@@ -1,0 +1,53 @@
+/** A group at rest whose learner restarts: nobody but its leader can end the rest for it. */
+import { expect, it } from 'vitest';
+import { groupId, type NodeId, nodeId } from '../../src/common/ids.js';
+import { Host } from '../../src/raftstore/host.js';
+import { id, members, Solo } from '../raft/support/build.js';
+
+const GROUP = groupId(0);
+const LEARNER = nodeId(3);
+
+it('a learner that comes back to a group at rest is found again without a new entry', () => {
+  const state = { members: members([1, 2], { learners: [3] }) };
+  const solo = new Solo(state, { quiesceTicks: 3 }).lead();
+  const { term } = solo.raft.view();
+  const answer = (from: number): void => {
+    const match = solo.raft.view().lastIndex;
+    solo.step('append-reply', from, term, { result: { ok: true, match }, round: 0 }).drain();
+  };
+  const progress = () => solo.raft.view().progress.find(({ replica }) => replica === id(3))?.state;
+  solo.drain();
+  answer(2);
+  answer(3);
+  for (let i = 0; i < 10; i++) solo.tick().drain();
+  expect([solo.raft.view().quiesced, progress()]).toEqual([true, 'replicate']);
+
+  const replica = {
+    core: solo.raft,
+    leads: true,
+    stopped: false,
+    view: () => solo.raft.view(),
+    where: {
+      memberOn: (node: NodeId) => (node === LEARNER ? id(3) : null),
+      nodeOf: (replica: number) => nodeId(replica),
+    },
+  };
+  const none = (): void => undefined;
+  const host = Object.create(Host.prototype, {
+    replicas: { value: new Map([[GROUP, replica]]) },
+    wake: { value: none },
+    leaders: { value: { lose: none } },
+    beats: { value: { onPeerUp: none, onPeerDown: none } },
+  }) as Host;
+  host.onPeerDown(LEARNER);
+  solo.drain();
+  expect(progress()).toBe('probe');
+  host.onPeerUp(LEARNER);
+  const asked = solo.messages().filter(({ to }) => to === id(3));
+  expect(asked.map(({ kind }) => kind)).toContain('heartbeat');
+  solo.step('heartbeat-reply', 3, term, { round: 0 });
+  const probes = solo.messages().filter(({ to }) => to === id(3));
+  expect(probes.map(({ kind }) => kind)).toEqual(['append']);
+  answer(3);
+  expect(progress()).toBe('replicate');
+});

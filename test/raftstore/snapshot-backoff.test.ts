@@ -1,0 +1,30 @@
+import { expect, it } from 'vitest';
+import { isRefusal, SnapshotBackoff } from '../../src/raftstore/snapshot-backoff.js';
+import { SnapshotError } from '../../src/rpc/transport/errors.js';
+import { manualClock } from '../support/manual-clock.js';
+
+it('tells of refusals in a row later each time, and at once after another end', () => {
+  const clock = manualClock();
+  const backoff = new SnapshotBackoff(clock);
+  let told = 0;
+  /** Seconds until it is told. */
+  const refuse = (): number => {
+    const before = told;
+    backoff.add('1:2', () => void told++);
+    for (let seconds = 0; ; seconds++) {
+      backoff.onTick();
+      if (told > before) return seconds;
+      clock.advance(1000);
+    }
+  };
+  expect([1, 2, 3, 4, 5, 6, 7].map(refuse)).toEqual([0, 1, 2, 4, 8, 15, 15]);
+  backoff.forget('1:2');
+  expect(refuse()).toBe(0);
+  expect(told).toBe(8);
+});
+
+it('knows a refusal from a stream that broke', () => {
+  expect(isRefusal(new SnapshotError('refused', 'no room'))).toBe(true);
+  expect(isRefusal(new SnapshotError('lost', 'it broke'))).toBe(false);
+  expect(isRefusal(null)).toBe(false);
+});

@@ -1,0 +1,88 @@
+/** What becomes of a child whose snapshot was here before its birth. */
+import { expect, it, vi } from 'vitest';
+import { type Bucket, nodeId, replicaId, type SpaceId, shardId } from '../../src/common/ids.js';
+import { orderSplit, planSplit } from '../../src/common/shard/split.js';
+import type { CommittedEntry, Machine } from '../../src/kv/types.js';
+import type { Host } from '../../src/raftstore/host.js';
+import type { Replica } from '../../src/raftstore/replica/replica.js';
+import type { ReplicaFactory } from '../../src/raftstore/replica-factory.js';
+import { Splits } from '../../src/raftstore/splits.js';
+import type { HostParts } from '../../src/raftstore/types.js';
+import { descriptorWith } from '../support/descriptor.js';
+
+const CHILD = shardId(9);
+const PARENT = descriptorWith({
+  range: { first: 0, last: 255 },
+  pieces: [{ range: { first: 0, last: 255 }, space: 3 as SpaceId }],
+  members: [
+    { replica: replicaId(1), node: nodeId(1), role: 'voter', outgoing: null, demoted: false },
+  ],
+});
+
+const order = orderSplit(PARENT, 128 as Bucket, CHILD) ?? expect.fail('no such split');
+const plan = planSplit(PARENT, order) ?? expect.fail('it is void');
+const ENTRY = { payload: { kind: 'split', stamp: 0, order } } as unknown as CommittedEntry;
+
+it.each([true, false])('the child is late if its log is ahead of it: %s', async (isAhead) => {
+  const replicas = new Map<number, Replica>();
+  const host = {
+    replicas,
+    life: { mayLive: () => true },
+    campaigns: { begin: () => undefined },
+    write: (_records: unknown, _sync: boolean, done: () => void) => done(),
+    wake: () => undefined,
+  } as unknown as Host;
+  const parts = {
+    state: { descriptors: new Map(), expect: () => undefined },
+    log: { held: () => null },
+    clock: { endOfTurn: () => undefined },
+    say: () => undefined,
+    bornMachine: (_group: number, machine: Machine) => machine,
+    onFatal: expect.unreachable,
+  } as unknown as HostParts;
+  // The factory fences who stands below the beginning of its log.
+  const born = { fenced: isAhead, late: false } as Replica;
+  const splits = new Splits(host, parts, { living: () => born } as unknown as ReplicaFactory);
+
+  await splits.before(PARENT, ENTRY);
+  const parent = { group: PARENT.shard, leads: false, descriptor: PARENT } as unknown as Replica;
+  splits.after(parent, { child: plan.child, machine: {} as Machine });
+  expect([replicas.get(CHILD), born.late]).toEqual([born, isAhead]);
+});
+
+it('a child opens on its snapshot when its parent goes in the midst of its birth', async () => {
+  const descriptors = new Map<number, unknown>();
+  // It was being installed when the parent came to the split.
+  const empty = {
+    self: plan.child.replica,
+    stop: () => undefined,
+    end: async () => void descriptors.set(CHILD, plan.child),
+  } as unknown as Replica;
+  const replicas = new Map<number, Replica>([[CHILD, empty]]);
+  const host = {
+    replicas,
+    life: { mayLive: () => true },
+    write: (_records: unknown, _sync: boolean, done: () => void) => done(),
+    wake: () => undefined,
+  } as unknown as Host;
+  const held = { floor: { index: 11 }, hardState: { term: 6, vote: null, commit: 11 } };
+  const turns: (() => void)[] = [];
+  const parts = {
+    state: { descriptors },
+    log: { held: () => held },
+    clock: { endOfTurn: (run: () => void) => turns.push(run) },
+    onFatal: expect.unreachable,
+  } as unknown as HostParts;
+  const child = { fenced: false } as Replica;
+  const factory = {
+    stored: async () => child,
+    logged: expect.unreachable,
+  } as unknown as ReplicaFactory;
+  const splits = new Splits(host, parts, factory);
+
+  await splits.before(PARENT, ENTRY);
+  expect(replicas.size).toBe(0);
+  // The parent is gone: its entry is never applied here.
+  for (const run of turns) run();
+  await vi.waitFor(() => expect(replicas.get(CHILD)).toBe(child));
+});

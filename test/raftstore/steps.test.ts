@@ -1,0 +1,146 @@
+/** From the members a shard has to where its replicas shall live: step by step, never with less. */
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { epoch, type NodeId, nodeId, replicaId } from '../../src/common/ids.js';
+import type { Descriptor, Member } from '../../src/common/shard/descriptor.js';
+import { applyConfigToDescriptor, membersOf } from '../../src/common/shard/members.js';
+import { changeMembers } from '../../src/raft/members/algebra.js';
+import { nextStep, type Placement, type Situation, type Step } from '../../src/raftstore/steps.js';
+
+type Shard = Pick<Descriptor, 'members' | 'nextReplica' | 'autoLeave' | 'membersEpoch'>;
+
+const place = (node: number, role: Placement['role'] = 'voter'): Placement => ({
+  node: nodeId(node),
+  role,
+});
+
+/** Voters on nodes 1 … under the same numbers. */
+const bornOn = (...nodes: readonly number[]): Shard => ({
+  members: nodes.map(
+    (node): Member => ({
+      replica: replicaId(node),
+      node: nodeId(node),
+      role: 'voter',
+      outgoing: null,
+      demoted: false,
+    }),
+  ),
+  nextReplica: replicaId(Math.max(...nodes) + 1),
+  autoLeave: false,
+  membersEpoch: epoch(1),
+});
+
+/** Everybody keeps up but who is `down`. */
+function situation(descriptor: Shard, down: readonly number[] = []): Situation {
+  const alive = (node: NodeId): boolean => !down.includes(node);
+  return {
+    descriptor,
+    alive,
+    progress: descriptor.members.map(({ replica, node, role }) => ({
+      replica,
+      role: role ?? 'voter',
+      state: alive(node) ? 'replicate' : 'probe',
+      match: 10 as never,
+      active: alive(node),
+    })),
+  };
+}
+
+/** What the shard's log makes of a step; a joint change is left by itself. */
+function take(shard: Shard, { change, placed }: Step): Shard {
+  const changed = changeMembers(membersOf(shard as Descriptor), change);
+  if (!changed.ok) throw new Error(`the core refuses it: ${changed.why}`);
+  const next = applyConfigToDescriptor(shard as Descriptor, { placed }, changed.members);
+  return next.autoLeave ? take(next, { change: { kind: 'leave' }, placed: [] }) : next;
+}
+
+const votersOf = ({ members }: Shard): number =>
+  members.filter(({ role }) => role === 'voter').length;
+
+describe('the way to where a shard shall live', () => {
+  it('adds, swaps in one change, then removes', () => {
+    const wanted = [place(2), place(3), place(4)];
+    let shard = bornOn(1, 2, 3);
+    const steps: unknown[] = [];
+    for (let step = nextStep(wanted, situation(shard)); step !== null; ) {
+      steps.push(step.change.kind === 'change' && step.change.steps);
+      shard = take(shard, step);
+      step = nextStep(wanted, situation(shard));
+    }
+    expect(steps).toEqual([
+      [{ op: 'add-learner', replica: 4 }],
+      [
+        { op: 'add-voter', replica: 4 },
+        { op: 'add-learner', replica: 1 },
+      ],
+      [{ op: 'remove', replica: 1 }],
+    ]);
+    expect(shard.members.map(({ node }) => node)).toEqual([2, 3, 4]);
+  });
+
+  it('gets there from anywhere, and never has fewer voters than before or after', () => {
+    const someNodes = fc.uniqueArray(fc.integer({ min: 1, max: 7 }), {
+      minLength: 1,
+      maxLength: 5,
+    });
+    fc.assert(
+      fc.property(someNodes, someNodes, someNodes, (from, via, to) => {
+        let shard = bornOn(...from);
+        const least = Math.min(from.length, via.length, to.length);
+        // The wish changes after some steps: the rest goes on from wherever that was.
+        for (const [nodes, most] of [
+          [via, via.length % 3],
+          [to, 10],
+        ] as const) {
+          const wanted = nodes.map((node) => place(node));
+          for (let i = 0; i < most; i++) {
+            const step = nextStep(wanted, situation(shard));
+            if (step === null) break;
+            shard = take(shard, step);
+            expect(votersOf(shard)).toBeGreaterThanOrEqual(least);
+          }
+        }
+        const nodes = shard.members.map(({ node }) => node as number).sort((a, b) => a - b);
+        expect(nodes).toEqual([...to].sort((a, b) => a - b));
+        expect(votersOf(shard)).toBe(to.length);
+      }),
+    );
+  });
+
+  it('waits for who is down, and for who has not caught up', () => {
+    const wanted = [place(2), place(3), place(4)];
+    const shard = bornOn(1, 2, 3);
+    expect(nextStep(wanted, situation(shard, [4]))).toBeNull();
+    const added = take(shard, nextStep(wanted, situation(shard)) as Step);
+    expect(nextStep(wanted, situation(added, [4]))).toBeNull();
+  });
+
+  it('replaces who is dead, but gives up no live voter for a dead one', () => {
+    let shard = bornOn(1, 2, 3);
+    const instead = [place(1), place(2), place(4)];
+    for (let i = 0; i < 3; i++) {
+      shard = take(shard, nextStep(instead, situation(shard, [3])) as Step);
+    }
+    expect(shard.members.map(({ node }) => node)).toEqual([1, 2, 4]);
+    const fewer = [place(1), place(3)];
+    expect(nextStep(fewer, situation(bornOn(1, 2, 3), [3]))).toBeNull();
+  });
+
+  it('leaves a joint change that nobody leaves, and wants at least one voter', () => {
+    const shard = bornOn(1, 2, 3);
+    const joint = applyConfigToDescriptor(
+      shard as Descriptor,
+      { placed: [] },
+      {
+        voters: [replicaId(1)],
+        outgoing: [1, 2, 3].map(replicaId),
+        learners: [],
+        learnersNext: [2, 3].map(replicaId),
+        autoLeave: false,
+      },
+    );
+    expect(nextStep([place(1)], situation(joint))?.change).toEqual({ kind: 'leave' });
+    expect(nextStep([place(1)], situation({ ...joint, autoLeave: true }))).toBeNull();
+    expect(nextStep([place(1, 'learner')], situation(shard))).toBeNull();
+  });
+});

@@ -1,0 +1,121 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { RkvError } from '../../../src/common/errors.js';
+import type { Forward, RouteAnswer } from '../../../src/common/forward.js';
+import { epoch, epochMs, groupId, revision } from '../../../src/common/ids.js';
+import { LINEARIZABLE } from '../../../src/common/request.js';
+import { ByteReader } from '../../../src/rpc/codec/entry/reader.js';
+import { encodeReply, readReply } from '../../../src/rpc/codec/entry/reply.js';
+import {
+  decodeAnswer,
+  decodeForward,
+  encodeAnswer,
+  encodeForward,
+} from '../../../src/rpc/codec/forward-codec.js';
+
+const bytes = fc.uint8Array({ maxLength: 40 }).map((value) => Buffer.from(value));
+const natural = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER });
+const command = fc.record({
+  code: fc.integer({ min: 1, max: 500 }),
+  database: fc.integer({ min: 0, max: 255 }),
+  args: fc.array(bytes, { maxLength: 5 }),
+});
+const group = fc.integer({ min: 0, max: 1000 }).map(groupId);
+const forward: fc.Arbitrary<Forward> = fc.oneof(
+  fc.record({
+    kind: fc.constant('read' as const),
+    group,
+    command,
+    mode: fc.oneof(
+      fc.constant(LINEARIZABLE),
+      fc.constant({ kind: 'lease' as const }),
+      fc.record({ kind: fc.constant('stale' as const), maxStalenessMs: natural }),
+    ),
+  }),
+  fc.record({
+    kind: fc.constant('write' as const),
+    group,
+    write: fc.record({
+      command,
+      stamp: fc.record({
+        session: fc
+          .uint8Array({ minLength: 16, maxLength: 16 })
+          .map((id) => Buffer.from(id).toString('latin1')),
+        sequence: natural,
+        mark: natural,
+        firstAttempt: natural.map(epochMs),
+      }),
+      rangeEpoch: natural.map(epoch),
+    }),
+  }),
+);
+
+const relayed = forward.map(
+  (one): Forward => (one.kind === 'write' ? { ...one, relay: true } : one),
+);
+
+describe('forwards between nodes', () => {
+  it('come back as they were', () => {
+    fc.assert(
+      fc.property(
+        fc.oneof(forward, relayed),
+        fc.integer({ min: 0, max: 100_000 }),
+        (sent, timeoutMs) => {
+          expect(decodeForward(encodeForward(sent, timeoutMs))).toEqual({
+            forward: sent,
+            timeoutMs,
+          });
+        },
+      ),
+    );
+  });
+
+  it('answers too', () => {
+    const answers: RouteAnswer[] = [
+      { kind: 'reply', reply: { kind: 'bytes', bytes: Buffer.from('v') } },
+      { kind: 'refused', code: 'OVERLOADED' },
+      { kind: 'not-leader' },
+      { kind: 'dropped' },
+      { kind: 'moved' },
+      { kind: 'late' },
+      { kind: 'unreachable' },
+    ];
+    for (const answer of answers) expect(decodeAnswer(encodeAnswer(answer))).toEqual(answer);
+  });
+
+  it('pages with their types, which a node of an older build does not hear of', () => {
+    const item = { value: Buffer.from(''), revision: revision(3), expiresAt: null };
+    const keys = [
+      { ...item, key: Buffer.from('a') },
+      { ...item, key: Buffer.from('b'), type: 'hash' },
+      { ...item, key: Buffer.from('c'), type: 'list' },
+    ];
+    const page = { kind: 'page' as const, items: keys, next: Buffer.from('c') };
+    const answer: RouteAnswer = { kind: 'reply', reply: page };
+    const body = encodeAnswer(answer);
+    expect(decodeAnswer(body)).toEqual(answer);
+
+    const untyped = { ...page, items: keys.map(({ key }) => ({ ...item, key })) };
+    // As older builds read it: behind the kind of the answer a reply, and no look at what follows.
+    expect(readReply(new ByteReader(body.subarray(1)))).toEqual(untyped);
+    // As they write it.
+    const old = Buffer.concat([body.subarray(0, 1), encodeReply(untyped).subarray(1)]);
+    expect(decodeAnswer(old)).toEqual({ kind: 'reply', reply: untyped });
+    expect(encodeAnswer({ kind: 'reply', reply: untyped })).toEqual(old);
+    // A number that no item of the page has.
+    const wrong = Buffer.concat([old, Buffer.from([1, 3, 4]), Buffer.from('hash')]);
+    expect(() => decodeAnswer(wrong)).toThrow(RkvError);
+  });
+
+  it('bytes that no node wrote are refused by an error, never by a crash', () => {
+    fc.assert(
+      fc.property(fc.uint8Array({ maxLength: 60 }), (garbage) => {
+        try {
+          decodeForward(garbage);
+        } catch (error) {
+          expect(error instanceof RkvError || error instanceof RangeError).toBe(true);
+        }
+      }),
+    );
+  });
+});

@@ -1,0 +1,33 @@
+/** When what leaves for a peer, also when the way is blocked just then. */
+import { expect, test } from 'vitest';
+import { nodeId } from '../../../src/common/ids.js';
+import type { AppendFrame } from '../../../src/rpc/codec/peer-codec.js';
+import { DEFAULT_TRANSPORT_LIMITS } from '../../../src/rpc/transport/limits.js';
+import { PeerLanes } from '../../../src/rpc/transport/peer-lanes.js';
+import { manualClock } from '../../support/manual-clock.js';
+import { append, recorder } from './harness.js';
+
+test('an acknowledgement that met a blocked stream leaves when it is open again', () => {
+  const clock = manualClock();
+  const limits = DEFAULT_TRANSPORT_LIMITS;
+  const none = (): void => undefined;
+  const lanes = new PeerLanes(
+    nodeId(2),
+    { limits, clock, handler: recorder() },
+    { wantsFlush: none, wantsSweep: none, onOffer: none, onViolation: none },
+  );
+  const sent: AppendFrame[] = [];
+  let open = false;
+  lanes.connect({
+    open: () => open,
+    control: none,
+    appends: (frame) => void sent.push(frame),
+    calls: none,
+  });
+  lanes.onAppend({ messages: [append(1, 0, [10])], counted: true, acked: 0 });
+  clock.advance(limits.ackDelayMs);
+  expect(sent).toEqual([]);
+  open = true;
+  lanes.onDrain('append');
+  expect(sent).toEqual([{ messages: [], counted: false, acked: 1 }]);
+});

@@ -1,0 +1,56 @@
+/** Administrative calls of other people's clients: proto/admin.proto promises each an `Error`. */
+import { Client, credentials, type ServiceError, status } from '@grpc/grpc-js';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { ADMIN_CALLS, ERROR_TRAILER } from '../../../src/rpc/codec/client-codec/admin.js';
+import { decodeError } from '../../../src/rpc/codec/client-codec/error.js';
+import { type FakeNode, startFakeNode } from '../../client/support/fake-node.js';
+
+let node: FakeNode;
+let client: Client;
+
+beforeAll(async () => {
+  node = await startFakeNode();
+  client = new Client(node.address, credentials.createInsecure());
+});
+
+afterAll(async () => {
+  client.close();
+  await node.close();
+});
+
+const asIs = (bytes: Buffer): Buffer => bytes;
+
+function ask(name: keyof typeof ADMIN_CALLS, request: Buffer): Promise<ServiceError | Buffer> {
+  const { path } = ADMIN_CALLS[name];
+  return new Promise((resolve) => {
+    client.makeUnaryRequest(path, asIs, asIs, request, (error, reply) =>
+      resolve(error ?? (reply as Buffer)),
+    );
+  });
+}
+
+/** A message whose first field is this text. */
+const json = (text: string): Buffer =>
+  Buffer.concat([Buffer.from([0x0a, text.length]), Buffer.from(text)]);
+
+it.each([
+  ['balance', 'half a document', json('{"verb":')],
+  ['balance', 'null', json('null')],
+  ['balance', 'a number', json('7')],
+  ['balance', 'nothing', Buffer.alloc(0)],
+  ['startJob', 'plain text', json('split 4')],
+  ['startJob', 'null', json('null')],
+  ['startJob', 'no job', json('{"request":"r","job":null,"timeoutMs":1}')],
+  ['status', 'a number that is cut off', Buffer.from([0x08])],
+  ['watchJob', 'a field that is cut off', Buffer.from([0x0a, 0x7f])],
+] as const)('%s with %s is told to be wrong', async (name, _what, request) => {
+  const error = (await ask(name, request)) as ServiceError;
+  expect(error.code).toBe(status.INVALID_ARGUMENT);
+  const [trailer] = error.metadata.get(ERROR_TRAILER);
+  expect(decodeError(trailer as Buffer)).toMatchObject({ code: 'USAGE', kind: 'usage' });
+});
+
+it('what can be read is answered', async () => {
+  const reply = await ask('balance', json('{"verb":"pause","timeoutMs":1000}'));
+  expect(ADMIN_CALLS.balance.response.decode(reply as Buffer)).toMatchObject({ paused: true });
+});

@@ -1,0 +1,33 @@
+/** Buckets that a client names are the router's business; elsewhere the words are data. */
+import { describe, expect, it } from 'vitest';
+import { codeOf } from '../../../src/common/commands/catalog.js';
+import type { MonoMs } from '../../../src/common/ids.js';
+import { LINEARIZABLE } from '../../../src/common/request.js';
+import { withPart } from '../../../src/server/grpc/part.js';
+
+const request = (name: string, ...words: string[]) => ({
+  command: { code: codeOf(name), database: 0, args: words.map((word) => Buffer.from(word)) },
+  stamp: null,
+  read: LINEARIZABLE,
+  deadline: 1 as MonoMs,
+});
+
+describe('the part of a command', () => {
+  it('is taken from a scan', () => {
+    expect(withPart(request('scan', '', '', 'KEYSONLY', 'FIRST', '16', 'LAST', '31'))).toEqual({
+      ...request('scan', '', '', 'KEYSONLY'),
+      buckets: { first: 16, last: 31 },
+    });
+  });
+
+  it.each([
+    request('mset', 'FIRST', '1', 'LAST', '2'),
+    request('scan', 'a', 'b', 'REVERSE'),
+    request('scan', '', ''),
+    request('scan', '', '', 'FIRST', '16', 'LAST', '256'),
+    request('scan', '', '', 'FIRST', '16', 'LAST', '3'),
+    request('scan', '', '', 'FIRST', '-1', 'LAST', '3'),
+  ])('%j is as it was', (one) => {
+    expect(withPart(one)).toBe(one);
+  });
+});

@@ -1,0 +1,202 @@
+/** What one client's stream runs in a turn: a frame can hold more than a node may do at once. */
+import { describe, expect, it } from 'vitest';
+import { codeOf } from '../../../src/common/commands/catalog.js';
+import type { RkvError } from '../../../src/common/errors.js';
+import {
+  encodeClientFrame,
+  type WireRequest,
+} from '../../../src/rpc/codec/client-codec/request.js';
+import { readServerFrame } from '../../../src/rpc/codec/client-codec/response.js';
+import { createGate } from '../../../src/server/gate.js';
+import { SessionStream } from '../../../src/server/grpc/session-stream.js';
+import {
+  DEFAULT_GRPC_LIMITS,
+  type GrpcDoorLimits,
+  type GrpcDoorOptions,
+} from '../../../src/server/grpc/types.js';
+import { manualClock } from '../../support/manual-clock.js';
+
+const get = (id: number): WireRequest => ({
+  id,
+  command: { code: codeOf('get'), database: 0, args: [Buffer.from(`${id}`)] },
+  sequence: 0,
+  mark: 0,
+  firstAttempt: 0 as WireRequest['firstAttempt'],
+  timeoutMs: 1000,
+  read: { kind: 'linearizable' },
+});
+const frameOf = (count: number): Buffer =>
+  encodeClientFrame(
+    '',
+    Array.from({ length: count }, (_, i) => get(i + 1)),
+  );
+const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1);
+
+/** A stream whose turns the test ends. Looking at a request takes `costMs`. */
+function open(limits: Partial<GrpcDoorLimits> = {}, costMs = 0) {
+  const clock = manualClock();
+  const gate = createGate();
+  const turns: (() => void)[] = [];
+  const seen: number[] = [];
+  const answered: number[] = [];
+  const held: (() => void)[] = [];
+  const broken: string[] = [];
+  const state = { paused: false, ended: false };
+  const call = {
+    write(frame: Buffer, sent: () => void) {
+      readServerFrame(frame, {
+        onAnswer: (id) => void answered.push(id),
+        onTopology: () => undefined,
+        onNow: () => undefined,
+      });
+      sent();
+    },
+    pause() {
+      state.paused = true;
+    },
+    resume() {
+      state.paused = false;
+    },
+    end() {
+      state.ended = true;
+    },
+  };
+  const door = {
+    clock: { ...clock, endOfTurn: (run: () => void) => void turns.push(run) },
+    gate: {
+      check(command): RkvError | null {
+        clock.advance(costMs);
+        return gate.check(command);
+      },
+    },
+    router: {
+      execute({ command }, done) {
+        seen.push(Number(Buffer.from(command.args[0]!).toString()));
+        held.push(() => done({ kind: 'null' }));
+      },
+    },
+  } as Partial<GrpcDoorOptions> as GrpcDoorOptions;
+  const stream = new SessionStream(call, door, { ...DEFAULT_GRPC_LIMITS, ...limits }, (error) => {
+    broken.push(error.message);
+    stream.onGone();
+  });
+  const endTurn = (): void => {
+    for (const run of turns.splice(0)) run();
+  };
+  const answerAll = (): void => {
+    for (const answer of held.splice(0)) answer();
+  };
+  /** Until nothing is left to do; how many turns that took. */
+  const settle = (): number => {
+    let count = 0;
+    for (; turns.length > 0 || held.length > 0; count++) {
+      answerAll();
+      endTurn();
+    }
+    return count;
+  };
+  return { stream, seen, answered, broken, state, endTurn, answerAll, settle };
+}
+
+describe('a frame of many requests', () => {
+  it('of a usual size runs in the turn it came in', () => {
+    const { stream, seen, state } = open();
+    stream.onFrame(frameOf(1000));
+    expect(seen).toEqual(upTo(1000));
+    expect(state.paused).toBe(false);
+  });
+
+  it('runs as far as requests may be in flight, and on as they are answered', () => {
+    const { stream, seen, answered, state, endTurn, settle } = open({ inFlight: 100 });
+    stream.onFrame(frameOf(1000));
+    endTurn();
+    expect(seen).toEqual(upTo(100));
+    expect(state.paused).toBe(true);
+    settle();
+    expect(seen).toEqual(upTo(1000));
+    expect(answered).toEqual(upTo(1000));
+    expect(state.paused).toBe(false);
+  });
+
+  it('runs as far as bytes may be in flight', () => {
+    const { stream, seen, settle } = open({ inFlightBytes: 1 });
+    stream.onFrame(frameOf(1000));
+    expect(seen.length).toBeLessThan(500);
+    settle();
+    expect(seen).toEqual(upTo(1000));
+  });
+
+  it('leaves the rest of the turn to others', () => {
+    const { stream, seen, state, endTurn, settle } = open({}, 0.05);
+    stream.onFrame(frameOf(5000));
+    const first = seen.length;
+    expect(first).toBeLessThan(500);
+    expect(state.paused).toBe(true);
+    endTurn();
+    expect(seen.length).toBeGreaterThan(first);
+    expect(seen.length).toBeLessThan(1000);
+    settle();
+    expect(seen).toEqual(upTo(5000));
+    expect(state.paused).toBe(false);
+  });
+
+  it('that are all refused counts as well', () => {
+    const empty = Buffer.alloc(2 * 2000, Buffer.from([0x12, 0]));
+    const slow = open({}, 0.05);
+    slow.stream.onFrame(empty);
+    slow.endTurn();
+    expect(slow.answered.length).toBeLessThan(500);
+    expect(slow.settle()).toBeGreaterThan(4);
+    const { stream, answered, state, endTurn, settle } = open({ inFlight: 100 });
+    stream.onFrame(empty);
+    endTurn();
+    expect(answered).toHaveLength(100);
+    expect(state.paused).toBe(true);
+    settle();
+    expect(answered).toHaveLength(2000);
+  });
+
+  it('is answered to its end when the client has said all', () => {
+    const { stream, answered, state, endTurn, answerAll, settle } = open({ inFlight: 100 });
+    stream.onFrame(frameOf(250));
+    stream.onHalfClosed();
+    endTurn();
+    answerAll();
+    expect(stream.idle).toBe(false);
+    endTurn();
+    expect(state.ended).toBe(false);
+    settle();
+    expect(answered).toEqual(upTo(250));
+    expect(state.ended).toBe(true);
+  });
+
+  it('is refused from where it was when the node stops', () => {
+    const { stream, seen, answered, settle } = open({ inFlight: 100 });
+    stream.onFrame(frameOf(250));
+    stream.startEnding();
+    settle();
+    expect(seen).toEqual(upTo(100));
+    expect(answered.toSorted((a, b) => a - b)).toEqual(upTo(250));
+    expect(stream.idle).toBe(true);
+  });
+
+  it('is forgotten with its stream', () => {
+    const { stream, seen, settle } = open({ inFlight: 100 });
+    stream.onFrame(frameOf(250));
+    stream.onGone();
+    settle();
+    stream.onFrame(frameOf(1));
+    expect(seen).toEqual(upTo(100));
+  });
+
+  it('runs up to a slice that cannot be read, and nothing behind it', () => {
+    const { stream, seen, broken, settle } = open({ inFlight: 100 });
+    const damaged = Buffer.from([0x12, 2, 0x08, 0xff]);
+    const whole = frameOf(150);
+    stream.onFrame(Buffer.concat([whole, damaged, whole]));
+    expect(broken).toEqual([]);
+    settle();
+    expect(broken).toEqual(['number is cut off']);
+    expect(seen).toEqual(upTo(100));
+  });
+});

@@ -1,0 +1,18 @@
+/** What a node ends with when log or store cannot go on. */
+import { expect, it } from 'vitest';
+import { toNodeError } from '../../../src/server/node/errors.js';
+import { StoreFailed } from '../../../src/storage/engine/errors.js';
+import { LogFailure } from '../../../src/storage/wal/errors.js';
+
+it.each([
+  ['ENOSPC', 'No space left on device', 'FULL', 5],
+  ['EDQUOT', 'Disk quota exceeded', 'FULL', 5],
+  ['EMFILE', 'Too many open files', 'OVERLOADED', 5],
+  ['EIO', 'Input/output error', 'STORAGE_FAILED', 8],
+])('%s is the same from log and store', (system, text, code, exitCode) => {
+  const cause = Object.assign(new Error(text), { code: system });
+  const ofLog = toNodeError(new LogFailure('/wal', 'writing', cause));
+  const ofStore = toNodeError(new StoreFailed('write', new Error(`IO error: /db: ${text}`)));
+  expect(ofLog).toMatchObject({ code, exitCode });
+  expect(ofStore).toMatchObject({ code, exitCode });
+});

@@ -1,0 +1,42 @@
+import { mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { holdFirstRoom, withRoom } from '../../../src/server/node/first-room.js';
+
+let dir = '';
+beforeEach(async () => {
+  dir = await mkdtemp(join(tmpdir(), 'rkv-first-room-'));
+  await writeFile(join(dir, 'ballast'), 'x');
+  await holdFirstRoom(dir);
+});
+afterEach(() => rm(dir, { recursive: true, force: true }));
+
+const full = Object.assign(new Error('no space'), { code: 'ENOSPC' });
+const ours = async () => true;
+
+/** A start that works when only these are left. */
+const startWith =
+  (...left: string[]) =>
+  async () => {
+    const names = await readdir(dir);
+    if (names.length > left.length) throw full;
+    return names;
+  };
+
+it('a start without room gets a little, and the ballast only when that is not enough', async () => {
+  expect(await withRoom(dir, ours, startWith('1', '2'))).toEqual(['ballast', 'ballast.first']);
+  expect(await withRoom(dir, ours, startWith('1'))).toEqual(['ballast']);
+  await holdFirstRoom(dir);
+  expect((await stat(join(dir, 'ballast.first'))).size).toBe(256 * 1024);
+  expect(await withRoom(dir, ours, startWith())).toEqual([]);
+  await expect(withRoom(dir, ours, () => Promise.reject(full))).rejects.toBe(full);
+});
+
+it('takes nothing from a process that runs, nor for another error', async () => {
+  const theirs = async () => false;
+  await expect(withRoom(dir, theirs, startWith())).rejects.toBe(full);
+  const other = new Error('other');
+  await expect(withRoom(dir, ours, () => Promise.reject(other))).rejects.toBe(other);
+  expect(await readdir(dir)).toEqual(['ballast', 'ballast.first']);
+});

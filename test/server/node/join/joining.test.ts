@@ -1,0 +1,149 @@
+/** Whom a new node asks, how often, and what it makes of the answers. */
+import { describe, expect, it } from 'vitest';
+import type { Clock } from '../../../../src/common/clock.js';
+import { RkvError } from '../../../../src/common/errors.js';
+import type { MonoMs } from '../../../../src/common/ids.js';
+import { silentLogger } from '../../../../src/common/logging/logger.js';
+import { join, mustBeOfCluster, type Search } from '../../../../src/server/node/join/joining.js';
+import type { JoinAnswer, JoinQuestion } from '../../../../src/server/node/join/words.js';
+
+const QUESTION: JoinQuestion = {
+  ask: 'join',
+  clusterId: null,
+  id: null,
+  hard: {},
+  fresh: true,
+  node: { diskId: 'd', labels: {}, release: '1', versions: { min: 1, max: 1 } },
+};
+
+const member = (clusterId: string): JoinAnswer => ({
+  kind: 'member',
+  member: {
+    clusterId,
+    clusterName: 'x',
+    node: 4,
+    hard: {},
+    catalogue: { nodes: [], shards: [] } as never,
+    former: 0,
+  },
+});
+
+const cluster = (clusterId: string): JoinAnswer => ({
+  kind: 'cluster',
+  cluster: { clusterId, clusterName: 'x' },
+});
+
+/** Every wait is over at once, and only it takes time. */
+function hurriedClock(): Clock {
+  let now = 0;
+  return {
+    monotonic: () => now as MonoMs,
+    wall: () => 0 as never,
+    after(ms, run) {
+      now += ms;
+      queueMicrotask(run);
+      return { cancel: () => undefined };
+    },
+    endOfTurn: (run) => queueMicrotask(run),
+  };
+}
+
+/** `doors` says what stands at each record; a name without records is not known. */
+function search(
+  records: Readonly<Record<string, readonly string[]>>,
+  doors: (record: string, knocks: number) => unknown,
+) {
+  const asked: string[] = [];
+  const settings: Search = {
+    strangers: {
+      recordsOf: async (address) => records[address] ?? [],
+      async knock(record) {
+        asked.push(record);
+        const answer = doors(record, asked.length);
+        if (answer === undefined) throw new RkvError('UNREACHABLE', `${record} is not there`);
+        return answer;
+      },
+    },
+    clock: hurriedClock(),
+    logger: silentLogger,
+    random: () => 0,
+    addresses: Object.keys(records),
+    timeoutMs: 10_000,
+  };
+  return { settings, asked };
+}
+
+describe('a node that joins', () => {
+  it('asks every address of every name until one lets it in', async () => {
+    const names = { 'all:1': ['a:1', 'b:1'], 'gone:1': [], 'c:1': ['c:1'] };
+    const { settings, asked } = search(names, (record) =>
+      record === 'c:1' ? member('m') : undefined,
+    );
+    expect((await join(settings, QUESTION)).clusterId).toBe('m');
+    expect(asked).toEqual(['a:1', 'b:1', 'c:1']);
+  });
+
+  it('asks again when the cluster has no leader yet', async () => {
+    const busy = { kind: 'refused', code: 'NO_LEADER', message: 'no leader' };
+    const { settings, asked } = search({ 'a:1': ['a:1'] }, (_, knocks) =>
+      knocks < 4 ? busy : member('m'),
+    );
+    expect((await join(settings, QUESTION)).node).toBe(4);
+    expect(asked).toHaveLength(4);
+  });
+
+  it('ends at once with a refusal that no waiting changes', async () => {
+    const refused = { kind: 'refused', code: 'WRONG_IDENTITY', message: 'this is cluster m' };
+    const { settings, asked } = search({ 'a:1': ['a:1'], 'b:1': ['b:1'] }, () => refused);
+    await expect(join(settings, QUESTION)).rejects.toMatchObject({
+      code: 'WRONG_IDENTITY',
+      exitCode: 7,
+      message: 'a:1 does not let this node in: this is cluster m',
+    });
+    expect(asked).toEqual(['a:1']);
+  });
+
+  it('gives up when the time is over, with the last reason of each', async () => {
+    const names = { 'a:1': ['a:1'], 'no:1': [], 'old:1': ['old:1'] };
+    const { settings, asked } = search(names, (record) =>
+      record === 'old:1' ? { kind: 'something else' } : undefined,
+    );
+    const error = await join(settings, QUESTION).catch((thrown: unknown) => thrown);
+    expect(error).toMatchObject({ code: 'NOT_READY', exitCode: 5 });
+    expect((error as Error).message).toBe(
+      'joined no cluster within 10000 ms: ' +
+        'a:1 is not there; no:1: no such host; old:1 speaks another protocol',
+    );
+    expect(asked.length).toBeGreaterThan(6);
+  });
+});
+
+describe('a name server that does not answer', () => {
+  it('costs no more than the time there is', async () => {
+    const { settings } = search({ 'a:1': [], 'b:1': [], 'c:1': [] }, () => undefined);
+    const waits: number[] = [];
+    const recordsOf = async (_: string, timeoutMs: number) => {
+      waits.push(timeoutMs);
+      settings.clock.after(timeoutMs, () => undefined);
+      return [];
+    };
+    const dead = { ...settings, strangers: { ...settings.strangers, recordsOf } };
+    await mustBeOfCluster(dead, 'mine');
+    expect(waits).toEqual([1_000]);
+    await expect(join(dead, QUESTION)).rejects.toMatchObject({ code: 'NOT_READY' });
+    expect(settings.clock.monotonic()).toBeLessThanOrEqual(1_000 + 10_000);
+  });
+});
+
+describe('a directory that belongs to a cluster', () => {
+  it.each([
+    ['somebody is of that cluster', [cluster('other'), cluster('mine')], true],
+    ['nobody answers', [undefined, undefined], true],
+    ['those who answer are of another one', [undefined, cluster('other')], false],
+  ])('when %s', async (_, answers, passes) => {
+    const { settings } = search({ 'a:1': ['a:1'], 'b:1': ['b:1'] }, (_, n) => answers[n - 1]);
+    const check = mustBeOfCluster(settings, 'mine');
+    if (passes) await check;
+    else await expect(check).rejects.toMatchObject({ code: 'WRONG_IDENTITY', exitCode: 7 });
+  });
+});

@@ -1,0 +1,60 @@
+/** What comes in at the peer door from strangers is checked before anything is made of it. */
+import { describe, expect, it } from 'vitest';
+import { parseAnswer, parseQuestion } from '../../../../src/server/node/join/words.js';
+
+const node = { diskId: 'd', release: '1', labels: { zone: 'a' }, versions: { min: 1, max: 2 } };
+const question = { ask: 'join', clusterId: null, id: 4, hard: { shards: 4 }, fresh: true, node };
+
+describe('questions', () => {
+  it('are taken as they were sent, without what does not belong there', () => {
+    expect(parseQuestion({ ...question, more: 1 })).toEqual(question);
+    expect(parseQuestion({ ask: 'cluster', id: 'x' })).toEqual({ ask: 'cluster' });
+  });
+
+  it.each([
+    null,
+    'join',
+    [],
+    {},
+    { ...question, ask: 'leave' },
+    { ...question, clusterId: 7 },
+    { ...question, clusterId: 'x'.repeat(257) },
+    { ...question, id: 0 },
+    { ...question, id: 65_536 },
+    { ...question, id: 1.5 },
+    { ...question, id: undefined },
+    { ...question, hard: undefined },
+    { ...question, node: null },
+    { ...question, node: { ...node, diskId: '' } },
+    { ...question, node: { ...node, labels: { zone: 1 } } },
+    { ...question, node: { ...node, versions: { min: 1 } } },
+  ])('%j is none', (value) => {
+    expect(parseQuestion(value)).toBeNull();
+  });
+});
+
+describe('answers', () => {
+  const catalogue = { nodes: [], shards: [] };
+  const member = { clusterId: 'c', clusterName: 'x', node: 4, hard: {}, catalogue, former: 3 };
+
+  it('are taken as they were sent', () => {
+    const refused = { kind: 'refused', code: 'CONFLICT', message: 'no' };
+    const cluster = { kind: 'cluster', cluster: { clusterId: 'c', clusterName: 'x' } };
+    for (const answer of [refused, cluster, { kind: 'member', member }]) {
+      expect(parseAnswer(answer)).toEqual(answer);
+    }
+  });
+
+  it.each([
+    null,
+    {},
+    { kind: 'refused', code: 'NO_SUCH_CODE', message: 'no' },
+    { kind: 'cluster', cluster: {} },
+    { kind: 'member', member: { ...member, node: -1 } },
+    { kind: 'member', member: { ...member, catalogue: {} } },
+    { kind: 'member', member: { ...member, hard: null } },
+    { kind: 'member', member: { ...member, former: '3' } },
+  ])('%j is none', (value) => {
+    expect(parseAnswer(value)).toBeNull();
+  });
+});

@@ -1,0 +1,18 @@
+/** Clients leave log and store the files they need. */
+import { expect, it } from 'vitest';
+import { silentLogger } from '../../../src/common/logging/logger.js';
+import { defaultOptions } from '../../../src/config/options.js';
+import { withinOpenFiles } from '../../../src/server/node/open-files.js';
+
+it.each([
+  [null, 10_000],
+  [1_048_576, 10_000],
+  [1024, 334],
+  [100, 1],
+])('of %s open files %s may be clients of each door', async (limit, connections) => {
+  const lines: string[] = [];
+  const logger = { ...silentLogger, warn: (_: object, line: string) => void lines.push(line) };
+  const options = await withinOpenFiles(defaultOptions(), logger, Promise.resolve(limit));
+  expect(options.maxConnections).toBe(connections);
+  expect(lines).toHaveLength(connections === 10_000 ? 0 : 1);
+});

@@ -1,0 +1,41 @@
+import { expect, it } from 'vitest';
+import { nodeId } from '../../../src/common/ids.js';
+import { PeerAddresses } from '../../../src/server/node/peer-addresses.js';
+import { manualClock } from '../../support/manual-clock.js';
+
+const at = (peer: string | null) => ({
+  addresses: { grpc: null, redis: null, http: null, redisCluster: null, peer },
+});
+const two = nodeId(2);
+
+function setup(listed: string | null) {
+  const clock = manualClock();
+  const seen = { up: false };
+  const bootstrap = listed === null ? null : new Map([[two, listed]]);
+  const where = new PeerAddresses({ clock, bootstrap, connected: () => seen.up });
+  return { clock, seen, where };
+}
+
+it('who is not reached is looked for at both addresses, in turns', () => {
+  const { clock, seen, where } = setup('new:1');
+  const nodes = [{ id: 2, ...at('old:1') }];
+  expect([where.of(two, at('old:1')), where.hasTurned(nodes)]).toEqual(['old:1', false]);
+  clock.advance(3_000);
+  expect([where.of(two, at('old:1')), where.hasTurned(nodes)]).toEqual(['new:1', true]);
+  expect(where.hasTurned(nodes)).toBe(false);
+  clock.advance(3_000);
+  expect([where.of(two, at('old:1')), where.hasTurned(nodes)]).toEqual(['old:1', true]);
+  clock.advance(3_000);
+  seen.up = true;
+  expect([where.of(two, at('old:1')), where.hasTurned(nodes)]).toEqual(['old:1', false]);
+});
+
+it('without another address the catalogue alone is asked', () => {
+  for (const listed of [null, 'old:1']) {
+    const { clock, where } = setup(listed);
+    clock.advance(3_000);
+    expect(where.of(two, at('old:1'))).toBe('old:1');
+    expect(where.hasTurned([{ id: 2, ...at('old:1') }])).toBe(false);
+    expect(where.of(two, at(null))).toBeNull();
+  }
+});

@@ -1,0 +1,127 @@
+import { describe, expect, it } from 'vitest';
+import type { Clock } from '../../../src/common/clock.js';
+import { codeOf } from '../../../src/common/commands/catalog.js';
+import type { Forward, RouteAnswer } from '../../../src/common/forward.js';
+import { type EpochMs, epoch, groupId, nodeId } from '../../../src/common/ids.js';
+import { MAX_VALUE_BYTES } from '../../../src/common/limits.js';
+import type { Reply } from '../../../src/common/reply.js';
+import { LINEARIZABLE } from '../../../src/common/request.js';
+import type { CallFailure, Transport } from '../../../src/raftstore/replica/ports.js';
+import { decodeAnswer, encodeAnswer, encodeForward } from '../../../src/rpc/codec/forward-codec.js';
+import {
+  METHOD,
+  PeerCalls,
+  type PeerServices,
+  serveCall,
+} from '../../../src/server/node/peer-calls.js';
+
+const command = { code: codeOf('get'), database: 0, args: [Buffer.from('k')] };
+const stamp = { session: 's'.repeat(16), sequence: 1, mark: 1, firstAttempt: 1 as EpochMs };
+const group = groupId(1);
+const READ: Forward = { kind: 'read', group, command, mode: LINEARIZABLE };
+const WRITE: Forward = { kind: 'write', group, write: { command, stamp, rangeEpoch: epoch(1) } };
+
+/** What becomes of a forward whose request ends so. */
+function answerTo(forward: Forward, failure: CallFailure | null, body: Buffer = Buffer.alloc(0)) {
+  const request: Transport['request'] = (_to, _method, _bytes, _timeoutMs, done) =>
+    done(failure, body);
+  const given: RouteAnswer[] = [];
+  const calls = new PeerCalls({ request } as unknown as Transport);
+  calls.forward(nodeId(2), forward, 1000, (answer) => void given.push(answer));
+  expect(given).toHaveLength(1);
+  return given[0];
+}
+
+describe('a forward', () => {
+  it('gives the answer of the other node', () => {
+    const answer: RouteAnswer = { kind: 'reply', reply: { kind: 'integer', value: 7n } };
+    expect(answerTo(WRITE, null, encodeAnswer(answer))).toEqual(answer);
+  });
+
+  it('that was lost may have been applied, unless it was never sent or only reads', () => {
+    expect(answerTo(WRITE, { outcome: 'not-sent' })).toEqual({ kind: 'unreachable' });
+    expect(answerTo(WRITE, { outcome: 'unknown' })).toEqual({ kind: 'dropped' });
+    expect(answerTo(READ, { outcome: 'unknown' })).toEqual({ kind: 'unreachable' });
+  });
+
+  it('whose answer cannot be read counts as lost', () => {
+    for (const bytes of [[], [99], [0, 99], [0, 3, 200], [1, 3, 65, 66, 67]]) {
+      expect(answerTo(WRITE, null, Buffer.from(bytes))).toEqual({ kind: 'dropped' });
+      expect(answerTo(READ, null, Buffer.from(bytes))).toEqual({ kind: 'unreachable' });
+    }
+  });
+});
+
+const clock = { monotonic: () => 0, wall: () => 0 } as unknown as Clock;
+
+describe('the answer to a forward', () => {
+  const large = Buffer.alloc(MAX_VALUE_BYTES);
+  const values = (count: number): Reply => ({
+    kind: 'list',
+    items: Array.from({ length: count }, () => ({ kind: 'bytes', bytes: large })),
+  });
+
+  /** What is sent back, and what in its place when there is no room. */
+  function answersTo(forward: Forward, reply: Reply) {
+    const services = {
+      forward: (_forward, _deadline, done) => done({ kind: 'reply', reply }),
+    } as Partial<PeerServices> as PeerServices;
+    const given: (Uint8Array | undefined)[] = [];
+    serveCall(services, clock, METHOD.forward, encodeForward(forward, 1000), (...bodies) => {
+      given.push(...bodies);
+    });
+    return given.map((body) => body && decodeAnswer(body));
+  }
+
+  it('that no node could carry says so at once, and is never put together', () => {
+    // 5 GB: more than a buffer can be
+    expect(answersTo(READ, values(600))).toEqual([{ kind: 'refused', code: 'REPLY_TOO_LARGE' }]);
+    expect(answersTo(WRITE, values(600))).toEqual([{ kind: 'reply', reply: { kind: 'applied' } }]);
+  });
+
+  it('has a short one in its place where too many wait', () => {
+    const reply: Reply = { kind: 'bytes', bytes: Buffer.alloc(300) };
+    const whole = { kind: 'reply', reply };
+    expect(answersTo(READ, reply)).toEqual([whole, { kind: 'refused', code: 'OVERLOADED' }]);
+    const applied = { kind: 'reply', reply: { kind: 'applied' } };
+    expect(answersTo(WRITE, reply)).toEqual([whole, applied]);
+  });
+
+  it('finds room always when it is short itself: a counter tells its number', () => {
+    const reply: Reply = { kind: 'integer', value: 7n };
+    const whole = { kind: 'reply', reply };
+    for (const forward of [READ, WRITE]) expect(answersTo(forward, reply)).toEqual([whole, whole]);
+  });
+});
+
+describe('a call of a newer build', () => {
+  const done: string[] = [];
+  /** Notes what is asked of it. */
+  const services = new Proxy({} as PeerServices, {
+    get: (_, name) => () => void done.push(String(name)),
+  });
+  const answers: Uint8Array[] = [];
+  const call = (method: number, ...body: number[]) =>
+    serveCall(services, clock, method, Buffer.from(body), (answer) => void answers.push(answer));
+
+  it('that this one does not know stays without an answer, and does no harm', () => {
+    call(Math.max(...Object.values(METHOD)) + 1);
+    call(0);
+    expect({ done, answers }).toEqual({ done: [], answers: [] });
+  });
+
+  it.each([
+    'forward',
+    'digest',
+    'fence',
+    'snapshot',
+    'gone',
+    'askGone',
+    'askApplied',
+    'transfer',
+  ] as const)('whose body this one cannot read either: %s', (name) => {
+    call(METHOD[name], 123, 99, 200);
+    call(METHOD[name]);
+    expect({ done, answers }).toEqual({ done: [], answers: [] });
+  });
+});

@@ -1,0 +1,72 @@
+/** A node that comes back and finds one of its ports taken. */
+import { createServer, type Server } from 'node:net';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { RkvError } from '../../../src/common/errors.js';
+import { silentLogger } from '../../../src/common/logging/logger.js';
+import { defaultOptions } from '../../../src/config/options.js';
+import { startWithPorts } from '../../../src/server/node/port-wait.js';
+
+let other: Server;
+let port: number;
+beforeEach(async () => {
+  other = createServer();
+  await new Promise<void>((resolve) => other.listen(0, '127.0.0.1', resolve));
+  port = (other.address() as { port: number }).port;
+});
+afterEach(() => void other.close());
+
+const doors = ['listenPeer', 'listenGrpc', 'listenRedis', 'listenRedisCluster'] as const;
+
+function comeBack(door: (typeof doors)[number], waitMs: number, failures: unknown[] = []) {
+  const free = Object.fromEntries(doors.map((name) => [name, '127.0.0.1:0']));
+  const options = defaultOptions({ ...free, [door]: `127.0.0.1:${port}` });
+  const seen = { starts: 0, warnings: [] as string[] };
+  const warn = (fields: object) => void seen.warnings.push(JSON.stringify(fields));
+  const start = async () => {
+    seen.starts++;
+    if (failures.length > 0) throw failures.shift();
+    return 'up';
+  };
+  const outcome = startWithPorts(start, { options, waitMs, logger: { ...silentLogger, warn } });
+  return { seen, outcome };
+}
+
+it.each(doors)(
+  'starts when it has the port again (%s), and says once what it waits for',
+  async (door) => {
+    const { seen, outcome } = comeBack(door, 20_000);
+    await new Promise((resolve) => setTimeout(resolve, 300));
+    expect(seen.starts).toBe(0);
+    other.close();
+    expect(await outcome).toBe('up');
+    expect(seen.starts).toBe(1);
+    expect(seen.warnings).toEqual([expect.stringContaining(`127.0.0.1:${port} (`)]);
+  },
+);
+
+it('names the port when it has waited long enough', async () => {
+  const { seen, outcome } = comeBack('listenRedis', 150);
+  await expect(outcome).rejects.toMatchObject({
+    code: 'PORT_TAKEN',
+    message: `127.0.0.1:${port} (Redis) is taken by another process`,
+  });
+  expect(seen.starts).toBe(0);
+});
+
+it('tries again when a port is lost between the look and the start', async () => {
+  other.close();
+  const { seen, outcome } = comeBack('listenGrpc', 20_000, [new RkvError('PORT_TAKEN', 'lost')]);
+  expect(await outcome).toBe('up');
+  expect(seen.starts).toBe(2);
+});
+
+it('waits for nothing else, and not at all unless it may', async () => {
+  const broken = new RkvError('CORRUPT', 'rotten');
+  other.close();
+  const ill = comeBack('listenPeer', 20_000, [broken]);
+  await expect(ill.outcome).rejects.toBe(broken);
+  const lost = new RkvError('PORT_TAKEN', 'lost');
+  const first = comeBack('listenPeer', 0, [lost]);
+  await expect(first.outcome).rejects.toBe(lost);
+  expect([ill.seen.starts, first.seen.starts]).toEqual([1, 1]);
+});

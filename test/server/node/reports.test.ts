@@ -1,0 +1,55 @@
+/** What a node says of its shards, and all of them of the cluster. */
+import { expect, it } from 'vitest';
+import type { Clock } from '../../../src/common/clock.js';
+import type { Host } from '../../../src/raftstore/host.js';
+import { clusterStatus, Reporter } from '../../../src/server/node/reports.js';
+import { newCatalogue } from '../../cluster/metadata/support.js';
+
+/** A replica of shard 4 that has served so many reads. */
+const replicaWith = (reads: number) => ({
+  group: 4,
+  self: 1,
+  machine: { state: { counts: () => ({ keys: 0, bytes: 0 }) } },
+  view: () => ({ term: 1, commit: 1, progress: [] }),
+  descriptor: { range: { first: 0, last: 1 }, members: [], rangeEpoch: 1, membersEpoch: 1 },
+  leads: true,
+  applied: 1,
+  fenced: false,
+  heat: { halves: () => null, hottest: () => [] },
+  traffic: { reads, writes: 0 },
+});
+
+it('a shard that comes back to a node is counted anew', () => {
+  let now = 0;
+  const replicas = new Map([[4, replicaWith(0)]]);
+  const host = { replicas } as unknown as Host;
+  const reporter = new Reporter(host, { monotonic: () => now } as unknown as Clock);
+  const rate = () => reporter.groups()[0]?.readsPerSecond;
+  expect(rate()).toBe(0);
+  now += 5_000;
+  Object.assign(replicas.get(4) ?? {}, { traffic: { reads: 5_000, writes: 0 } });
+  expect(rate()).toBe(1_000);
+  replicas.set(4, replicaWith(10));
+  now += 5_000;
+  expect(rate()).toBe(0);
+});
+
+it('the next node is one that can be', () => {
+  const nextNodeOf = (nextNode: number): number =>
+    clusterStatus('c', { ...newCatalogue(), nextNode }, [], new Map()).cluster.nextNode;
+  expect([nextNodeOf(4), nextNodeOf(65_536)]).toEqual([4, 4]);
+  expect(nextNodeOf(9)).toBe(9);
+});
+
+it('a node that takes no more data makes its cluster a degraded one', () => {
+  const catalogue = newCatalogue();
+  const meta = { group: 0, leads: true, members: [], progress: [], hottest: [] };
+  const healthWith = (more: object) => {
+    const reports = new Map(
+      catalogue.nodes.map(({ id }) => [id, { node: { id, ...more }, groups: [meta] }]),
+    ) as unknown as Parameters<typeof clusterStatus>[3];
+    return clusterStatus('c', { ...catalogue, shards: [] }, [], reports).cluster.health;
+  };
+  expect(healthWith({})).toBe('ok');
+  expect(healthWith({ nearlyFull: { freeBytes: 1, reserveBytes: 2 } })).toBe('degraded');
+});

@@ -1,0 +1,16 @@
+import { expect, it } from 'vitest';
+import { nodeId, replicaId } from '../../../src/common/ids.js';
+import type { Member } from '../../../src/common/shard/descriptor.js';
+import { factsOf } from '../../../src/server/node/shard-facts.js';
+import { descriptorWith } from '../../support/descriptor.js';
+
+it('in the midst of a joint change a shard has as many voters as behind it', () => {
+  const stays = { role: 'voter', outgoing: 'voter', demoted: false } as const;
+  const comes = { role: 'voter', outgoing: null, demoted: false } as const;
+  const leaves = { role: null, outgoing: 'voter', demoted: true } as const;
+  const members = [leaves, stays, stays, comes].map((half, i): Member => {
+    return { replica: replicaId(i + 1), node: nodeId(i + 1), ...half };
+  });
+  const { members: told } = factsOf({ ...descriptorWith(), members });
+  expect(told.map(({ role }) => role)).toEqual(['learner', 'voter', 'voter', 'voter']);
+});

@@ -1,0 +1,117 @@
+/** A start that fails says why, and leaves nothing behind that keeps the next one out. */
+import { mkdtemp, rename, rm } from 'node:fs/promises';
+import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { type Clock, systemClock } from '../../../src/common/clock.js';
+import { silentLogger } from '../../../src/common/logging/logger.js';
+import { NO_FAULTS } from '../../../src/config/child.js';
+import { defaultOptions, type Options } from '../../../src/config/options.js';
+import {
+  type Environment,
+  systemEnvironment,
+  type Witness,
+} from '../../../src/server/node/environment.js';
+import { FaultBoard } from '../../../src/server/node/faults/board.js';
+import { startNode } from '../../../src/server/node/node.js';
+
+let dir: string;
+beforeEach(async () => {
+  dir = await mkdtemp(join(tmpdir(), 'rkv-start-'));
+});
+afterEach(() => rm(dir, { recursive: true }));
+
+interface Start {
+  readonly options?: Partial<Options>;
+  readonly faults?: FaultBoard;
+  readonly machine?: Partial<Environment>;
+}
+
+function start({ options = {}, faults, machine = {} }: Start = {}) {
+  const all = defaultOptions({
+    dataDir: dir,
+    listenGrpc: '127.0.0.1:0',
+    listenPeer: '127.0.0.1:0',
+    listenRedis: 'off',
+    listenRedisCluster: 'off',
+    diskReserveBytes: 4 * 1024 * 1024,
+    ballastBytes: 1024 * 1024,
+    ...options,
+  });
+  const membership = { bootstrap: null, join: null, labels: {} };
+  const nodeOptions = { options: all, ...membership, ...(faults === undefined ? {} : { faults }) };
+  return startNode(nodeOptions, silentLogger, { ...systemEnvironment, ...machine });
+}
+
+/** Starts in vain; resolves with the error when no timer of the node is left. */
+async function failToStart(how: Start): Promise<unknown> {
+  const timers = new Set<object>();
+  const clock: Clock = {
+    ...systemClock,
+    after(ms, run) {
+      const timer = systemClock.after(ms, () => {
+        timers.delete(timer);
+        run();
+      });
+      timers.add(timer);
+      return {
+        cancel() {
+          timers.delete(timer);
+          timer.cancel();
+        },
+      };
+    },
+  };
+  const error = await start({ ...how, machine: { ...how.machine, clock } }).catch(
+    (thrown) => thrown,
+  );
+  expect(timers.size).toBe(0);
+  return error;
+}
+
+describe('a start that fails', () => {
+  it.each(['listenPeer', 'listenGrpc', 'listenRedis', 'listenRedisCluster'] as const)(
+    'for a taken port (%s) can be repeated in the same process',
+    async (door) => {
+      const other = createServer();
+      await new Promise<void>((resolve) => other.listen(0, '127.0.0.1', resolve));
+      const options = { [door]: `127.0.0.1:${(other.address() as { port: number }).port}` };
+      expect(await failToStart({ options })).toMatchObject({ code: 'PORT_TAKEN', exitCode: 7 });
+      await new Promise((resolve) => other.close(resolve));
+      await (await start({ options })).stop();
+    },
+  );
+
+  it.each([
+    ['store', 'db', 'it is lost'],
+    ['log', 'wal', 'the log has lost synced data'],
+  ])('for a lost %s closes both, and what is there instead', async (_, part, why) => {
+    await (await start()).stop();
+    await rename(join(dir, part), join(dir, 'away'));
+    for (let times = 0; times < 2; times++) {
+      const error = await failToStart({});
+      expect(error).toMatchObject({ code: 'CORRUPT', exitCode: 8 });
+      expect(error).toHaveProperty('message', expect.stringContaining(why));
+    }
+    await rm(join(dir, part), { recursive: true });
+    await rename(join(dir, 'away'), join(dir, part));
+    await (await start()).stop();
+  });
+
+  it('for a disk that fails under the first groups does not wait for them', async () => {
+    const faults = new FaultBoard();
+    const witness: Witness = {
+      trace: () => undefined,
+      host: () => undefined,
+      machine: (_, machine) => machine,
+      log(log) {
+        faults.set({ ...NO_FAULTS, disk: { kind: 'error' } });
+        return log;
+      },
+    };
+    const error = await failToStart({ faults, machine: { witness } });
+    expect(error).toMatchObject({ code: 'STORAGE_FAILED', exitCode: 8 });
+    await (await start()).stop();
+  });
+});

@@ -1,0 +1,269 @@
+/**
+ * The same commands against a real Redis and against our rows: equal answers, byte for byte. Where
+ * they differ on purpose, the generator does not go, and docs/redis.md says it.
+ */
+import fc from 'fast-check';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { BIT_DOOR_ROWS } from '../../../../src/server/resp/commands/bits.js';
+import { HYPERLOGLOG_DOOR_ROWS } from '../../../../src/server/resp/commands/hyperloglog.js';
+import { KEY_DOOR_ROWS } from '../../../../src/server/resp/commands/keys.js';
+import { STRING_DOOR_ROWS } from '../../../../src/server/resp/commands/strings.js';
+import { VALUE_DOOR_ROWS } from '../../../../src/server/resp/commands/values.js';
+import { DoorMachine } from './door-machine.js';
+import { hasRedis, Redis } from './redis.js';
+
+const ROWS = [...STRING_DOOR_ROWS, ...KEY_DOOR_ROWS, ...BIT_DOOR_ROWS, ...HYPERLOGLOG_DOOR_ROWS];
+
+/** Redis 7.0 does not know these yet, so there is nothing to hold them against. */
+const NEWER = new Set(['delex', 'delifeq', 'digest']);
+
+type Word = string | number | Uint8Array;
+const bytes = (word: Word): Uint8Array =>
+  word instanceof Uint8Array ? word : Buffer.from(String(word), 'latin1');
+
+const key = fc.constantFrom('a', 'b', 'c', '', '\x00\xff');
+const integer = fc.oneof(
+  fc.integer({ min: -10, max: 20 }),
+  fc.constantFrom<Word>('9223372036854775807', '-9223372036854775808', '9223372036854775808'),
+  fc.constantFrom<Word>('01', '+1', ' 1', '', '-0', '1.5', 'x'),
+);
+const small = fc.integer({ min: -10, max: 30 });
+const float = fc.oneof(
+  fc.double({ min: -1e6, max: 1e6, noNaN: true }),
+  fc.constantFrom<Word>('1e10', '3.0', '0x1p-3', 'inf', '-inf', 'nan', '1e5000', '.5', '5.', ''),
+  fc.constantFrom<Word>('0.1', '0.2', '1e-17', '4.94e-4951', '1.7976931348623157e308', '1e17'),
+);
+const value = fc.oneof(
+  fc.string({ maxLength: 6 }).map((text) => Buffer.from(text, 'latin1')),
+  fc.constantFrom<Word>('', '1', '10', '-7', '9223372036854775807', '10.5', 'abcabc', '\xff\x0f'),
+  fc.uint8Array({ maxLength: 5 }),
+);
+const seconds = fc.constantFrom<Word>(
+  500_000,
+  5_000_000,
+  '9223372036854775',
+  '0',
+  '-1',
+  'x',
+  '1e3',
+);
+const option = fc.constantFrom('NX', 'xx', 'GET', 'KEEPTTL', 'FOO', 'EX', 'PX');
+const words = (...parts: fc.Arbitrary<Word | readonly Word[]>[]): fc.Arbitrary<Word[]> =>
+  fc.tuple(...parts).map((list) => list.flat() as Word[]);
+const name = (text: string) => fc.constant(text);
+const many = (one: fc.Arbitrary<Word>, minLength = 0, maxLength = 4) =>
+  fc.array(one, { minLength, maxLength });
+
+const strings = fc.oneof(
+  words(fc.constantFrom('get', 'getdel', 'strlen', 'incr', 'decr', 'getex'), key),
+  words(fc.constantFrom('set', 'setnx', 'getset', 'append'), key, value),
+  words(name('set'), key, value, many(option, 0, 3)),
+  words(name('set'), key, value, fc.constantFrom('ex', 'PX'), seconds, many(option, 0, 1)),
+  words(fc.constantFrom('setex', 'psetex'), key, seconds, value),
+  words(name('getex'), key, fc.constantFrom('ex', 'PX', 'PERSIST', 'FOO'), many(seconds, 0, 1)),
+  words(fc.constantFrom('incrby', 'decrby'), key, integer),
+  words(name('incrbyfloat'), key, float),
+  words(fc.constantFrom('getrange', 'substr'), key, integer, integer),
+  words(name('setrange'), key, integer, value).filter((list) => Number(list[2]) < 2000),
+  words(fc.constantFrom('mset', 'msetnx'), many(fc.oneof(key, value), 1, 5)),
+  words(name('mget'), many(key, 1, 4)),
+  words(name('lcs'), key, key, many(fc.constantFrom('LEN', 'idx', 'WITHMATCHLEN', 'FOO'), 0, 2)),
+  words(name('lcs'), key, key, name('IDX'), name('MINMATCHLEN'), fc.oneof(small, integer)),
+);
+const keys = fc.oneof(
+  words(fc.constantFrom('del', 'unlink', 'exists', 'touch'), many(key, 1, 3)),
+  words(fc.constantFrom('type', 'persist', 'ttl'), key),
+  words(
+    fc.constantFrom('expire', 'pexpire'),
+    key,
+    seconds,
+    many(fc.constantFrom('nx', 'XX', 'gt', 'LT', 'FOO'), 0, 2),
+  ),
+  words(
+    fc.constantFrom('expireat', 'pexpireat'),
+    key,
+    fc.constantFrom<Word>(5, '99999999999', 'x'),
+  ),
+  words(fc.constantFrom('expiretime', 'pexpiretime', 'pttl'), fc.constantFrom('none')),
+  words(fc.constantFrom('rename', 'renamenx'), key, key),
+  words(name('copy'), key, key, many(fc.constantFrom('REPLACE', 'DB', '1', '16', 'x'), 0, 3)),
+);
+const field = fc.oneof(
+  words(fc.constantFrom('GET'), fc.constantFrom('u8', 'i5', 'u63', 'i64', 'u64', 'x'), offset()),
+  words(name('SET'), fc.constantFrom('u8', 'i5', 'i64', 'u4'), offset(), integer),
+  words(name('INCRBY'), fc.constantFrom('u8', 'i5', 'i64', 'u63'), offset(), integer),
+  words(name('OVERFLOW'), fc.constantFrom('WRAP', 'sat', 'FAIL', 'x')),
+);
+function offset(): fc.Arbitrary<Word> {
+  return fc.oneof(
+    fc.integer({ min: 0, max: 40 }),
+    fc.integer({ min: 0, max: 4 }).map((index) => `#${index}`),
+    fc.constantFrom<Word>('-1', 'x', '#-1'),
+  );
+}
+const bit = fc.constantFrom<Word>(0, 1, 2, 'x');
+const bits = fc.oneof(
+  words(name('setbit'), key, fc.oneof(small, integer), bit).filter(
+    (list) => !(Number(list[2]) > 1e6),
+  ),
+  words(name('getbit'), key, fc.oneof(small, integer)),
+  words(name('bitcount'), key),
+  words(name('bitcount'), key, small, small, many(fc.constantFrom('BIT', 'byte', 'x'), 0, 1)),
+  words(name('bitpos'), key, bit, many(small, 0, 2)),
+  words(name('bitpos'), key, bit, small, small, fc.constantFrom('BIT', 'byte')),
+  words(name('bitop'), fc.constantFrom('and', 'OR', 'XOR', 'NOT', 'x'), key, many(key, 1, 3)),
+  words(
+    fc.constantFrom('bitfield', 'bitfield_ro'),
+    key,
+    fc.array(field, { maxLength: 3 }).map((list) => list.flat()),
+  ),
+);
+const element = fc.integer({ min: 0, max: 5000 });
+const hyperloglogs = fc.oneof(
+  words(name('pfadd'), key, many(element, 0, 100)),
+  words(name('pfmerge'), key, many(key, 0, 3)),
+  words(name('pfcount'), many(key, 1, 3)),
+);
+const wrong = words(
+  fc.constantFrom(...ROWS.map((row) => row.name).filter((one) => !NEWER.has(one))),
+  many(key, 0, 1),
+).filter(([first, ...rest]) => {
+  const row = ROWS.find((one) => one.name === first);
+  return row !== undefined && rest.length + 1 < Math.abs(row.arity);
+});
+
+const command = fc.oneof(
+  { weight: 5, arbitrary: strings },
+  { weight: 3, arbitrary: keys },
+  { weight: 4, arbitrary: bits },
+  { weight: 1, arbitrary: hyperloglogs },
+  { weight: 1, arbitrary: wrong },
+);
+
+/** Redis keeps the last count in a HyperLogLog when it is asked for; we do not. */
+function withoutCount(reply: string): string {
+  const at = reply.indexOf('HYLL');
+  return at < 0 ? reply : reply.slice(0, at + 8) + reply.slice(at + 16);
+}
+
+/** Redis looks at the key before it reads these commands' last words; we know the words first. */
+function isLax([name]: readonly Word[], theirs: string): boolean {
+  if (name === 'getex') return /^(\$-1|-WRONGTYPE)/.test(theirs);
+  return /^bit(count|pos)$/.test(String(name)) && /^(:(0|-1)\r\n$|-WRONGTYPE)/.test(theirs);
+}
+
+/** Both clocks go on between the two answers; what is nearly due is the real time tests' matter. */
+const isNear = (mine: string, theirs: string): boolean =>
+  Number(theirs.slice(1)) >= 0 && Math.abs(Number(mine.slice(1)) - Number(theirs.slice(1))) <= 5;
+
+/** Redis writes the count it has worked out into the value; whoever reads its bytes sees that. */
+const readsBits = ([name]: readonly Word[]): boolean =>
+  /^(bit|getbit|getrange|substr|lcs)/i.test(String(name));
+
+describe.skipIf(!hasRedis)('against a real Redis', () => {
+  let redis: Redis;
+  const exercised = new Set<string>();
+
+  beforeAll(async () => {
+    redis = await Redis.start();
+  });
+  afterAll(async () => {
+    await redis?.stop();
+  });
+
+  it('answers the same to any sequence', async () => {
+    await fc.assert(
+      fc.asyncProperty(fc.array(command, { minLength: 1, maxLength: 40 }), async (story) => {
+        await redis.ask([bytes('flushall')]);
+        const ours = await DoorMachine.open(ROWS);
+        const counted = story.some(([name]) => /^pf/i.test(String(name)));
+        for (const list of story) {
+          ours.time = Date.now();
+          const raw = list.map(bytes);
+          exercised.add(String(list[0]));
+          const theirs = await redis.ask(raw);
+          const mine = await ours.ask(raw);
+          if (mine.startsWith('-') && isLax(list, theirs)) continue;
+          if (list[0] === 'ttl' && isNear(mine, theirs)) continue;
+          if (counted && readsBits(list) && mine[0] === theirs[0]) continue;
+          expect([list, withoutCount(mine)]).toEqual([list, withoutCount(theirs)]);
+        }
+        for (const one of ['a', 'b', 'c', '', '\x00\xff']) {
+          const get = [bytes('get'), bytes(one)];
+          const [mine, theirs] = [await ours.ask(get), await redis.ask(get)];
+          expect([one, withoutCount(mine)]).toEqual([one, withoutCount(theirs)]);
+        }
+      }),
+      // The same stories each time: the long run draws others.
+      { numRuns: 1500, seed: 20_261_120 },
+    );
+  });
+
+  it('takes dumped strings to Redis and back', async () => {
+    const ours = await DoorMachine.open([...ROWS, ...VALUE_DOOR_ROWS]);
+    await redis.ask([bytes('flushall')]);
+    const values = ['', '0', '-1', '127', '128', '-32769', '2147483648', '007', 'x'.repeat(63)];
+    for (const one of [...values, 'y'.repeat(20_000), 'z'.repeat(64), '\xff\0'.repeat(99)]) {
+      const set = [bytes('set'), bytes('k'), bytes(one)];
+      await redis.ask(set);
+      await ours.ask(set);
+      const dump = [bytes('dump'), bytes('k')];
+      const theirs = await redis.ask(dump);
+      const mine = await ours.ask(dump);
+      // Redis compresses what repeats itself.
+      if (one.length <= 20) expect(mine).toBe(theirs);
+      const payload = (reply: string) =>
+        Buffer.from(reply.slice(reply.indexOf('\r\n') + 2, -2), 'latin1');
+      const restore = (reply: string) => [bytes('restore'), bytes('k'), bytes('0'), payload(reply)];
+      expect(await ours.ask(restore(theirs))).toBe(await redis.ask(restore(mine)));
+      const replace = (reply: string) => [...restore(reply), bytes('replace')];
+      expect(await ours.ask(replace(theirs))).toBe('+OK\r\n');
+      expect(await redis.ask(replace(mine))).toBe('+OK\r\n');
+      expect(await ours.ask([bytes('get'), bytes('k')])).toBe(
+        await redis.ask([bytes('get'), bytes('k')]),
+      );
+      const broken = [...replace(mine)];
+      (broken[3] as Uint8Array)[0] = 9;
+      expect(await ours.ask(broken)).toBe(await redis.ask(broken));
+    }
+    for (const words of [
+      ['sort', 'none'],
+      ['sort', 'k'],
+      ['sort', 'none', 'by', 'x', 'limit', '0', '5', 'get', '#', 'alpha', 'desc'],
+      ['sort', 'none', 'limit', '0', 'x'],
+      ['sort', 'none', 'store'],
+      ['sort', 'none', 'store', 'k'],
+      ['sort_ro', 'none', 'store', 'k'],
+      ['exists', 'k'],
+      ['dump', 'k'],
+      ['restore', 'k', '-1', 'x'],
+      ['restore', 'k', '0', 'x', 'foo'],
+      ['restore', 'k', '0', 'too short'],
+      ['restore', 'k', '0', 'x', 'freq', '256'],
+      ['restore', 'k', '0', 'x', 'idletime', '-1'],
+      ['restore', 'k', '0', 'x', 'idletime', '1', 'freq', '1'],
+    ]) {
+      const raw = words.map(bytes);
+      expect([words, await ours.ask(raw)]).toEqual([words, await redis.ask(raw)]);
+    }
+  });
+
+  it('has met every row that Redis has', () => {
+    const missing = ROWS.map((row) => row.name).filter((one) => !exercised.has(one));
+    expect(missing.filter((one) => !NEWER.has(one))).toEqual([]);
+  });
+
+  it('counts as Redis does up to many elements, dense forms included', async () => {
+    const ours = await DoorMachine.open(ROWS);
+    await redis.ask([bytes('flushall')]);
+    for (let round = 0; round < 40; round++) {
+      const elements = Array.from({ length: 500 }, (_, i) => bytes(`${round * 400 + i}`));
+      const add = [bytes('pfadd'), bytes('k'), ...elements];
+      expect(await ours.ask(add)).toBe(await redis.ask(add));
+      const count = [bytes('pfcount'), bytes('k')];
+      expect(await ours.ask(count)).toBe(await redis.ask(count));
+    }
+    const get = [bytes('get'), bytes('k')];
+    expect(withoutCount(await ours.ask(get))).toBe(withoutCount(await redis.ask(get)));
+  });
+});

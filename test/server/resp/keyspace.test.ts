@@ -1,0 +1,213 @@
+/** Commands on all keys over a machine that has them: what clients make of cursors and counts. */
+import { afterEach, describe, expect, it } from 'vitest';
+import type { Router } from '../../../src/cluster/router/types.js';
+import { naming } from '../../../src/common/commands/buckets.js';
+import { encodePosition, keyHash } from '../../../src/common/commands/walk.js';
+import { RkvError } from '../../../src/common/errors.js';
+import type { Revision } from '../../../src/common/ids.js';
+import type { PageItem } from '../../../src/common/reply.js';
+import { slotOf } from '../../../src/common/shard/slot.js';
+import { rememberCursor } from '../../../src/server/resp/commands/scan-cursors.js';
+import { startRespDoor } from '../../../src/server/resp/door.js';
+import type { DoorShard } from '../../../src/server/resp/types.js';
+import { bytes, Driver } from '../../kv/driver.js';
+import { doorOptions, SHARDS } from './support/fake-door.js';
+import { RespClient } from './support/resp-client.js';
+
+const ends: (() => void | Promise<void>)[] = [];
+
+afterEach(async () => {
+  for (const end of ends.splice(0).reverse()) await end();
+});
+
+/** One shard has all keys, whichever node of the three is asked. */
+const routerOver = (driver: Driver): Router => ({
+  execute({ command, buckets }, done) {
+    const one = buckets === undefined ? command : naming(command, buckets);
+    void driver.readRaw(one).then((result) => {
+      done(result.kind === 'reply' ? result.reply : new RkvError('INTERNAL', result.kind));
+    });
+  },
+});
+
+/** A page of 1 MiB after the other, without end. */
+const ENDLESS: Router = {
+  execute(_request, done) {
+    const key = Buffer.alloc(32 * 1024, 'x');
+    const item: PageItem = { key, value: key, revision: 1 as Revision, expiresAt: null };
+    const next = encodePosition({ bucket: 7, after: key });
+    done({ kind: 'page', items: Array.from({ length: 32 }, () => item), next });
+  },
+};
+
+async function open(keys: readonly string[], nodeId = 1) {
+  const driver = await Driver.open();
+  for (let i = 0; i < keys.length; i += 1000) {
+    await driver.write('mset', ...keys.slice(i, i + 1000).flatMap((key) => [key, '']));
+  }
+  return connectTo(routerOver(driver), nodeId);
+}
+
+async function connectTo(router: Router, nodeId = 1, shards = SHARDS) {
+  const options = doorOptions(router, nodeId);
+  const node = { ...options.node, shards: () => shards };
+  const door = await startRespDoor({ ...options, node });
+  const connect = async (address: string | null): Promise<RespClient> => {
+    const client = await RespClient.connect(address as string);
+    ends.push(() => client.close());
+    return client;
+  };
+  ends.push(() => door.close(0));
+  return { plain: await connect(door.address), cluster: await connect(door.clusterAddress) };
+}
+
+/** All keys as they come; `between` is given the cursor of every page. */
+async function walk(
+  client: RespClient,
+  words: readonly string[],
+  between: (cursor: string) => string = (cursor) => cursor,
+): Promise<string[]> {
+  const found: string[] = [];
+  let cursor = '0';
+  for (let pages = 0; ; pages++) {
+    expect(pages, 'pages').toBeLessThan(3000);
+    const page = (await client.ask('SCAN', cursor, ...words)) as [string, string[]];
+    found.push(...page[1]);
+    if (page[0] === '0') return found;
+    cursor = between(page[0]);
+  }
+}
+
+/** As a node that gave out none of the cursors. */
+function forgetCursors(): void {
+  for (let i = 1; i <= 4096; i++) rememberCursor({ bucket: 0, after: bytes(i) });
+}
+
+describe('SCAN', () => {
+  it('ends for clients that make a number of the cursor', async () => {
+    const keys = Array.from({ length: 5000 }, (_, i) => `s:${i}`);
+    const { plain } = await open(keys);
+    const found = await walk(plain, ['COUNT', '100'], (cursor) => String(Number(cursor)));
+    expect(found.sort()).toEqual(keys.sort());
+  });
+
+  // Both have the same bucket and the same hash, so one cursor stands for both.
+  const FIRST = '{one}15672766';
+  const SECOND = '{one}215005';
+
+  it.each([
+    ['on the node that remembers them', () => undefined],
+    ['on any other', forgetCursors],
+  ])('gives all keys between two with one cursor, and ends: %s', async (_, forget) => {
+    expect(keyHash(bytes(FIRST))).toBe(keyHash(bytes(SECOND)));
+    const keys = ['{one}1', FIRST, '{one}18', '{one}19', SECOND, '{one}3', '{one}4'];
+    const { plain } = await open(keys);
+    for (const count of ['1', '2', '3']) {
+      const found = await walk(plain, ['COUNT', count], (cursor) => {
+        forget();
+        return cursor;
+      });
+      expect(new Set(found), count).toEqual(new Set(keys));
+    }
+  });
+
+  it('gives 128 keys at a time to who does not say how many', async () => {
+    const { plain } = await open(Array.from({ length: 200 }, (_, i) => `k${i}`));
+    const [cursor, first] = (await plain.ask('SCAN', '0')) as [string, string[]];
+    expect(first).toHaveLength(128);
+    expect(await plain.ask('SCAN', cursor)).toEqual(['0', expect.any(Array)]);
+  });
+
+  it('a cursor that was never given out leads on or ends', async () => {
+    const { plain } = await open(['a', 'b']);
+    for (const cursor of ['12345', `${2 ** 53 - 1}`, `${2n ** 53n}`, `${2n ** 64n - 1n}`]) {
+      expect(await plain.ask('SCAN', cursor), cursor).toEqual(['0', expect.any(Array)]);
+    }
+    expect(await plain.ask('SCAN', `${2n ** 64n}`)).toBe('-ERR invalid cursor');
+  });
+});
+
+describe('a cluster client that asks every node', () => {
+  it('finds and counts each key once; a plain one gets all from any', async () => {
+    const keys = Array.from({ length: 500 }, (_, i) => `k${i}`);
+    const found: Record<string, string[]> = { SCAN: [], KEYS: [] };
+    let count = 0;
+    for (const node of [1, 2, 3]) {
+      const { plain, cluster } = await open(keys, node);
+      const own = (await cluster.ask('DBSIZE')) as number;
+
+      expect(own).toBeLessThan(keys.length);
+      count += own;
+      found.SCAN?.push(...(await walk(cluster, ['COUNT', '7'])));
+      found.KEYS?.push(...((await cluster.ask('KEYS', '*')) as string[]));
+      expect(await plain.ask('DBSIZE')).toBe(keys.length);
+      expect(await walk(plain, [])).toHaveLength(keys.length);
+    }
+    expect(count).toBe(keys.length);
+    expect(found.SCAN?.sort()).toEqual(keys.sort());
+    expect(found.KEYS?.sort()).toEqual(keys.sort());
+  });
+});
+
+describe('a range that gets another leader while a cluster client looks at it', () => {
+  it.each(['SCAN', 'KEYS'])('is looked at to its end: %s', async (command) => {
+    const driver = await Driver.open();
+    const keys = Array.from({ length: 3000 }, (_, i) => `k${i}`);
+    for (const key of keys) await driver.write('set', key, '');
+    const shards = [...SHARDS];
+    const { execute } = routerOver(driver);
+    const router: Router = {
+      execute(request, done) {
+        execute(request, done);
+        shards[0] = { ...(SHARDS[0] as DoorShard), leader: 2 };
+      },
+    };
+    const { cluster } = await connectTo(router, 1, shards);
+    const found =
+      command === 'SCAN'
+        ? await walk(cluster, ['COUNT', '100'])
+        : ((await cluster.ask('KEYS', '*')) as string[]);
+    expect(found.sort()).toEqual(keys.filter((key) => slotOf(bytes(key)) < 8192).sort());
+    // Whoever begins now finds it elsewhere.
+    expect(await walk(cluster, [])).toEqual([]);
+  });
+});
+
+describe('a pattern that begins with a name', () => {
+  it('is looked for where such keys are: SCAN passes the others over, KEYS reads none', async () => {
+    const keys = Array.from({ length: 900 }, (_, i) => `user:${i % 90}:${i}`);
+    const { plain } = await open(keys, 1);
+    const wanted = keys.filter((key) => key.startsWith('user:42:')).sort();
+    expect(((await plain.ask('KEYS', 'user:42:*')) as string[]).sort()).toEqual(wanted);
+    const [cursor, found] = (await plain.ask(
+      'SCAN',
+      '0',
+      'MATCH',
+      'user:42:*',
+      'COUNT',
+      '100',
+    )) as [string, string[]];
+    expect(found.sort()).toEqual(wanted);
+    expect(cursor).toBe('0');
+    expect((await walk(plain, ['MATCH', 'user:42:*', 'COUNT', '1'])).sort()).toEqual(wanted);
+    expect(await plain.ask('KEYS', 'user:42:132')).toEqual(['user:42:132']);
+    expect(await plain.ask('KEYS', 'user\\:42:1[34]?')).toEqual(['user:42:132']);
+  });
+});
+
+describe('KEYS', () => {
+  it('refuses an answer over its limit, and says what to use', async () => {
+    const { plain } = await connectTo(ENDLESS);
+    expect(await plain.ask('KEYS', '*')).toMatch(/^-ERR .*SCAN$/);
+  });
+});
+
+describe('MATCH', () => {
+  it('gives up a pattern that takes too long on the names it meets', async () => {
+    const { plain } = await open(['a'.repeat(32_000)]);
+    const slow = `*${'a'.repeat(16_000)}b`;
+    expect(await plain.ask('SCAN', '0', 'MATCH', slow)).toMatch(/^-ERR the pattern takes too long/);
+    expect(await plain.ask('KEYS', slow)).toMatch(/^-ERR the pattern takes too long/);
+    expect(await plain.ask('KEYS', '*a*a*b')).toEqual([]);
+  });
+});

@@ -1,0 +1,300 @@
+/** MULTI, EXEC, DISCARD, WATCH at the door; what a shard makes of `exec` is tested with machine. */
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { RkvError } from '../../../src/common/errors.js';
+import { type Answering, type FakeDoor, startFakeDoor } from './support/fake-door.js';
+import { type Plain, RespClient } from './support/resp-client.js';
+import { startSlowDoor } from './support/slow-door.js';
+
+const ends: (() => void | Promise<void>)[] = [];
+
+afterEach(async () => {
+  for (const end of ends.splice(0).reverse()) await end();
+});
+
+async function open(answering?: Answering) {
+  const fake = await startFakeDoor(answering);
+  ends.push(() => fake.door.close(0));
+  return { fake, client: await connect(fake) };
+}
+
+async function connect({ address }: FakeDoor): Promise<RespClient> {
+  const client = await RespClient.connect(address);
+  ends.push(() => client.close());
+  return client;
+}
+
+async function openSlow() {
+  const { door, address, turns } = await startSlowDoor();
+  ends.push(() => door.close(0));
+  const client = await RespClient.connect(address);
+  ends.push(() => client.close());
+  return { client, turns };
+}
+
+const ABORTED = '-EXECABORT Transaction discarded because of previous errors.';
+
+describe('MULTI', () => {
+  it('queues, and EXEC answers all in order, what the node answers itself in its place', async () => {
+    const { fake, client } = await open();
+    const replies = await client.pipeline([
+      ['SET', 'a', '5'],
+      ['MULTI'],
+      ['INCR', 'a'],
+      ['PING'],
+      ['GET', 'a'],
+      ['SET', 'a', 'x', 'EX', '0'],
+      ['APPEND', 'a', '!'],
+      ['INCR', 'a'],
+      ['EXEC'],
+      ['GET', 'a'],
+    ]);
+    const queued = Array.from({ length: 6 }, () => '+QUEUED');
+    expect(replies).toEqual([
+      '+OK',
+      '+OK',
+      ...queued,
+      [
+        6,
+        '+PONG',
+        '6',
+        "-ERR invalid expire time in 'set' command",
+        2,
+        '-ERR value is not an integer or out of range',
+      ],
+      '6!',
+    ]);
+    // SET, one exec, GET
+    expect(fake.router.executed).toBe(3);
+  });
+
+  it('is counted command by command, and slow as a whole', async () => {
+    const { client } = await open();
+    await client.ask('CONFIG', 'SET', 'slowlog-log-slower-than', '0');
+    const words = [['SET', 'a', 'x'], ['INCR', 'a'], ['SET', 'a', 'x', 'EX', '0'], ['PING']];
+    await client.pipeline([['MULTI'], ...words, ['EXEC']]);
+    const [newest] = (await client.ask('SLOWLOG', 'GET')) as Plain[][];
+    expect(newest?.[3]).toEqual(['exec']);
+    const info = String(await client.ask('INFO', 'commandstats', 'errorstats'));
+    expect(info).toMatch(/cmdstat_set:calls=1,.*,rejected_calls=1,failed_calls=0/);
+    expect(info).toMatch(/cmdstat_incr:calls=1,.*,rejected_calls=0,failed_calls=1/);
+    expect(info).toContain('cmdstat_ping:calls=1,');
+    expect(info).toContain('errorstat_ERR:count=2');
+  });
+
+  it('an empty one answers an empty array', async () => {
+    const { client } = await open();
+    expect(await client.pipeline([['MULTI'], ['EXEC']])).toEqual(['+OK', []]);
+  });
+
+  it.each([
+    ['an unknown command', ['NOSUCH'], /^-ERR unknown command/],
+    ['a wrong number of arguments', ['GET'], /^-ERR wrong number of arguments for 'get' command$/],
+  ])('%s while queueing spoils it', async (_, words, error) => {
+    const { fake, client } = await open();
+    const replies = await client.pipeline([['MULTI'], ['SET', 'a', '1'], words, ['EXEC']]);
+    expect(replies[2]).toMatch(error);
+    expect(replies[3]).toBe(ABORTED);
+    expect(fake.router.executed).toBe(0);
+    expect(await client.ask('EXEC')).toBe('-ERR EXEC without MULTI');
+  });
+
+  it('nested, DISCARD and WATCH answer as Redis does', async () => {
+    const { client } = await open();
+    const commands = [['MULTI'], ['MULTI'], ['WATCH', 'a'], ['DISCARD'], ['DISCARD'], ['EXEC']];
+    expect(await client.pipeline(commands)).toEqual([
+      '+OK',
+      '-ERR MULTI calls can not be nested',
+      '-ERR WATCH inside MULTI is not allowed',
+      '+OK',
+      '-ERR DISCARD without MULTI',
+      '-ERR EXEC without MULTI',
+    ]);
+  });
+
+  it('keys of several shards, or an unknown outcome, are one error', async () => {
+    for (const [error, text] of [
+      [new RkvError('CROSS_SHARD', 'the transaction layer'), /^-CROSSSLOT /],
+      [new RkvError('OUTCOME_UNKNOWN', 'the deadline passed'), /^-UNKNOWNOUTCOME /],
+    ] as const) {
+      const { fake, client } = await open('by-hand');
+      const replies = client.pipeline([['MULTI'], ['SET', 'a', '1'], ['EXEC'], ['PING']]);
+      while (fake.router.held.length === 0) await new Promise((done) => setImmediate(done));
+      fake.router.held[0]?.answer(error);
+      const [, , exec, ping] = await replies;
+      expect(exec).toMatch(text);
+      expect(ping).toBe('+PONG');
+    }
+  });
+});
+
+describe('in a transaction', () => {
+  it('SELECT counts for what is queued behind it, and for the connection when EXEC ran', async () => {
+    const { client } = await open();
+    const replies = await client.pipeline([
+      ['SET', 'a', 'of 0'],
+      ['MULTI'],
+      ['SELECT', '5'],
+      ['SET', 'a', 'of 5'],
+      ['SELECT', '16'],
+      ['GET', 'a'],
+      ['EXEC'],
+      ['GET', 'a'],
+      ['SELECT', '0'],
+      ['GET', 'a'],
+    ]);
+    expect(replies.slice(6)).toEqual([
+      ['+OK', '+OK', '-ERR DB index is out of range', 'of 5'],
+      'of 5',
+      '+OK',
+      'of 0',
+    ]);
+    await client.pipeline([['MULTI'], ['SELECT', '5'], ['DISCARD']]);
+    expect(await client.ask('GET', 'a')).toBe('of 0');
+  });
+
+  it.each([[['KEYS', '*']], [['SCAN', '0']], [['CLUSTER', 'COUNTKEYSINSLOT', '1']]])(
+    '%j is refused: it would see what comes after EXEC',
+    async (words) => {
+      const { client } = await open();
+      const replies = await client.pipeline([['MULTI'], words, ['EXEC']]);
+      expect(replies).toEqual(['+OK', expect.stringMatching(/^-ERR .*every shard/), ABORTED]);
+    },
+  );
+
+  it('HELLO is answered in the protocol that it chooses', async () => {
+    const { client } = await open();
+    client.send('MULTI\r\nHELLO 3\r\nEXEC\r\n');
+    for (const _ of ['MULTI', 'HELLO']) await client.next();
+    expect(await client.next()).toMatchObject({ kind: 'array', items: [{ kind: 'map' }] });
+  });
+
+  it('what this node answers itself and fails is one answer among the others', async () => {
+    const fake = await startFakeDoor('by-hand', {}, true);
+    ends.push(() => fake.door.close(0));
+    const client = await connect(fake);
+    await client.pipeline([['MULTI'], ['DEBUG', 'OBJECT', 'a'], ['PING']]);
+    const answer = client.ask('EXEC');
+    await vi.waitFor(() => expect(fake.router.held).toHaveLength(1));
+    fake.router.held[0]?.answer(new RkvError('NO_LEADER', 'nobody leads'));
+    expect(await answer).toEqual([expect.stringMatching(/^-CLUSTERDOWN nobody leads/), '+PONG']);
+    expect(await client.ask('ECHO', 'in step')).toBe('in step');
+  });
+});
+
+describe('EXEC', () => {
+  it('gives others their turns while it makes many answers of this node', async () => {
+    const { client, turns } = await openSlow();
+    await client.pipeline([['MULTI'], ...Array.from({ length: 20 }, () => ['PING'])]);
+    const before = turns();
+    expect(await client.ask('EXEC')).toEqual(Array.from({ length: 20 }, () => '+PONG'));
+    expect(turns() - before).toBeGreaterThanOrEqual(20);
+  });
+
+  it('runs no more of what this node answers once that is very long', async () => {
+    const { client } = await open();
+    const echo = ['ECHO', 'x'.repeat(1024 * 1024)];
+    const docs = Array.from({ length: 1000 }, () => ['COMMAND', 'DOCS']);
+    await client.pipeline([['MULTI'], echo, ...docs, ['PING']]);
+    const answers = (await client.ask('EXEC')) as Plain[];
+    expect(answers).toHaveLength(1002);
+    expect(answers[1]).toBeInstanceOf(Array);
+    expect(answers.at(-1)).toMatch(/^-ERR what this node answers in one transaction has over/);
+  });
+
+  it('ends the transaction when its own words are wrong', async () => {
+    const { client } = await open();
+    const replies = await client.pipeline([['MULTI'], ['EXEC', 'x'], ['EXEC']]);
+    expect(replies.slice(1)).toEqual([
+      "-EXECABORT Transaction discarded because of: wrong number of arguments for 'exec' command",
+      '-ERR EXEC without MULTI',
+    ]);
+  });
+
+  it('has no MONITOR', async () => {
+    const { client } = await open();
+    const [, , exec] = await client.pipeline([['MULTI'], ['MONITOR'], ['EXEC'], ['PING']]);
+    expect(exec).toEqual(["-ERR MONITOR isn't allowed for DENY BLOCKING client"]);
+    expect(client.unasked).toBe(0);
+  });
+});
+
+describe('WATCH', () => {
+  it('makes reads beside it exact, READONLY or not', async () => {
+    const { fake, client } = await open('by-hand');
+    const readAs = async (): Promise<string | undefined> => {
+      const answer = client.ask('GET', 'a');
+      await vi.waitFor(() => expect(fake.router.held).toHaveLength(1));
+      const { read } = fake.router.held[0] ?? {};
+      fake.router.held[0]?.finish();
+      await answer;
+      return read?.kind;
+    };
+    await client.ask('READONLY');
+    expect(await readAs()).toBe('stale');
+    const watched = client.ask('WATCH', 'a');
+    await vi.waitFor(() => expect(fake.router.held).toHaveLength(1));
+    fake.router.held[0]?.finish();
+    await watched;
+    expect(await readAs()).toBe('linearizable');
+    await client.ask('UNWATCH');
+    expect(await readAs()).toBe('stale');
+  });
+
+  it('EXEC runs when nothing has changed, and nothing when something has', async () => {
+    const { fake, client } = await open();
+    const other = await connect(fake);
+    await client.ask('SET', 'a', '1');
+    expect(
+      await client.pipeline([['WATCH', 'a', 'b'], ['MULTI'], ['INCR', 'a'], ['EXEC']]),
+    ).toEqual(['+OK', '+OK', '+QUEUED', [2]]);
+    await client.pipeline([['WATCH', 'a'], ['MULTI'], ['INCR', 'a']]);
+    await other.ask('SET', 'a', '2');
+    expect(await client.ask('EXEC')).toBeNull();
+    expect(await client.ask('GET', 'a')).toBe('2');
+    // the watch is over with EXEC
+    await other.ask('SET', 'a', '3');
+    expect(await client.pipeline([['MULTI'], ['INCR', 'a'], ['EXEC']])).toEqual([
+      '+OK',
+      '+QUEUED',
+      [4],
+    ]);
+  });
+
+  it('a key watched twice keeps the revision it had first; UNWATCH forgets', async () => {
+    const { fake, client } = await open();
+    const other = await connect(fake);
+    await client.ask('WATCH', 'a');
+    await other.ask('SET', 'a', '1');
+    await client.ask('WATCH', 'a');
+    expect(await client.pipeline([['MULTI'], ['GET', 'a'], ['EXEC']])).toEqual([
+      '+OK',
+      '+QUEUED',
+      null,
+    ]);
+    await client.ask('WATCH', 'a');
+    await other.ask('SET', 'a', '2');
+    await client.ask('UNWATCH');
+    const [, , exec] = await client.pipeline([['MULTI'], ['GET', 'a'], ['EXEC']]);
+    expect(exec).toEqual(['2']);
+  });
+
+  it('takes no more than an EXEC could carry, until UNWATCH', async () => {
+    const { client } = await open();
+    const half = (name: string): string[] =>
+      Array.from({ length: 256 }, (_, i) => `${name}${i}`.padEnd(32_000, '-'));
+    expect(await client.ask('WATCH', ...half('a'))).toBe('+OK');
+    expect(await client.ask('WATCH', ...half('a'))).toBe('+OK');
+    expect(await client.ask('WATCH', ...half('b'))).toBe('+OK');
+    expect(await client.ask('WATCH', ...half('c'))).toMatch(/^-ERR the watched keys have over/);
+    expect(await client.ask('UNWATCH')).toBe('+OK');
+    expect(await client.ask('WATCH', ...half('c'))).toBe('+OK');
+  });
+
+  it('an EXEC with nothing to run still looks at what is watched', async () => {
+    const { fake, client } = await open();
+    const other = await connect(fake);
+    await client.ask('WATCH', 'a');
+    await other.ask('SET', 'a', '1');
+    expect(await client.pipeline([['MULTI'], ['EXEC']])).toEqual(['+OK', null]);
+  });
+});

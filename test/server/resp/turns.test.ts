@@ -1,0 +1,92 @@
+/** What a node answers by itself shares the event loop with everybody else. */
+import { afterEach, describe, expect, it } from 'vitest';
+import { systemClock } from '../../../src/common/clock.js';
+import type { MonoMs } from '../../../src/common/ids.js';
+import { Turns } from '../../../src/server/resp/turns.js';
+import { type Plain, plain, RespClient } from './support/resp-client.js';
+import { startSlowDoor } from './support/slow-door.js';
+
+const ends: (() => void | Promise<void>)[] = [];
+
+afterEach(async () => {
+  for (const end of ends.splice(0).reverse()) await end();
+});
+
+async function open(connections = 1) {
+  const slow = await startSlowDoor();
+  ends.push(() => slow.door.close(0));
+  const clients: RespClient[] = [];
+  for (let i = 0; i < connections; i++) {
+    const client = await RespClient.connect(slow.address);
+    ends.push(() => client.close());
+    clients.push(client);
+  }
+  return { ...slow, clients, client: clients[0] as RespClient };
+}
+
+const MANY = 50;
+
+describe('commands that a node answers by itself', () => {
+  it.each([
+    ['COMMAND', MANY],
+    ['INFO', MANY],
+    // refusals cost little, so many go into a turn
+    ['NOSUCH', 64 * MANY],
+  ])('%s, silent and many in one write, leaves others their turns', async (word, count) => {
+    const { client, turns } = await open();
+    client.send('CLIENT REPLY OFF\r\n');
+    const before = turns();
+    client.send(`${word}\r\n`.repeat(count));
+    client.send('CLIENT REPLY ON\r\n');
+    expect(plain(await client.next())).toBe('+OK');
+    expect(turns() - before).toBeGreaterThanOrEqual(MANY);
+  });
+
+  it('are answered in order, with requests to the shards between them', async () => {
+    const { client } = await open();
+    const commands: string[][] = [];
+    const expected: Plain[] = [];
+    for (let i = 0; i < MANY; i++) {
+      commands.push(['SELECT', `${i % 2}`], ['INCR', 'a'], ['ECHO', `${i}`], ['NOSUCH']);
+      expected.push('+OK', Math.floor(i / 2) + 1, `${i}`, expect.stringMatching(/^-ERR/) as never);
+    }
+    expect(await client.pipeline(commands)).toEqual(expected);
+  });
+
+  it('take turns when many connections have many', async () => {
+    const { clients } = await open(8);
+    const done: string[] = [];
+    const all = clients.map(async (client, i) => {
+      // the last has little to ask, and does not wait for all that the others want
+      const count = i === 7 ? 1 : MANY;
+      await client.pipeline(Array.from({ length: count }, () => ['PING']));
+      done.push(`${i}`);
+    });
+    await Promise.all(all);
+    expect(done[0]).toBe('7');
+  });
+
+  it('one that takes long at each step waits for its turn at each', async () => {
+    let now = 0;
+    const monotonic = (): MonoMs => {
+      now += 10;
+      return now as MonoMs;
+    };
+    const clock = { ...systemClock, monotonic };
+    const turns = new Turns(clock, (run) => systemClock.endOfTurn(run));
+    const order: string[] = [];
+    const walk = async (name: string): Promise<void> => {
+      for (let i = 0; i < 3; i++) await turns.share(() => void order.push(name));
+    };
+    await Promise.all([walk('a'), walk('b')]);
+    expect(order.join('')).toBe('ababab');
+  });
+
+  it('go no further once their client has gone', async () => {
+    const { clients } = await open(2);
+    const [gone, other] = clients as [RespClient, RespClient];
+    gone.send('PING\r\n'.repeat(10_000));
+    gone.close();
+    expect(await other.ask('PING')).toBe('+PONG');
+  });
+});

@@ -1,0 +1,158 @@
+/** Lease reads of leaders that are none any more: rows 22, 23 and 25 of docs/testing.md. */
+import { describe, expect, it, vi } from 'vitest';
+import { RkvError } from '../../../src/common/errors.js';
+import { type GroupId, groupId } from '../../../src/common/ids.js';
+import { bucketOf } from '../../../src/common/shard/slot.js';
+import type { Replica } from '../../../src/raftstore/replica/replica.js';
+import { askMerge, tellMeta } from '../merging.js';
+import { type Attempt, command, told } from './caller.js';
+import { BUSY_MACHINE_MS, eachDraw, type Scene, Stage } from './stage.js';
+
+vi.setConfig({ testTimeout: BUSY_MACHINE_MS });
+
+const SHARD = groupId(1);
+const OTHER = groupId(2);
+const ELECTION_MS = 2_000;
+
+const open = (scene: Scene = {}): Promise<Stage> =>
+  Stage.open({
+    ...scene,
+    options: { leaseReads: true, electionMs: ELECTION_MS, ...scene.options },
+  });
+
+const replicaOf = (stage: Stage, id: number, group = SHARD): Replica | undefined =>
+  stage.node(id).running?.host?.replicas.get(group);
+
+const leads = (stage: Stage, id: number): boolean => replicaOf(stage, id)?.view().role === 'leader';
+
+const leaseRead = (stage: Stage, id: number, key = 'k'): Attempt =>
+  stage.begin(command('get', key), stage.node(id), null, { kind: 'lease' });
+
+/** Nothing, or what was written last. */
+function mustBeNew({ answer }: Attempt, value: string): void {
+  if (answer !== null && !(answer instanceof RkvError)) expect(told(answer)).toBe(value);
+}
+
+describe('a lease', () => {
+  it('does not outlive a pause of the process that holds it', async () => {
+    const stage = await open();
+    await stage.lead(1);
+    await stage.set('k', 'one');
+    expect(await stage.answerTo(leaseRead(stage, 1))).toBe('one');
+    stage.cutOff(1);
+    const { process } = stage.node(1).running ?? {};
+    process?.pause();
+    await stage.until('another leads', () => leads(stage, 2) || leads(stage, 3));
+    await stage.set('k', 'two', [], stage.node(2));
+    const read = leaseRead(stage, 1);
+    process?.resume(true);
+    await stage.pass(100);
+    mustBeNew(read, 'two');
+    stage.joinAgain(1);
+    await stage.rest();
+  });
+
+  it('is kept by who promises it right after a pause, though its ticks come late', async () => {
+    const stage = await open();
+    await stage.lead(1);
+    await stage.set('k', 'one');
+    const [one, three] = [stage.node(1).id, stage.node(3).id];
+    stage.cluster.network.cut(one, three);
+    stage.cluster.network.cut(three, one);
+    const { process } = stage.node(2).running ?? {};
+    process?.pause();
+    await stage.pass(ELECTION_MS);
+    const holds = (): boolean => replicaOf(stage, 1)?.core.leaseHolds() === true;
+    expect(holds()).toBe(false);
+    process?.resume(true);
+    await stage.until('node 2 has promised anew', holds, 200);
+    stage.cutOff(1);
+    const candidate = stage.node(3).running;
+    candidate?.process.later(0, 'campaign', () => {
+      replicaOf(stage, 3)?.core.campaign();
+      candidate.host?.wake(SHARD);
+    });
+    await stage.until('another leads', () => leads(stage, 2) || leads(stage, 3));
+    await stage.set('k', 'two', [], stage.node(3));
+    const read = leaseRead(stage, 1);
+    await stage.pass(100);
+    mustBeNew(read, 'two');
+    stage.joinAgain(1);
+    await stage.rest();
+  });
+});
+
+/** In the upper half of all buckets: it changes its shard, and is counted up all the while. */
+const KEY = Array.from({ length: 20 }, (_, i) => `key ${i}`).find(
+  (key) => bucketOf(Buffer.from(key)) >= 128,
+) as string;
+
+const countOf = ({ answer }: Attempt): number =>
+  answer === null || answer instanceof RkvError ? 0 : Number(told(answer));
+
+const COUNTED_MS = 2_000;
+
+function handOver(stage: Stage, group: GroupId, from: number, to: number): void {
+  const { running } = stage.node(from);
+  const node = stage.node(to).id;
+  running?.process.later(0, 'transfer', () => running.host?.transfer(group, node));
+}
+
+/**
+ * Others count up while node 1, which hears nobody, is asked by lease: it never tells less than
+ * what anybody was told before it was asked.
+ */
+async function askOldLeader(stage: Stage): Promise<void> {
+  const writes: Attempt[] = [];
+  const reads: { readonly read: Attempt; readonly least: number }[] = [];
+  const most = (): number => Math.max(0, ...writes.map(countOf));
+  const until = stage.cluster.timeline.now + COUNTED_MS;
+  while (stage.cluster.timeline.now < until) {
+    reads.push({ read: leaseRead(stage, 1, KEY), least: most() });
+    writes.push(stage.begin(command('incr', KEY, '1'), stage.node(2)));
+    await stage.pass(10);
+  }
+  for (const { read, least } of reads) {
+    if (countOf(read) > 0) expect(countOf(read)).toBeGreaterThanOrEqual(least);
+  }
+  expect(most()).toBeGreaterThan(1);
+  stage.joinAgain(1);
+  await stage.rest();
+}
+
+describe('the old leader of a shard answers no lease read with what is over', () => {
+  it('when the shard becomes part of another, led elsewhere', async () => {
+    await eachDraw(2, async (draw) => {
+      const stage = await open({ draw, options: { shards: 2 } });
+      await stage.lead(2);
+      await stage.set(KEY, '1');
+      handOver(stage, OTHER, 2, 1);
+      await stage.until('node 1 leads the source', () => stage.leader(OTHER)?.id === 1);
+      askMerge(stage.cluster, SHARD, OTHER);
+      const isMerged = () => replicaOf(stage, 2)?.descriptor.range.last === 255;
+      await stage.until('they are merged where the target is led', isMerged);
+      // It has frozen the source, and not heard of more.
+      expect(replicaOf(stage, 1, OTHER)?.descriptor.pact.kind).toBe('frozen');
+      stage.cutOff(1);
+      await askOldLeader(stage);
+    });
+  });
+
+  it('when it was split off a moment ago, and is handed over', async () => {
+    await eachDraw(2, async (draw) => {
+      const stage = await open({ draw });
+      await stage.lead(1);
+      await stage.set(KEY, '1');
+      const plan = { kind: 'split', args: { shard: SHARD, at: 128, into: 2 } } as const;
+      tellMeta(stage.cluster, { op: 'start-job', request: 'split it', plan });
+      await stage.until('it is split, and has a lease', () => {
+        return replicaOf(stage, 1, OTHER)?.core.leaseHolds() === true;
+      });
+      // It speaks, and hears nobody: not who took over either.
+      const { network } = stage.cluster;
+      for (const id of [2, 3]) network.cut(stage.node(id).id, stage.node(1).id);
+      handOver(stage, OTHER, 1, 2);
+      await askOldLeader(stage);
+    });
+  });
+});

@@ -1,0 +1,206 @@
+/** A shard is split while nodes die, lag and come back: rows 61 to 65 and 74 of docs/testing.md. */
+import { expect, it } from 'vitest';
+import { type GroupId, groupId, nodeId } from '../../../src/common/ids.js';
+import { bucketOf } from '../../../src/common/shard/slot.js';
+import { orderSplit } from '../../../src/common/shard/split.js';
+import type { Replica } from '../../../src/raftstore/replica/replica.js';
+import { command } from './caller.js';
+import { BUSY_MACHINE_MS, eachDraw, type Scene, Stage } from './stage.js';
+
+const PARENT = groupId(1);
+const CHILD = groupId(2);
+const KEYS = Array.from({ length: 24 }, (_, i) => `key ${i}`);
+
+const replicaOf = (stage: Stage, node: number, group: GroupId): Replica | undefined =>
+  stage.node(node).running?.host?.replicas.get(group);
+
+/** Proposes the split where the parent is led. */
+function order(stage: Stage, at = 128): void {
+  const leader = stage.leader(PARENT);
+  const replica = leader?.running?.host?.replicas.get(PARENT);
+  if (leader == null || replica === undefined) throw new Error('nobody leads the parent');
+  const split = orderSplit(replica.descriptor, at, CHILD);
+  if (split === null) throw new Error('it cannot be split there');
+  const stamp = replica.machine?.clusterTime ?? (0 as never);
+  leader.running?.process.later(0, 'split', () =>
+    replica.queue({ kind: 'split', stamp, order: split }),
+  );
+}
+
+const isSplit = (stage: Stage, node: number): boolean =>
+  replicaOf(stage, node, PARENT)?.descriptor.range.last === 127;
+
+async function filled(scene: Scene = {}): Promise<Stage> {
+  const stage = await Stage.open(scene);
+  for (const key of KEYS) await stage.set(key, `of ${key}`);
+  return stage;
+}
+
+async function mustHaveAll(stage: Stage): Promise<void> {
+  for (const key of KEYS) expect(await stage.get(key)).toBe(`of ${key}`);
+  expect(await stage.ask(command('dbsize'))).toBe(String(KEYS.length));
+}
+
+it(
+  'both shards serve at once, and no key is lost',
+  async () => {
+    const stage = await filled();
+    order(stage);
+    await stage.until('the child is led', () => stage.leader(CHILD) !== null, 300);
+    await mustHaveAll(stage);
+    await stage.rest();
+    expect(replicaOf(stage, 1, CHILD)?.descriptor.range).toEqual({ first: 128, last: 255 });
+  },
+  BUSY_MACHINE_MS,
+);
+
+it(
+  'votes that are asked for while the child is born are given when it is',
+  async () => {
+    await eachDraw(20, async (draw) => {
+      const stage = await filled({ draw });
+      order(stage);
+      const leader = stage.leader(PARENT)?.id ?? 0;
+      await stage.until('it is split where it is led', () => isSplit(stage, leader));
+      // Some syncs and ways: no tick, heartbeat or election timeout has to pass.
+      await stage.until('the child is led', () => stage.leader(CHILD) !== null, 20);
+    });
+  },
+  BUSY_MACHINE_MS,
+);
+
+/** Node 4 has no replica: it asks the parent for all keys until the catalogue says otherwise. */
+async function asSoonAsSplit(): Promise<Stage> {
+  const stage = await filled({ nodes: 4, replicas: 3 });
+  await stage.lead(1);
+  order(stage);
+  await stage.until('it is split where it is led', () => isSplit(stage, 1));
+  return stage;
+}
+
+it(
+  'a node that has the old map neither reads nor writes keys where they were',
+  async () => {
+    const stage = await asSoonAsSplit();
+    const [read, written] = KEYS.filter((key) => bucketOf(Buffer.from(key)) >= 128);
+    const reading = stage.begin(command('get', read as string), stage.node(4));
+    await stage.set(written as string, 'new', [], stage.node(4));
+    expect(await stage.answerTo(reading)).toBe(`of ${read}`);
+    expect(await stage.get(written as string)).toBe('new');
+  },
+  BUSY_MACHINE_MS,
+);
+
+it(
+  'a node that has the old map counts the keys of both shards',
+  async () => {
+    const stage = await asSoonAsSplit();
+    const counting = stage.begin(command('dbsize'), stage.node(4));
+    expect(await stage.answerTo(counting)).toBe(String(KEYS.length));
+  },
+  BUSY_MACHINE_MS,
+);
+
+it(
+  'a node that has the old map flushes the keys of both shards',
+  async () => {
+    const stage = await asSoonAsSplit();
+    await stage.ask(command('flush'), stage.node(4), stage.stamp());
+    expect(await stage.ask(command('dbsize'))).toBe('0');
+  },
+  BUSY_MACHINE_MS,
+);
+
+it(
+  'a request that ran before the split is known after it',
+  async () => {
+    const stage = await filled();
+    const stamp = stage.stamp();
+    for (const key of ['a', 'b', 'c', 'd']) await stage.ask(command('incr', key, '1'));
+    const known = await stage.ask(command('incr', 'a', '1'), stage.node(1), stamp);
+    order(stage);
+    await stage.until('it is split', () => isSplit(stage, 1));
+    expect(await stage.ask(command('incr', 'a', '1'), stage.node(1), stamp)).toBe(known);
+  },
+  BUSY_MACHINE_MS,
+);
+
+it(
+  'a flush that ran before the split does not run again in the new shard',
+  async () => {
+    const stage = await filled();
+    const stamp = stage.stamp();
+    await stage.ask(command('flush'), stage.node(1), stamp);
+    order(stage);
+    await stage.until('it is split', () => isSplit(stage, 1));
+    for (const key of KEYS) await stage.ask(command('set', key, `of ${key}`));
+    await stage.ask(command('flush'), stage.node(1), stamp);
+    await mustHaveAll(stage);
+  },
+  BUSY_MACHINE_MS,
+);
+
+it(
+  'the power goes everywhere right behind it: the log splits the shard again',
+  async () => {
+    await eachDraw(6, async (draw) => {
+      const stage = await filled({ draw, options: { flushAgeMs: 1000 } });
+      order(stage);
+      await stage.until('it is split somewhere', () => [1, 2, 3].some((id) => isSplit(stage, id)));
+      if (draw % 2 === 0) {
+        await stage.until('the child is led', () => stage.leader(CHILD) !== null);
+        await stage.set('key 1', 'of key 1');
+      }
+      for (const id of [1, 2, 3]) stage.cutPower(id);
+      await stage.start(1, 2, 3);
+      await stage.until('the child is led again', () => stage.leader(CHILD) !== null);
+      await mustHaveAll(stage);
+      await stage.rest();
+    });
+  },
+  BUSY_MACHINE_MS,
+);
+
+it(
+  'who was cut off meets a child that has gone on without it',
+  async () => {
+    await eachDraw(4, async (draw) => {
+      const stage = await filled({ draw, options: { logBytesPerGroup: draw < 3 ? 1024 : 65_536 } });
+      const away = stage.leader(PARENT)?.id === 3 ? 2 : 3;
+      stage.cutOff(away);
+      order(stage);
+      await stage.until('the child is led', () => stage.leader(CHILD) !== null);
+      for (const key of KEYS) await stage.set(key, `of ${key}`, [], stage.leader(PARENT) as never);
+      stage.joinAgain(away);
+      await stage.until('it is split there, too', () => isSplit(stage, away));
+      await mustHaveAll(stage);
+      await stage.rest();
+    });
+  },
+  BUSY_MACHINE_MS,
+);
+
+it(
+  'a node whose power fails before it has written the split applies what came before it once more',
+  async () => {
+    const stage = await filled({ nodes: 4, replicas: 3, options: { flushAgeMs: 10_000 } });
+    await stage.pass(11_000);
+    await stage.lead(1);
+    const [gone, ...others] = KEYS.filter((key) => bucketOf(Buffer.from(key)) >= 128);
+    await stage.ask(command('del', gone as string), stage.node(1), stage.stamp(stage.node(1)));
+    order(stage);
+    await stage.until('the child is led', () => stage.leader(CHILD) !== null);
+    const elsewhere = [1, 2, 4].map((node) => ({ node: nodeId(node), role: 'voter' as const }));
+    stage.cluster.wishes.set(CHILD, elsewhere);
+    await stage.until('the child has left', () => replicaOf(stage, 3, CHILD) === undefined);
+    await stage.pass(100);
+    stage.cutPower(3);
+    await stage.start(3);
+    // Some of these indexes take a digest on every replica.
+    const [key] = KEYS.filter((one) => bucketOf(Buffer.from(one)) < 128);
+    for (let i = 0; i < 32; i++) await stage.set(key as string, `of ${key}`);
+    await stage.rest();
+    for (const one of others) expect(await stage.get(one)).toBe(`of ${one}`);
+  },
+  BUSY_MACHINE_MS,
+);

@@ -1,0 +1,28 @@
+import { cp, mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll } from 'vitest';
+import { openLevelStore } from '../../../../src/storage/engine/level-store.js';
+import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
+import { orderedStoreConformance } from './ordered-store.js';
+
+let dir = '';
+let opened = 0;
+beforeAll(async () => {
+  dir = await mkdtemp(join(tmpdir(), 'rkv-store-'));
+});
+afterAll(() => rm(dir, { recursive: true, force: true }));
+
+orderedStoreConformance('memory', openMemoryStore);
+orderedStoreConformance(
+  'LevelDB',
+  () => openLevelStore(join(dir, String(++opened))),
+  async (store) => {
+    // At worst the power takes LevelDB's own logs whole.
+    const after = join(dir, `${opened} after`);
+    const filter = (path: string): boolean => !path.endsWith('.log');
+    await cp(join(dir, String(opened)), after, { recursive: true, filter });
+    await store.close();
+    return openLevelStore(after);
+  },
+);

@@ -1,0 +1,148 @@
+import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import {
+  StoreFailed,
+  StoreOpenFailed,
+  storeErrorCode,
+} from '../../../src/storage/engine/errors.js';
+import { openLevelStore } from '../../../src/storage/engine/level-store.js';
+import type { StoreBatch } from '../../../src/storage/engine/ordered-store.js';
+import { createReadSlots } from '../../../src/storage/engine/read-slots.js';
+
+describe('LevelDB store', () => {
+  let dir = '';
+  beforeEach(async () => {
+    dir = await mkdtemp(join(tmpdir(), 'rkv-level-'));
+  });
+  afterEach(() => rm(dir, { recursive: true, force: true }));
+
+  it('keeps what was written over a restart', async () => {
+    const first = await openLevelStore(join(dir, 'db'));
+    const batch = first.batch();
+    batch.put(Buffer.from('k'), Buffer.from('v'));
+    await batch.write();
+    await first.close();
+    const second = await openLevelStore(join(dir, 'db'));
+    expect(second.getSync(Buffer.from('k'))).toEqual(Buffer.from('v'));
+    await second.close();
+  });
+
+  it('tells what deleted rows still take, until their range is compacted', async () => {
+    const store = await openLevelStore(dir);
+    const all = { gte: Buffer.from('a'), lt: Buffer.from('z') };
+    const write = async (change: (batch: StoreBatch) => void) => {
+      const batch = store.batch();
+      change(batch);
+      await batch.write();
+      await store.settle();
+    };
+    await write((batch) => batch.put(Buffer.from('k'), Buffer.alloc(1_000_000, 1)));
+    await write((batch) => batch.del(Buffer.from('k')));
+    expect(await store.size(all)).toBeGreaterThan(1_000_000);
+    expect(await store.size({ ...all, lt: Buffer.from('b') })).toBe(0);
+    await store.compact(all);
+    expect(await store.size(all)).toBe(0);
+    await store.close();
+  });
+
+  it('says LEVEL_LOCKED when another opener holds the directory', async () => {
+    const holder = await openLevelStore(dir);
+    const error = await openLevelStore(dir).catch((thrown: unknown) => thrown);
+    expect(error).toBeInstanceOf(StoreOpenFailed);
+    expect((error as StoreOpenFailed).code).toBe('LEVEL_LOCKED');
+    await holder.close();
+  });
+
+  it('does not open over a broken CURRENT, and says where', async () => {
+    await (await openLevelStore(dir)).close();
+    expect(await readdir(dir)).toContain('CURRENT');
+    await writeFile(join(dir, 'CURRENT'), 'rubbish');
+    const error = await openLevelStore(dir).catch((thrown: unknown) => thrown);
+    expect(error).toBeInstanceOf(StoreOpenFailed);
+    expect((error as StoreOpenFailed).code).toBe('LEVEL_CORRUPTION');
+    expect((error as StoreOpenFailed).message).toContain(dir);
+  });
+
+  it.each(['ldb', 'log'])(
+    'does not say settled when it could make no new .%s file',
+    async (kind) => {
+      const store = await openLevelStore(dir);
+      const batch = store.batch();
+      batch.put(Buffer.from('k'), Buffer.from('v'));
+      await batch.write({ sync: false });
+      const log = (await readdir(dir)).find((name) => name.endsWith('.log')) as string;
+      // Names that LevelDB takes next.
+      for (let i = 1; i < 9; i++) {
+        const number = Number.parseInt(log, 10) + i;
+        await mkdir(join(dir, `${String(number).padStart(6, '0')}.${kind}`));
+      }
+      await expect(store.settle()).rejects.toThrow(
+        kind === 'ldb' ? 'Is a directory' : 'was not written into a table',
+      );
+      expect(await readdir(dir)).toContain(log);
+      await store.close();
+    },
+  );
+
+  it('settles beside writers', async () => {
+    const store = await openLevelStore(dir);
+    let stopped = false;
+    const write = async (writer: number): Promise<void> => {
+      for (let i = 0; !stopped; i++) {
+        const batch = store.batch();
+        batch.put(Buffer.from(`${writer}:${i % 100}`), Buffer.alloc(20_000, i));
+        await batch.write({ sync: i % 2 === 0 });
+      }
+    };
+    const writers = Promise.all([1, 2, 3].map(write));
+    for (let i = 0; i < 40; i++) await store.settle();
+    stopped = true;
+    await writers;
+    await store.close();
+  });
+
+  it('tells a full disk from other failures by its code', () => {
+    const full = Object.assign(new Error('IO error: /x/1.log: No space left on device'), {
+      code: 'LEVEL_IO_ERROR',
+    });
+    expect(new StoreFailed('write', full).code).toBe('ENOSPC');
+    const wrapped = Object.assign(new Error('not open', { cause: full }), {
+      code: 'LEVEL_DATABASE_NOT_OPEN',
+    });
+    expect(storeErrorCode(wrapped)).toBe('ENOSPC');
+    expect(storeErrorCode(new Error('odd'))).toBe('UNKNOWN');
+  });
+});
+
+describe('read slots', () => {
+  it('lets no more than its number run, in order, also after a failure', async () => {
+    const slots = createReadSlots(2);
+    let running = 0;
+    let most = 0;
+    const order: number[] = [];
+    const gates: (() => void)[] = [];
+    const read = (n: number) =>
+      slots.run(async () => {
+        most = Math.max(most, ++running);
+        await new Promise<void>((resolve) => gates.push(resolve));
+        running--;
+        order.push(n);
+        if (n === 1) throw new Error('broken');
+      });
+    const all = Promise.allSettled([0, 1, 2, 3].map(read));
+    while (order.length < 4) {
+      gates.shift()?.();
+      await Promise.resolve();
+    }
+    expect((await all).map((result) => result.status)).toEqual([
+      'fulfilled',
+      'rejected',
+      'fulfilled',
+      'fulfilled',
+    ]);
+    expect(most).toBe(2);
+    expect(order).toEqual([0, 1, 2, 3]);
+  });
+});

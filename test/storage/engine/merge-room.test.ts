@@ -1,0 +1,29 @@
+import { mkdtemp, readdir, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, expect, it } from 'vitest';
+import { openLevelStore } from '../../../src/storage/engine/level-store.js';
+
+const MIB = 1024 * 1024;
+
+let dir = '';
+afterEach(() => rm(dir, { recursive: true, force: true }));
+
+it.each([
+  ['small tables where there is no room to merge large ones', 60 * MIB, 4],
+  ['few large ones elsewhere', 1000 * MIB, 1],
+])('makes %s', async (_, free, tables) => {
+  dir = await mkdtemp(join(tmpdir(), 'rkv-merge-room-'));
+  const store = await openLevelStore(dir, { freeBytes: async () => free });
+  for (const round of [1, 2]) {
+    const batch = store.batch();
+    for (let i = 0; i < 50; i++) batch.put(Buffer.from(`k${i}`), Buffer.alloc(100_000, round));
+    await batch.write();
+    await store.settle();
+    await store.compact({ gte: Buffer.from('k'), lt: Buffer.from('l') });
+  }
+  const names = (await readdir(dir)).filter((name) => name.endsWith('.ldb'));
+  if (tables === 1) expect(names.length).toBe(1);
+  else expect(names.length).toBeGreaterThanOrEqual(tables);
+  await store.close();
+});

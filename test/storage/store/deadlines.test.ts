@@ -1,0 +1,135 @@
+import { describe, expect, it } from 'vitest';
+import type { EpochMs } from '../../../src/common/ids.js';
+import { createPrng } from '../../../src/common/prng.js';
+import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
+import type {
+  StoreIterator,
+  StoreRange,
+  StoreSnapshot,
+} from '../../../src/storage/engine/ordered-store.js';
+import { del, GROUP, openShard, openState, put } from './helpers.js';
+
+const at = (ms: number): EpochMs => ms as EpochMs;
+
+describe('deadlines', () => {
+  it('finds what is due in order, from overlay and store, and knows when to ask next', async () => {
+    const { state, shard, store } = await openShard();
+    expect(shard.nextDeadline()).toBeNull();
+    await put(shard, 'stored', 'v', 100);
+    await put(shard, 'moved', 'v', 50);
+    await put(shard, 'gone', 'v', 10);
+    await put(shard, 'later', 'v', 900);
+    await state.flush();
+    await put(shard, 'moved', 'v', 300);
+    await put(shard, 'persisted', 'v', 20);
+    await put(shard, 'persisted', 'v');
+    await del(shard, 'gone');
+    await put(shard, 'fresh', 'v', 200);
+    const names = async (until: number, count = 10) =>
+      (await shard.due(at(until), count)).map(({ place, deadline }) => `${place.key}@${deadline}`);
+    expect(shard.nextDeadline()).toBe(10);
+    expect(await names(500)).toEqual(['stored@100', 'fresh@200', 'moved@300']);
+    expect(await names(500, 2)).toEqual(['stored@100', 'fresh@200']);
+    expect(shard.nextDeadline()).toBe(100);
+    await state.flush();
+    expect(await names(500)).toEqual(['stored@100', 'fresh@200', 'moved@300']);
+    for (const key of ['stored', 'fresh', 'moved']) await del(shard, key);
+    expect(await names(500)).toEqual([]);
+    expect(shard.nextDeadline()).toBe(900);
+    await state.close();
+    const again = await openState({ store });
+    expect(again.state.shard(GROUP).nextDeadline()).toBe(900);
+    await again.state.close();
+  });
+
+  it('does not miss a deadline that is set while it searches', async () => {
+    const { state, shard } = await openShard();
+    await put(shard, 'a', 'v', 100);
+    await state.flush();
+    const search = shard.due(at(100), 10);
+    await put(shard, 'a', 'v', 90);
+    await search;
+    expect(shard.nextDeadline()).toBeLessThanOrEqual(90);
+    const found = await shard.due(at(100), 10);
+    expect(found.map(({ deadline }) => deadline)).toEqual([90]);
+    await state.close();
+  });
+
+  it('takes no more from one bucket than asked for, and comes back for the rest', async () => {
+    const { state, shard } = await openShard();
+    for (let i = 0; i < 200; i++) await put(shard, `{tag}${i}`, 'v', 1000 - i);
+    await state.flush();
+    const first = await shard.due(at(1000), 70);
+    expect(first.length).toBe(70);
+    expect(first[0]?.deadline).toBe(801);
+    for (const { place } of first) await del(shard, place.key);
+    const second = await shard.due(at(1000), 200);
+    expect(second.map(({ deadline }) => deadline)).toEqual(
+      Array.from({ length: 130 }, (_, i) => 871 + i),
+    );
+    await state.close();
+  });
+
+  it('reads little more than it was asked for, however much is due', async () => {
+    const base = await openMemoryStore();
+    let rows = 0;
+    const snapshot = (): StoreSnapshot => {
+      const view = base.snapshot();
+      const iterate = (range: StoreRange): StoreIterator => {
+        const iterator = view.iterate(range);
+        const next = async (count: number) => {
+          const pairs = await iterator.next(count);
+          rows += pairs.length;
+          return pairs;
+        };
+        return { next, seek: (key) => iterator.seek(key), close: () => iterator.close() };
+      };
+      return { ...view, iterate };
+    };
+    const { state, shard } = await openShard({ store: { ...base, snapshot } });
+    for (let i = 0; i < 1200; i++) await put(shard, `{${i % 20}}${i}`, 'v', 1000 + i);
+    await state.flush();
+    for (let from = 0; from < 1200; from += 300) {
+      rows = 0;
+      const found = await shard.due(at(9999), 300);
+      expect(found.map(({ deadline }) => deadline - 1000 - from)).toEqual([...Array(300).keys()]);
+      expect(rows).toBeLessThan(20 * 128 + 1);
+      for (const { place } of found) await del(shard, place.key);
+    }
+    await state.close();
+  });
+
+  it('finds each in the end, whatever changed while it searched', async () => {
+    for (let seed = 1; seed <= 8; seed++) {
+      const random = createPrng(seed);
+      const { state, shard } = await openShard({ syncReadBudgetMs: random.below(2) });
+      const model = new Map<string, number>();
+      const running: Promise<unknown>[] = [];
+      for (let step = 0; step < 150; step++) {
+        const key = `{${random.below(3)}}${random.below(12)}`;
+        const deadline = 1 + random.below(100);
+        const kind = random.below(8);
+        if (kind < 3) {
+          await put(shard, key, 'v', deadline);
+          model.set(key, deadline);
+        } else if (kind === 3) {
+          await del(shard, key);
+          model.delete(key);
+        } else if (kind === 4) running.push(state.flush());
+        else if (kind === 5) shard.endRun();
+        else running.push(shard.due(at(deadline), 1 + random.below(5)));
+      }
+      await Promise.all(running);
+      const found = new Map<string, number>();
+      for (let next = shard.nextDeadline(); next !== null; next = shard.nextDeadline()) {
+        for (const { place, deadline } of await shard.due(next, 3)) {
+          found.set(place.key, deadline);
+          await del(shard, place.key);
+        }
+        if (random.below(3) === 0) await state.flush();
+      }
+      expect(new Map([...found].sort())).toEqual(new Map([...model].sort()));
+      await state.close();
+    }
+  });
+});

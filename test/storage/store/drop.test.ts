@@ -1,0 +1,71 @@
+/** A replica that goes while a flush writes it: the store is an exact prefix at every batch. */
+import { describe, expect, it } from 'vitest';
+import { groupId, replicaId } from '../../../src/common/ids.js';
+import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
+import { descriptorOf, GROUP, gated, get, mortal, openShard, openState, put } from './helpers.js';
+
+describe('a replica dropped during a flush', () => {
+  it('is written whole or not at all, and others are flushed with it', async () => {
+    const base = await openMemoryStore();
+    const { store, open } = gated(base);
+    const life = mortal(store);
+    const { state, shard } = await openShard({ store: life.store });
+    const second = groupId(2);
+    const other = state.create(descriptorOf(state.allocateSpace(), { shard: second }));
+    for (let i = 0; i < 200; i++) {
+      await put(shard, `k${i}`, 'first');
+      await put(other, `k${i}`, 'second');
+    }
+    const flush = state.flush();
+    await new Promise((resolve) => setImmediate(resolve));
+    state.drop(GROUP);
+    open();
+    await flush;
+    await state.flush();
+    await life.kill();
+    const again = await openState({ store: base });
+    expect(again.state.damage).toBeNull();
+    for (const group of again.state.descriptors.keys()) {
+      expect((await again.state.scrub(group, { bytesPerSecond: 1e9 })).wrong).toBeNull();
+    }
+    expect(await get(again.state.shard(second), 'k7')).toBe('second');
+    await again.state.close();
+  });
+
+  it('leaves the rows of a newer one of its group alone', async () => {
+    const from = await openShard();
+    await put(from.shard, 'k', 'new');
+    const snapshot = await from.state.snapshot(GROUP);
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of snapshot.chunks) chunks.push(Buffer.from(chunk));
+    const { state, shard, store } = await openShard();
+    const other = state.create(descriptorOf(state.allocateSpace(), { shard: groupId(2) }));
+    await put(shard, 'k', 'old');
+    await state.flush();
+    const encoded = state.encodeDescriptor(snapshot.descriptor);
+    const incoming = state.receive(GROUP, replicaId(9), encoded);
+    for (const chunk of chunks) await incoming.chunk(chunk);
+    const descriptor = await incoming.finish(snapshot.summary());
+    // The flush that the drop waits for lets the snapshot's batch go first.
+    await put(other, 'k', 'other');
+    state.drop(GROUP);
+    await state.install(GROUP, descriptor);
+    await state.close();
+    const again = await openState({ store });
+    expect(again.state.damage).toBeNull();
+    expect(again.state.descriptors.get(GROUP)?.replica).toBe(9);
+    expect(await get(again.state.shard(GROUP), 'k')).toBe('new');
+    await again.state.close();
+    await snapshot.close();
+    await from.state.close();
+  });
+
+  it('refuses a new replica in spaces that another one has', async () => {
+    const { state, shard } = await openShard();
+    const { pieces } = shard.descriptor;
+    const child = descriptorOf(pieces[0]!.space, { shard: groupId(2) });
+    expect(() => state.create(child)).toThrow(/spaces of its own/);
+    expect(() => state.create(descriptorOf(state.allocateSpace()))).toThrow(/second replica/);
+    await state.close();
+  });
+});

@@ -1,0 +1,48 @@
+/** What the keys of a range have in common, held against every key of a small alphabet. */
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { isCut, MOST_CUTS, sharedParts } from '../../../src/storage/store/key-parts.js';
+
+const ALPHABET = ['\0', '/', ':', ';', 'a'];
+const every = (length: number): string[] =>
+  length === 0 ? [''] : ['', ...ALPHABET.flatMap((a) => every(length - 1).map((b) => a + b))];
+const KEYS = [...new Set(every(4))].map((name) => Buffer.from(name, 'latin1'));
+
+const partsOf = (from: string, to: string | null): string | null => {
+  const end = to === null ? null : Buffer.from(to, 'latin1');
+  const parts = sharedParts(Buffer.from(from, 'latin1'), end);
+  return parts === null ? null : Buffer.from(parts).toString('latin1');
+};
+
+describe('the parts that all keys of a range begin with', () => {
+  it('are those of its prefix, whatever page of it is asked for', () => {
+    expect(partsOf('user:42:', 'user:42;')).toBe('user:42:');
+    expect(partsOf('user:42:name\0', 'user:42;')).toBe('user:42:');
+    expect(partsOf('user:4', 'user:5')).toBe('user:');
+    expect(partsOf('/registry/pods/', '/registry/pods0')).toBe('/registry/pods/');
+    expect(partsOf('{42}a', '{42}b')).toBe('{42}');
+    expect(partsOf('user', 'uses')).toBeNull();
+    expect(partsOf('user:', null)).toBeNull();
+  });
+
+  it('are at most so many as the filter knows', () => {
+    expect(partsOf('a:b:c:d:e:f', 'a:b:c:d:e:g')).toBe('a:b:c:d:');
+  });
+
+  it('are begun by every key of any range', () => {
+    const any = fc.constantFrom(...KEYS);
+    fc.assert(
+      fc.property(any, any, (one, other) => {
+        const [from = one, to = other] = [one, other].sort(Buffer.compare);
+        fc.pre(Buffer.compare(from, to) < 0);
+        const parts = sharedParts(from, to);
+        if (parts === null) return;
+        expect(isCut(parts.at(-1) as number)).toBe(true);
+        expect(parts.filter(isCut).length).toBeLessThanOrEqual(MOST_CUTS);
+        const inside = KEYS.filter((key) => from.compare(key) <= 0 && key.compare(to) < 0);
+        expect(inside.every((key) => key.subarray(0, parts.length).equals(parts))).toBe(true);
+      }),
+      { numRuns: 2000 },
+    );
+  });
+});

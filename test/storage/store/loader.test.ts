@@ -1,0 +1,170 @@
+/** How much a load brings into memory at once. */
+import { describe, expect, it } from 'vitest';
+import { systemClock } from '../../../src/common/clock.js';
+import type { Epoch, EpochMs, LogIndex, Term } from '../../../src/common/ids.js';
+import { createMachine } from '../../../src/kv/machine.js';
+import type { Want } from '../../../src/kv/types.js';
+import { encodeEntry } from '../../../src/rpc/codec/entry/codec.js';
+import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
+import { command, session } from '../../kv/driver.js';
+import { change } from './collection-helpers.js';
+import { descriptorOf, openShard, openState, placeOf, put } from './helpers.js';
+
+const NOW = 1_000_000 as EpochMs;
+const SIZE = 1000;
+const LARGE = Buffer.alloc(SIZE, 'x');
+const names = Array.from({ length: 20 }, (_, i) => `k${i}`);
+const wantsOf = (keys: readonly string[], need: Want['need']): Want[] =>
+  keys.map((key) => ({ ...placeOf(key), need }));
+
+/** A store whose reads are counted: how many rows each was for. */
+async function counting() {
+  const store = await openMemoryStore();
+  const slices: number[] = [];
+  const getMany = (keys: readonly Uint8Array[]) => {
+    slices.push(keys.length);
+    return store.getMany(keys);
+  };
+  return { store: { ...store, getMany }, slices };
+}
+
+describe('a load', () => {
+  it('brings values as far as there is room, and headers of all', async () => {
+    for (const syncReadBudgetMs of [0, 1000]) {
+      const { state, shard } = await openShard({ syncReadBudgetMs });
+      for (const name of names) await put(shard, name, Buffer.alloc(SIZE, name));
+      await state.flush();
+      for (let i = 0; i < 4; i++) shard.endRun();
+      await shard.load(wantsOf(names, 'head'), 5 * SIZE);
+      const places = names.map((name) => placeOf(name));
+      expect(places.filter((place) => shard.head(place) !== undefined)).toHaveLength(5);
+      for (const place of places) {
+        expect(shard.header(place)?.size).toBe(SIZE);
+        expect(shard.readValue(place)?.value).toEqual(Buffer.alloc(SIZE, place.key));
+      }
+      expect(shard.readValue(placeOf('another'))).toBeUndefined();
+      await state.close();
+    }
+  });
+
+  it('brings of elements what has room, and of the others enough to delete them', async () => {
+    for (const syncReadBudgetMs of [0, 1000]) {
+      const { state, shard } = await openShard({ syncReadBudgetMs });
+      const rows = names.map((name) => [name, name.repeat(SIZE).slice(0, SIZE)] as const);
+      await change(shard, 'h', Object.fromEntries(rows));
+      await state.flush();
+      for (let i = 0; i < 4; i++) shard.endRun();
+      const place = placeOf('h');
+      const want: Want = { ...place, need: 'head', elements: names };
+      await shard.load([want], 5 * SIZE + 100);
+      const generation = shard.header(place)?.generation as number;
+      const there = () => names.filter((name) => shard.element(place, generation, name));
+      expect(there()).toHaveLength(5);
+      for (const [name, value] of rows) {
+        const start = Buffer.from(shard.element(place, generation, name, 'start') ?? []);
+        expect(value.startsWith(start.toString()) && start.length >= 16).toBe(true);
+      }
+      const last = rows.at(-1) as (typeof rows)[number];
+      expect(`${shard.readElement(place, generation, last[0])}`).toBe(last[1]);
+      await shard.load([want]);
+      expect(there()).toEqual(names);
+      await state.close();
+    }
+  });
+
+  it('of very many keys lets others have their turn, though all are in memory', async () => {
+    let turns = 0;
+    const endOfTurn = (run: () => void): void => {
+      turns++;
+      systemClock.endOfTurn(run);
+    };
+    const { state, shard } = await openShard({ clock: { ...systemClock, endOfTurn } });
+    const wants = wantsOf(
+      Array.from({ length: 10_000 }, (_, i) => `k${i}`),
+      'head',
+    );
+    await shard.load(wants);
+    turns = 0;
+    expect(shard.load(wants.slice(0, 4_000))).toBeUndefined();
+    expect(turns).toBe(0);
+    await shard.load(wants);
+    expect(turns).toBeGreaterThanOrEqual(10);
+    await state.close();
+  });
+
+  it('reads few rows at once where they are large', async () => {
+    for (const [size, expected] of [
+      [10, [16, 64, 20]],
+      [1_100_000, [16, 2, 2]],
+    ] as const) {
+      const { store, slices } = await counting();
+      const { state, shard } = await openShard({ store, syncReadBudgetMs: 0, headerCacheBytes: 0 });
+      const keys = Array.from({ length: size === 10 ? 100 : 20 }, (_, i) => `k${i}`);
+      const value = Buffer.alloc(size);
+      for (const key of keys) await put(shard, key, value);
+      await state.flush();
+      for (let i = 0; i < 4; i++) shard.endRun();
+      slices.length = 0;
+      await shard.load(wantsOf(keys, 'header'));
+      expect(slices).toEqual(expected);
+      await state.close();
+    }
+  });
+
+  it('asks the store for no key that is new, also when it has to wait for others', async () => {
+    const { store, slices } = await counting();
+    const { state, shard } = await openShard({ store, syncReadBudgetMs: 0 });
+    await put(shard, 'old', LARGE);
+    await state.flush();
+    for (let i = 0; i < 4; i++) shard.endRun();
+    slices.length = 0;
+    const keys = ['old', ...Array.from({ length: 3000 }, (_, i) => `new${i}`)];
+    await shard.load(wantsOf(keys, 'head'));
+    expect(slices.reduce((sum, rows) => sum + rows, 0)).toBeLessThan(10);
+    expect(keys.every((key) => shard.head(placeOf(key)) !== undefined)).toBe(true);
+    await state.close();
+  });
+});
+
+it('an entry comes to the same whatever was read ahead for it', async () => {
+  const results = [];
+  for (const room of [0, 3 * SIZE, Infinity]) {
+    const { state } = await openState();
+    const applied = { index: 0 as LogIndex, term: 0 as Term };
+    const shard = state.create(descriptorOf(state.allocateSpace(), { applied }));
+    const load = shard.load.bind(shard);
+    shard.load = (wants) => load(wants, room);
+    const machine = await createMachine({ state: shard });
+    const replies = [];
+    let sequence = 0;
+    for (const [name, ...args] of [
+      ['set', LARGE],
+      ['expire', 'PXAT', NOW + 5],
+      ['append', 'more'],
+      ['getdel'],
+      ['hset', 'f', LARGE, 'g', LARGE, 'h', LARGE, 'i', LARGE],
+      ['hgetex', 'PXAT', NOW + 5, 'g', 'h'],
+      ['hset', 'f', 'small', 'g', 'small'],
+      ['hincrby', 'i', 1],
+      ['hdel', 'f', 'h', 'none'],
+      ['hgetdel', 'i'],
+    ] as const) {
+      const commands = names.map((key) => ({
+        command: command(name, key, ...args),
+        stamp: { session: session('s'), sequence: ++sequence, mark: 1, firstAttempt: NOW },
+        rangeEpoch: 1 as Epoch,
+      }));
+      const bytes = encodeEntry({ kind: 'commands', stamp: NOW, commands });
+      const index = (shard.descriptor.applied.index + 1) as LogIndex;
+      const entry = { index, term: 1 as Term, kind: 'normal' as const, bytes };
+      await machine.prefetch(entry);
+      replies.push(machine.apply(entry).outcomes, shard.digest());
+      await state.flush();
+      for (let i = 0; i < 4; i++) shard.endRun();
+    }
+    results.push(replies);
+    await state.close();
+  }
+  expect(results[0]).toEqual(results[2]);
+  expect(results[1]).toEqual(results[2]);
+});

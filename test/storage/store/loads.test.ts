@@ -1,0 +1,378 @@
+/**
+ * Loads that wait for the store while the node goes on: nothing older than what was applied is ever
+ * taken for the truth, and what has come is kept, so that a long load ends on a busy node.
+ */
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { type GroupId, groupId, type Revision, revision } from '../../../src/common/ids.js';
+import { orderSplit, planSplit } from '../../../src/common/shard/split.js';
+import type { ShardState, Want } from '../../../src/kv/types.js';
+import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
+import type { OrderedStore, StoreIterator } from '../../../src/storage/engine/ordered-store.js';
+import { Freshness } from '../../../src/storage/store/freshness.js';
+import { applied, COLLECTION, change } from './collection-helpers.js';
+import { descriptorOf, GROUP, newHead, openState, placeOf, put } from './helpers.js';
+
+const turn = () => new Promise((next) => setImmediate(next));
+
+/** What was found when it was asked for comes when `wait`, which begins then, has ended too. */
+function slow(inner: OrderedStore, wait: () => Promise<void>): OrderedStore {
+  const late = async <T>(answer: Promise<T>): Promise<T> => {
+    const [found] = await Promise.all([answer, wait()]);
+    return found;
+  };
+  const delayed = (iterator: StoreIterator): StoreIterator =>
+    Object.assign(Object.create(iterator), {
+      next: (count: number) => late(iterator.next(count)),
+      close: () => iterator.close(),
+    });
+  return {
+    ...inner,
+    getMany: (keys) => late(inner.getMany(keys)),
+    iterate: (range) => delayed(inner.iterate(range)),
+    snapshot() {
+      const view = inner.snapshot();
+      return {
+        getMany: (keys) => view.getMany(keys),
+        close: () => view.close(),
+        iterate: (range) => delayed(view.iterate(range)),
+      };
+    },
+  };
+}
+
+const STRINGS = ['a', 'b'];
+const HASHES = ['c', 'd', 'e'];
+const KEYS = [...STRINGS, ...HASHES];
+const FIELDS = ['f', 'g', 'h'];
+/** With these in front the fields are read in two slices. */
+const ABSENT = Array.from({ length: 998 }, (_, i) => `absent${i}`);
+const CUT = [...KEYS].map((key) => placeOf(key).bucket).sort((a, b) => a - b)[2] as number;
+
+type Fields = Readonly<Record<string, string>>;
+
+const step = fc.oneof(
+  {
+    weight: 6,
+    arbitrary: fc.record({
+      kind: fc.constant('write' as const),
+      key: fc.constantFrom(...KEYS),
+      fields: fc.subarray(FIELDS, { minLength: 1 }),
+      gone: fc.boolean(),
+    }),
+  },
+  {
+    weight: 2,
+    arbitrary: fc.record({ kind: fc.constant('delete' as const), key: fc.constantFrom(...KEYS) }),
+  },
+  {
+    weight: 6,
+    arbitrary: fc.record({
+      kind: fc.constant('load' as const),
+      of: fc.constantFrom('heads', 'fields', 'fields', 'many fields', 'whole', 'whole'),
+      /** How long nothing else begins. */
+      turns: fc.constantFrom(0, 0, 10),
+    }),
+  },
+  { weight: 4, arbitrary: fc.record({ kind: fc.constantFrom('flush', 'settle') }) },
+  { weight: 1, arbitrary: fc.record({ kind: fc.constantFrom('wipe', 'split', 'merge') }) },
+);
+type Step = typeof step extends fc.Arbitrary<infer T> ? T : never;
+
+class World {
+  readonly node: Awaited<ReturnType<typeof openState>>['state'];
+  /** What was applied. A string has its value under no name. */
+  readonly model = new Map<string, Fields>();
+  readonly loads: Promise<void>[] = [];
+  checked = 0;
+  /** Apply is quick, so that much happens while others wait. */
+  hurries = false;
+  private writes = 0;
+  private children = 1;
+
+  constructor(node: World['node']) {
+    this.node = node;
+  }
+
+  static async open(waits: readonly number[]): Promise<World> {
+    let reads = 0;
+    let world: World | null = null;
+    const wait = async (): Promise<void> => {
+      if (world?.hurries) return;
+      for (let left = waits[reads++ % waits.length] as number; left > 0; left--) await turn();
+    };
+    const store = slow(await openMemoryStore(), wait);
+    const { state } = await openState({ store, syncReadBudgetMs: 0, headerCacheBytes: 4_000 });
+    state.create(descriptorOf(state.allocateSpace()));
+    world = new World(state);
+    return world;
+  }
+
+  get shards(): ShardState[] {
+    return [...this.node.descriptors.keys()].map((group) => this.node.shard(group));
+  }
+
+  async run(one: Step): Promise<void> {
+    switch (one.kind) {
+      case 'write':
+        return this.write(one.key, one.fields, one.gone);
+      case 'delete':
+        return this.write(one.key, null);
+      case 'load':
+        for (const shard of this.shards) this.loads.push(this.load(shard, one.of));
+        for (let left = one.turns; left > 0; left--) await turn();
+        return;
+      case 'flush':
+        void this.node.flush();
+        return turn().then(() => undefined);
+      case 'settle':
+        return this.settle();
+      case 'wipe':
+        for (const shard of this.shards.slice(0, 1)) this.wipe(shard);
+        return;
+      case 'split':
+        return this.split();
+      case 'merge':
+        return this.merge();
+    }
+  }
+
+  /** All is on the disk, and no run keeps it in memory. */
+  private async settle(): Promise<void> {
+    await this.node.flush();
+    for (let i = 0; i < 3; i++) {
+      for (const shard of this.shards) shard.endRun();
+      await turn();
+    }
+  }
+
+  private ownerOf(key: string): ShardState {
+    const { bucket } = placeOf(key);
+    const owns = ({ descriptor: { range } }: ShardState) =>
+      range.first <= bucket && bucket <= range.last;
+    return this.shards.find(owns) as ShardState;
+  }
+
+  /** `names` null: the key goes; `gone`: these fields do. Apply, too, loads what it changes. */
+  private async write(key: string, names: readonly string[] | null, gone = false): Promise<void> {
+    const place = placeOf(key);
+    const shard = this.ownerOf(key);
+    const isHash = HASHES.includes(key);
+    this.hurries = true;
+    await shard.load([{ ...place, need: 'header', elements: isHash ? (names ?? []) : [] }]);
+    this.hurries = false;
+    // No promise from here on: whoever looks sees both, or neither.
+    const next = (shard.descriptor.revision + 1) as Revision;
+    const old = shard.header(place) ?? null;
+    const value = `${++this.writes}`;
+    if (names === null) {
+      shard.deleteHead(place, next);
+      this.model.delete(key);
+    } else if (!isHash) {
+      shard.putHead(place, newHead(value, next));
+      this.model.set(key, { '': value });
+    } else {
+      const generation = old?.generation ?? next;
+      const fields: Record<string, string> = { ...this.model.get(key), '': value };
+      for (const name of names) {
+        if (!gone) shard.putElement(place, generation, name, Buffer.from(value));
+        else if (old !== null) shard.deleteElement(place, generation, name);
+        if (gone) delete fields[name];
+        else fields[name] = value;
+      }
+      shard.putHead(place, { ...newHead(value, next), type: COLLECTION, generation });
+      this.model.set(key, fields);
+    }
+    applied(shard, next);
+  }
+
+  private wipe(shard: ShardState): void {
+    const next = shard.descriptor.revision + 1;
+    shard.wipe(0, next as Revision);
+    applied(shard, next);
+    for (const key of KEYS) if (this.ownerOf(key) === shard) this.model.delete(key);
+  }
+
+  private async load(shard: ShardState, of: string): Promise<void> {
+    const wants = KEYS.filter((key) => this.ownerOf(key) === shard).map((key): Want => {
+      const want = { ...placeOf(key), need: 'head' as const };
+      if (of === 'heads' || STRINGS.includes(key)) return want;
+      if (of === 'whole') return { ...want, whole: true };
+      return { ...want, elements: of === 'fields' ? FIELDS : [...ABSENT, ...FIELDS] };
+    });
+    try {
+      await shard.load(wants);
+    } catch (error) {
+      // Taken over by another shard meanwhile.
+      expect(error).toMatchObject({ code: 'NOT_READY' });
+      return;
+    }
+    for (const want of wants) this.compare(shard, want);
+  }
+
+  private compare(shard: ShardState, want: Want): void {
+    // Its bucket may have left, or have come back without it.
+    if (this.ownerOf(want.key) !== shard) return;
+    const head = shard.head(want);
+    const applied = this.model.get(want.key);
+    expect(head && Buffer.from(head.value).toString()).toBe(applied?.[''] ?? null);
+    this.checked++;
+    if (!head || head.generation === 0) return;
+    for (const name of want.whole || want.elements ? FIELDS : []) {
+      const value = shard.element(want, head.generation, name);
+      expect(value && Buffer.from(value).toString()).toBe(applied?.[name] ?? null);
+    }
+  }
+
+  private split(): void {
+    if (this.shards.length > 1) return;
+    const parent = this.node.shard(GROUP);
+    const child = groupId(++this.children);
+    const order = orderSplit(parent.descriptor, CUT, child);
+    const plan = order && planSplit(parent.descriptor, order);
+    if (!plan) throw new Error('no such split');
+    this.node.expect(child);
+    const { clusterTime, sessionHorizon, revision: last } = parent.descriptor;
+    parent.split(plan.parent, { ...plan.child, clusterTime, sessionHorizon, revision: last });
+  }
+
+  private merge(): void {
+    const [target, source] = this.shards.map(({ descriptor }) => descriptor);
+    if (target === undefined || source === undefined) return;
+    this.node.shard(GROUP).merge(source.shard as GroupId, {
+      range: { first: 0, last: 255 },
+      pieces: [...target.pieces, ...source.pieces],
+      revision: revision(Math.max(target.revision, source.revision)),
+    });
+  }
+}
+
+describe('a load that waits for the store', () => {
+  it('never brings an older row than was applied, whatever happens meanwhile', async () => {
+    const waits = fc.array(fc.constantFrom(0, 0, 0, 1, 50), { minLength: 1, maxLength: 9 });
+    let checked = 0;
+    await fc.assert(
+      fc.asyncProperty(fc.array(step, { maxLength: 40 }), waits, async (steps, turns) => {
+        const world = await World.open(turns);
+        for (const key of KEYS) await world.run({ kind: 'write', key, fields: ['f'], gone: false });
+        await world.run({ kind: 'settle' });
+        for (const one of steps) await world.run(one);
+        await Promise.all(world.loads);
+        await world.node.flush();
+        for (const group of world.node.descriptors.keys()) {
+          expect((await world.node.scrub(group, { bytesPerSecond: 1e9 })).wrong).toBeNull();
+        }
+        await world.node.close();
+        checked += world.checked;
+      }),
+      { numRuns: 200 },
+    );
+    expect(checked).toBeGreaterThan(1_000);
+  });
+
+  it.each([{ elements: ['g'] }, { whole: true }])(
+    'does not undo what was written beside it and has left memory again: %o',
+    async (wanted) => {
+      let answer = (): void => undefined;
+      let held: Promise<void> | null = null;
+      const store = slow(await openMemoryStore(), async () => {
+        const mine = held;
+        held = null;
+        await mine;
+      });
+      const { state } = await openState({ store, syncReadBudgetMs: 0 });
+      const shard = state.create(descriptorOf(state.allocateSpace()));
+      await change(shard, 'c', { f: 'old' });
+      await state.flush();
+      for (let i = 0; i < 4; i++) shard.endRun();
+      const place = placeOf('c');
+      await shard.load([{ ...place, need: 'header' }]);
+      held = new Promise((resolve) => {
+        answer = resolve;
+      });
+      const waiting = shard.load([{ ...place, need: 'header', ...wanted }]);
+      // All of it is known now: that g is absent needs no row in memory, nor any pin.
+      await shard.load([{ ...place, need: 'header', whole: true }]);
+      await change(shard, 'c', { g: 'new' });
+      await state.flush();
+      answer();
+      await waiting;
+      const { generation } = shard.header(place) as NonNullable<ReturnType<typeof shard.header>>;
+      expect(Buffer.from(shard.element(place, generation, 'g') ?? []).toString()).toBe('new');
+      await state.close();
+    },
+  );
+});
+
+describe('freshness', () => {
+  it('goes with the rows that change hands while they are flushed', () => {
+    const [parent, child] = [new Freshness(), new Freshness()];
+    parent.onSealed(7);
+    child.takeOver(parent);
+    const { mark } = child;
+    child.onWritten(6);
+    expect(child.isFresh(mark)).toBe(true);
+    child.onWritten(7);
+    expect(child.isFresh(mark)).toBe(false);
+  });
+});
+
+describe('a long load', () => {
+  const NAMES = Array.from({ length: 3_000 }, (_, i) => `n${i}`);
+  const want = (key: string): Want => ({ ...placeOf(key), need: 'head' });
+  const wants = {
+    keys: NAMES.map(want),
+    fields: [{ ...want('hash'), elements: NAMES }],
+    whole: [{ ...want('hash'), whole: true }],
+  };
+
+  /** A node of two shards, cold; `meanwhile` happens during every read of the store. */
+  async function busy(meanwhile: (mine: ShardState, other: ShardState) => void) {
+    let reads = 0;
+    let during = async (): Promise<void> => undefined;
+    const store = slow(await openMemoryStore(), async () => {
+      if (++reads > 50) throw new Error('the load does not end');
+      await during();
+    });
+    const { state } = await openState({ store, syncReadBudgetMs: 0, headerCacheBytes: 0 });
+    const mine = state.create(descriptorOf(state.allocateSpace()));
+    const space = state.allocateSpace();
+    const other = state.create(descriptorOf(space, { shard: groupId(2) }));
+    for (const name of NAMES) await put(mine, name, name);
+    await change(mine, 'hash', Object.fromEntries(NAMES.map((name) => [name, name])));
+    await state.flush();
+    for (let i = 0; i < 4; i++) mine.endRun();
+    during = async () => {
+      meanwhile(mine, other);
+      await state.flush();
+    };
+    reads = 0;
+    return { state, mine, reads: () => reads };
+  }
+
+  it.each(['keys', 'fields', 'whole'] as const)(
+    'of %s ends while others are flushed',
+    async (what) => {
+      const { state, mine, reads } = await busy((_, other) => other.update({}));
+      await mine.load(wants[what]);
+      expect(reads()).toBeLessThan(10);
+      await state.close();
+    },
+  );
+
+  it.each(['keys', 'fields', 'whole'] as const)(
+    'of %s keeps what has come over flushes and runs',
+    async (what) => {
+      let times = 0;
+      const { state, mine, reads } = await busy((own) => {
+        for (let i = 0; i < 3; i++) own.endRun();
+        if (times++ % 2 === 0) own.update({});
+      });
+      await mine.load(wants[what]);
+      expect(reads()).toBeLessThan(15);
+      for (let i = 0; i < 20; i++) mine.endRun();
+      expect(state.stats().rowsInMemory).toBe(0);
+      await state.close();
+    },
+  );
+});

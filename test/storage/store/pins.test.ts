@@ -1,0 +1,28 @@
+/** Rows that leave memory when no run has asked for them any more. */
+import { expect, it } from 'vitest';
+import { systemClock } from '../../../src/common/clock.js';
+import { openShard, placeOf } from './helpers.js';
+
+it('lets the rows of one large run go over many turns', async () => {
+  const turns: (() => void)[] = [];
+  const clock = { ...systemClock, endOfTurn: (run: () => void) => void turns.push(run) };
+  const { state, shard } = await openShard({ clock, headerCacheBytes: 0 });
+  const wants = Array.from({ length: 900 }, (_, i) => ({
+    ...placeOf(`k${i}`),
+    need: 'head' as const,
+  }));
+  for (let part = 0; part < 100; part++) {
+    await shard.load(wants.map((want) => ({ ...want, database: part })));
+  }
+  const left = () => state.stats().rowsInMemory;
+  expect(left()).toBe(90_000);
+  for (let i = 0; i < 2; i++) shard.endRun();
+  expect(left()).toBeGreaterThan(85_000);
+  for (let turn = 1; left() > 0; turn++) {
+    const before = left();
+    expect(turn).toBeLessThan(100);
+    for (const run of turns.splice(0)) run();
+    expect(before - left()).toBeLessThan(4_000);
+  }
+  await state.close();
+});

@@ -1,0 +1,225 @@
+/**
+ * What the store holds after the power went, over a model of LevelDB that loses what was not
+ * synced, also from before what was (docs/simulation.md).
+ */
+import { expect, it } from 'vitest';
+import { must } from '../../../src/common/assert.js';
+import type { RkvError } from '../../../src/common/errors.js';
+import { groupId, replicaId } from '../../../src/common/ids.js';
+import { createPrng } from '../../../src/common/prng.js';
+import type { Descriptor } from '../../../src/common/shard/descriptor.js';
+import type { NodeState, ShardState } from '../../../src/kv/types.js';
+import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
+import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
+import { TABLE_CODES } from '../../../src/storage/store/keys.js';
+import { createModelDisk, type ModelDisk } from '../../sim/model-store/model-disk.js';
+import { change, read, rowsOf, until } from './collection-helpers.js';
+import {
+  del,
+  descriptorOf,
+  GROUP,
+  openShard,
+  openState,
+  put,
+  rowsBySpace,
+  scanAll,
+} from './helpers.js';
+
+async function sender(values = 8) {
+  const opened = await openShard();
+  for (let i = 0; i < values; i++) await put(opened.shard, `k${i}`, Buffer.alloc(400_000, i));
+  return opened;
+}
+
+it.each([1, 8])(
+  '%i values received whole before a power cut are whole after it',
+  async (values) => {
+    const from = await sender(values);
+    const rows = await scanAll(from.shard);
+    for (let seed = 1; seed <= 4; seed++) {
+      const disk = createModelDisk(createPrng(seed), (run) => setImmediate(run), {
+        batchesPerLog: 2,
+      });
+      const to = await openState({ store: disk.open() });
+      const snapshot = await from.state.snapshot(GROUP);
+      const encoded = from.state.encodeDescriptor(snapshot.descriptor);
+      const incoming = to.state.receive(GROUP, replicaId(2), encoded);
+      for await (const chunk of snapshot.chunks) await incoming.chunk(Buffer.from(chunk));
+      const descriptor = await incoming.finish(snapshot.summary());
+      await snapshot.close();
+      disk.cutPower();
+      const again = await openState({ store: disk.open() });
+      expect(again.state.damage, `seed ${seed}`).toBeNull();
+      const shard = await again.state.install(GROUP, descriptor);
+      expect(shard.digest()).toBe(from.shard.digest());
+      expect((await scanAll(shard)).length).toBe(rows.length);
+      const scrubbed = await again.state.scrub(GROUP, { bytesPerSecond: 1e9 });
+      expect(scrubbed.wrong, `seed ${seed}`).toBeNull();
+      await again.state.close();
+    }
+    await from.state.close();
+  },
+);
+
+/** How a node that receives a snapshot can end, and what may be found then. */
+const ENDS = [
+  {
+    end: 'a power cut',
+    run: (disk: ModelDisk) => disk.cutPower(),
+    outcomes: ['nothing', 'whole'],
+  },
+  {
+    end: "a crash, with a record of LevelDB's log rotten",
+    run: (disk: ModelDisk) => {
+      disk.crashProcess();
+      disk.loseRecord();
+    },
+    outcomes: ['damage', 'nothing', 'whole'],
+  },
+];
+
+it.each(ENDS)(
+  'a snapshot is whole or nothing after $end, and the next one comes whole',
+  async (row) => {
+    const from = await sender();
+    const snapshot = await from.state.snapshot(GROUP);
+    const encoded = from.state.encodeDescriptor(snapshot.descriptor);
+    const chunks: Buffer[] = [];
+    for await (const chunk of snapshot.chunks) chunks.push(Buffer.from(chunk));
+    /** All of it, or so many chunks. */
+    const receive = async (state: NodeState, until = chunks.length + 1) => {
+      const incoming = state.receive(GROUP, replicaId(2), encoded);
+      for (const chunk of chunks.slice(0, until)) await incoming.chunk(chunk);
+      return until > chunks.length ? incoming.finish(snapshot.summary()) : null;
+    };
+    const outcomes = new Set<string>();
+    for (let seed = 0; seed < 40; seed++) {
+      const later = (run: () => void): void => void setImmediate(run);
+      const disk = createModelDisk(createPrng(seed), later, { batchesPerLog: 2 });
+      const before = await openState({ store: disk.open() });
+      const descriptor = await receive(before.state, 1 + (seed % (chunks.length + 1)));
+      before.state.create(descriptorOf(before.state.allocateSpace(), { shard: groupId(2) }));
+      await before.state.flush();
+      row.run(disk);
+      const { state, store } = await openState({ store: disk.open() });
+      if (state.damage !== null) {
+        outcomes.add('damage');
+        continue;
+      }
+      const used = Math.max(0, ...(await rowsBySpace(store)).keys());
+      expect(state.allocateSpace()).toBeGreaterThan(used);
+      const found = descriptor && (await installed(state, descriptor));
+      outcomes.add(found === null ? 'nothing' : 'whole');
+      const shard = found ?? (await installed(state, must(await receive(state), 'a snapshot')));
+      expect(shard?.digest(), `seed ${seed}`).toBe(from.shard.digest());
+      await state.sweep();
+      expect((await rowsBySpace(store)).size, `seed ${seed}`).toBe(1);
+      expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).wrong).toBeNull();
+      await state.close();
+    }
+    expect([...outcomes].sort()).toEqual(row.outcomes);
+    await snapshot.close();
+    await from.state.close();
+  },
+);
+
+/** Null when the store says that the snapshot is not whole. */
+const installed = (state: NodeState, descriptor: Descriptor): Promise<ShardState | null> =>
+  state.install(GROUP, descriptor).catch((error: RkvError) => {
+    expect(error.code).toBe('CORRUPT');
+    return null;
+  });
+
+/** The process dies when so many batches are written: the next never completes. */
+function dyingAfter(
+  store: OrderedStore,
+  batches: number,
+): { store: OrderedStore; dead: Promise<void> } {
+  let left = batches;
+  let die = (): void => undefined;
+  const dead = new Promise<void>((resolve) => {
+    die = resolve;
+  });
+  const batchOf: OrderedStore['batch'] = () => {
+    const batch = store.batch();
+    return {
+      put: (key, value) => batch.put(key, value),
+      del: (key) => batch.del(key),
+      get length() {
+        return batch.length;
+      },
+      write() {
+        if (left-- > 0) return batch.write();
+        die();
+        return new Promise<void>(() => undefined);
+      },
+      abandon: () => batch.abandon(),
+    };
+  };
+  return { store: { ...store, batch: batchOf }, dead };
+}
+
+it('rows and applied index are of one moment, whichever batch was the last', async () => {
+  for (let batches = 2; batches <= 8; batches++) {
+    const whole = await openMemoryStore();
+    const { store, dead } = dyingAfter(whole, batches);
+    const { state, shard } = await openShard({ store });
+    const born = shard.descriptor.applied.index;
+    let over = false;
+    const end = dead.then(() => {
+      over = true;
+    });
+    for (let i = 1; !over; i++) {
+      await put(shard, `k${i}`, 'v');
+      if (i % 3 === 0) await Promise.race([state.flush(), end]);
+    }
+    const again = await openState({ store: whole });
+    const found = again.state.shard(GROUP);
+    const { index } = found.descriptor.applied;
+    expect((await scanAll(found)).length, `after ${batches} batches`).toBe(index - born);
+    await again.state.close();
+  }
+});
+
+it('collections are whole or gone after a power cut, and what went is cleaned up', async () => {
+  for (let seed = 1; seed <= 12; seed++) {
+    const random = createPrng(seed);
+    const disk = createModelDisk(createPrng(seed), (run) => setImmediate(run), {
+      batchesPerLog: 2,
+    });
+    const { state, shard } = await openShard({ store: disk.open() });
+    type Model = Record<string, Record<string, string>>;
+    let model: Model = {};
+    const history = new Map<number, Model>();
+    for (let step = 0; step < 60; step++) {
+      const key = `h${random.below(3)}`;
+      if (random.below(4) === 0) {
+        await del(shard, key);
+        const { [key]: _, ...rest } = model;
+        model = rest;
+      } else {
+        const fields: Record<string, string> = {};
+        for (let i = 0; i < 20; i++) fields[`f${random.below(100)}`] = `${step}`;
+        await change(shard, key, fields);
+        model = { ...model, [key]: { ...model[key], ...fields } };
+      }
+      history.set(shard.descriptor.applied.index, model);
+      if (random.below(5) === 0) void state.flush().catch(() => undefined);
+      if (random.below(3) === 0) await new Promise((resolve) => setImmediate(resolve));
+    }
+    disk.cutPower();
+    const { state: again, store } = await openState({ store: disk.open() });
+    expect(again.damage, `seed ${seed}`).toBeNull();
+    if (!again.descriptors.has(GROUP)) continue;
+    const found = again.shard(GROUP);
+    const expected = history.get(found.descriptor.applied.index) ?? {};
+    for (const key of ['h0', 'h1', 'h2']) {
+      expect(await read(found, key), `seed ${seed}`).toEqual(expected[key] ?? null);
+    }
+    expect((await again.scrub(GROUP, { bytesPerSecond: 1e9 })).wrong).toBeNull();
+    await until(async () => (await rowsOf(store, TABLE_CODES.b)) === 0);
+    const alive = Object.values(expected).reduce((n, of) => n + Object.keys(of).length, 0);
+    expect(await rowsOf(store, TABLE_CODES.c), `seed ${seed}`).toBe(alive);
+    await again.close();
+  }
+});

@@ -1,0 +1,199 @@
+/** Disk space of what was deleted comes back: who asks the store to compact, and when. */
+import { setImmediate as endOfTurn } from 'node:timers/promises';
+import { describe, expect, it } from 'vitest';
+import { revision, spaceId } from '../../../src/common/ids.js';
+import type { ShardState } from '../../../src/kv/types.js';
+import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
+import type { StoreRange } from '../../../src/storage/engine/ordered-store.js';
+import { Counts } from '../../../src/storage/store/counts.js';
+import { bucketOfKey, spaceOfKey } from '../../../src/storage/store/keys.js';
+import { OpenViews } from '../../../src/storage/store/open-views.js';
+import { wholeSpace } from '../../../src/storage/store/pieces.js';
+import { Reclaimer } from '../../../src/storage/store/reclaimer.js';
+import type { ShardRows } from '../../../src/storage/store/shard-rows.js';
+import { del, descriptorOf, GROUP, openShard, put } from './helpers.js';
+
+const MIB = 1024 * 1024;
+const VALUE = 'x'.repeat(MIB);
+
+/** A store, and what it was asked to compact. */
+async function watched() {
+  const base = await openMemoryStore();
+  const compacted: StoreRange[] = [];
+  const tidied: number[] = [];
+  const store = {
+    ...base,
+    compact: async (range: StoreRange) => {
+      // Asked for nothing a store only deletes the files that it has replaced.
+      if (Buffer.compare(range.gte, range.lt) === 0) tidied.push(compacted.length);
+      else compacted.push(range);
+    },
+  };
+  return { store, compacted, tidied };
+}
+
+/** A shard with so many keys of 1 MiB in its store, and what the store was asked to compact. */
+async function filled(keys: number) {
+  const { store, ...asked } = await watched();
+  const opened = await openShard({ store });
+  for (let i = 0; i < keys; i++) await put(opened.shard, `k${i}`, VALUE);
+  await opened.state.flush();
+  return { ...opened, ...asked };
+}
+
+async function remove(shard: ShardState, from: number, to: number): Promise<void> {
+  for (let i = from; i < to; i++) await del(shard, `k${i}`);
+}
+
+/** Every bucket once, in order, in slices. */
+function expectWhole(compacted: readonly StoreRange[], shard: ShardState): void {
+  const { space } = shard.descriptor.pieces[0] ?? expect.fail('a piece');
+  let next = 0;
+  for (const { gte, lt } of compacted) {
+    expect([spaceOfKey(Buffer.from(gte)), bucketOfKey(Buffer.from(gte))]).toEqual([space, next]);
+    next = bucketOfKey(Buffer.from(lt));
+  }
+  expect(next).toBe(256);
+}
+
+describe('a store that has lost much', () => {
+  it('is compacted once half of a shard is deleted, and not again for the same', async () => {
+    const { state, shard, compacted } = await filled(40);
+    await remove(shard, 0, 15);
+    await state.flush();
+    expect(compacted).toEqual([]);
+    await remove(shard, 15, 21);
+    await state.flush();
+    await expect.poll(() => compacted.length).toBeGreaterThan(0);
+    expectWhole(compacted, shard);
+    compacted.length = 0;
+    await put(shard, 'new', 'value');
+    await state.flush();
+    expect(compacted).toEqual([]);
+    await state.close();
+  });
+
+  it('is compacted for less while the disk is nearly full', async () => {
+    const { state, shard, compacted } = await filled(60);
+    await remove(shard, 0, 20);
+    await state.flush();
+    expect(compacted).toEqual([]);
+    state.setSpaceLow(true);
+    await expect.poll(() => compacted.length).toBeGreaterThan(0);
+    expectWhole(compacted, shard);
+    await state.close();
+  });
+
+  it('is compacted once nobody reads what was deleted', async () => {
+    const { state, shard, compacted } = await filled(20);
+    const reader = await state.snapshot(GROUP);
+    await remove(shard, 0, 20);
+    await state.flush();
+    expect(compacted).toEqual([]);
+    await reader.close();
+    await expect.poll(() => compacted.length).toBeGreaterThan(0);
+    expectWhole(compacted, shard);
+    await state.close();
+  });
+
+  it('is compacted when the deletes are in it, however early somebody looks', async () => {
+    const { state, shard, store, compacted } = await filled(20);
+    const reader = await state.snapshot(GROUP);
+    await remove(shard, 0, 20);
+    await reader.close();
+    await expect.poll(() => compacted.length).toBeGreaterThan(0);
+    const rows = await store.iterate({ gte: compacted[0]!.gte, lt: compacted.at(-1)!.lt }).next(9);
+    expect(rows).toEqual([]);
+    expectWhole(compacted, shard);
+    await state.close();
+  });
+
+  it('is compacted when nobody reads it as it was before the deletes were in it', async () => {
+    const { store, compacted } = await watched();
+    let write = (): void => undefined;
+    const written = new Promise<void>((resolve) => {
+      write = resolve;
+    });
+    const views = new OpenViews(store, () => reclaimer.look());
+    const reclaimer = new Reclaimer({
+      views: () => views,
+      shards: () => [],
+      burying: () => false,
+      flush: () => written,
+      stopped: () => false,
+      inBackground: (work) => void work(),
+    });
+    reclaimer.compact([wholeSpace(spaceId(1))], 20 * MIB);
+    const reader = views.store.snapshot();
+    write();
+    await endOfTurn();
+    expect(compacted).toEqual([]);
+    await reader.close();
+    await expect.poll(() => compacted.length).toBe(1);
+  });
+
+  it('is compacted for many small keys: who iterates walks over each that was deleted', async () => {
+    const { store, compacted } = await watched();
+    const counted = new Counts();
+    const shard = { counted, descriptor: descriptorOf(spaceId(1)) } as ShardRows;
+    const views = new OpenViews(store, () => undefined);
+    const reclaimer = new Reclaimer({
+      views: () => views,
+      shards: () => [shard],
+      burying: () => false,
+      flush: async () => undefined,
+      stopped: () => false,
+      inBackground: (work) => void work(),
+    });
+    Object.assign(counted.at(0, 0), { keys: 400_000, bytes: 4 * MIB });
+    reclaimer.look();
+    Object.assign(counted.at(0, 0), { keys: 0, bytes: 0 });
+    reclaimer.look();
+    await expect.poll(() => compacted.length).toBe(1);
+  });
+
+  it('is compacted behind a flush of all keys, when their rows are gone', async () => {
+    const { state, shard, store, compacted } = await filled(20);
+    const at = revision(shard.descriptor.revision + 1);
+    shard.wipe(null, at);
+    shard.update({ revision: at });
+    await expect.poll(() => compacted.length).toBeGreaterThan(0);
+    const rows = await store.iterate({ gte: compacted[0]!.gte, lt: compacted.at(-1)!.lt }).next(9);
+    expect(rows).toEqual([]);
+    expectWhole(compacted, shard);
+    await state.close();
+  });
+
+  it('is tidied again when those are gone who read it meanwhile', async () => {
+    const { state, shard, compacted, tidied } = await filled(20);
+    await remove(shard, 0, 20);
+    await state.flush();
+    await expect.poll(() => tidied.length).toBe(1);
+    expectWhole(compacted, shard);
+    const reader = await state.snapshot(GROUP);
+    state.setSpaceLow(true);
+    await state.flush();
+    expect(tidied.length).toBe(1);
+    await reader.close();
+    await expect.poll(() => tidied.length).toBe(2);
+    await state.close();
+  });
+
+  it('is compacted behind a replica that has left, in slices', async () => {
+    const { state, shard, compacted } = await filled(130);
+    state.drop(GROUP);
+    await expect.poll(() => compacted.length).toBeGreaterThan(1);
+    await state.close();
+    expect(compacted.length).toBeLessThan(5);
+    expectWhole(compacted, shard);
+  });
+
+  it('is left alone for little', async () => {
+    const { state, shard, compacted } = await filled(10);
+    await remove(shard, 0, 10);
+    await state.flush();
+    state.drop(GROUP);
+    await state.close();
+    expect(compacted).toEqual([]);
+  });
+});

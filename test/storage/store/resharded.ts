@@ -1,0 +1,247 @@
+/**
+ * Shards of one node that split and merge, each with a log of its own. What was not durable when
+ * the process died is applied again from the logs, in an order that the shards could have had.
+ */
+import { type GroupId, groupId, type LogIndex, type Term } from '../../../src/common/ids.js';
+import {
+  isDue,
+  orderPact,
+  orderTakeover,
+  type PactOrder,
+} from '../../../src/common/shard/merge.js';
+import { orderSplit } from '../../../src/common/shard/split.js';
+import { createMachine, type ShardMachine } from '../../../src/kv/machine.js';
+import { SESSION_LIMITS, type SessionLimits } from '../../../src/kv/sessions/sessions.js';
+import type { AppliedEntry } from '../../../src/kv/types.js';
+import { encodeEntry } from '../../../src/rpc/codec/entry/codec.js';
+import type { EntryPayload } from '../../../src/rpc/codec/entry/types.js';
+import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
+import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
+import { KEYS } from '../../kv/arbitraries.js';
+import { descriptorOf, mortal, openState, placeOf } from './helpers.js';
+
+export const FEW_SESSIONS = { maxRecords: 9, maxBytes: 1_500, maxSessions: 3 };
+const BORN_AT = 10;
+/** Small: a node is opened often. */
+const CACHE = 64 * 1024;
+
+export type Logs = Map<GroupId, EntryPayload[]>;
+
+/** A store whose next writes take so many turns of the event loop. */
+function lagging(store: OrderedStore, turns: () => number): OrderedStore {
+  const write = async (batch: ReturnType<OrderedStore['batch']>): Promise<void> => {
+    for (let left = turns(); left > 0; left--) await new Promise((next) => setImmediate(next));
+    await batch.write();
+  };
+  const batchOf = (): ReturnType<OrderedStore['batch']> => {
+    const batch = store.batch();
+    return {
+      put: (key, value) => batch.put(key, value),
+      del: (key) => batch.del(key),
+      get length() {
+        return batch.length;
+      },
+      write: () => write(batch),
+      abandon: () => batch.abandon(),
+    };
+  };
+  return { ...store, batch: batchOf };
+}
+
+/** The node that writes the logs has no second life and no flush: what others are held against. */
+export class ReshardedNode {
+  readonly machines = new Map<GroupId, ShardMachine>();
+  readonly logs: Logs;
+  readonly limits: SessionLimits;
+  node: Awaited<ReturnType<typeof openState>>['state'];
+  /** Turns that a write of the store takes. */
+  lag = 0;
+  private readonly store: OrderedStore;
+  private life: ReturnType<typeof mortal>;
+
+  private constructor(
+    logs: Logs,
+    limits: SessionLimits,
+    store: OrderedStore,
+    life: ReturnType<typeof mortal>,
+    node: ReshardedNode['node'],
+  ) {
+    this.logs = logs;
+    this.limits = limits;
+    this.store = store;
+    this.life = life;
+    this.node = node;
+  }
+
+  /** `borders`: first buckets of the shards but for the first one. */
+  static async open(
+    logs: Logs,
+    borders: readonly number[],
+    limits: SessionLimits,
+  ): Promise<ReshardedNode> {
+    let all: ReshardedNode | null = null;
+    const disk = await openMemoryStore();
+    const store = lagging(disk, () => all?.lag ?? 0);
+    const life = mortal(store);
+    const { state } = await openState({ store: life.store, headerCacheBytes: CACHE });
+    for (const [i, first] of [0, ...borders].entries()) {
+      const range = { first, last: (borders[i] ?? 256) - 1 };
+      state.create(descriptorOf(state.allocateSpace(), { shard: groupId(i + 1), range }));
+    }
+    await state.flush();
+    all = new ReshardedNode(logs, limits, store, life, state);
+    await all.openMachines();
+    return all;
+  }
+
+  machine(group: GroupId): ShardMachine {
+    const machine = this.machines.get(group);
+    if (machine === undefined) throw new Error(`no shard ${group}`);
+    return machine;
+  }
+
+  /** In the order of their buckets. */
+  get groups(): GroupId[] {
+    const firstOf = (group: GroupId) => this.machine(group).state.descriptor.range.first;
+    return [...this.machines.keys()].sort((a, b) => firstOf(a) - firstOf(b));
+  }
+
+  /** Applies the next entry of a shard's log. */
+  async next(group: GroupId): Promise<AppliedEntry> {
+    const machine = this.machine(group);
+    const { index } = machine.state.descriptor.applied;
+    const payload = this.logs.get(group)?.[index - BORN_AT] as EntryPayload;
+    if (payload.kind === 'split') this.node.expect(payload.order.child);
+    const entry = {
+      index: (index + 1) as LogIndex,
+      term: 5 as Term,
+      kind: 'normal' as const,
+      bytes: encodeEntry(payload),
+    };
+    await machine.prefetch(entry);
+    const applied = machine.apply(entry);
+    if (applied.merge !== undefined) this.machines.delete(applied.merge.order.source);
+    const { split } = applied;
+    if (split?.machine) this.machines.set(split.child.shard, split.machine as ShardMachine);
+    return applied;
+  }
+
+  /** The process dies, with whatever it was writing, and another one starts. */
+  async restart(): Promise<void> {
+    await this.life.kill();
+    this.life = mortal(this.store);
+    this.node = (await openState({ store: this.life.store, headerCacheBytes: CACHE })).state;
+    if (this.node.damage !== null) throw new Error(this.node.damage);
+    this.machines.clear();
+    await this.openMachines();
+    while (await this.replaySome());
+  }
+
+  facts(): unknown {
+    return this.groups.map((group) => {
+      const { state, sessions } = this.machine(group);
+      return {
+        digest: state.digest(),
+        descriptor: { ...state.descriptor, pieces: null },
+        sessions: sessions.counts,
+        expiring: state.expiring(0),
+        removed: KEYS.map((key) => state.removedAt(placeOf(key))),
+      };
+    });
+  }
+
+  private async openMachines(): Promise<void> {
+    for (const group of this.node.descriptors.keys()) {
+      if (this.machines.has(group)) continue;
+      const machine = await createMachine({
+        state: this.node.shard(group),
+        sessions: this.limits,
+        partner: (other) => this.machines.get(other),
+      });
+      this.machines.set(group, machine);
+    }
+  }
+
+  /** What each log has that can be applied now; false: nothing. */
+  private async replaySome(): Promise<boolean> {
+    let some = false;
+    for (const group of [...this.machines.keys()]) {
+      while (this.mayApplyNext(group)) {
+        await this.next(group);
+        some = true;
+      }
+    }
+    return some;
+  }
+
+  private mayApplyNext(group: GroupId): boolean {
+    const descriptor = this.machines.get(group)?.state.descriptor;
+    if (descriptor === undefined) return false;
+    const next = this.logs.get(group)?.[descriptor.applied.index - BORN_AT];
+    if (next?.kind !== 'takeover' || !isDue(descriptor, next.order)) return next !== undefined;
+    const { pact } = this.machine(next.order.source).state.descriptor;
+    return pact.kind === 'frozen' && pact.attempt === next.order.attempt;
+  }
+}
+
+/** Writes the logs, and applies each entry on all nodes as soon as it is there. */
+export class Resharding {
+  readonly logs: Logs = new Map();
+  private readonly nodes: ReshardedNode[] = [];
+  private attempts = 0;
+  private shards = 100;
+
+  async open(borders: readonly number[], limits = SESSION_LIMITS): Promise<ReshardedNode> {
+    const node = await ReshardedNode.open(this.logs, borders, limits);
+    this.nodes.push(node);
+    return node;
+  }
+
+  private get first(): ReshardedNode {
+    return this.nodes[0] as ReshardedNode;
+  }
+
+  /** One shard by any number. */
+  pick(number: number): GroupId {
+    const { groups } = this.first;
+    return groups[number % groups.length] as GroupId;
+  }
+
+  async append(group: GroupId, payload: EntryPayload): Promise<AppliedEntry[]> {
+    const log = this.logs.get(group) ?? [];
+    this.logs.set(group, log);
+    log.push(payload);
+    const applied: AppliedEntry[] = [];
+    for (const node of this.nodes) applied.push(await node.next(group));
+    return applied;
+  }
+
+  async split(group: GroupId, at: number): Promise<boolean> {
+    const { descriptor } = this.first.machine(group).state;
+    const order = orderSplit(descriptor, at, groupId(this.shards + 1));
+    if (order === null) return false;
+    this.shards++;
+    await this.append(group, { kind: 'split', stamp: 0 as never, order });
+    return true;
+  }
+
+  async bind(target: GroupId, source: GroupId): Promise<void> {
+    const attempt = ++this.attempts;
+    const pact = async (group: GroupId, step: 'hold' | 'freeze', partner: GroupId) => {
+      const { descriptor } = this.first.machine(group).state;
+      const order = orderPact(descriptor, { step, attempt, partner }) as PactOrder;
+      await this.append(group, { kind: 'pact', stamp: 0 as never, order });
+    };
+    await pact(target, 'hold', source);
+    await pact(source, 'freeze', target);
+  }
+
+  /** The source is frozen for the target. */
+  async takeOver(target: GroupId, source: GroupId): Promise<AppliedEntry[]> {
+    const [held, frozen] = [target, source].map((group) => this.first.machine(group).state);
+    if (held === undefined || frozen === undefined) throw new Error('two shards');
+    const order = orderTakeover({ ...frozen.descriptor, id: source });
+    if (!isDue(held.descriptor, order)) throw new Error('no such takeover');
+    return this.append(target, { kind: 'takeover', stamp: 0 as never, order });
+  }
+}

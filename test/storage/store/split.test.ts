@@ -1,0 +1,269 @@
+/**
+ * A split of a replica's rows: whatever was put, flushed or was being flushed when it came, each
+ * bucket's rows are whole on one side, counted there, and on the disk in the same batch.
+ */
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import {
+  type Epoch,
+  groupId,
+  type LogIndex,
+  replicaId,
+  type Term,
+} from '../../../src/common/ids.js';
+import { orderSplit } from '../../../src/common/shard/split.js';
+import { createMachine, type ShardMachine } from '../../../src/kv/machine.js';
+import type { AppliedEntry } from '../../../src/kv/types.js';
+import { encodeEntry } from '../../../src/rpc/codec/entry/codec.js';
+import type { EntryPayload } from '../../../src/rpc/codec/entry/types.js';
+import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
+import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
+import { KEYS, payload } from '../../kv/arbitraries.js';
+import { command, session } from '../../kv/driver.js';
+import { plain } from '../../rpc/codec/entry/arbitraries.js';
+import { until } from './collection-helpers.js';
+import {
+  descriptorOf,
+  GROUP,
+  mortal,
+  openState,
+  placeOf,
+  rowsBySpace,
+  scanAll,
+} from './helpers.js';
+
+const CHILD = groupId(9);
+const LIMITS = { maxRecords: 9, maxBytes: 1_500, maxSessions: 3 };
+type OpenState = Awaited<ReturnType<typeof openState>>['state'];
+
+/** A replica and its child, driven by one list of entries; the child has a log of its own. */
+class Pair {
+  node: OpenState;
+  parent: ShardMachine;
+  child: ShardMachine | null = null;
+  split: AppliedEntry | null = null;
+
+  readonly store: OrderedStore;
+  private life: ReturnType<typeof mortal>;
+
+  private constructor(store: OrderedStore, life: ReturnType<typeof mortal>, node: OpenState) {
+    this.store = store;
+    this.life = life;
+    this.node = node;
+    this.parent = null as never;
+  }
+
+  static async open(): Promise<Pair> {
+    const store = await openMemoryStore();
+    const life = mortal(store);
+    const { state } = await openState({ store: life.store });
+    const rows = state.create(descriptorOf(state.allocateSpace()));
+    await state.flush();
+    const pair = new Pair(store, life, state);
+    pair.parent = await createMachine({ state: rows, sessions: LIMITS });
+    return pair;
+  }
+
+  async apply(machine: ShardMachine, one: EntryPayload): Promise<AppliedEntry> {
+    const index = (machine.state.descriptor.applied.index + 1) as LogIndex;
+    const bytes = encodeEntry(one);
+    const entry = { index, term: 5 as Term, kind: 'normal' as const, bytes };
+    await machine.prefetch(entry);
+    return machine.apply(entry);
+  }
+
+  async both(one: EntryPayload): Promise<unknown> {
+    const replies = [plain((await this.apply(this.parent, one)).outcomes)];
+    if (this.child !== null) replies.push(plain((await this.apply(this.child, one)).outcomes));
+    return replies;
+  }
+
+  async cut(at: number, expected = true): Promise<void> {
+    const order = orderSplit(this.parent.state.descriptor, at, CHILD);
+    if (order === null) throw new Error('no such split');
+    if (expected) this.node.expect(CHILD);
+    this.split = await this.apply(this.parent, { kind: 'split', stamp: 0 as never, order });
+    this.child = (this.split.split?.machine as ShardMachine | null) ?? null;
+  }
+
+  /** From its rows: must be what the split has made. */
+  async openChild(): Promise<void> {
+    if (!this.node.descriptors.has(CHILD)) return;
+    this.child = await createMachine({ state: this.node.shard(CHILD), sessions: LIMITS });
+  }
+
+  /** The process dies, with whatever it was writing, and another one starts. */
+  async restart(): Promise<void> {
+    await this.life.kill();
+    this.life = mortal(this.store);
+    this.node = (await openState({ store: this.life.store })).state;
+    this.parent = await createMachine({ state: this.node.shard(GROUP), sessions: LIMITS });
+    this.child = null;
+    await this.openChild();
+  }
+
+  get all(): readonly ShardMachine[] {
+    return this.child === null ? [this.parent] : [this.parent, this.child];
+  }
+
+  facts(): unknown {
+    return this.all.map(({ state, sessions }) => ({
+      digest: state.digest(),
+      descriptor: { ...state.descriptor, pieces: null },
+      sessions: sessions.counts,
+      expiring: state.expiring(0),
+      removed: KEYS.map((key) => state.removedAt(placeOf(key))),
+    }));
+  }
+}
+
+async function mustBeWhole(node: OpenState): Promise<void> {
+  for (const group of node.descriptors.keys()) {
+    const { wrong } = await node.scrub(group, { bytesPerSecond: 1e9 });
+    expect(wrong).toBeNull();
+  }
+}
+
+/** Buckets of the keys, so that a cut has some on both sides. */
+const CUTS = [...new Set(KEYS.map((key) => placeOf(key).bucket))].filter((at) => at > 0);
+const event = fc.constantFrom('nothing', 'nothing', 'nothing', 'flush', 'begin a flush', 'crash');
+const story = fc.record({
+  before: fc.array(fc.tuple(payload, event), { minLength: 1, maxLength: 20 }),
+  at: fc.constantFrom(...CUTS),
+  split: event,
+  after: fc.array(fc.tuple(payload, event), { maxLength: 20 }),
+});
+
+const NAMES = ['a', 'b', 'c', 'd', 'e', 'f'];
+const set = (key: string): EntryPayload => {
+  const stamp = { session: session('one'), sequence: 0, mark: 0, firstAttempt: 0 as never };
+  const write = { command: command('set', key, 'v'), rangeEpoch: 1 as Epoch, stamp };
+  return { kind: 'commands', stamp: 0 as never, commands: [write] };
+};
+
+describe('the split of a replica', () => {
+  it('gives every replica the same two, over any flushes and crashes', async () => {
+    await fc.assert(
+      fc.asyncProperty(story, async ({ before, at, split, after }) => {
+        const calm = await Pair.open();
+        const wild = await Pair.open();
+        const log: (EntryPayload | 'split')[] = [];
+        /** What is not durable is applied again, each shard by its own log. */
+        const crash = async (): Promise<void> => {
+          await wild.restart();
+          const { index } = wild.parent.state.descriptor.applied;
+          const done = wild.child?.state.descriptor.applied.index ?? 10;
+          const cutAt = log.indexOf('split');
+          for (const one of log.slice(index - 10)) {
+            if (one === 'split') await wild.cut(at);
+            else await wild.apply(wild.parent, one);
+          }
+          if (wild.child === null) return;
+          for (const one of log.slice(cutAt + 1 + done - 10)) {
+            await wild.apply(wild.child, one as EntryPayload);
+          }
+        };
+        const upset = async (what: string): Promise<void> => {
+          if (what === 'flush') await wild.node.flush();
+          if (what === 'begin a flush') wild.node.flush();
+          if (what === 'crash') await crash();
+        };
+        for (const [one, what] of before) {
+          await upset(what);
+          log.push(one);
+          expect(await wild.both(one)).toEqual(await calm.both(one));
+        }
+        await upset(split);
+        const keys = (await scanAll(calm.parent.state)).length;
+        await calm.cut(at);
+        await wild.cut(at);
+        log.push('split');
+        const parts = await Promise.all(calm.all.map(({ state }) => scanAll(state)));
+        expect(parts.flat().length).toBe(keys);
+        expect(wild.facts()).toEqual(calm.facts());
+        for (const [one, what] of after) {
+          await upset(what);
+          log.push(one);
+          expect(await wild.both(one)).toEqual(await calm.both(one));
+        }
+        expect(wild.facts()).toEqual(calm.facts());
+        await mustBeWhole(wild.node);
+        await mustBeWhole(calm.node);
+        const facts = wild.facts();
+        await wild.restart();
+        expect(wild.facts()).toEqual(facts);
+        await calm.node.close();
+        await wild.node.close();
+      }),
+      { numRuns: 60 },
+    );
+  }, 120_000);
+
+  it('only narrows the parent where nobody expects the child; its rows go', async () => {
+    const pair = await Pair.open();
+    for (const key of NAMES.slice(0, 3)) await pair.both(set(key));
+    await pair.node.flush();
+    for (const key of NAMES.slice(3)) await pair.both(set(key));
+    await pair.cut(128, false);
+    expect(pair.split?.split?.machine).toBeNull();
+    const left = (await scanAll(pair.parent.state)).map(([key]) => key);
+    expect(left).toEqual(NAMES.filter((key) => placeOf(key).bucket < 128));
+    await pair.node.close();
+    await pair.restart();
+    await pair.node.sweep();
+    await mustBeWhole(pair.node);
+    expect((await scanAll(pair.parent.state)).map(([key]) => key)).toEqual(left);
+    await pair.node.close();
+  });
+
+  /** Each makes the child give up the rows it got from its parent. */
+  const leavings: Record<string, (pair: Pair) => unknown> = {
+    'is dropped': ({ node }) => node.drop(CHILD),
+    'takes a snapshot': async ({ node }) => {
+      const other = await Pair.open();
+      await other.cut(128);
+      const { descriptor, chunks, summary, close } = await other.node.snapshot(CHILD);
+      const incoming = node.receive(CHILD, replicaId(1), node.encodeDescriptor(descriptor));
+      for await (const chunk of chunks) await incoming.chunk(Buffer.from(chunk));
+      await node.install(CHILD, await incoming.finish(summary()));
+      await close();
+      await other.node.close();
+    },
+  };
+
+  it.each(Object.keys(leavings))(
+    'is on the disk before rows of a child go that %s',
+    async (name) => {
+      const pair = await Pair.open();
+      for (const key of NAMES) await pair.both(set(key));
+      await pair.node.flush();
+      await pair.cut(128);
+      const { space } = pair.parent.state.descriptor.pieces[0]!;
+      const rows = async () => (await rowsBySpace(pair.store)).get(space);
+      const before = await rows();
+      const stay = NAMES.filter((key) => placeOf(key).bucket < 128);
+      await leavings[name]?.(pair);
+      await until(async () => (await rows()) !== before);
+      await pair.restart();
+      expect(pair.parent.state.descriptor.range.last).toBe(127);
+      expect((await scanAll(pair.parent.state)).map(([key]) => key)).toEqual(stay);
+      await mustBeWhole(pair.node);
+      await pair.node.close();
+    },
+  );
+
+  it('leaves a child on the disk when its parent goes before the next flush', async () => {
+    const pair = await Pair.open();
+    for (const key of NAMES) await pair.both(set(key));
+    await pair.node.flush();
+    await pair.cut(128);
+    pair.node.drop(GROUP);
+    await until(async () => !(await openState({ store: pair.store })).state.descriptors.has(GROUP));
+    const { state } = await openState({ store: pair.store });
+    const left = (await scanAll(state.shard(CHILD))).map(([key]) => key);
+    expect(left).toEqual(NAMES.filter((key) => placeOf(key).bucket >= 128));
+    await mustBeWhole(state);
+    await state.close();
+    await pair.node.close();
+  });
+});

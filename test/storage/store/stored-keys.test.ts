@@ -1,0 +1,216 @@
+/** What the store surely has not got: a "no" is never wrong, whatever became of it before. */
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { replicaId, spaceId } from '../../../src/common/ids.js';
+import type { ShardState } from '../../../src/kv/types.js';
+import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
+import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
+import { MOST_CUTS } from '../../../src/storage/store/key-parts.js';
+import { headKey, rowKey } from '../../../src/storage/store/keys.js';
+import { StoredKeys } from '../../../src/storage/store/stored-keys.js';
+import { del, descriptorOf, GROUP, get, openShard, openState, placeOf, put } from './helpers.js';
+
+const OLD = spaceId(4);
+const OWN = spaceId(5);
+
+/** A store that counts what is asked of it by key. */
+function watched(store: OrderedStore): OrderedStore & { asked: number } {
+  const seen: OrderedStore & { asked: number } = {
+    ...store,
+    asked: 0,
+    getSync(key) {
+      seen.asked++;
+      return store.getSync(key);
+    },
+    getMany(keys) {
+      seen.asked += keys.length;
+      return store.getMany(keys);
+    },
+  };
+  return seen;
+}
+
+/** How many look-ups it costs to find that these keys are not there, then that those are. */
+async function cost(store: { asked: number }, shard: ShardState, keys: readonly string[]) {
+  const before = store.asked;
+  for (const key of keys) await get(shard, key);
+  return store.asked - before;
+}
+
+describe('the filter of stored keys', () => {
+  it('never denies a key that was added, and denies nearly all others of its own spaces', () => {
+    const keys = fc.uniqueArray(fc.string({ unit: 'binary-ascii', maxLength: 40 }), {
+      minLength: 1,
+      maxLength: 200,
+    });
+    fc.assert(
+      fc.property(keys, fc.integer({ min: 0, max: 8000 }), (names, bytes) => {
+        const filter = new StoredKeys(bytes, OWN);
+        const all = names.map((name) => headKey(OWN, name.length, 0, name));
+        for (const key of all) filter.add(key);
+        expect(all.every((key) => filter.mayHave(key))).toBe(true);
+      }),
+    );
+    const filter = new StoredKeys(2 ** 21, OWN);
+    const keyOf = (i: number) => headKey(OWN, i % 256, 0, `bench:${String(i).padStart(12, '0')}`);
+    for (let i = 0; i < 100_000; i++) filter.add(keyOf(i));
+    let mistaken = 0;
+    for (let i = 100_000; i < 200_000; i++) if (filter.mayHave(keyOf(i))) mistaken++;
+    expect(mistaken).toBeLessThan(500);
+  });
+
+  it('knows what keys begin with, up to the first cuts of each', () => {
+    const unit = fc.constantFrom('a', 'b', ':', '/');
+    const keys = fc.array(fc.string({ unit, maxLength: 12 }), { minLength: 1, maxLength: 50 });
+    fc.assert(
+      fc.property(keys, (names) => {
+        const filter = new StoredKeys(2 ** 16, OWN);
+        for (const name of names) filter.add(headKey(OWN, 3, 0, name));
+        for (const name of names) {
+          const cuts = [...name.matchAll(/[:/]/g)].slice(0, MOST_CUTS);
+          for (const { index } of cuts) {
+            const beginning = headKey(OWN, 3, 0, name.slice(0, index + 1));
+            expect(filter.mayHave(beginning)).toBe(true);
+          }
+        }
+        expect(filter.mayHave(headKey(OWN, 3, 0, 'c:'))).toBe(false);
+      }),
+    );
+  });
+
+  it('says no of an older space only where it was read', () => {
+    const filter = new StoredKeys(1000, OWN);
+    const keyIn = (bucket: number) => headKey(OLD, bucket, 0, 'a');
+    expect(filter.mayHave(keyIn(3))).toBe(true);
+    filter.markRead({ space: OLD, range: { first: 2, last: 3 } });
+    expect([1, 2, 3, 4].map((bucket) => filter.mayHave(keyIn(bucket)))).toEqual([
+      true,
+      false,
+      false,
+      true,
+    ]);
+  });
+
+  it('takes rows of other tables for no keys', () => {
+    const filter = new StoredKeys(4, OWN);
+    for (let i = 0; i < 100; i++) filter.add(rowKey(OWN, 0, 's', `row ${i}`));
+    expect(filter.mayHave(headKey(OWN, 0, 0, 'a'))).toBe(false);
+  });
+});
+
+describe('a key that is written for the first time', () => {
+  const absent = ['x', 'y', 'z'];
+
+  it('costs no look-up in a store that is new', async () => {
+    const store = watched(await openMemoryStore());
+    const { state, shard } = await openShard({ store });
+    await put(shard, 'a', 'one');
+    await state.flush();
+    for (const key of ['b', 'c', 'd']) await put(shard, key, 'two');
+    expect(store.asked).toBe(0);
+    expect(shard.counts().keys).toBe(4);
+    await state.close();
+  });
+
+  it('costs one after a restart, until the scrub has read its bucket', async () => {
+    const memory = await openMemoryStore();
+    const before = await openShard({ store: memory });
+    for (const key of ['a', 'b']) await put(before.shard, key, 'one');
+    await before.state.close();
+
+    const store = watched(memory);
+    const { state } = await openState({ store });
+    const shard = state.shard(GROUP);
+    expect(await cost(store, shard, absent)).toBe(3);
+    for (let run = 0; run < 4; run++) shard.endRun();
+    // Written between the start and the scrub, and gone from memory again.
+    await put(shard, 'late', 'two');
+    expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).wrong).toBeNull();
+    for (let run = 0; run < 4; run++) shard.endRun();
+    expect(await cost(store, shard, ['p', 'q', 'r'])).toBe(0);
+    expect(await get(shard, 'a')).toBe('one');
+    expect(await get(shard, 'late')).toBe('two');
+    await state.close();
+  });
+
+  it('is none of the keys that a snapshot brought', async () => {
+    const from = await openShard();
+    for (const key of ['a', 'b']) await put(from.shard, key, 'one');
+    const sent = await from.state.snapshot(GROUP);
+
+    const store = watched(await openMemoryStore());
+    const { state } = await openState({ store });
+    const encoded = state.encodeDescriptor(sent.descriptor);
+    const incoming = state.receive(GROUP, replicaId(9), encoded);
+    for await (const chunk of sent.chunks) await incoming.chunk(chunk);
+    const installed = await incoming.finish(sent.summary());
+    const shard = await state.install(GROUP, installed);
+    await sent.close();
+    expect(await cost(store, shard, absent)).toBe(0);
+    expect(await get(shard, 'a')).toBe('one');
+    await put(shard, 'b', 'two');
+    await state.flush();
+    expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).wrong).toBeNull();
+    await state.close();
+    await from.state.close();
+  });
+
+  it('keeps counts, digests and deadlines right through deletes, wipes and restarts', async () => {
+    const step = fc.record({
+      act: fc.constantFrom('put', 'put', 'put', 'del', 'wipe', 'flush', 'scrub', 'restart'),
+      key: fc.constantFrom('a', 'b', 'c', 'd', 'e', 'f'),
+      deadline: fc.option(fc.integer({ min: 1, max: 9 }), { nil: undefined }),
+    });
+    await fc.assert(
+      fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (steps) => {
+        const store = await openMemoryStore();
+        // One set of the table and no room in the filter: keys are forgotten all the time.
+        const options = { store, headerCacheBytes: 600 };
+        let { state } = await openState(options);
+        let shard = state.create(descriptorOf(state.allocateSpace()));
+        const model = new Map<string, string>();
+        for (const [at, { act, key, deadline }] of steps.entries()) {
+          if (act === 'put') {
+            await put(shard, key, String(at), deadline);
+            model.set(key, String(at));
+          } else if (act === 'del') {
+            await del(shard, key);
+            model.delete(key);
+          } else if (act === 'wipe') {
+            const revision = (shard.descriptor.revision + 1) as never;
+            shard.wipe(0, revision);
+            shard.update({ revision });
+            model.clear();
+          } else if (act === 'flush') await state.flush();
+          else if (act === 'scrub') await state.scrub(GROUP, { bytesPerSecond: 1e9 });
+          else {
+            await state.close();
+            state = (await openState(options)).state;
+            shard = state.shard(GROUP);
+          }
+          shard.endRun();
+        }
+        for (const key of ['a', 'b', 'c', 'd', 'e', 'f']) {
+          expect(await get(shard, key)).toBe(model.get(key) ?? null);
+        }
+        expect(shard.counts().keys).toBe(model.size);
+        // A snapshot waits for the clean-up behind wipes, and counts all rows again.
+        const sent = await state.snapshot(GROUP);
+        for await (const _ of sent.chunks);
+        await sent.close();
+        expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).wrong).toBeNull();
+        await state.close();
+      }),
+      { numRuns: 150 },
+    );
+  });
+});
+
+it('a place is known by what the store calls it', () => {
+  const filter = new StoredKeys(1000, OWN);
+  const { bucket, key } = placeOf('a');
+  filter.add(headKey(OWN, bucket, 0, key));
+  expect(filter.mayHave(headKey(OWN, bucket, 0, key))).toBe(true);
+  expect(filter.mayHave(headKey(OWN, bucket, 1, key))).toBe(false);
+  expect(filter.mayHave(headKey(spaceId(6), bucket, 0, key))).toBe(false);
+});

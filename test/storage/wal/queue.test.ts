@@ -1,0 +1,34 @@
+/** What a frame takes of what waits, and that the room it was given is enough. */
+import { expect, test } from 'vitest';
+import { ByteWriter } from '../../../src/storage/wal/bytes.js';
+import { FrameQueue } from '../../../src/storage/wal/queue.js';
+import { type FrameRef, pendingRef } from '../../../src/storage/wal/refs.js';
+import { entry, G, R } from './support/harness.js';
+
+const MAX_PAYLOAD = 1000;
+const OWNER = { group: G(1), replica: R(1) };
+const frame = { payload: null } as unknown as FrameRef;
+
+/** Fills the next frame; gives its room and how much of it was used. */
+function next(queue: FrameQueue): { room: number; used: number } {
+  const room = queue.nextRoom();
+  const out = new ByteWriter(Buffer.alloc(room), 0);
+  queue.fill({ out, start: 0, room, frame }, []);
+  return { room, used: out.at };
+}
+
+test('an entry larger than a frame waits for one of its own when the copies before it are dead', () => {
+  const queue = new FrameQueue(MAX_PAYLOAD);
+  const copied = pendingRef(entry(1, 1, 'held'));
+  const copy = { kind: 'copy', owner: OWNER, refs: [copied], bytes: Buffer.alloc(4) } as const;
+  queue.push({ items: [{ ...copy, live: () => false }], onDurable: null });
+  const large = pendingRef(entry(2, 1, 'x'.repeat(3 * MAX_PAYLOAD)));
+  queue.push({ items: [{ kind: 'append', owner: OWNER, refs: [large] }], onDurable: null });
+
+  expect(next(queue).used).toBe(0);
+  expect(queue.length).toBe(1);
+  const { room, used } = next(queue);
+  expect(used).toBeGreaterThan(3 * MAX_PAYLOAD);
+  expect(used).toBeLessThanOrEqual(room);
+  expect([queue.empty, queue.bytes]).toEqual([true, 0]);
+});

@@ -1,0 +1,181 @@
+import fs from 'node:fs/promises';
+import os from 'node:os';
+import path from 'node:path';
+import { deflateSync } from 'node:zlib';
+import { afterEach, expect, test } from 'vitest';
+import {
+  BALLAST_NAME,
+  levelFor,
+  nodeSpaceFs,
+  type SpaceFs,
+  type SpaceLevel,
+  type SpaceWatch,
+  watchSpace,
+} from '../../../src/storage/wal/space.js';
+import type { ManualClock } from '../../support/manual-clock.js';
+import { systemError } from './support/crash-fs.js';
+import { logClock, until } from './support/harness.js';
+
+const MIB = 1 << 20;
+
+class FakeDisk implements SpaceFs {
+  free = 1000 * MIB;
+  failure: Error | null = null;
+  readonly sizes = new Map<string, number>();
+
+  async freeBytes(): Promise<number> {
+    if (this.failure !== null) throw this.failure;
+    return this.free;
+  }
+
+  async sizeOf(file: string): Promise<number> {
+    return this.sizes.get(file) ?? 0;
+  }
+
+  async fill(file: string, bytes: number): Promise<void> {
+    if (bytes > this.free) throw systemError('ENOSPC');
+    this.free -= bytes;
+    this.sizes.set(file, bytes);
+  }
+
+  async remove(file: string): Promise<void> {
+    this.free += this.sizes.get(file) ?? 0;
+    this.sizes.delete(file);
+  }
+}
+
+interface Watched {
+  readonly watch: SpaceWatch;
+  readonly disk: FakeDisk;
+  readonly clock: ManualClock;
+  readonly levels: SpaceLevel[];
+  readonly lines: string[];
+}
+
+async function watched(free = 1000 * MIB): Promise<Watched> {
+  const disk = new FakeDisk();
+  disk.free = free;
+  const clock = logClock();
+  const levels: SpaceLevel[] = [];
+  const lines: string[] = [];
+  const watch = await watchSpace({
+    dir: '/data',
+    reserveBytes: 256 * MIB,
+    ballastBytes: 32 * MIB,
+    clock,
+    disk,
+    onChange: (level) => levels.push(level),
+    logger: (line) => lines.push(line),
+  });
+  return { watch, disk, clock, levels, lines };
+}
+
+test('levels fall at the reserve and a quarter of it, and come back with room to spare', () => {
+  const level = (free: number, now: SpaceLevel, held = 0, reserve = 256) =>
+    levelFor(free * MIB, reserve * MIB, now, held * MIB);
+  expect(level(256, 'ok')).toBe('ok');
+  expect(level(255, 'ok')).toBe('low');
+  expect(level(64, 'ok')).toBe('low');
+  expect(level(63, 'ok')).toBe('critical');
+  expect(level(66, 'critical')).toBe('critical');
+  expect(level(80, 'critical')).toBe('low');
+  expect(level(270, 'low')).toBe('low');
+  expect(level(300, 'low')).toBe('ok');
+  expect(level(300, 'critical')).toBe('ok');
+  // A ballast does not hide that little is left beside it; merges are large for a small reserve.
+  expect(level(96, 'ok', 32)).toBe('low');
+  expect(level(95, 'ok', 32)).toBe('critical');
+  expect(level(32, 'ok', 0, 64)).toBe('low');
+  expect(level(31, 'ok', 0, 64)).toBe('critical');
+  expect(level(48, 'ok', 32, 64)).toBe('low');
+  expect(level(47, 'ok', 32, 64)).toBe('critical');
+});
+
+test('a change is told once, and the node comes back unaided', async () => {
+  const { watch, disk, clock, levels } = await watched();
+  const look = async (free: number, level: SpaceLevel) => {
+    disk.free = free;
+    clock.advance(1000);
+    await until(() => watch.level === level && clock.waiting === 1);
+  };
+  expect(watch.level).toBe('ok');
+  await look(100 * MIB, 'low');
+  await look(90 * MIB, 'low');
+  await look(10 * MIB, 'critical');
+  await look(500 * MIB, 'ok');
+  expect(levels).toEqual(['low', 'critical', 'ok']);
+  watch.stop();
+  expect(clock.waiting).toBe(0);
+});
+
+test('a start on a full disk knows it at once', async () => {
+  const { watch, levels } = await watched(10 * MIB);
+  expect(watch.level).toBe('critical');
+  expect(levels).toEqual(['critical']);
+});
+
+test('the ballast is part of the reserve: holding it changes no level', async () => {
+  const { watch, disk } = await watched(270 * MIB);
+  await watch.holdBallast();
+  expect(disk.free).toBe(238 * MIB);
+  expect(await watch.check()).toBe('ok');
+  expect(watch.freeBytes).toBe(270 * MIB);
+  await watch.dropBallast();
+  expect(disk.free).toBe(270 * MIB);
+  await watch.check();
+  expect(disk.sizes.size).toBe(0);
+});
+
+test('what is spare is told as of now, without the ballast, and the level stays', async () => {
+  const { watch, disk } = await watched(300 * MIB);
+  await watch.holdBallast();
+  expect(await watch.spareBytes()).toBe((300 - 32 - 64) * MIB);
+  disk.free = 8 * MIB;
+  expect(await watch.spareBytes()).toBe((8 - 64) * MIB);
+  // For what makes room there is more.
+  expect(await watch.spareBytes(true)).toBe((8 - 16) * MIB);
+  expect(watch.level).toBe('ok');
+  disk.failure = systemError('EIO');
+  expect(await watch.spareBytes()).toBe((300 - 32 - 64) * MIB);
+});
+
+test('without room the ballast waits until there is', async () => {
+  const { watch, disk } = await watched(100 * MIB);
+  await watch.holdBallast();
+  expect(disk.sizes.size).toBe(0);
+  disk.free = 400 * MIB;
+  await watch.check();
+  expect(disk.sizes.get(path.join('/data', BALLAST_NAME))).toBe(32 * MIB);
+});
+
+test('a look that fails changes nothing and is told once', async () => {
+  const { watch, disk, levels, lines } = await watched();
+  disk.failure = systemError('EIO');
+  await watch.check();
+  await watch.check();
+  expect(watch.level).toBe('ok');
+  expect(levels).toEqual([]);
+  expect(lines.length).toBe(1);
+});
+
+let dir = '';
+afterEach(async () => {
+  if (dir !== '') await fs.rm(dir, { recursive: true, force: true });
+  dir = '';
+});
+
+test('on a real disk', async () => {
+  dir = await fs.mkdtemp(path.join(os.tmpdir(), 'rkv-space-'));
+  const file = path.join(dir, 'ballast');
+  expect(await nodeSpaceFs.freeBytes(dir)).toBeGreaterThan(0);
+  expect(await nodeSpaceFs.sizeOf(file)).toBe(0);
+  await nodeSpaceFs.fill(file, 3 * MIB + 5);
+  expect(await nodeSpaceFs.sizeOf(file)).toBe(3 * MIB + 5);
+  // It holds its room also where files are compressed, or equal blocks are stored once.
+  const bytes = await fs.readFile(file);
+  expect(deflateSync(bytes).length).toBeGreaterThan(3 * MIB);
+  expect(bytes.subarray(0, MIB).equals(bytes.subarray(MIB, 2 * MIB))).toBe(false);
+  await nodeSpaceFs.remove(file);
+  await nodeSpaceFs.remove(file);
+  expect(await nodeSpaceFs.sizeOf(file)).toBe(0);
+});

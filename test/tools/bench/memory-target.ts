@@ -1,0 +1,57 @@
+/** A store in memory whose answers come a turn later, and which can be made to misbehave. */
+import { toByteKey } from '../../../src/common/bytes.js';
+import { codeOf } from '../../../src/common/commands/catalog.js';
+import type { RkvError } from '../../../src/common/errors.js';
+import { revision } from '../../../src/common/ids.js';
+import type { Reply } from '../../../src/common/reply.js';
+import type { Command } from '../../../src/common/request.js';
+import type { Target } from '../../../src/tools/bench/types.js';
+
+export class MemoryTarget implements Target {
+  readonly data = new Map<string, Uint8Array>();
+  submitted = 0;
+  onTheWay = 0;
+  most = 0;
+  /** The same of deletions alone. */
+  deletions = 0;
+  mostDeletions = 0;
+  /** Answers with this instead of doing anything. */
+  failWith: RkvError | null = null;
+  /** Answers the next requests with these. */
+  readonly hiccups: RkvError[] = [];
+  /** Loses every so many-th write without a word. */
+  loseEvery = 0;
+  #writes = 0;
+
+  submit({ code, args }: Command, done: Parameters<Target['submit']>[1]): void {
+    this.submitted += 1;
+    this.onTheWay += 1;
+    this.most = Math.max(this.most, this.onTheWay);
+    const deletes = code === codeOf('mdel') ? 1 : 0;
+    this.deletions += deletes;
+    this.mostDeletions = Math.max(this.mostDeletions, this.deletions);
+    setImmediate(() => {
+      this.onTheWay -= 1;
+      this.deletions -= deletes;
+      done(this.failWith ?? this.hiccups.shift() ?? this.#run(code, args));
+    });
+  }
+
+  #run(code: number, args: readonly Uint8Array[]): Reply {
+    const key = toByteKey(args[0] as Uint8Array);
+    if (code === codeOf('get')) {
+      const found = this.data.get(key);
+      if (found === undefined) return { kind: 'null' };
+      return { kind: 'item', value: found, revision: revision(1), expiresAt: null };
+    }
+    if (code === codeOf('mdel')) {
+      for (const one of args) this.data.delete(toByteKey(one));
+      return { kind: 'integer', value: BigInt(args.length) };
+    }
+    this.#writes += 1;
+    if (this.loseEvery === 0 || this.#writes % this.loseEvery !== 0) {
+      this.data.set(key, args[1] as Uint8Array);
+    }
+    return { kind: 'written', applied: true, revision: revision(1), previous: null };
+  }
+}

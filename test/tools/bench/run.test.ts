@@ -1,0 +1,267 @@
+/** A whole run against a store in memory in the place of the client. */
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import type { Client } from '../../../src/client/client.js';
+import { codeOf } from '../../../src/common/commands/catalog.js';
+import { RkvError } from '../../../src/common/errors.js';
+import type { ClusterStatus } from '../../../src/common/status.js';
+import { benchText } from '../../../src/tools/bench/report.js';
+import { type BenchOptions, runBench } from '../../../src/tools/bench/run.js';
+import { RECORDING_END } from '../../../src/tools/verify/history.js';
+import { MemoryTarget } from './memory-target.js';
+
+const OPTIONS: BenchOptions = {
+  callers: 4,
+  inFlight: 2,
+  rate: null,
+  valueBytes: 64,
+  reads: 0,
+  read: { kind: 'linearizable' },
+  durationMs: 60,
+  warmupMs: 10,
+  keys: 40,
+  distribution: 'uniform',
+  seed: 3,
+  timeoutMs: 1000,
+  any: false,
+  verify: false,
+  record: null,
+  keep: false,
+};
+
+/** The parts of a status that the bench looks at. */
+function statusOf(nodes: number, sync = true): ClusterStatus {
+  const voters = Array.from({ length: 3 }, (_, i) => ({ node: i + 1, role: 'voter' }));
+  return {
+    cluster: { name: 'default', id: 'x', version: 1, health: 'ok' },
+    nodes: Array.from({ length: nodes }, (_, i) => ({
+      id: i + 1,
+      leaders: 1,
+      engine: 'level',
+      sync,
+    })),
+    shards: [1, 2, 3, 4].map((id) => ({ id, members: voters })),
+  } as unknown as ClusterStatus;
+}
+
+function clientOf(target: MemoryTarget, status = statusOf(3)): Client {
+  return {
+    submit: target.submit.bind(target),
+    admin: { status: async () => status, options: async () => ({ leaseReads: false }) },
+  } as unknown as Client;
+}
+
+const run = (options: Partial<BenchOptions>, target = new MemoryTarget(), status = statusOf(3)) =>
+  runBench(clientOf(target, status), { ...OPTIONS, ...options }, () => undefined);
+
+describe('runBench', () => {
+  it('refuses another configuration than the default, unless told not to', async () => {
+    const asked = run({}, new MemoryTarget(), statusOf(5, false));
+    await expect(asked).rejects.toMatchObject({ code: 'CONFLICT', exitCode: 7 });
+    await expect(asked).rejects.toThrow('5 nodes instead of 3, sync is off');
+    const report = await run({ any: true }, new MemoryTarget(), statusOf(5, false));
+    expect(report.deviations).toHaveLength(2);
+    expect(benchText(OPTIONS, report)).toContain('not the default: sync is off');
+  });
+
+  it('waits for the leaders of a cluster that has just come up', async () => {
+    const early = statusOf(3);
+    const [first, ...others] = early.nodes;
+    const unspread = { ...early, nodes: [{ ...first, leaders: 0 }, ...others] } as ClusterStatus;
+    const answers = [unspread, unspread, early];
+    const client = clientOf(new MemoryTarget());
+    const status = async () => answers.shift() ?? early;
+    const asked = { ...client, admin: { ...client.admin, status } } as unknown as Client;
+    const report = await runBench(asked, OPTIONS, () => undefined);
+    expect(answers).toEqual([]);
+    expect(report.deviations).toEqual([]);
+  });
+
+  it('fills the keys it will read, and deletes what it wrote', async () => {
+    const target = new MemoryTarget();
+    const report = await run({ reads: 1 }, target);
+    expect(report.result.reads.count).toBeGreaterThan(0);
+    expect(report.result.writes.count).toBe(0);
+    expect(target.data.size).toBe(0);
+  });
+
+  it('leaves few requests to be remembered: it deletes a part after the other', async () => {
+    const target = new MemoryTarget();
+    await run({ keys: 4000, reads: 1 }, target);
+    expect(target.data.size).toBe(0);
+    expect(target.mostDeletions).toBe(4);
+  });
+
+  it('an election or a slow answer while keys are filled ends nothing, and is recorded', async () => {
+    const folder = await mkdtemp(join(tmpdir(), 'rkv-bench-'));
+    try {
+      const record = join(folder, 'history.jsonl');
+      const target = new MemoryTarget();
+      const codes = ['OUTCOME_UNKNOWN', 'NO_LEADER'] as const;
+      target.hiccups.push(...codes.map((code) => new RkvError(code, 'an election')));
+      const report = await run({ reads: 0.5, verify: true, record }, target);
+      expect(report.result.errors).toEqual({});
+      expect(report.losses).toEqual([]);
+      expect(target.data.size).toBe(0);
+      const lines = (await readFile(record, 'utf8')).trim().split('\n').slice(1, -1);
+      const results = lines.map((line) => (JSON.parse(line) as { result: string }).result);
+      expect(results.filter((result) => result !== 'ok')).toEqual(['unknown', 'refused']);
+      const writes = lines.filter((line) => line.includes('"set"'));
+      const ids = writes.map((line) => (JSON.parse(line) as { args: string[] }).args[0]);
+      expect(new Set(ids).size).toBe(writes.length);
+    } finally {
+      await rm(folder, { recursive: true });
+    }
+  });
+
+  it('ends when nobody answers any more', async () => {
+    const target = new MemoryTarget();
+    target.failWith = new RkvError('NO_LEADER', 'nobody leads');
+    const asked = run({ reads: 0.5, timeoutMs: 10 }, target);
+    await expect(asked).rejects.toMatchObject({ code: 'NO_LEADER' });
+  });
+
+  it('keeps the keys when asked to', async () => {
+    const target = new MemoryTarget();
+    await run({ reads: 0.5, keep: true }, target);
+    expect(target.data.size).toBe(OPTIONS.keys);
+  });
+
+  it('verifies what was acknowledged, and names a loss', async () => {
+    const good = await run({ verify: true });
+    expect(good.verified?.acknowledged).toBeGreaterThan(0);
+    expect(good.losses).toEqual([]);
+    expect(benchText(OPTIONS, good)).toContain('all there');
+    const bad = new MemoryTarget();
+    bad.loseEvery = 5;
+    const report = await run({ verify: true }, bad);
+    expect(report.losses.length).toBeGreaterThan(0);
+    expect(benchText(OPTIONS, report)).toContain('LOST');
+  });
+
+  /** Answers one kind of command with an error for good. */
+  const refusing = (name: string, loseEvery = 0): MemoryTarget => {
+    const target = new MemoryTarget();
+    target.loseEvery = loseEvery;
+    const submit = target.submit.bind(target);
+    target.submit = (command, done) => {
+      if (command.code !== codeOf(name)) submit(command, done);
+      else setImmediate(() => done(new RkvError('NO_LEADER', 'nobody leads')));
+    };
+    return target;
+  };
+
+  it('sees a loss also where a run with the same seed has left its keys', async () => {
+    const target = new MemoryTarget();
+    // So many that most are written once: then both runs give them the same number.
+    const keys = 1_000_000;
+    await run({ keys, keep: true, durationMs: 100 }, target);
+    target.loseEvery = 1;
+    const report = await run({ keys, verify: true, durationMs: 20 }, target);
+    expect(report.losses).toHaveLength(report.verified?.keys ?? 0);
+    expect(report.losses.length).toBeGreaterThan(0);
+  });
+
+  it('tells of a loss also when the keys cannot be deleted afterwards', async () => {
+    const report = await run({ verify: true, timeoutMs: 10 }, refusing('mdel', 5));
+    expect(report.losses.length).toBeGreaterThan(0);
+    expect(report.undeleted).toBe('nobody leads');
+  });
+
+  it('has its figures also when nothing can be read back, and does not call that verified', async () => {
+    const report = await run({ verify: true, timeoutMs: 10 }, refusing('get'));
+    expect(report).toMatchObject({ verified: null, losses: [], undeleted: null });
+    expect(report.unverified).toMatch(/^nobody leads, after 0 of \d+ keys$/);
+    expect(report.result.operations).toBeGreaterThan(0);
+    expect(benchText(OPTIONS, report)).toContain('not verified: nobody leads');
+  });
+
+  it('a signal ends it in order: all that began is in the history, and the keys go', async () => {
+    const folder = await mkdtemp(join(tmpdir(), 'rkv-bench-'));
+    try {
+      const record = join(folder, 'history.jsonl');
+      const target = new MemoryTarget();
+      const stop = new AbortController();
+      const submit = target.submit.bind(target);
+      let begun = 0;
+      target.submit = (command, done) => {
+        if (command.code !== codeOf('mdel')) begun += 1;
+        if (begun === 100) stop.abort();
+        submit(command, done);
+      };
+      const options = { ...OPTIONS, durationMs: 3_600_000, record, verify: true };
+      const told: number[] = [];
+      const report = await runBench(clientOf(target), options, () => undefined, {
+        signal: stop.signal,
+        report: async () => void told.push(target.data.size),
+      });
+      expect(report).toMatchObject({ interrupted: true, verified: null, unrecorded: null });
+      expect(report.result.elapsedMs).toBeLessThan(options.durationMs);
+      expect(benchText(options, report)).toContain('interrupted');
+      expect(told[0]).toBeGreaterThan(0);
+      expect(target.data.size).toBe(0);
+      const lines = (await readFile(record, 'utf8')).trim().split('\n');
+      expect(lines.at(-1)).toBe(RECORDING_END);
+      expect(lines).toHaveLength(begun + 2);
+    } finally {
+      await rm(folder, { recursive: true });
+    }
+  });
+
+  it('a signal ends the filling of keys as well, also while nobody leads', async () => {
+    const target = new MemoryTarget();
+    const stop = new AbortController();
+    target.hiccups.push(...Array.from({ length: 40 }, () => new RkvError('NO_LEADER', 'none')));
+    const client = clientOf(target);
+    const asked = runBench(client, { ...OPTIONS, reads: 1 }, () => stop.abort(), {
+      signal: stop.signal,
+    });
+    await expect(asked).resolves.toMatchObject({ interrupted: true, result: { operations: 0 } });
+    expect(target.data.size).toBe(0);
+  });
+
+  it('needs values that can name their write to verify', async () => {
+    await expect(run({ verify: true, valueBytes: 8 })).rejects.toMatchObject({ code: 'USAGE' });
+  });
+
+  it('refuses values that no store takes, instead of counting refusals', async () => {
+    const asked = run({ valueBytes: 8 * 1024 * 1024 + 1 });
+    await expect(asked).rejects.toMatchObject({ code: 'USAGE' });
+  });
+
+  it('asks nothing of the cluster when the file of the history cannot be opened', async () => {
+    const target = new MemoryTarget();
+    const asked = run({ reads: 0.5, record: join(tmpdir(), 'no', 'such', 'folder') }, target);
+    await expect(asked).rejects.toMatchObject({ code: 'USAGE' });
+    expect(target.data.size).toBe(0);
+  });
+
+  it('a disk that fills up under the history costs the history alone', async () => {
+    const target = new MemoryTarget();
+    const report = await run({ verify: true, record: '/dev/full' }, target);
+    expect(report.result.operations).toBeGreaterThan(0);
+    expect(report.losses).toEqual([]);
+    expect(target.data.size).toBe(0);
+    expect(report.unrecorded).toContain('no space left');
+  });
+
+  it('records a history in which every value read was written before', async () => {
+    const folder = await mkdtemp(join(tmpdir(), 'rkv-bench-'));
+    try {
+      const record = join(folder, 'history.jsonl');
+      await run({ reads: 0.5, record });
+      const lines = (await readFile(record, 'utf8')).trim().split('\n').slice(1, -1);
+      const history = lines.map(
+        (line) => JSON.parse(line) as { op: string; args: string[]; out: { value: string } },
+      );
+      const written = new Set(history.filter(({ op }) => op === 'set').map(({ args }) => args[0]));
+      const read = history.filter(({ op }) => op === 'get');
+      expect(read.length).toBeGreaterThan(0);
+      expect(read.filter(({ out }) => !written.has(out.value))).toEqual([]);
+    } finally {
+      await rm(folder, { recursive: true });
+    }
+  });
+});

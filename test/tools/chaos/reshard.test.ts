@@ -1,0 +1,125 @@
+/** Changes of shards beside the faults: only what is possible is drawn, each is seen through. */
+import { describe, expect, it } from 'vitest';
+import { RkvError } from '../../../src/common/errors.js';
+import type { JobRequest, JobStatus } from '../../../src/common/jobs.js';
+import { createPrng } from '../../../src/common/prng.js';
+import type { ClusterStatus, ShardStatus } from '../../../src/common/status.js';
+import { drawReshard, RESHARD_KINDS } from '../../../src/tools/chaos/reshard-plan.js';
+import { Resharder } from '../../../src/tools/chaos/resharder.js';
+
+type Slots = readonly [number, number];
+
+const shard = (id: number, slots: Slots, nodes: readonly number[]) =>
+  ({
+    id,
+    slots,
+    leader: nodes[0],
+    members: nodes.map((node) => ({ node, role: 'voter' })),
+  }) as unknown as ShardStatus;
+
+const cluster = (nodes: number, shards: readonly ShardStatus[]) =>
+  ({
+    nodes: Array.from({ length: nodes }, (_, i) => ({ id: i + 1, state: 'up' })),
+    shards,
+  }) as unknown as ClusterStatus;
+
+const HALVES: readonly Slots[] = [
+  [0, 8191],
+  [8192, 16383],
+];
+const THREE = [1, 2, 3];
+const drawn = (status: ClusterStatus) => {
+  const prng = createPrng(7);
+  return Array.from({ length: 300 }, () => drawReshard(prng, status));
+};
+
+describe('the next change', () => {
+  it('is of every kind where all are possible, and never to a member', () => {
+    const status = cluster(
+      4,
+      HALVES.map((slots, i) => shard(i + 1, slots, THREE)),
+    );
+    const all = drawn(status);
+    expect(new Set(all.map((one) => one?.kind))).toEqual(new Set(RESHARD_KINDS));
+    for (const one of all) {
+      if (one?.kind === 'move') expect(one).toMatchObject({ to: 4 });
+      if (one?.kind === 'transfer') expect(one.to).not.toBe(1);
+      if (one?.kind === 'merge') expect(one.source).not.toBe(one.target);
+    }
+  });
+
+  it('merges neighbours only, and splits no shard of one bucket', () => {
+    const ranges: readonly Slots[] = [
+      [0, 63],
+      [64, 127],
+      [128, 191],
+    ];
+    const all = drawn(
+      cluster(
+        3,
+        ranges.map((slots, i) => shard(i + 1, slots, THREE)),
+      ),
+    );
+    for (const one of all) {
+      expect(one?.kind).not.toBe('split');
+      expect(one?.kind).not.toBe('move');
+      if (one?.kind === 'merge') expect(Math.abs(one.source - one.target)).toBe(1);
+    }
+  });
+
+  it('is nothing where one node has one bucket', () => {
+    expect(drawReshard(createPrng(1), cluster(1, [shard(1, [0, 63], [1])]))).toBeNull();
+  });
+});
+
+/** A cluster of one shard: it can be split, again and again, and nothing else. */
+class Admin {
+  readonly started: JobRequest[] = [];
+  readonly cancelled: number[] = [];
+  ends = true;
+  onStart: () => void = () => undefined;
+
+  async status(): Promise<ClusterStatus> {
+    return cluster(1, [shard(1, [0, 16383], [1])]);
+  }
+
+  async startJob(request: JobRequest): Promise<JobStatus> {
+    this.started.push(request);
+    this.onStart();
+    if (this.started.length === 1) throw new RkvError('NO_LEADER', 'nobody leads the catalogue');
+    return this.#job('running');
+  }
+
+  async watchJob(): Promise<JobStatus> {
+    return this.#job(this.ends ? 'done' : 'running');
+  }
+
+  async cancelJob(id: number): Promise<JobStatus> {
+    this.cancelled.push(id);
+    return this.#job('cancelled');
+  }
+
+  async transferLeader(): Promise<void> {}
+
+  #job(state: JobStatus['state']): JobStatus {
+    return { id: 5, state } as JobStatus;
+  }
+}
+
+describe('changes beside the faults', () => {
+  it('go on after one that was refused, and end with the run', async () => {
+    const admin = new Admin();
+    const resharder = new Resharder(admin, 1, () => undefined);
+    await new Promise<void>((resolve) => {
+      admin.onStart = () => {
+        if (admin.started.length === 3) resolve();
+      };
+      resharder.start();
+    });
+    await resharder.stop();
+    expect(resharder.counts.split).toEqual({ done: 2, vain: 1 });
+    const { length } = admin.started;
+    await resharder.stop();
+    expect(admin.started).toHaveLength(length);
+  });
+});
