@@ -6,7 +6,7 @@
 import { defineConfig } from 'vitest/config';
 
 const SEEDS = 'test/sim/seeds.test.ts';
-const REAL = 'test/e2e/**/*.test.ts';
+const REAL = 'test/integration/**/*.test.ts';
 /** Nodes need their time to start, more so beside others. */
 const PATIENCE = { testTimeout: 180_000, hookTimeout: 180_000 };
 
@@ -23,7 +23,7 @@ export default defineConfig({
           // None leaves anything behind in its process: what they share is loaded once.
           isolate: false,
           include: ['test/**/*.test.ts'],
-          exclude: ['test/e2e/**', 'test/long/**', SEEDS],
+          exclude: ['test/integration/**', 'test/long/**', SEEDS],
           testTimeout: 120_000,
           maxWorkers: 2,
           sequence: { groupOrder: 0 },

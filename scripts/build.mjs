@@ -12,7 +12,7 @@ import { beginBuild, endBuild, isFresh } from './fresh.mjs';
 
 const ROOT = dirname(dirname(fileURLToPath(import.meta.url)));
 const DIST = join(ROOT, 'dist');
-const GENERATED = join('src', 'wire', 'generated');
+const GENERATED = join('src', 'rpc', 'codec', 'generated');
 const COMPILER = join(ROOT, 'node_modules', 'typescript', 'bin', 'tsc');
 /** What may stand in dist, and the endings its source may have. */
 const SOURCES = [

@@ -1,5 +1,5 @@
 /**
- * Generates the protobuf codecs of src/wire/generated from proto/, for what peers say to each
+ * Generates the protobuf codecs of src/rpc/codec/generated from proto/, for what peers say to each
  * other. (Clients' messages, kv.proto and admin.proto, have a codec by hand, tested against those
  * files.) Run by hand after a change of a .proto file; the result is committed, so that a build
  * needs no generator. `--check` writes nothing and fails when the committed files are out of date.
@@ -15,7 +15,7 @@ import { fileURLToPath } from 'node:url';
 
 const ROOT = dirname(dirname(fileURLToPath(import.meta.url)));
 const PROTO = join(ROOT, 'proto');
-const TARGET = join(ROOT, 'src', 'wire', 'generated');
+const TARGET = join(ROOT, 'src', 'rpc', 'codec', 'generated');
 const PBJS = join(ROOT, 'node_modules', 'protobufjs-cli', 'bin', 'pbjs');
 const MODULES = [{ name: 'peer', sources: ['raft.proto', 'peer.proto'] }];
 

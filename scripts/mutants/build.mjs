@@ -9,7 +9,7 @@ import { promisify } from 'node:util';
 import { build } from 'esbuild';
 
 const run = promisify(execFile);
-const GENERATED = join('src', 'wire', 'generated');
+const GENERATED = join('src', 'rpc', 'codec', 'generated');
 
 export async function buildCopy(copy) {
   const names = await readdir(join(copy, 'src'), { recursive: true });

@@ -10,7 +10,7 @@ import { runCrew } from '../sim/crew.mjs';
 import { buildCopy } from './build.mjs';
 
 const STORIES = 'test/raft/datadriven/stories.test.ts';
-const PROCESSES = 'test/e2e/';
+const PROCESSES = 'test/integration/';
 /** Errors of code that cannot run at all: such a mutant proves nothing. */
 const NO_BEHAVIOUR =
   /^(SyntaxError|ReferenceError)|Test timed out|STACK_TRACE_ERROR|Failed to load|Cannot find module/;
@@ -19,7 +19,7 @@ export const nameOf = ({ file, test, story, seeds, from = 1, breaks }) => {
   if (seeds !== undefined) {
     return `simulator, seeds ${from} to ${from + seeds - 1}: ${breaks ?? 'any invariant'}`;
   }
-  return story === undefined ? `${file} › ${test}` : `test/stories/${story}`;
+  return story === undefined ? `${file} › ${test}` : `test/raft/datadriven/${story}`;
 };
 
 /** @returns {Promise<{ outcome: 'passed' | 'caught' | 'broken', line: string }>} */
@@ -110,14 +110,14 @@ async function runTest(copy, file, test) {
 async function runStory(copy, story) {
   const { outcome, line } = await runTest(copy, STORIES, story);
   if (outcome !== 'caught') return { outcome, line };
-  const path = join(copy, 'test', 'stories', story);
+  const path = join(copy, 'test', 'raft', 'datadriven', story);
   const told = (await readFile(path, 'utf8')).split('\n');
   await vitest(copy, STORIES, story, { REWRITE: '1' });
   const played = (await readFile(path, 'utf8')).split('\n');
   const at = told.findIndex((text, i) => text !== played[i]);
   if (at < 0) return { outcome, line };
   const differs = `told "${told[at]}", played "${played[at]}"`;
-  return { outcome, line: `test/stories/${story}:${at + 1}: ${differs}` };
+  return { outcome, line: `test/raft/datadriven/${story}:${at + 1}: ${differs}` };
 }
 
 /** Seeds in a row, until one breaks that invariant; null: any. */

@@ -1,6 +1,6 @@
 /**
  * One line for each thing the core speaks of, for logs, transcripts and test failures. Terse and
- * stable: transcripts in test/stories compare them literally. An entry is `index/term`, a message
+ * stable: transcripts in test/raft/datadriven compare them literally. An entry is `index/term`, a message
  * `kind from>to t<term> …`.
  */
 import type {

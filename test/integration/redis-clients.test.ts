@@ -250,7 +250,7 @@ describe('what clients say on connect, replayed', () => {
 describe.skipIf(!PYTHON_REDIS)(PYTHON_REDIS ? 'python3-redis' : WHY_SKIPPED.python, () => {
   it('runs test/server/resp/differential/client.py', async () => {
     await atRest();
-    const script = join(PROJECT, 'test', 'redis', 'client.py');
+    const script = join(PROJECT, 'test', 'server', 'resp', 'differential', 'client.py');
     const ports = [portOf('redis', 2), portOf('redisCluster', 2)].map(String);
     expect(await output(PYTHON, [script, ...ports])).toBe('python ok\n');
   });

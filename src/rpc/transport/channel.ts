@@ -1,6 +1,6 @@
 /**
  * How this node uses gRPC: its methods, and the options of channels and servers, all from the
- * limits. Messages go through as bytes; the codecs of src/wire make and read them, so that a
+ * limits. Messages go through as bytes; the codecs of src/rpc/codec make and read them, so that a
  * malformed message is ours to log and not an internal error of gRPC.
  */
 import type { Socket } from 'node:net';

@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs';
 
 const here = import.meta.url;
-/** From src/node (tests) and from dist/src/node (built). */
-const CANDIDATES = ['../../../package.json', '../../../package.json'];
+/** Relative to the CLI bundle, the source tree and the compiled library. */
+const CANDIDATES = ['../../', '../../../', '../../../../'].map((root) => `${root}package.json`);
 
 function readRelease(): string {
   for (const candidate of CANDIDATES) {

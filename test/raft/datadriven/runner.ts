@@ -1,5 +1,5 @@
 /**
- * Plays a story (test/stories/**\/*.txt): runs its commands on a fresh world and says what each
+ * Plays a story (test/raft/datadriven/**\/*.txt): runs its commands on a fresh world and says what each
  * block gave. A line that begins with `quietly` shows only how much was done. What cannot be done
  * is an output, too: `error: …`.
  */

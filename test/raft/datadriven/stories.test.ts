@@ -1,5 +1,5 @@
 /**
- * Every story of the Raft core, as a transcript. `REWRITE=1 npx vitest run test/stories` renews the
+ * Every story of the Raft core, as a transcript. `REWRITE=1 npx vitest run test/raft/datadriven` renews the
  * outputs; the diff is reviewed like code.
  */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';

@@ -5,7 +5,7 @@ import protobuf from 'protobufjs/minimal.js';
 import { expect, test } from 'vitest';
 import { rkv } from '../../../src/rpc/codec/generated/peer.js';
 
-const ROOT = join(dirname(fileURLToPath(import.meta.url)), '..', '..');
+const ROOT = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
 
 test('the committed codecs are those of the .proto files', { timeout: 120_000 }, () => {
   execFileSync(process.execPath, [join(ROOT, 'scripts', 'gen-proto.mjs'), '--check']);
