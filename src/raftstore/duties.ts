@@ -1,6 +1,6 @@
 /**
- * What a node does for its groups by itself, on the ticker: it watches whether its disk is fit to
- * lead, has digests compared where it leads, and sends leaders back to their place.
+ * Periodic work driven by the ticker: disk stall detection, consistency checks and transferring
+ * leadership back to the preferred leader.
  */
 import type { GroupId, LogIndex, MonoMs, NodeId, ReplicaId } from '../common/ids.js';
 import { Digests } from './digests.js';
@@ -84,7 +84,9 @@ export class Duties {
     const hangs = this.#parts.log.frameAgeMs() > this.#parts.limits.electionMs;
     if (hangs === this.#diskHangs) return;
     this.#diskHangs = hangs;
-    this.#parts.say(hangs ? 'the disk hangs: handing leadership over' : 'the disk answers again');
+    this.#parts.say(
+      hangs ? 'disk write stalled; transferring leadership' : 'the disk answers again',
+    );
     this.#judgeFitness();
   }
 
@@ -107,6 +109,11 @@ export class Duties {
     }
   }
 
+  /**
+   * Records a local replica's digest and reports it to the leader.
+   *
+   * @param index - Log index at which the digest was computed.
+   */
   onOwnDigest(group: GroupId, index: LogIndex, digest: string): void {
     const replica = this.#host.replicas.get(group);
     if (replica === undefined) return;
