@@ -9,15 +9,15 @@ import { Leadership } from './leadership.js';
 import type { Replica } from './replica/replica.js';
 import type { DigestReport, HostParts, SpaceLevel } from './types.js';
 
-const LEADERSHIP_EVERY_MS = 500;
+const LEADERSHIP_INTERVAL_MS = 500;
 
-export class Duties {
+export class PeriodicTasks {
   readonly digests = new Digests();
   readonly #host: Host;
   readonly #parts: HostParts;
   readonly #leadership = new Leadership();
   readonly #digestAt = new Map<GroupId, LogIndex>();
-  #digestDue: MonoMs;
+  #nextDigestAt: MonoMs;
   #leadershipDue: MonoMs;
   #diskHangs = false;
   /** The node is stopping: it takes nothing back. */
@@ -28,7 +28,7 @@ export class Duties {
     this.#host = host;
     this.#parts = parts;
     const now = parts.clock.monotonic();
-    this.#digestDue = (now + parts.limits.digestEveryMs) as MonoMs;
+    this.#nextDigestAt = (now + parts.limits.digestEveryMs) as MonoMs;
     this.#leadershipDue = now;
   }
 
@@ -66,12 +66,12 @@ export class Duties {
     const now = this.#parts.clock.monotonic();
     this.#watchDisk();
     this.#host.expiry.onTick();
-    if (now >= this.#digestDue) {
-      this.#digestDue = (now + this.#parts.limits.digestEveryMs) as MonoMs;
+    if (now >= this.#nextDigestAt) {
+      this.#nextDigestAt = (now + this.#parts.limits.digestEveryMs) as MonoMs;
       this.#proposeDigests();
     }
     if (now >= this.#leadershipDue) {
-      this.#leadershipDue = (now + LEADERSHIP_EVERY_MS) as MonoMs;
+      this.#leadershipDue = (now + LEADERSHIP_INTERVAL_MS) as MonoMs;
       this.#returnLeaders(now);
     }
     this.#host.fencing.onTick();
@@ -81,11 +81,11 @@ export class Duties {
    * A frame that takes longer than an election timeout: heartbeats would flow, writes would not.
    */
   #watchDisk(): void {
-    const hangs = this.#parts.log.frameAgeMs() > this.#parts.limits.electionMs;
-    if (hangs === this.#diskHangs) return;
-    this.#diskHangs = hangs;
+    const stalled = this.#parts.log.frameAgeMs() > this.#parts.limits.electionMs;
+    if (stalled === this.#diskHangs) return;
+    this.#diskHangs = stalled;
     this.#parts.say(
-      hangs ? 'disk write stalled; transferring leadership' : 'the disk answers again',
+      stalled ? 'disk write stalled; transferring leadership' : 'the disk answers again',
     );
     this.#judgeFitness();
   }

@@ -18,7 +18,7 @@ import type { ConfigChange, Proposal, SoftState } from '../raft/types.js';
 import { Beats } from './beats.js';
 import { Campaigns } from './campaigns.js';
 import { ClusterClock } from './cluster-clock.js';
-import { Duties } from './duties.js';
+import { PeriodicTasks } from './duties.js';
 import { Expiry } from './expiry.js';
 import { Fencing } from './fencing.js';
 import { FrameQueue } from './frame-queue.js';
@@ -50,7 +50,7 @@ export class Host implements Omit<TransportHandler, 'onCall'> {
   readonly clusterClock: ClusterClock;
   readonly leaders = new Leaders();
   readonly replicas = new Map<GroupId, Replica>();
-  readonly duties: Duties;
+  readonly duties: PeriodicTasks;
   readonly expiry = new Expiry(this);
   readonly fencing: Fencing;
   readonly beats: Beats;
@@ -81,7 +81,7 @@ export class Host implements Omit<TransportHandler, 'onCall'> {
     const times = [...parts.state.descriptors.values()].map(({ clusterTime }) => clusterTime);
     this.clusterClock = new ClusterClock(parts.clock, epochMs(Math.max(0, ...times)));
     this.beats = new Beats(this, parts);
-    this.duties = new Duties(this, parts);
+    this.duties = new PeriodicTasks(this, parts);
     this.fencing = new Fencing(this, parts);
     this.#factory = new ReplicaFactory(parts, this.#replicaHost, createPrng(parts.seed));
     this.splits = new Splits(this, parts, this.#factory);

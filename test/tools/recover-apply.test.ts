@@ -10,7 +10,7 @@ import { type EpochMs, META_GROUP, nodeId, replicaId } from '../../src/common/id
 import { initialGroups } from '../../src/common/shard/bootstrap.js';
 import { defaultOptions, hardOptions } from '../../src/config/options.js';
 import type { EntryPayload } from '../../src/rpc/codec/entry/types.js';
-import { createFirstGroups, initialCatalogue } from '../../src/server/node/first-groups.js';
+import { createFirstGroups, initialMetadata } from '../../src/server/node/first-groups.js';
 import { openDataDir } from '../../src/server/node/identity.js';
 import { applyPlan } from '../../src/tools/recover/apply-plan.js';
 import { withStorage } from '../../src/tools/recover/data-dir.js';
@@ -39,7 +39,7 @@ async function born(left: readonly number[], nodes: number): Promise<void> {
     await opened.markBootstrapped();
     await opened.release();
     await withStorage(dir, async ({ log, state }) => {
-      const meta = new MetaState(initialCatalogue('test', peers, plans, 3));
+      const meta = new MetaState(initialMetadata('test', peers, plans, 3));
       await createFirstGroups(nodeId(node), plans, meta, log, state);
     });
   }
@@ -80,10 +80,10 @@ const command = (told: MetaCommand): EntryPayload => ({
 
 /** Members, and who was removed, as the node will say when it runs; null: it has to ask another. */
 async function nodesOf(node: number): Promise<string | null> {
-  const { catalogue } = await look(dirOf(node));
-  if (catalogue === null) return null;
-  const members = catalogue.nodes.map(({ id }) => id);
-  return `${members} without ${catalogue.removedNodes}`;
+  const { metadata } = await look(dirOf(node));
+  if (metadata === null) return null;
+  const members = metadata.nodes.map(({ id }) => id);
+  return `${members} without ${metadata.removedNodes}`;
 }
 
 it('a plan takes nobody out who has come since, or come back; run again it changes nothing', async () => {
@@ -121,7 +121,7 @@ it('the lost are shut out, also where the catalogue has kept its majority', asyn
   for (const _ of ['written', 'applied']) {
     await applyPlan(plan);
     expect([await nodesOf(1), await nodesOf(2)]).toEqual([null, '1,2 without 3,4']);
-    expect((await look(dirOf(2))).catalogue?.balancing).toBe(false);
+    expect((await look(dirOf(2))).metadata?.balancing).toBe(false);
   }
 });
 

@@ -1,6 +1,6 @@
 /** What is made of surviving directories: pure, from what each of them says of its replicas. */
 import { describe, expect, it } from 'vitest';
-import type { Catalogue } from '../../src/cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../src/cluster/metadata/catalogue.js';
 import { groupId, META_GROUP, type NodeId, nodeId, replicaId } from '../../src/common/ids.js';
 import type { Descriptor, Member } from '../../src/common/shard/descriptor.js';
 import { emptyDescriptor } from '../../src/common/shard/empty.js';
@@ -10,7 +10,7 @@ import { assess, RESERVE } from '../../src/tools/recover/assess.js';
 import { aloneFrom, recordsOf } from '../../src/tools/recover/force.js';
 import { planOf } from '../../src/tools/recover/plan.js';
 import type { Copy, Survivor } from '../../src/tools/recover/survivor.js';
-import { newCatalogue } from '../cluster/metadata/support.js';
+import { newMetadata } from '../cluster/metadata/support.js';
 
 const voter = (node: number): Member => ({
   replica: replicaId(node),
@@ -41,10 +41,10 @@ function copy(node: number, group: number, range: readonly [number, number], tol
   return { node, descriptor, last: end, term, sizeOf: () => ({ keys: 0, bytes: 0 }) };
 }
 
-const survivor = (node: number, copies: readonly Copy[], catalogue?: Catalogue): Survivor => ({
+const survivor = (node: number, copies: readonly Copy[], metadata?: ClusterMetadata): Survivor => ({
   dir: `d${node}`,
   identity: { nodeId: node as NodeId } as Identity,
-  catalogue: catalogue ?? newCatalogue(5, 1),
+  metadata: metadata ?? newMetadata(5, 1),
   copies: [copy(node, META_GROUP, [0, 0], { nodes: [1, 2, 3, 4, 5] }), ...copies],
   boots: new Map(),
 });

@@ -19,7 +19,7 @@ export class Ground {
   readonly #places = new Map<number, Place>();
   readonly #busy = new Set<number>();
 
-  constructor({ catalogue: { nodes, jobs }, nodes: seen }: Sight) {
+  constructor({ metadata: { nodes, jobs }, nodes: seen }: Sight) {
     for (const node of nodes) {
       const { id, labels, duty } = node;
       const votes = mayVote(node);

@@ -40,7 +40,7 @@ function pieceOf(sight: Sight, ground: Ground, shard: ShardRecord): Piece | null
 export function spreadLeaders(sight: Sight): Change | null {
   const ground = new Ground(sight);
   const { counted } = ground;
-  const pieces = sight.catalogue.shards.flatMap((shard) => pieceOf(sight, ground, shard) ?? []);
+  const pieces = sight.metadata.shards.flatMap((shard) => pieceOf(sight, ground, shard) ?? []);
   const preferred = counted.filter((id) => ground.zoneOf(id) === sight.rules.leaderZone);
   return spread(pieces, preferred.length > 0 ? preferred : counted);
 }

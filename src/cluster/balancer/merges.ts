@@ -26,15 +26,15 @@ const SMALL = 0.25;
 
 /** All that would be small as one shard, whether it has been for long or not. */
 export function smallNeighbours(sight: Sight): readonly Merge[] {
-  const { catalogue, rules } = sight;
+  const { metadata, rules } = sight;
   // Without a size that splits, nothing says what small is.
   if (rules.mergeAfterMs === 0 || rules.splitBytes === 0) return [];
-  const shards = [...catalogue.shards].sort((a, b) => a.range.first - b.range.first);
+  const shards = [...metadata.shards].sort((a, b) => a.range.first - b.range.first);
   return shards.flatMap((right, i): readonly Merge[] => {
     const left = shards[i - 1];
     const border = right.range.first;
     if (left === undefined || left.range.last + 1 !== border) return [];
-    if (!catalogue.ownCuts.includes(border) || !isSmall(sight, left, right)) return [];
+    if (!metadata.ownCuts.includes(border) || !isSmall(sight, left, right)) return [];
     // The elder keeps its name: the one that the other was split off from.
     const [target, source] = left.id < right.id ? [left, right] : [right, left];
     return [{ target, source, border }];
@@ -52,7 +52,7 @@ function isSmall(sight: Sight, left: ShardRecord, right: ShardRecord): boolean {
 
 /** One at a time, and only when nobody has anything else to do. */
 export function nextMerge(sight: Sight): Merge | null {
-  if (!sight.catalogue.jobs.every(isOver)) return null;
+  if (!sight.metadata.jobs.every(isOver)) return null;
   const ground = new Ground(sight);
   const isFree = (shard: ShardRecord): boolean =>
     !ground.isBusy(shard) &&
@@ -61,7 +61,7 @@ export function nextMerge(sight: Sight): Merge | null {
     shard.members.every(({ node }) => ground.isUp(node));
   // Each attempt holds up writes for a moment, and what it is for can wait.
   const isVain = ({ target, source }: Merge): boolean =>
-    sight.catalogue.jobs.some(
+    sight.metadata.jobs.some(
       ({ kind, args, tries }) =>
         kind === 'merge' &&
         tries >= MOST_TRIES &&

@@ -95,34 +95,34 @@ function changed(
 
 /** Each half has half of everything, as far as anybody can know. */
 function divided(sight: Sight, shard: ShardRecord, at: number): Sight {
-  const { catalogue } = sight;
-  const child = catalogue.nextShard;
+  const { metadata } = sight;
+  const child = metadata.nextShard;
   const { bytes, load } = sizeOf(sight, shard.id);
   const half = { bytes: Math.ceil(bytes / 2), load: Math.ceil(load / 2), halves: null };
   const parent = { ...shard, range: { first: shard.range.first, last: at - 1 } };
   const range = { first: at, last: shard.range.last };
-  const shards = byId(byId(catalogue.shards, parent), { ...shard, id: child, range });
-  const ownCuts = [...catalogue.ownCuts, at];
+  const shards = byId(byId(metadata.shards, parent), { ...shard, id: child, range });
+  const ownCuts = [...metadata.ownCuts, at];
   return {
     ...sight,
-    catalogue: { ...catalogue, shards, nextShard: child + 1, ownCuts },
+    metadata: { ...metadata, shards, nextShard: child + 1, ownCuts },
     shards: new Map([...sight.shards, [shard.id, half], [child, half]]),
   };
 }
 
 /** The target keeps its places, and has all that both had. */
 function joined(sight: Sight, source: ShardRecord, target: ShardRecord): Sight {
-  const { catalogue } = sight;
+  const { metadata } = sight;
   const [a, b] = [sizeOf(sight, source.id), sizeOf(sight, target.id)];
   const size = { bytes: a.bytes + b.bytes, load: a.load + b.load, halves: null };
   const range = {
     first: Math.min(source.range.first, target.range.first),
     last: Math.max(source.range.last, target.range.last),
   };
-  const left = catalogue.shards.filter(({ id }) => id !== source.id);
+  const left = metadata.shards.filter(({ id }) => id !== source.id);
   return {
     ...sight,
-    catalogue: { ...catalogue, shards: byId(left, { ...target, range }) },
+    metadata: { ...metadata, shards: byId(left, { ...target, range }) },
     shards: new Map([...sight.shards, [target.id, size]]),
   };
 }
@@ -131,15 +131,15 @@ function joined(sight: Sight, source: ShardRecord, target: ShardRecord): Sight {
 export function whenDone(sight: Sight, steps: readonly BalanceStep[]): Sight {
   let now = sight;
   for (const step of steps) {
-    const shard = shardOf(now.catalogue, step.shard);
+    const shard = shardOf(now.metadata, step.shard);
     if (shard === undefined) continue;
     if (step.do === 'split') now = divided(now, shard, step.at / SLOTS_PER_BUCKET);
     else if (step.do === 'merge') {
-      const target = shardOf(now.catalogue, step.into);
+      const target = shardOf(now.metadata, step.into);
       if (target !== undefined) now = joined(now, shard, target);
     } else {
-      const shards = byId(now.catalogue.shards, changed(shard, step));
-      now = { ...now, catalogue: { ...now.catalogue, shards } };
+      const shards = byId(now.metadata.shards, changed(shard, step));
+      now = { ...now, metadata: { ...now.metadata, shards } };
     }
   }
   return now;

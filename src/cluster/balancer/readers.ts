@@ -13,14 +13,14 @@ export interface Copy {
 }
 
 export function nextReader(sight: Sight, ground: Ground): Copy | null {
-  const { catalogue } = sight;
-  const nodes = catalogue.nodes.filter((node) => !mayVote(node)).map(({ id }) => id);
+  const { metadata } = sight;
+  const nodes = metadata.nodes.filter((node) => !mayVote(node)).map(({ id }) => id);
   if (nodes.length === 0) return null;
   const readersOf = (shard: ShardRecord): readonly number[] =>
-    shard.members.filter((member) => isReader(catalogue, member)).map(({ node }) => node);
-  const held = catalogue.shards.flatMap(readersOf);
+    shard.members.filter((member) => isReader(metadata, member)).map(({ node }) => node);
+  const held = metadata.shards.flatMap(readersOf);
   const heldBy = (node: number): number => held.filter((one) => one === node).length;
-  for (const shard of catalogue.shards) {
+  for (const shard of metadata.shards) {
     if (ground.isBusy(shard)) continue;
     const zones = new Set(readersOf(shard).map((node) => ground.zoneOf(node)));
     const free = nodes.filter(

@@ -41,7 +41,7 @@ export function spreadReplicas(sight: Sight): Change | null {
   const ground = new Ground(sight);
   const { counted } = ground;
   if (!counted.every((id) => ground.isUp(id))) return null;
-  const pieces = sight.catalogue.shards.flatMap((shard) =>
+  const pieces = sight.metadata.shards.flatMap((shard) =>
     shard.members
       // A voter where none may be has to leave.
       .filter(({ node, role }) => role === 'voter' && (ground.belongs(node) || !ground.votes(node)))

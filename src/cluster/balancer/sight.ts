@@ -4,7 +4,7 @@
  */
 
 import type { JobRecord } from '../jobs/job.js';
-import type { Catalogue, ShardRecord } from '../metadata/catalogue.js';
+import type { ClusterMetadata, ShardRecord } from '../metadata/catalogue.js';
 
 export interface NodeSight {
   /** `away`: silent, and expected back; `lost`: for so long that nobody counts on it. */
@@ -33,7 +33,7 @@ export interface BalanceRules {
 }
 
 export interface Sight {
-  readonly catalogue: Catalogue;
+  readonly metadata: ClusterMetadata;
   readonly nodes: ReadonlyMap<number, NodeSight>;
   readonly shards: ReadonlyMap<number, ShardSight>;
   readonly rules: BalanceRules;
@@ -49,7 +49,7 @@ export const sizeOf = (sight: Sight, shard: number): ShardSight =>
 const OWN = 'balance-';
 
 /** What the balancer calls a job: sent twice it starts one. After one that failed another may. */
-export function jobName({ jobs }: Catalogue, shard: ShardRecord): string {
+export function jobName({ jobs }: ClusterMetadata, shard: ShardRecord): string {
   const { id, rangeEpoch, membersEpoch } = shard;
   const name = `${OWN}${id}-${rangeEpoch}-${membersEpoch}`;
   const failed = jobs.filter((job) => job.state === 'failed' && shardOfOwn(job) === id).at(-1);

@@ -21,7 +21,7 @@ const LEAST_PART = 0.25;
 /** The one with the most of it goes first. */
 export function nextSplit(sight: Sight): Split | null {
   const ground = new Ground(sight);
-  const free = sight.catalogue.shards.filter(
+  const free = sight.metadata.shards.filter(
     (shard) =>
       shard.range.first < shard.range.last &&
       !ground.isBusy(shard) &&
@@ -46,9 +46,9 @@ function byBytes(sight: Sight, shards: readonly ShardRecord[]): Split | null {
 }
 
 function byLoad(sight: Sight, shards: readonly ShardRecord[], nodes: number): Split | null {
-  const { catalogue, rules } = sight;
+  const { metadata, rules } = sight;
   if (rules.splitLoad === 0) return null;
-  const total = catalogue.shards.reduce((sum, { id }) => sum + sizeOf(sight, id).load, 0);
+  const total = metadata.shards.reduce((sum, { id }) => sum + sizeOf(sight, id).load, 0);
   const limit = Math.max(rules.splitLoad, (total / nodes) * ABOVE);
   const split = shards.filter(({ id, range }) => {
     const { load, halves } = sizeOf(sight, id);

@@ -8,7 +8,7 @@ import { contains } from '../../common/shard/descriptor.js';
 import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
 import { isOwn } from '../balancer/sight.js';
 import {
-  type Catalogue,
+  type ClusterMetadata,
   jobOf,
   type ShardCut,
   type ShardRecord,
@@ -27,10 +27,10 @@ import { beginMerge, clearMerges, mergeOf } from './merges.js';
 export const FINISHED_JOBS = 64;
 
 /** Moves every job on as far as the catalogue allows; the same catalogue when none can. */
-export function advanceJobs(catalogue: Catalogue): Catalogue {
-  let now = takeBack(chooseAgain(clearMerges(clearFulfilled(catalogue))));
+export function advanceJobs(metadata: ClusterMetadata): ClusterMetadata {
+  let now = takeBack(chooseAgain(clearMerges(clearFulfilled(metadata))));
   const taken = new Map<number, number>();
-  for (const { id } of catalogue.jobs) {
+  for (const { id } of metadata.jobs) {
     const job = must(jobOf(now, id), 'job');
     if (isOver(job)) continue;
     now = job.state === 'queued' ? begin(now, job, taken) : proceed(now, job);
@@ -41,9 +41,9 @@ export function advanceJobs(catalogue: Catalogue): Catalogue {
 }
 
 /** A wish that the reports show fulfilled is none any more. */
-function clearFulfilled(catalogue: Catalogue): Catalogue {
-  let now = catalogue;
-  for (const shard of catalogue.shards) {
+function clearFulfilled(metadata: ClusterMetadata): ClusterMetadata {
+  let now = metadata;
+  for (const shard of metadata.shards) {
     const { wanted } = shard;
     if (wanted !== null && isPlaced(shard, wanted))
       now = withShard(now, { ...shard, wanted: null });
@@ -61,22 +61,22 @@ function clearFulfilled(catalogue: Catalogue): Catalogue {
  * Who has what was to be cut off: the child, or another one, since a split that was cancelled may
  * have been decided all the same. Undefined until one of them tells; their parent may be first.
  */
-const heirOf = ({ shards }: Catalogue, { id }: ShardRecord, { at, child }: ShardCut) =>
+const heirOf = ({ shards }: ClusterMetadata, { id }: ShardRecord, { at, child }: ShardCut) =>
   shards.find((one) => one.id === child) ??
   shards.find((one) => one.id !== id && contains(one.range, at));
 
 /** The job that was to make `child`, which will never be, goes on with what is there instead. */
-function withHeir(catalogue: Catalogue, child: number, heir: number): Catalogue {
-  const job = catalogue.jobs.find((one) => !isOver(one) && one.shards.includes(child));
-  if (job === undefined || child === heir) return catalogue;
+function withHeir(metadata: ClusterMetadata, child: number, heir: number): ClusterMetadata {
+  const job = metadata.jobs.find((one) => !isOver(one) && one.shards.includes(child));
+  if (job === undefined || child === heir) return metadata;
   const shards = new Set(job.shards.map((id) => (id === child ? heir : id)));
-  return withJob(catalogue, { ...job, shards: [...shards] });
+  return withJob(metadata, { ...job, shards: [...shards] });
 }
 
 /** Where a drain moves a replica is its own choice: not to a node that has gone silent since. */
-function chooseAgain(catalogue: Catalogue): Catalogue {
-  let now = catalogue;
-  for (const { kind, state, shards } of catalogue.jobs) {
+function chooseAgain(metadata: ClusterMetadata): ClusterMetadata {
+  let now = metadata;
+  for (const { kind, state, shards } of metadata.jobs) {
     for (const id of kind === 'drain' && state === 'running' ? shards : []) {
       const shard = shardOf(now, id);
       if (shard === undefined || !waitsForSilent(now, shard)) continue;
@@ -86,136 +86,136 @@ function chooseAgain(catalogue: Catalogue): Catalogue {
   return now;
 }
 
-const isWished = (catalogue: Catalogue, shard: ShardRecord): boolean =>
-  shard.wanted !== null || shard.cut !== null || mergeOf(catalogue, shard.id) !== undefined;
+const isWished = (metadata: ClusterMetadata, shard: ShardRecord): boolean =>
+  shard.wanted !== null || shard.cut !== null || mergeOf(metadata, shard.id) !== undefined;
 
 /**
  * Learners that were to become voters go when nobody wishes that any more. By what the shards
  * report, not by what a cancelled job had wished: its leader may have added one before it heard of
  * the end, may tell of it much later, and a split may have given the child one, too.
  */
-function takeBack(catalogue: Catalogue): Catalogue {
-  let now = catalogue;
-  for (const shard of catalogue.shards) {
-    if (isWished(catalogue, shard)) continue;
+function takeBack(metadata: ClusterMetadata): ClusterMetadata {
+  let now = metadata;
+  for (const shard of metadata.shards) {
+    if (isWished(metadata, shard)) continue;
     const places = placementOf(shard);
-    const wanted = places.filter((place) => !isUnderWay(catalogue, place));
+    const wanted = places.filter((place) => !isUnderWay(metadata, place));
     if (wanted.length < places.length) now = withShard(now, { ...shard, wanted });
   }
   return now;
 }
 
 function begin(
-  catalogue: Catalogue,
+  metadata: ClusterMetadata,
   job: JobRecord,
   taken: ReadonlyMap<number, number>,
-): Catalogue {
-  const shards = shardsOfPlan(catalogue, job);
+): ClusterMetadata {
+  const shards = shardsOfPlan(metadata, job);
   const ahead = shards.map((shard) => taken.get(shard)).find((id) => id !== undefined);
-  if (ahead !== undefined) return wait(catalogue, job, shards, `waits for job ${ahead}`);
+  if (ahead !== undefined) return wait(metadata, job, shards, `waits for job ${ahead}`);
   const unsettled = shards.find((id) => {
-    const shard = shardOf(catalogue, id);
-    return shard !== undefined && isWished(catalogue, shard);
+    const shard = shardOf(metadata, id);
+    return shard !== undefined && isWished(metadata, shard);
   });
   if (unsettled !== undefined) {
-    return wait(catalogue, job, shards, `waits until shard ${unsettled} has settled`);
+    return wait(metadata, job, shards, `waits until shard ${unsettled} has settled`);
   }
-  const refusal = checkPlan(catalogue, job);
-  if (refusal !== null) return markFailed(catalogue, job, refusal.message);
-  const cuts = cutsOfPlan(catalogue, job);
-  const begun = withJob(madeRoom(catalogue, job), { ...job, state: 'running', shards, cuts });
+  const refusal = checkPlan(metadata, job);
+  if (refusal !== null) return markFailed(metadata, job, refusal.message);
+  const cuts = cutsOfPlan(metadata, job);
+  const begun = withJob(madeRoom(metadata, job), { ...job, state: 'running', shards, cuts });
   const duty = dutyWhile(job);
   const ready = duty === null ? begun : withDuty(begun, duty.node, duty.duty);
   return proceed(ready, { ...job, state: 'running', shards, cuts });
 }
 
 /** Without the work of others that could not end beside this. */
-function madeRoom(catalogue: Catalogue, job: JobPlan): Catalogue {
+function madeRoom(metadata: ClusterMetadata, job: JobPlan): ClusterMetadata {
   // Who leaves is not waited for any more.
-  if (job.kind === 'drain') return unawaited(catalogue, job.args.node);
+  if (job.kind === 'drain') return unawaited(metadata, job.args.node);
   // Others may have begun while this one had to wait.
-  return job.kind === 'replace' ? failWaitingFor(catalogue, job.args.node) : catalogue;
+  return job.kind === 'replace' ? failWaitingFor(metadata, job.args.node) : metadata;
 }
 
 const isLossOf = (job: JobRecord, node: number): boolean =>
   job.kind === 'replace' && job.args.node === node;
 
-function unawaited(catalogue: Catalogue, node: number): Catalogue {
-  const waiting = catalogue.jobs.find((job) => job.state === 'running' && isLossOf(job, node));
-  if (waiting === undefined) return catalogue;
-  return withJob(catalogue, { ...waiting, state: 'cancelled', step: 'cancelled' });
+function unawaited(metadata: ClusterMetadata, node: number): ClusterMetadata {
+  const waiting = metadata.jobs.find((job) => job.state === 'running' && isLossOf(job, node));
+  if (waiting === undefined) return metadata;
+  return withJob(metadata, { ...waiting, state: 'cancelled', step: 'cancelled' });
 }
 
 function wait(
-  catalogue: Catalogue,
+  metadata: ClusterMetadata,
   job: JobRecord,
   shards: readonly number[],
   step: string,
-): Catalogue {
-  if (job.step === step && job.shards.join() === shards.join()) return catalogue;
-  return withJob(catalogue, { ...job, shards, step });
+): ClusterMetadata {
+  if (job.step === step && job.shards.join() === shards.join()) return metadata;
+  return withJob(metadata, { ...job, shards, step });
 }
 
 /** Sets the next wish, unless one stands: then the shard's leader is at work. */
-function proceed(catalogue: Catalogue, job: JobRecord): Catalogue {
+function proceed(metadata: ClusterMetadata, job: JobRecord): ClusterMetadata {
   const busy = job.shards.some((id) => {
-    const shard = shardOf(catalogue, id);
-    return shard !== undefined && isWished(catalogue, shard);
+    const shard = shardOf(metadata, id);
+    return shard !== undefined && isWished(metadata, shard);
   });
-  if (busy) return catalogue;
-  const step = nextStep(catalogue, job);
+  if (busy) return metadata;
+  const step = nextStep(metadata, job);
   switch (step.do) {
     case 'finish':
-      return withJob(catalogue, { ...job, state: 'done', step: 'done' });
+      return withJob(metadata, { ...job, state: 'done', step: 'done' });
     case 'fail':
-      return markFailed(catalogue, job, step.why);
+      return markFailed(metadata, job, step.why);
     case 'wait':
-      return job.step === step.why ? catalogue : withJob(catalogue, { ...job, step: step.why });
+      return job.step === step.why ? metadata : withJob(metadata, { ...job, step: step.why });
     default:
-      return wish(catalogue, job, step);
+      return wish(metadata, job, step);
   }
 }
 
 function wish(
-  catalogue: Catalogue,
+  metadata: ClusterMetadata,
   job: JobRecord,
   step: Extract<Step, { readonly do: 'cut' | 'place' | 'merge' }>,
-): Catalogue {
+): ClusterMetadata {
   if (step.do === 'merge') {
     const text = `merges shard ${step.source} into shard ${step.target}`;
-    return withJob(beginMerge(catalogue, job, step), { ...job, step: text });
+    return withJob(beginMerge(metadata, job, step), { ...job, step: text });
   }
-  const shard = must(shardOf(catalogue, step.shard), 'shard of a wish');
+  const shard = must(shardOf(metadata, step.shard), 'shard of a wish');
   // A shard that came to a draining node since: whoever wishes something of it goes first.
-  if (isWished(catalogue, shard)) return catalogue;
+  if (isWished(metadata, shard)) return metadata;
   const shards = [...new Set([...job.shards, shard.id])];
   if (step.do === 'place') {
     const nodes = step.wanted.map((one) => one.node).sort((a, b) => a - b);
     const text = `moves shard ${shard.id} to nodes ${nodes.join(', ')}`;
-    const placed = withShard(catalogue, { ...shard, wanted: step.wanted });
+    const placed = withShard(metadata, { ...shard, wanted: step.wanted });
     return withJob(placed, { ...job, shards, step: text });
   }
-  const child = catalogue.nextShard;
-  const cut = withShard(catalogue, {
+  const child = metadata.nextShard;
+  const cut = withShard(metadata, {
     ...shard,
-    cut: { at: step.at, child, attempt: catalogue.nextAttempt },
+    cut: { at: step.at, child, attempt: metadata.nextAttempt },
   });
   const text = `splits shard ${shard.id} at slot ${step.at * SLOTS_PER_BUCKET}`;
   const next = withJob(cut, { ...job, shards: [...shards, child], step: text });
-  return { ...next, nextShard: child + 1, ownCuts: ownCuts(catalogue, job, step.at) };
+  return { ...next, nextShard: child + 1, ownCuts: ownCuts(metadata, job, step.at) };
 }
 
 /** Who cuts last at a place says whose border it is. */
-function ownCuts({ ownCuts }: Catalogue, job: JobRecord, at: number): readonly number[] {
+function ownCuts({ ownCuts }: ClusterMetadata, job: JobRecord, at: number): readonly number[] {
   const others = ownCuts.filter((one) => one !== at);
   return isOwn(job) ? [...others, at].sort((a, b) => a - b) : others;
 }
 
 /** Who waits for the end of a job finds it there, however long ago the job was started. */
-function forgetOldJobs(catalogue: Catalogue): Catalogue {
-  const over = catalogue.jobs.filter(isOver);
+function forgetOldJobs(metadata: ClusterMetadata): ClusterMetadata {
+  const over = metadata.jobs.filter(isOver);
   let ends = Math.max(0, ...over.map(({ ended = 0 }) => ended));
-  let now = catalogue;
+  let now = metadata;
   for (const job of over) {
     if (job.ended === undefined) now = withJob(now, { ...job, ended: ++ends });
   }

@@ -5,45 +5,45 @@
  * command of the meta group, as jobs are.
  */
 import { isOwn } from '../balancer/sight.js';
-import { type Catalogue, nodeOf, shardOf, withShard } from '../metadata/catalogue.js';
+import { type ClusterMetadata, nodeOf, shardOf, withShard } from '../metadata/catalogue.js';
 import { heldOn, newNodesOf } from '../metadata/places.js';
 import { failJob, startJob } from './jobs.js';
 
-export function turnBack(catalogue: Catalogue): Catalogue {
-  let now = catalogue;
-  for (const { id } of catalogue.shards) now = withoutVain(now, id);
+export function turnBack(metadata: ClusterMetadata): ClusterMetadata {
+  let now = metadata;
+  for (const { id } of metadata.shards) now = withoutVain(now, id);
   return drainAgain(now);
 }
 
-function withoutVain(catalogue: Catalogue, id: number): Catalogue {
-  const shard = shardOf(catalogue, id);
-  if (shard === undefined) return catalogue;
+function withoutVain(metadata: ClusterMetadata, id: number): ClusterMetadata {
+  const shard = shardOf(metadata, id);
+  if (shard === undefined) return metadata;
   const nodes = newNodesOf(shard);
-  const job = catalogue.jobs.find((one) => one.state === 'running' && one.shards.includes(id));
-  const leaving = nodes.find((node) => nodeOf(catalogue, node)?.duty === 'draining');
+  const job = metadata.jobs.find((one) => one.state === 'running' && one.shards.includes(id));
+  const leaving = nodes.find((node) => nodeOf(metadata, node)?.duty === 'draining');
   if (leaving !== undefined) {
     // A drain chooses another node.
     if (job !== undefined && job.kind !== 'drain') {
-      return failJob(catalogue, job.id, `node ${leaving} is being drained`);
+      return failJob(metadata, job.id, `node ${leaving} is being drained`);
     }
-    return withShard(catalogue, { ...shard, wanted: null });
+    return withShard(metadata, { ...shard, wanted: null });
   }
-  const silent = nodes.find((node) => catalogue.silentNodes.includes(node));
+  const silent = nodes.find((node) => metadata.silentNodes.includes(node));
   // A person may know that the node comes back.
-  if (silent === undefined || job === undefined || !isOwn(job)) return catalogue;
-  return failJob(catalogue, job.id, `node ${silent} is down`);
+  if (silent === undefined || job === undefined || !isOwn(job)) return metadata;
+  return failJob(metadata, job.id, `node ${silent} is down`);
 }
 
 /** Nobody else would look after what comes when the drain is over. */
-function drainAgain(catalogue: Catalogue): Catalogue {
-  let now = catalogue;
-  for (const { id: node, duty } of catalogue.nodes) {
-    if (duty !== 'draining' || heldOn(catalogue, node).length === 0) continue;
+function drainAgain(metadata: ClusterMetadata): ClusterMetadata {
+  let now = metadata;
+  for (const { id: node, duty } of metadata.nodes) {
+    if (duty !== 'draining' || heldOn(metadata, node).length === 0) continue;
     const drains = now.jobs.filter((job) => job.kind === 'drain' && job.args.node === node);
     const last = drains.at(-1);
     if (last?.state !== 'done') continue;
     const plan = { kind: 'drain', args: { node } } as const;
-    now = startJob(now, `${last.request}#${last.id}`, plan).catalogue;
+    now = startJob(now, `${last.request}#${last.id}`, plan).metadata;
   }
   return now;
 }

@@ -7,7 +7,7 @@ import { effectiveFactor } from '../../common/shard/bootstrap.js';
 import { areNeighbours } from '../../common/shard/merge.js';
 import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
 import {
-  type Catalogue,
+  type ClusterMetadata,
   mayVote,
   nodeOf,
   type Placement,
@@ -56,12 +56,12 @@ export type Step =
 
 export interface KindRules<K extends JobKind> {
   /** Why it cannot be done as things are; asked when it is requested and again when it begins. */
-  check(catalogue: Catalogue, args: JobArgsOf[K]): Refusal | null;
-  shards(catalogue: Catalogue, args: JobArgsOf[K]): readonly number[];
+  check(metadata: ClusterMetadata, args: JobArgsOf[K]): Refusal | null;
+  shards(metadata: ClusterMetadata, args: JobArgsOf[K]): readonly number[];
   /** Where it will cut, settled when it begins. */
-  cuts(catalogue: Catalogue, args: JobArgsOf[K]): readonly number[];
+  cuts(metadata: ClusterMetadata, args: JobArgsOf[K]): readonly number[];
   next(
-    catalogue: Catalogue,
+    metadata: ClusterMetadata,
     args: JobArgsOf[K],
     cuts: readonly number[],
     shards: readonly number[],
@@ -83,18 +83,18 @@ function nextCut(shards: readonly ShardRecord[], cuts: readonly number[]): Step 
   return null;
 }
 
-function place(catalogue: Catalogue, shard: ShardRecord, wanted: readonly Placement[]): Step {
+function place(metadata: ClusterMetadata, shard: ShardRecord, wanted: readonly Placement[]): Step {
   if (isPlaced(shard, wanted)) return { do: 'finish' };
-  const lost = wanted.find((one) => nodeOf(catalogue, one.node) === undefined);
+  const lost = wanted.find((one) => nodeOf(metadata, one.node) === undefined);
   if (lost !== undefined) return { do: 'fail', why: `node ${lost.node} was removed meanwhile` };
-  const gone = wanted.find((one) => nodeOf(catalogue, one.node)?.duty === 'lost');
+  const gone = wanted.find((one) => nodeOf(metadata, one.node)?.duty === 'lost');
   if (gone !== undefined) return { do: 'fail', why: `node ${gone.node} has lost its disk` };
   const held = new Set(shard.members.map((member) => member.node));
   // A new learner there would be taken back as soon as it has come.
-  const odd = wanted.find((one) => !held.has(one.node) && isUnderWay(catalogue, one));
+  const odd = wanted.find((one) => !held.has(one.node) && isUnderWay(metadata, one));
   if (odd !== undefined) return { do: 'fail', why: `node ${odd.node} takes replicas that vote` };
   const leaving = newNodesOf({ ...shard, wanted }).find(
-    (node) => nodeOf(catalogue, node)?.duty === 'draining',
+    (node) => nodeOf(metadata, node)?.duty === 'draining',
   );
   if (leaving !== undefined) {
     return { do: 'fail', why: `node ${leaving} is being drained` };
@@ -103,8 +103,8 @@ function place(catalogue: Catalogue, shard: ShardRecord, wanted: readonly Placem
 }
 
 const split: KindRules<'split'> = {
-  check(catalogue, { shard: id, at, into }) {
-    const shard = shardOf(catalogue, id);
+  check(metadata, { shard: id, at, into }) {
+    const shard = shardOf(metadata, id);
     if (shard === undefined) return absent(`shard ${id}`);
     const { first, last } = shard.range;
     if (at === null) {
@@ -117,9 +117,9 @@ const split: KindRules<'split'> = {
     return conflict(`slot ${firstSlot(at)} is not in shard ${id}, which has ${slots(shard.range)}`);
   },
   shards: (_, { shard }) => [shard],
-  cuts(catalogue, { shard: id, at, into }) {
+  cuts(metadata, { shard: id, at, into }) {
     if (at !== null) return [at];
-    const shard = shardOf(catalogue, id);
+    const shard = shardOf(metadata, id);
     assert(shard !== undefined, 'a split that begins has its shard');
     const { first, last } = shard.range;
     const buckets = last - first + 1;
@@ -128,79 +128,77 @@ const split: KindRules<'split'> = {
       (__, i) => first + Math.floor(((i + 1) * buckets) / into),
     );
   },
-  next(catalogue, { shard: id }, cuts, shards) {
-    if (shardOf(catalogue, id) === undefined) return gone(id);
+  next(metadata, { shard: id }, cuts, shards) {
+    if (shardOf(metadata, id) === undefined) return gone(id);
     // An earlier split, cancelled too late, may have left some of its cuts to another part.
-    const parts = shardsOf(catalogue, shards);
+    const parts = shardsOf(metadata, shards);
     return nextCut(parts, cuts) ?? { do: 'finish' };
   },
 };
 
 const move: KindRules<'move'> = {
-  check(catalogue, { shard: id, from, to }) {
-    const shard = shardOf(catalogue, id);
+  check(metadata, { shard: id, from, to }) {
+    const shard = shardOf(metadata, id);
     if (shard === undefined) return absent(`shard ${id}`);
-    if (nodeOf(catalogue, from) === undefined) return absent(`node ${from}`);
+    if (nodeOf(metadata, from) === undefined) return absent(`node ${from}`);
     const nodes = shard.members.map((member) => member.node);
     const leaving = shard.members.find((member) => member.node === from);
     if (leaving === undefined) {
       return conflict(`node ${from} has no replica of shard ${id}: nodes ${nodes.join(', ')} have`);
     }
     if (nodes.includes(to)) return conflict(`node ${to} has a replica of shard ${id} already`);
-    return cannotHold(catalogue, { node: to, role: leaving.role });
+    return cannotHold(metadata, { node: to, role: leaving.role });
   },
   shards: (_, { shard }) => [shard],
   cuts: none,
-  next(catalogue, { shard: id, from, to }) {
-    const shard = shardOf(catalogue, id);
+  next(metadata, { shard: id, from, to }) {
+    const shard = shardOf(metadata, id);
     if (shard === undefined) return gone(id);
     if (!shard.members.some(({ node }) => node === from || node === to)) {
       return { do: 'fail', why: `shard ${id} has left node ${from} for another` };
     }
-    return place(catalogue, shard, replaceNode(placementOf(shard), from, to));
+    return place(metadata, shard, replaceNode(placementOf(shard), from, to));
   },
 };
 
 const drain: KindRules<'drain'> = {
-  check(catalogue, { node: id }) {
-    if (nodeOf(catalogue, id) === undefined) return absent(`node ${id}`);
+  check(metadata, { node: id }) {
+    if (nodeOf(metadata, id) === undefined) return absent(`node ${id}`);
     // What is on its way now has come, or gone, when this begins.
-    const stuck = heldOn(catalogue, id)
+    const stuck = heldOn(metadata, id)
       .map(whenPlaced)
       .filter(({ members }) => members.some((member) => member.node === id))
-      .find(
-        (shard) => successorOf(catalogue, shard, id) === null && !isReadAt(catalogue, shard, id),
-      );
+      .find((shard) => successorOf(metadata, shard, id) === null && !isReadAt(metadata, shard, id));
     if (stuck === undefined) return null;
-    const silent = silentBeside(catalogue, id);
+    const silent = silentBeside(metadata, id);
     const what = silent.length === 0 ? 'add a node' : `start node ${silent.join(', ')}`;
     return conflict(`no other node can take shard ${stuck.id} from node ${id}: ${what} first`);
   },
-  shards: (catalogue, { node }) => heldOn(catalogue, node).map((shard) => shard.id),
+  shards: (metadata, { node }) => heldOn(metadata, node).map((shard) => shard.id),
   cuts: none,
-  next(catalogue, { node }) {
-    const [shard] = heldOn(catalogue, node);
-    if (shard === undefined) return whenNoneComes(catalogue, node);
-    const to = successorOf(catalogue, shard, node);
-    if (to === null && isReadAt(catalogue, shard, node)) {
-      return place(catalogue, shard, without(shard, node));
+  next(metadata, { node }) {
+    const [shard] = heldOn(metadata, node);
+    if (shard === undefined) return whenNoneComes(metadata, node);
+    const to = successorOf(metadata, shard, node);
+    if (to === null && isReadAt(metadata, shard, node)) {
+      return place(metadata, shard, without(shard, node));
     }
     if (to === null) {
       const why = `no other node can take shard ${shard.id}`;
-      const silent = silentBeside(catalogue, node);
+      const silent = silentBeside(metadata, node);
       return silent.length === 0 ? { do: 'fail', why } : { do: 'wait', why };
     }
-    return place(catalogue, shard, replaceNode(placementOf(shard), node, to.id));
+    return place(metadata, shard, replaceNode(placementOf(shard), node, to.id));
   },
 };
 
 /** Who leaves is not to be started first. */
-const silentBeside = (catalogue: Catalogue, node: number): readonly number[] =>
-  catalogue.silentNodes.filter((id) => id !== node);
+const silentBeside = (metadata: ClusterMetadata, node: number): readonly number[] =>
+  metadata.silentNodes.filter((id) => id !== node);
 
-function whenNoneComes(catalogue: Catalogue, node: number): Step {
+function whenNoneComes(metadata: ClusterMetadata, node: number): Step {
   const isThere = (place: Placement): boolean => place.node === node;
-  const coming = catalogue.shards.find(
+  const coming = metadata.shards.find(
     ({ members, wanted }) => members.some(isThere) || wanted?.some(isThere),
   );
   if (coming === undefined) return { do: 'finish' };
@@ -208,56 +206,56 @@ function whenNoneComes(catalogue: Catalogue, node: number): Step {
 }
 
 /** The shard is whole without its replica there. */
-const isReadAt = (catalogue: Catalogue, shard: ShardRecord, node: number): boolean =>
-  shard.members.some((member) => member.node === node && isReader(catalogue, member));
+const isReadAt = (metadata: ClusterMetadata, shard: ShardRecord, node: number): boolean =>
+  shard.members.some((member) => member.node === node && isReader(metadata, member));
 
 /**
  * First without the lost disk, shard after shard; then, when the node has come with another one,
  * each that is not whole without it gets a replica there again.
  */
 const replace: KindRules<'replace'> = {
-  check(catalogue, { node: id }) {
-    if (nodeOf(catalogue, id) === undefined) return absent(`node ${id}`);
-    const only = shardsOn(catalogue, id).find(
+  check(metadata, { node: id }) {
+    if (nodeOf(metadata, id) === undefined) return absent(`node ${id}`);
+    const only = shardsOn(metadata, id).find(
       ({ members }) => !members.some(({ node, role }) => node !== id && role === 'voter'),
     );
     if (only === undefined) return null;
     return conflict(`shard ${only.id} was on node ${id} alone: nobody else has its data`);
   },
-  shards: (catalogue, { node }) => shardsOn(catalogue, node).map((shard) => shard.id),
+  shards: (metadata, { node }) => shardsOn(metadata, node).map((shard) => shard.id),
   cuts: none,
-  next(catalogue, { node: id }, _, shards) {
-    const node = nodeOf(catalogue, id);
+  next(metadata, { node: id }, _, shards) {
+    const node = nodeOf(metadata, id);
     if (node === undefined) return { do: 'fail', why: `node ${id} was removed meanwhile` };
     if (node.duty === 'draining') return { do: 'fail', why: `node ${id} is being drained` };
-    const [held] = shardsOn(catalogue, id);
+    const [held] = shardsOn(metadata, id);
     if (node.duty === 'lost') {
       if (held === undefined) return { do: 'wait', why: `waits for node ${id} with a new disk` };
-      return place(catalogue, held, without(held, id));
+      return place(metadata, held, without(held, id));
     }
     const votes = mayVote(node);
-    const bare = shardsOf(catalogue, shards)
-      .filter((shard) => !votes || !isWhole(catalogue, shard))
+    const bare = shardsOf(metadata, shards)
+      .filter((shard) => !votes || !isWhole(metadata, shard))
       .find(({ members }) => !members.some((one) => one.node === id));
     if (bare === undefined) return { do: 'finish' };
     const back = { node: id, role: votes ? 'voter' : 'learner' } as const;
-    return place(catalogue, bare, [...placementOf(bare), back]);
+    return place(metadata, bare, [...placementOf(bare), back]);
   },
 };
 
 /** Of three voters, two of them lost, one is left: an odd number, and not whole. */
-function isWhole(catalogue: Catalogue, { members }: ShardRecord): boolean {
+function isWhole(metadata: ClusterMetadata, { members }: ShardRecord): boolean {
   const voters = members.filter(({ role }) => role === 'voter').length;
-  const voting = catalogue.nodes.filter((node) => node.duty === 'serving' && mayVote(node));
-  return voters % 2 === 1 && voters >= effectiveFactor(voting.length, catalogue.factor);
+  const voting = metadata.nodes.filter((node) => node.duty === 'serving' && mayVote(node));
+  return voters % 2 === 1 && voters >= effectiveFactor(voting.length, metadata.factor);
 }
 
 const without = (shard: ShardRecord, node: number): readonly Placement[] =>
   placementOf(shard).filter((one) => one.node !== node);
 
 const create: KindRules<'create'> = {
-  check(catalogue, { first, last, nodes }) {
-    const within = overlapping(catalogue, first, last);
+  check(metadata, { first, last, nodes }) {
+    const within = overlapping(metadata, first, last);
     const [shard] = within;
     if (shard === undefined) return conflict('no shard has these slots at the moment');
     if (within.length > 1) return conflict(divided(within));
@@ -265,17 +263,17 @@ const create: KindRules<'create'> = {
       const same = shard.range.first === first && shard.range.last === last;
       return same ? conflict(`shard ${shard.id} has exactly these slots already`) : null;
     }
-    return cannotLiveOn(catalogue, nodes);
+    return cannotLiveOn(metadata, nodes);
   },
-  shards: (catalogue, { first, last }) =>
-    overlapping(catalogue, first, last).map((shard) => shard.id),
-  cuts(catalogue, { first, last }) {
-    const [shard] = overlapping(catalogue, first, last);
+  shards: (metadata, { first, last }) =>
+    overlapping(metadata, first, last).map((shard) => shard.id),
+  cuts(metadata, { first, last }) {
+    const [shard] = overlapping(metadata, first, last);
     assert(shard !== undefined, 'a shard that is cut out has one around it');
     return [first, last + 1].filter((at) => shard.range.first < at && at <= shard.range.last);
   },
-  next(catalogue, { first, last, nodes }, cuts) {
-    const within = overlapping(catalogue, first, last);
+  next(metadata, { first, last, nodes }, cuts) {
+    const within = overlapping(metadata, first, last);
     // By an earlier split, cancelled too late.
     if (within.length > 1) return { do: 'fail', why: divided(within) };
     const cut = nextCut(within, cuts);
@@ -283,7 +281,7 @@ const create: KindRules<'create'> = {
     const [shard] = within;
     if (shard === undefined) return { do: 'fail', why: 'no shard has these slots any more' };
     if (nodes === null) return { do: 'finish' };
-    return place(catalogue, shard, votersOn(nodes));
+    return place(metadata, shard, votersOn(nodes));
   },
 };
 
@@ -292,34 +290,38 @@ const divided = (shards: readonly ShardRecord[]): string => {
   return `these slots are in shards ${ids}: a new shard is cut out of one`;
 };
 
-const overlapping = (catalogue: Catalogue, first: number, last: number): readonly ShardRecord[] =>
-  catalogue.shards.filter(({ range }) => range.first <= last && first <= range.last);
+const overlapping = (
+  metadata: ClusterMetadata,
+  first: number,
+  last: number,
+): readonly ShardRecord[] =>
+  metadata.shards.filter(({ range }) => range.first <= last && first <= range.last);
 
 const rebalance: KindRules<'rebalance'> = {
-  check(catalogue, { shard: id, wanted }) {
-    const shard = shardOf(catalogue, id);
+  check(metadata, { shard: id, wanted }) {
+    const shard = shardOf(metadata, id);
     if (shard === undefined) return absent(`shard ${id}`);
     if (!wanted.some((one) => one.role === 'voter')) {
       return conflict(`shard ${id} needs a replica that votes`);
     }
     const held = new Set(shard.members.map((member) => member.node));
     return firstRefusal(
-      catalogue,
+      metadata,
       wanted.filter(({ node }) => !held.has(node)),
     );
   },
   shards: (_, { shard }) => [shard],
   cuts: none,
-  next(catalogue, { shard: id, wanted }) {
-    const shard = shardOf(catalogue, id);
-    return shard === undefined ? gone(id) : place(catalogue, shard, wanted);
+  next(metadata, { shard: id, wanted }) {
+    const shard = shardOf(metadata, id);
+    return shard === undefined ? gone(id) : place(metadata, shard, wanted);
   },
 };
 
 const merge: KindRules<'merge'> = {
-  check(catalogue, { target, source }) {
+  check(metadata, { target, source }) {
     if (target === source) return conflict('a shard cannot be merged with itself');
-    const [into, from] = [shardOf(catalogue, target), shardOf(catalogue, source)];
+    const [into, from] = [shardOf(metadata, target), shardOf(metadata, source)];
     if (into === undefined) return absent(`shard ${target}`);
     if (from === undefined) return absent(`shard ${source}`);
     if (areNeighbours(into.range, from.range)) return null;
@@ -328,21 +330,19 @@ const merge: KindRules<'merge'> = {
   },
   shards: (_, { target, source }) => [target, source],
   cuts: none,
-  next(catalogue, { target, source }) {
-    const [into, from] = [shardOf(catalogue, target), shardOf(catalogue, source)];
+  next(metadata, { target, source }) {
+    const [into, from] = [shardOf(metadata, target), shardOf(metadata, source)];
     if (into === undefined) return gone(target);
     if (from === undefined) {
-      const isPart = catalogue.merged.some((one) => one.shard === source && one.into === target);
+      const isPart = metadata.merged.some((one) => one.shard === source && one.into === target);
       return isPart ? { do: 'finish' } : gone(source);
     }
     // The target takes over what lies beside it, on each of its nodes.
     const places = placementOf(into);
     // The job that looks after the loss waits for this one.
-    const lost = places.find(({ node }) => isBeingReplaced(catalogue.jobs, node));
+    const lost = places.find(({ node }) => isBeingReplaced(metadata.jobs, node));
     if (lost !== undefined) return { do: 'fail', why: `node ${lost.node} has lost its disk` };
-    return isPlaced(from, places)
-      ? { do: 'merge', target, source }
-      : place(catalogue, from, places);
+    return isPlaced(from, places) ? { do: 'merge', target, source } : place(metadata, from, places);
   },
 };
 
@@ -359,11 +359,11 @@ const KINDS: { readonly [K in JobKind]: KindRules<K> } = {
 /** The compiler cannot see that a plan's kind and arguments belong together through a table. */
 const rulesOf = (plan: JobPlan): KindRules<JobKind> => KINDS[plan.kind] as KindRules<JobKind>;
 
-export const checkPlan = (catalogue: Catalogue, plan: JobPlan): Refusal | null =>
-  rulesOf(plan).check(catalogue, plan.args);
-export const shardsOfPlan = (catalogue: Catalogue, plan: JobPlan): readonly number[] =>
-  rulesOf(plan).shards(catalogue, plan.args);
-export const cutsOfPlan = (catalogue: Catalogue, plan: JobPlan): readonly number[] =>
-  rulesOf(plan).cuts(catalogue, plan.args);
-export const nextStep = (catalogue: Catalogue, job: JobRecord): Step =>
-  rulesOf(job).next(catalogue, job.args, job.cuts, job.shards);
+export const checkPlan = (metadata: ClusterMetadata, plan: JobPlan): Refusal | null =>
+  rulesOf(plan).check(metadata, plan.args);
+export const shardsOfPlan = (metadata: ClusterMetadata, plan: JobPlan): readonly number[] =>
+  rulesOf(plan).shards(metadata, plan.args);
+export const cutsOfPlan = (metadata: ClusterMetadata, plan: JobPlan): readonly number[] =>
+  rulesOf(plan).cuts(metadata, plan.args);
+export const nextStep = (metadata: ClusterMetadata, job: JobRecord): Step =>
+  rulesOf(job).next(metadata, job.args, job.cuts, job.shards);

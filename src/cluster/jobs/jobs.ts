@@ -5,7 +5,7 @@
  */
 import { isOwn } from '../balancer/sight.js';
 import {
-  type Catalogue,
+  type ClusterMetadata,
   type Duty,
   jobOf,
   nodeOf,
@@ -26,26 +26,26 @@ import { abortMerge } from './merges.js';
 /** Above it a new job is refused. */
 export const OPEN_JOBS = 64;
 
-export function startJob(catalogue: Catalogue, request: string, plan: JobPlan): MetaResult {
-  const same = catalogue.jobs.find((job) => job.request === request || isSameErrand(job, plan));
-  if (same !== undefined) return startAgain(catalogue, same, request);
-  if (catalogue.jobs.filter((job) => !isOver(job)).length >= OPEN_JOBS) {
-    return refuse(catalogue, 'OVERLOADED', `${OPEN_JOBS} jobs are waiting or running`);
+export function startJob(metadata: ClusterMetadata, request: string, plan: JobPlan): MetaResult {
+  const same = metadata.jobs.find((job) => job.request === request || isSameErrand(job, plan));
+  if (same !== undefined) return startAgain(metadata, same, request);
+  if (metadata.jobs.filter((job) => !isOver(job)).length >= OPEN_JOBS) {
+    return refuse(metadata, 'OVERLOADED', `${OPEN_JOBS} jobs are waiting or running`);
   }
-  const refusal = checkPlan(catalogue, plan);
-  if (refusal !== null) return refuse(catalogue, refusal.code, refusal.message);
+  const refusal = checkPlan(metadata, plan);
+  if (refusal !== null) return refuse(metadata, refusal.code, refusal.message);
   const job: JobRecord = {
     ...plan,
-    id: catalogue.nextJob,
+    id: metadata.nextJob,
     request,
     state: 'queued',
     step: 'waits',
-    shards: shardsOfPlan(catalogue, plan),
+    shards: shardsOfPlan(metadata, plan),
     cuts: [],
     tries: 0,
     error: null,
   };
-  const before = plan.kind === 'replace' ? failWaitingFor(catalogue, plan.args.node) : catalogue;
+  const before = plan.kind === 'replace' ? failWaitingFor(metadata, plan.args.node) : metadata;
   const jobs = [...before.jobs, job];
   return changed({ ...before, jobs, nextJob: job.id + 1 }, { job: job.id });
 }
@@ -58,17 +58,17 @@ const isSameErrand = (job: JobRecord, plan: JobPlan): boolean =>
   !isOver(job);
 
 /** The disk that came for the lost one may be lost as well: its replacement begins anew. */
-function startAgain(catalogue: Catalogue, job: JobRecord, request: string): MetaResult {
-  const goesOn = unchanged(catalogue, { job: job.id });
+function startAgain(metadata: ClusterMetadata, job: JobRecord, request: string): MetaResult {
+  const goesOn = unchanged(metadata, { job: job.id });
   if (job.request === request || job.kind !== 'replace' || job.state !== 'running') return goesOn;
   const { node } = job.args;
-  if (nodeOf(catalogue, node)?.duty !== 'serving') return goesOn;
-  if (!catalogue.silentNodes.includes(node)) {
+  if (nodeOf(metadata, node)?.duty !== 'serving') return goesOn;
+  if (!metadata.silentNodes.includes(node)) {
     const why = `node ${node} has just got another disk: say in 10 s that this one is lost, too`;
-    return refuse(catalogue, 'NOT_READY', why);
+    return refuse(metadata, 'NOT_READY', why);
   }
-  const shards = [...new Set([...job.shards, ...shardsOfPlan(catalogue, job)])];
-  const lost = withDuty(withoutWishes(catalogue, job), node, 'lost');
+  const shards = [...new Set([...job.shards, ...shardsOfPlan(metadata, job)])];
+  const lost = withDuty(withoutWishes(metadata, job), node, 'lost');
   return changed(failWaitingFor(withJob(lost, { ...job, request, shards }), node), { job: job.id });
 }
 
@@ -77,27 +77,27 @@ const goesForward = (shard: ShardRecord): boolean =>
   shard.wanted !== null && isDecided(shard, shard.wanted);
 
 /** What a running job has begun with its shards is taken back. */
-function withoutWishes(catalogue: Catalogue, job: JobRecord): Catalogue {
-  let next = catalogue;
-  for (const shard of shardsOf(catalogue, job.shards)) {
+function withoutWishes(metadata: ClusterMetadata, job: JobRecord): ClusterMetadata {
+  let next = metadata;
+  for (const shard of shardsOf(metadata, job.shards)) {
     if (!goesForward(shard)) next = withShard(next, { ...shard, wanted: null, cut: null });
   }
   return next;
 }
 
 /** Jobs that would wait for a lost node to take a replica end, and merges that need one there. */
-export function failWaitingFor(catalogue: Catalogue, node: number): Catalogue {
+export function failWaitingFor(metadata: ClusterMetadata, node: number): ClusterMetadata {
   const isThere = (place: { readonly node: number }): boolean => place.node === node;
   const why = `node ${node} has lost its disk`;
-  let now = catalogue;
-  for (const { id, state, shards } of catalogue.jobs) {
-    const waits = shards.some((shard) => shardOf(catalogue, shard)?.wanted?.some(isThere));
+  let now = metadata;
+  for (const { id, state, shards } of metadata.jobs) {
+    const waits = shards.some((shard) => shardOf(metadata, shard)?.wanted?.some(isThere));
     if (state !== 'running' || !waits) continue;
-    now = failJob(now, id, why, catalogue.clusterVersion < SECOND_RULES);
+    now = failJob(now, id, why, metadata.clusterVersion < SECOND_RULES);
   }
-  for (const { attempt, target } of catalogue.merges) {
-    if (shardOf(catalogue, target)?.members.some(isThere) !== true) continue;
-    now = abortMerge(now, attempt, why).catalogue;
+  for (const { attempt, target } of metadata.merges) {
+    if (shardOf(metadata, target)?.members.some(isThere) !== true) continue;
+    now = abortMerge(now, attempt, why).metadata;
   }
   return now;
 }
@@ -108,14 +108,14 @@ export function failWaitingFor(catalogue: Catalogue, node: number): Catalogue {
  * unless it `keepsName`.
  */
 export function failJob(
-  catalogue: Catalogue,
+  metadata: ClusterMetadata,
   id: number,
   why: string,
   keepsName = false,
-): Catalogue {
-  const now = cancelJob(catalogue, id).catalogue;
+): ClusterMetadata {
+  const now = cancelJob(metadata, id).metadata;
   const job = jobOf(now, id);
-  if (job?.state !== 'cancelled') return catalogue;
+  if (job?.state !== 'cancelled') return metadata;
   const request = isOwn(job) && !keepsName ? `${job.request}#${id}` : job.request;
   return markFailed(now, { ...job, request }, why);
 }
@@ -124,26 +124,26 @@ export function failJob(
  * What is done stays done; what was begun is taken back, except a change of members that a shard
  * has decided: that would copy everything once more.
  */
-export function cancelJob(catalogue: Catalogue, id: number): MetaResult {
-  const job = jobOf(catalogue, id);
-  if (job === undefined) return refuse(catalogue, 'NOT_FOUND', `there is no job ${id}`);
-  if (job.state === 'cancelled') return unchanged(catalogue, { job: id });
-  if (isOver(job)) return refuse(catalogue, 'CONFLICT', `job ${id} is over: ${job.state}`);
-  let next = catalogue;
+export function cancelJob(metadata: ClusterMetadata, id: number): MetaResult {
+  const job = jobOf(metadata, id);
+  if (job === undefined) return refuse(metadata, 'NOT_FOUND', `there is no job ${id}`);
+  if (job.state === 'cancelled') return unchanged(metadata, { job: id });
+  if (isOver(job)) return refuse(metadata, 'CONFLICT', `job ${id} is over: ${job.state}`);
+  let next = metadata;
   if (job.state === 'running') {
-    const decided = shardsOf(catalogue, job.shards).find(goesForward);
+    const decided = shardsOf(metadata, job.shards).find(goesForward);
     // Of a drain only that one shard goes on: the others stay.
     if (decided !== undefined && job.kind !== 'drain') {
       const message = `shard ${decided.id} has decided its new members: job ${id} ends in a moment`;
-      return refuse(catalogue, 'CONFLICT', message);
+      return refuse(metadata, 'CONFLICT', message);
     }
-    const merge = catalogue.merges.find((one) => one.job === id);
+    const merge = metadata.merges.find((one) => one.job === id);
     if (merge?.phase === 'commit') {
       const message = `shards ${merge.target} and ${merge.source} are merging: job ${id} ends soon`;
-      return refuse(catalogue, 'CONFLICT', message);
+      return refuse(metadata, 'CONFLICT', message);
     }
     if (merge !== undefined) {
-      next = abortMerge(catalogue, merge.attempt, 'it was cancelled').catalogue;
+      next = abortMerge(metadata, merge.attempt, 'it was cancelled').metadata;
     }
     next = withoutWishes(next, job);
     const duty = dutyWhile(job);
@@ -155,23 +155,24 @@ export function cancelJob(catalogue: Catalogue, id: number): MetaResult {
 }
 
 /** What a drain has moved away comes back when the balancer finds it right. */
-export function serveNode(catalogue: Catalogue, id: number): MetaResult {
-  const node = nodeOf(catalogue, id);
-  if (node === undefined) return refuse(catalogue, 'NOT_FOUND', `there is no node ${id}`);
+export function serveNode(metadata: ClusterMetadata, id: number): MetaResult {
+  const node = nodeOf(metadata, id);
+  if (node === undefined) return refuse(metadata, 'NOT_FOUND', `there is no node ${id}`);
   if (node.duty === 'lost') {
-    return refuse(catalogue, 'CONFLICT', `node ${id} has lost its disk, and is being replaced`);
+    return refuse(metadata, 'CONFLICT', `node ${id} has lost its disk, and is being replaced`);
   }
-  const drain = catalogue.jobs.find(
+  const drain = metadata.jobs.find(
     (job) => job.kind === 'drain' && job.args.node === id && !isOver(job),
   );
-  if (drain !== undefined) return cancelJob(catalogue, drain.id);
-  return node.duty === 'serving'
-    ? unchanged(catalogue)
-    : changed(withDuty(catalogue, id, 'serving'));
+  if (drain !== undefined) return cancelJob(metadata, drain.id);
+  return node.duty === 'serving' ? unchanged(metadata) : changed(withDuty(metadata, id, 'serving'));
 }
 
-export const markFailed = (catalogue: Catalogue, job: JobRecord, error: string): Catalogue =>
-  withJob(catalogue, { ...job, state: 'failed', step: 'failed', error });
+export const markFailed = (
+  metadata: ClusterMetadata,
+  job: JobRecord,
+  error: string,
+): ClusterMetadata => withJob(metadata, { ...job, state: 'failed', step: 'failed', error });
 
 /** What a node is as soon as the job has begun. */
 export function dutyWhile(job: JobPlan): { readonly node: number; readonly duty: Duty } | null {

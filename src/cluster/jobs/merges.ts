@@ -7,7 +7,7 @@
 import type { Pact } from '../../common/shard/descriptor.js';
 import { areNeighbours } from '../../common/shard/merge.js';
 import {
-  type Catalogue,
+  type ClusterMetadata,
   jobOf,
   type MergeRecord,
   type ShardFacts,
@@ -24,15 +24,15 @@ export const MOST_TRIES = 5;
 const REMEMBERED = 256;
 
 /** The attempt that binds a shard. */
-export const mergeOf = ({ merges }: Catalogue, shard: number): MergeRecord | undefined =>
+export const mergeOf = ({ merges }: ClusterMetadata, shard: number): MergeRecord | undefined =>
   merges.find(({ target, source }) => target === shard || source === shard);
 
 export function beginMerge(
-  catalogue: Catalogue,
+  metadata: ClusterMetadata,
   job: JobRecord,
   { target, source }: Pick<MergeRecord, 'target' | 'source'>,
-): Catalogue {
-  const attempt = catalogue.nextAttempt;
+): ClusterMetadata {
+  const attempt = metadata.nextAttempt;
   const merge: MergeRecord = {
     attempt,
     job: job.id,
@@ -43,44 +43,48 @@ export function beginMerge(
     frozen: null,
     why: null,
   };
-  return { ...catalogue, merges: [...catalogue.merges, merge], nextAttempt: attempt + 1 };
+  return { ...metadata, merges: [...metadata.merges, merge], nextAttempt: attempt + 1 };
 }
 
 function settle(
-  catalogue: Catalogue,
+  metadata: ClusterMetadata,
   attempt: number,
   outcome: Partial<MergeRecord> & Pick<MergeRecord, 'phase'>,
-): Catalogue {
-  const merges = catalogue.merges.map((merge) =>
+): ClusterMetadata {
+  const merges = metadata.merges.map((merge) =>
     merge.attempt === attempt && merge.phase === 'prepare' ? { ...merge, ...outcome } : merge,
   );
-  return { ...catalogue, merges };
+  return { ...metadata, merges };
 }
 
-const isOpen = ({ merges }: Catalogue, attempt: number): boolean =>
+const isOpen = ({ merges }: ClusterMetadata, attempt: number): boolean =>
   merges.some((merge) => merge.attempt === attempt && merge.phase === 'prepare');
 
-export function abortMerge(catalogue: Catalogue, attempt: number, why: string): MetaResult {
-  if (!isOpen(catalogue, attempt)) return unchanged(catalogue);
-  return changed(settle(catalogue, attempt, { phase: 'abort', why }));
+export function abortMerge(metadata: ClusterMetadata, attempt: number, why: string): MetaResult {
+  if (!isOpen(metadata, attempt)) return unchanged(metadata);
+  return changed(settle(metadata, attempt, { phase: 'abort', why }));
 }
 
 /** `source`: as it froze; every replica of it holds that freeze. The target is known to be held. */
-export function commitMerge(catalogue: Catalogue, attempt: number, source: ShardFacts): MetaResult {
-  const merge = catalogue.merges.find((one) => one.attempt === attempt);
-  const target = merge && shardOf(catalogue, merge.target);
-  if (merge?.phase !== 'prepare' || merge.source !== source.id) return unchanged(catalogue);
-  if (target === undefined) return unchanged(catalogue);
+export function commitMerge(
+  metadata: ClusterMetadata,
+  attempt: number,
+  source: ShardFacts,
+): MetaResult {
+  const merge = metadata.merges.find((one) => one.attempt === attempt);
+  const target = merge && shardOf(metadata, merge.target);
+  if (merge?.phase !== 'prepare' || merge.source !== source.id) return unchanged(metadata);
+  if (target === undefined) return unchanged(metadata);
   if (!isBound(target.pact, 'held', attempt)) {
     // Only a catalogue that was recovered can be behind what it had decided.
     return isPast(target, attempt)
-      ? abortMerge(catalogue, attempt, 'the target was let go')
-      : unchanged(catalogue);
+      ? abortMerge(metadata, attempt, 'the target was let go')
+      : unchanged(metadata);
   }
-  if (!isBound(source.pact, 'frozen', attempt)) return unchanged(catalogue);
+  if (!isBound(source.pact, 'frozen', attempt)) return unchanged(metadata);
   const why = obstacle(target, source);
-  if (why !== null) return abortMerge(catalogue, attempt, why);
-  const known = reportShard(catalogue, source).catalogue;
+  if (why !== null) return abortMerge(metadata, attempt, why);
+  const known = reportShard(metadata, source).metadata;
   return changed(settle(known, attempt, { phase: 'commit', frozen: source }));
 }
 
@@ -107,9 +111,9 @@ const isPast = (shard: ShardFacts | undefined, attempt: number): boolean =>
  * they stand. It gives out no attempt that one of them has heard of: that shard would neither merge
  * by it nor be split.
  */
-function recall(catalogue: Catalogue): Catalogue {
-  let { merges, nextAttempt } = catalogue;
-  for (const { id, pact } of catalogue.shards) {
+function recall(metadata: ClusterMetadata): ClusterMetadata {
+  let { merges, nextAttempt } = metadata;
+  for (const { id, pact } of metadata.shards) {
     nextAttempt = Math.max(nextAttempt, pact.attempt + 1);
     if (pact.kind === 'none' || merges.some(({ attempt }) => attempt === pact.attempt)) continue;
     const { attempt, partner } = pact;
@@ -117,13 +121,13 @@ function recall(catalogue: Catalogue): Catalogue {
     const none = { job: 0, tries: 0, frozen: null, why: null };
     merges = [...merges, { attempt, target, source, phase: 'prepare', ...none }];
   }
-  const knew = merges === catalogue.merges && nextAttempt === catalogue.nextAttempt;
-  return knew ? catalogue : { ...catalogue, merges, nextAttempt };
+  const knew = merges === metadata.merges && nextAttempt === metadata.nextAttempt;
+  return knew ? metadata : { ...metadata, merges, nextAttempt };
 }
 
 /** Attempts that both shards have acted on are none any more. */
-export function clearMerges(catalogue: Catalogue): Catalogue {
-  let now = recall(catalogue);
+export function clearMerges(metadata: ClusterMetadata): ClusterMetadata {
+  let now = recall(metadata);
   for (const merge of now.merges) {
     const { attempt, target, source, phase } = merge;
     if (!isPast(shardOf(now, target), attempt)) continue;
@@ -136,21 +140,21 @@ export function clearMerges(catalogue: Catalogue): Catalogue {
   return now;
 }
 
-function done(catalogue: Catalogue, merge: MergeRecord): Catalogue {
+function done(metadata: ClusterMetadata, merge: MergeRecord): ClusterMetadata {
   const { attempt, target, source, frozen } = merge;
   const replicas = frozen?.members.map(({ replica }) => replica) ?? [];
-  const merged = [...catalogue.merged, { shard: source, into: target, attempt, replicas }];
+  const merged = [...metadata.merged, { shard: source, into: target, attempt, replicas }];
   return {
-    ...catalogue,
-    shards: catalogue.shards.filter(({ id }) => id !== source),
+    ...metadata,
+    shards: metadata.shards.filter(({ id }) => id !== source),
     merged: merged.slice(-REMEMBERED),
   };
 }
 
 /** Its job tries again, some times. */
-function givenUp(catalogue: Catalogue, merge: MergeRecord): Catalogue {
-  const job = jobOf(catalogue, merge.job);
-  if (job === undefined || isOver(job)) return catalogue;
+function givenUp(metadata: ClusterMetadata, merge: MergeRecord): ClusterMetadata {
+  const job = jobOf(metadata, merge.job);
+  if (job === undefined || isOver(job)) return metadata;
   const tries = job.tries + 1;
   const why = merge.why ?? 'given up';
   const error = `${tries} attempts were given up, the last one because ${why}`;
@@ -158,5 +162,5 @@ function givenUp(catalogue: Catalogue, merge: MergeRecord): Catalogue {
     tries >= MOST_TRIES
       ? { ...job, tries, state: 'failed', step: 'failed', error }
       : { ...job, tries, step: `tries again: ${why}` };
-  return withJob(catalogue, next);
+  return withJob(metadata, next);
 }

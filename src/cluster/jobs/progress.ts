@@ -1,5 +1,5 @@
 /** How far a job has come, in whole steps, from what the reports show. Pure. */
-import { type Catalogue, nodeOf, shardOf } from '../metadata/catalogue.js';
+import { type ClusterMetadata, nodeOf, shardOf } from '../metadata/catalogue.js';
 import type { JobRecord } from './job.js';
 
 export interface StepsDone {
@@ -7,8 +7,8 @@ export interface StepsDone {
   readonly total: number;
 }
 
-export function stepsOf(catalogue: Catalogue, job: JobRecord): StepsDone {
-  const begins = new Set(catalogue.shards.map((shard) => shard.range.first));
+export function stepsOf(metadata: ClusterMetadata, job: JobRecord): StepsDone {
+  const begins = new Set(metadata.shards.map((shard) => shard.range.first));
   const cuts = job.cuts.filter((at) => begins.has(at)).length;
   switch (job.kind) {
     case 'split':
@@ -17,21 +17,21 @@ export function stepsOf(catalogue: Catalogue, job: JobRecord): StepsDone {
       return { done: cuts, total: job.cuts.length + (job.args.nodes === null ? 0 : 1) };
     case 'replace': {
       const { node } = job.args;
-      const back = nodeOf(catalogue, node)?.duty === 'serving';
+      const back = nodeOf(metadata, node)?.duty === 'serving';
       const held = job.shards.filter((id) =>
-        shardOf(catalogue, id)?.members.some((member) => member.node === node),
+        shardOf(metadata, id)?.members.some((member) => member.node === node),
       );
       return { done: back ? held.length : 0, total: job.shards.length };
     }
     case 'drain': {
       const { node } = job.args;
       const left = job.shards.filter((id) =>
-        shardOf(catalogue, id)?.members.some((member) => member.node === node),
+        shardOf(metadata, id)?.members.some((member) => member.node === node),
       );
       return { done: job.shards.length - left.length, total: job.shards.length };
     }
     case 'merge': {
-      const merging = catalogue.merges.some((merge) => merge.job === job.id);
+      const merging = metadata.merges.some((merge) => merge.job === job.id);
       return { done: merging ? 1 : 0, total: 2 };
     }
     default:

@@ -8,7 +8,7 @@ import type { Addresses } from '../../common/status.js';
 import type { JobRecord } from '../jobs/job.js';
 import { byId } from './result.js';
 
-export const CATALOGUE_VERSION = 6;
+export const METADATA_VERSION = 6;
 /**
  * The cluster's version from which on a shard is refused fewer nodes than it has replicas, nearly
  * full nodes are chosen last, and what the cluster has begun for a node that is lost by now may
@@ -116,7 +116,7 @@ export interface MergedShard {
   readonly replicas: readonly number[];
 }
 
-export interface Catalogue {
+export interface ClusterMetadata {
   readonly formatVersion: number;
   readonly clusterName: string;
   readonly clusterVersion: number;
@@ -150,30 +150,32 @@ export interface Catalogue {
 /** Label `votes=no`: its replicas follow and are read from, but no majority waits for them. */
 export const mayVote = ({ labels }: Pick<NodeRecord, 'labels'>): boolean => labels.votes !== 'no';
 
-export const nodeOf = (catalogue: Catalogue, id: number): NodeRecord | undefined =>
-  catalogue.nodes.find((node) => node.id === id);
+export const nodeOf = (metadata: ClusterMetadata, id: number): NodeRecord | undefined =>
+  metadata.nodes.find((node) => node.id === id);
 
-export const shardOf = (catalogue: Catalogue, id: number): ShardRecord | undefined =>
-  catalogue.shards.find((shard) => shard.id === id);
+export const shardOf = (metadata: ClusterMetadata, id: number): ShardRecord | undefined =>
+  metadata.shards.find((shard) => shard.id === id);
 
 /** Those of them that are there. */
-export const shardsOf = (catalogue: Catalogue, ids: readonly number[]): readonly ShardRecord[] =>
-  ids.flatMap((id) => shardOf(catalogue, id) ?? []);
+export const shardsOf = (
+  metadata: ClusterMetadata,
+  ids: readonly number[],
+): readonly ShardRecord[] => ids.flatMap((id) => shardOf(metadata, id) ?? []);
 
-export const jobOf = (catalogue: Catalogue, id: number): JobRecord | undefined =>
-  catalogue.jobs.find((job) => job.id === id);
+export const jobOf = (metadata: ClusterMetadata, id: number): JobRecord | undefined =>
+  metadata.jobs.find((job) => job.id === id);
 
-export const withShard = (catalogue: Catalogue, shard: ShardRecord): Catalogue => ({
-  ...catalogue,
-  shards: byId(catalogue.shards, shard),
+export const withShard = (metadata: ClusterMetadata, shard: ShardRecord): ClusterMetadata => ({
+  ...metadata,
+  shards: byId(metadata.shards, shard),
 });
 
-export const withJob = (catalogue: Catalogue, job: JobRecord): Catalogue => ({
-  ...catalogue,
-  jobs: byId(catalogue.jobs, job),
+export const withJob = (metadata: ClusterMetadata, job: JobRecord): ClusterMetadata => ({
+  ...metadata,
+  jobs: byId(metadata.jobs, job),
 });
 
-export const withDuty = (catalogue: Catalogue, id: number, duty: Duty): Catalogue => ({
-  ...catalogue,
-  nodes: catalogue.nodes.map((node) => (node.id === id ? { ...node, duty } : node)),
+export const withDuty = (metadata: ClusterMetadata, id: number, duty: Duty): ClusterMetadata => ({
+  ...metadata,
+  nodes: metadata.nodes.map((node) => (node.id === id ? { ...node, duty } : node)),
 });

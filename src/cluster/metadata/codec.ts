@@ -1,22 +1,22 @@
 /** Meta commands, replies and the catalogue as versioned JSON: small, rare, readable in a dump. */
-import { CATALOGUE_VERSION, type Catalogue } from './catalogue.js';
+import { type ClusterMetadata, METADATA_VERSION } from './catalogue.js';
 import type { MetaCommand } from './commands.js';
 import type { MetaReply } from './result.js';
 
 const text = new TextDecoder();
 const bytes = new TextEncoder();
 
-export const encodeCatalogue = (catalogue: Catalogue): Uint8Array =>
-  bytes.encode(JSON.stringify(catalogue));
+export const encodeMetadata = (metadata: ClusterMetadata): Uint8Array =>
+  bytes.encode(JSON.stringify(metadata));
 
 /** Throws when the bytes are of another format: a catalogue is never guessed. */
-export function decodeCatalogue(encoded: Uint8Array): Catalogue {
-  const catalogue = JSON.parse(text.decode(encoded)) as Catalogue;
-  if (catalogue.formatVersion !== CATALOGUE_VERSION) {
-    const format = `catalogue format ${catalogue.formatVersion}`;
-    throw new RangeError(`${format} is not the one of this build, ${CATALOGUE_VERSION}`);
+export function decodeMetadata(encoded: Uint8Array): ClusterMetadata {
+  const metadata = JSON.parse(text.decode(encoded)) as ClusterMetadata;
+  if (metadata.formatVersion !== METADATA_VERSION) {
+    const format = `catalogue format ${metadata.formatVersion}`;
+    throw new RangeError(`${format} is not the one of this build, ${METADATA_VERSION}`);
   }
-  return catalogue;
+  return metadata;
 }
 
 export const encodeMetaCommand = (command: MetaCommand): Uint8Array =>

@@ -8,7 +8,7 @@ import { turnBack } from '../jobs/comings.js';
 import type { JobPlan } from '../jobs/job.js';
 import { cancelJob, serveNode, startJob } from '../jobs/jobs.js';
 import { abortMerge, commitMerge } from '../jobs/merges.js';
-import type { Catalogue, LeaderWish, NodeFacts, ShardFacts } from './catalogue.js';
+import type { ClusterMetadata, LeaderWish, NodeFacts, ShardFacts } from './catalogue.js';
 import { growShards } from './growth.js';
 import { joinNode, registerNode, removeNode, reportSilent } from './nodes.js';
 import { type Recovery, recover } from './recovery.js';
@@ -55,65 +55,70 @@ const MOST_PASSES = 8;
  * group as of this command, which no shard tells.
  */
 export function applyMeta(
-  catalogue: Catalogue,
+  metadata: ClusterMetadata,
   command: MetaCommand,
   homes: readonly number[] = [],
 ): MetaResult {
-  const result = run(catalogue, command, homes);
-  if (result.catalogue === catalogue) return result;
+  const result = run(metadata, command, homes);
+  if (result.metadata === metadata) return result;
   // A job that has just ended may leave a shard that can grow now, and nobody may ask again.
-  let now = result.catalogue;
+  let now = result.metadata;
   for (let pass = 0; pass < MOST_PASSES; pass++) {
     const next = moveOn(now);
     if (next === now) break;
     now = next;
   }
-  return { catalogue: now, reply: result.reply };
+  return { metadata: now, reply: result.reply };
 }
 
-const moveOn = (catalogue: Catalogue): Catalogue => advanceJobs(growShards(turnBack(catalogue)));
+const moveOn = (metadata: ClusterMetadata): ClusterMetadata =>
+  advanceJobs(growShards(turnBack(metadata)));
 
-function run(catalogue: Catalogue, command: MetaCommand, homes: readonly number[]): MetaResult {
+function run(
+  metadata: ClusterMetadata,
+  command: MetaCommand,
+  homes: readonly number[],
+): MetaResult {
   switch (command.op) {
     case 'register-node':
-      return registerNode(catalogue, command.node);
+      return registerNode(metadata, command.node);
     case 'join-node':
-      return joinNode(catalogue, command.id, command.node, homes);
+      return joinNode(metadata, command.id, command.node, homes);
     case 'serve-node':
-      return serveNode(catalogue, command.node);
+      return serveNode(metadata, command.node);
     case 'report-silent':
-      return reportSilent(catalogue, command.nodes);
+      return reportSilent(metadata, command.nodes);
     case 'remove-node':
-      return removeNode(catalogue, command.node);
+      return removeNode(metadata, command.node);
     case 'start-job':
-      return startJob(catalogue, command.request, command.plan);
+      return startJob(metadata, command.request, command.plan);
     case 'cancel-job':
-      return cancelJob(catalogue, command.job);
+      return cancelJob(metadata, command.job);
     case 'report-shard':
-      return reportShard(catalogue, command.shard);
+      return reportShard(metadata, command.shard);
     case 'commit-merge':
-      return commitMerge(catalogue, command.attempt, command.source);
+      return commitMerge(metadata, command.attempt, command.source);
     case 'abort-merge':
-      return abortMerge(catalogue, command.attempt, command.why);
+      return abortMerge(metadata, command.attempt, command.why);
     case 'wish-leader':
-      return wishLeader(catalogue, command.shard, command.wish);
+      return wishLeader(metadata, command.shard, command.wish);
     case 'set-balancing':
-      if (catalogue.balancing === command.on) return unchanged(catalogue);
-      return changed({ ...catalogue, balancing: command.on });
+      if (metadata.balancing === command.on) return unchanged(metadata);
+      return changed({ ...metadata, balancing: command.on });
     case 'recover':
-      return recover(catalogue, command.recovery);
+      return recover(metadata, command.recovery);
     case 'raise-version':
-      return raiseVersion(catalogue, command.version);
+      return raiseVersion(metadata, command.version);
     default:
       return unreachable(command);
   }
 }
 
-function raiseVersion(catalogue: Catalogue, version: number): MetaResult {
-  if (version <= catalogue.clusterVersion) return unchanged(catalogue);
-  const behind = catalogue.nodes.find((node) => node.versions.max < version);
+function raiseVersion(metadata: ClusterMetadata, version: number): MetaResult {
+  if (version <= metadata.clusterVersion) return unchanged(metadata);
+  const behind = metadata.nodes.find((node) => node.versions.max < version);
   if (behind !== undefined) {
-    return refuse(catalogue, 'CONFLICT', `node ${behind.id} does not speak version ${version}`);
+    return refuse(metadata, 'CONFLICT', `node ${behind.id} does not speak version ${version}`);
   }
-  return changed({ ...catalogue, clusterVersion: version });
+  return changed({ ...metadata, clusterVersion: version });
 }

@@ -6,22 +6,22 @@
 
 import { isOver } from '../jobs/job.js';
 import { OPEN_JOBS, startJob } from '../jobs/jobs.js';
-import { type Catalogue, nodeOf, type Placement, type ShardRecord } from './catalogue.js';
+import { type ClusterMetadata, nodeOf, type Placement, type ShardRecord } from './catalogue.js';
 import { factorInForce, isReader, placementOf, successorOf, votingHomes } from './places.js';
 
 /** The others are for people. */
 const MOST_JOBS = OPEN_JOBS / 4;
 
 /** Starts a job for each shard that has fewer replicas than it could have. */
-export function growShards(catalogue: Catalogue): Catalogue {
-  const nodes = votingHomes(catalogue);
-  const factor = factorInForce(catalogue);
-  let now = catalogue;
-  for (const shard of catalogue.shards) {
+export function growShards(metadata: ClusterMetadata): ClusterMetadata {
+  const nodes = votingHomes(metadata);
+  const factor = factorInForce(metadata);
+  let now = metadata;
+  for (const shard of metadata.shards) {
     const open = now.jobs.filter((job) => !isOver(job));
     if (open.length >= MOST_JOBS) break;
-    const there = withoutRemoved(catalogue, shard);
-    const members = there.members.filter((member) => !isReader(catalogue, member));
+    const there = withoutRemoved(metadata, shard);
+    const members = there.members.filter((member) => !isReader(metadata, member));
     // Another learner is on its way somewhere, or about to be taken back.
     const plain = members.every(({ role }) => role === 'voter');
     const busy = open.some((job) => job.shards.includes(shard.id));
@@ -37,7 +37,7 @@ export function growShards(catalogue: Catalogue): Catalogue {
     now = startJob(now, request, {
       kind: 'rebalance',
       args: { shard: shard.id, wanted },
-    }).catalogue;
+    }).metadata;
   }
   return now;
 }
@@ -46,21 +46,21 @@ export function growShards(catalogue: Catalogue): Catalogue {
  * A shard may tell late that it had moved to a node, which was removed before anybody knew. Unless
  * nothing is left of it elsewhere, what it has there is replaced.
  */
-function withoutRemoved(catalogue: Catalogue, shard: ShardRecord): ShardRecord {
+function withoutRemoved(metadata: ClusterMetadata, shard: ShardRecord): ShardRecord {
   if (shard.wanted !== null) return shard;
-  const members = shard.members.filter(({ node }) => nodeOf(catalogue, node) !== undefined);
+  const members = shard.members.filter(({ node }) => nodeOf(metadata, node) !== undefined);
   return members.some(({ role }) => role === 'voter') ? { ...shard, members } : shard;
 }
 
 /** Where its replicas are, and `more` voters beside them; null: there are not so many nodes. */
 function placesFor(
-  catalogue: Catalogue,
+  metadata: ClusterMetadata,
   shard: ShardRecord,
   more: number,
 ): readonly Placement[] | null {
   let { members } = shard;
   for (let i = 0; i < more; i++) {
-    const next = successorOf(catalogue, { ...shard, members }, 0);
+    const next = successorOf(metadata, { ...shard, members }, 0);
     if (next === null) return null;
     members = [...members, { replica: 0, node: next.id, role: 'voter' }];
   }

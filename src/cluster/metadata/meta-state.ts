@@ -3,23 +3,23 @@
  * by the node (routing, peers, leader wishes).
  */
 import type { ShardState } from '../../kv/types.js';
-import type { Catalogue } from './catalogue.js';
-import { decodeCatalogue, decodeMetaCommand, encodeCatalogue, encodeMetaReply } from './codec.js';
+import type { ClusterMetadata } from './catalogue.js';
+import { decodeMetaCommand, decodeMetadata, encodeMetadata, encodeMetaReply } from './codec.js';
 import { applyMeta } from './commands.js';
 
 const ROW_KEY = 'catalogue';
 
 export class MetaState {
-  #catalogue: Catalogue;
+  #metadata: ClusterMetadata;
   #isOwn = false;
-  readonly #watchers = new Set<(catalogue: Catalogue) => void>();
+  readonly #watchers = new Set<(metadata: ClusterMetadata) => void>();
 
-  constructor(initial: Catalogue) {
-    this.#catalogue = initial;
+  constructor(initial: ClusterMetadata) {
+    this.#metadata = initial;
   }
 
-  get catalogue(): Catalogue {
-    return this.#catalogue;
+  get metadata(): ClusterMetadata {
+    return this.#metadata;
   }
 
   /** It is what this node's own replica has applied. */
@@ -28,21 +28,21 @@ export class MetaState {
   }
 
   /** What others know, for a node without a replica of its own; afterwards it changes nothing. */
-  adopt(catalogue: Catalogue): void {
-    if (!this.#isOwn) this.#become(catalogue);
+  adopt(metadata: ClusterMetadata): void {
+    if (!this.#isOwn) this.#become(metadata);
   }
 
   /** Called now and after every change. */
-  watch(watcher: (catalogue: Catalogue) => void): () => void {
+  watch(watcher: (metadata: ClusterMetadata) => void): () => void {
     this.#watchers.add(watcher);
-    watcher(this.#catalogue);
+    watcher(this.#metadata);
     return () => this.#watchers.delete(watcher);
   }
 
   /** The rows at birth of the group: what the first snapshot of it must carry. */
   writeInitial(state: ShardState): void {
     this.#isOwn = true;
-    state.putRow('m', 0, ROW_KEY, encodeCatalogue(this.#catalogue), true);
+    state.putRow('m', 0, ROW_KEY, encodeMetadata(this.#metadata), true);
   }
 
   /** Takes the stored catalogue (at start, or after a snapshot was installed). */
@@ -50,22 +50,22 @@ export class MetaState {
     for await (const row of state.rows('m')) {
       if (row.key !== ROW_KEY) continue;
       this.#isOwn = true;
-      this.#become(decodeCatalogue(row.value));
+      this.#become(decodeMetadata(row.value));
     }
   }
 
   apply(command: Uint8Array, state: ShardState): Uint8Array {
     const homes = state.descriptor.members.map(({ node }) => node);
-    const { catalogue, reply } = applyMeta(this.#catalogue, decodeMetaCommand(command), homes);
-    if (catalogue !== this.#catalogue) {
-      state.putRow('m', 0, ROW_KEY, encodeCatalogue(catalogue), false);
-      this.#become(catalogue);
+    const { metadata, reply } = applyMeta(this.#metadata, decodeMetaCommand(command), homes);
+    if (metadata !== this.#metadata) {
+      state.putRow('m', 0, ROW_KEY, encodeMetadata(metadata), false);
+      this.#become(metadata);
     }
     return encodeMetaReply(reply);
   }
 
-  #become(catalogue: Catalogue): void {
-    this.#catalogue = catalogue;
-    for (const watcher of this.#watchers) watcher(catalogue);
+  #become(metadata: ClusterMetadata): void {
+    this.#metadata = metadata;
+    for (const watcher of this.#watchers) watcher(metadata);
   }
 }

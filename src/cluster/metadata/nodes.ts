@@ -2,24 +2,28 @@
 
 import { BUCKETS } from '../../common/shard/slot.js';
 import { isBeingReplaced } from '../jobs/job.js';
-import { type Catalogue, type NodeFacts, type NodeRecord, nodeOf } from './catalogue.js';
+import { type ClusterMetadata, type NodeFacts, type NodeRecord, nodeOf } from './catalogue.js';
 import { byId, changed, type MetaResult, type Refusal, refuse, unchanged } from './result.js';
 
 /** Above it there is no node id. */
 const LAST_NODE = 65_535;
 
 /** A build that does not speak the cluster's version cannot take part. */
-function tooOld(catalogue: Catalogue, node: Omit<NodeFacts, 'id'>, name: string): Refusal | null {
-  if (node.versions.max >= catalogue.clusterVersion) return null;
+function tooOld(
+  metadata: ClusterMetadata,
+  node: Omit<NodeFacts, 'id'>,
+  name: string,
+): Refusal | null {
+  if (node.versions.max >= metadata.clusterVersion) return null;
   const speaks = `${name} speaks versions up to ${node.versions.max}`;
-  return { code: 'CONFLICT', message: `${speaks}, the cluster is at ${catalogue.clusterVersion}` };
+  return { code: 'CONFLICT', message: `${speaks}, the cluster is at ${metadata.clusterVersion}` };
 }
 
 const lowest = (versions: readonly number[]): number =>
   versions.length === 0 ? 0 : Math.min(...versions);
 
 /** What every node speaks: the cluster is at this version, or soon will be. */
-export const versionAhead = ({ nodes, clusterVersion }: Catalogue): number =>
+export const versionAhead = ({ nodes, clusterVersion }: ClusterMetadata): number =>
   Math.max(clusterVersion, lowest(nodes.map(({ versions }) => versions.max)));
 
 /**
@@ -27,25 +31,25 @@ export const versionAhead = ({ nodes, clusterVersion }: Catalogue): number =>
  * it by then: a node that is stopped, or has not heard of it yet, could otherwise be started by a
  * build that does not know what it is sent.
  */
-export function nextVersion({ nodes, clusterVersion }: Catalogue): number | null {
+export function nextVersion({ nodes, clusterVersion }: ClusterMetadata): number | null {
   const ready = lowest(nodes.map(({ versions }) => versions.min));
   return ready > clusterVersion ? ready : null;
 }
 
-export function registerNode(catalogue: Catalogue, facts: NodeFacts): MetaResult {
-  const known = nodeOf(catalogue, facts.id);
+export function registerNode(metadata: ClusterMetadata, facts: NodeFacts): MetaResult {
+  const known = nodeOf(metadata, facts.id);
   if (known === undefined) {
-    return refuse(catalogue, 'NOT_FOUND', `node ${facts.id} is not a member of this cluster`);
+    return refuse(metadata, 'NOT_FOUND', `node ${facts.id} is not a member of this cluster`);
   }
-  if (known.duty === 'lost') return refuse(catalogue, 'WRONG_IDENTITY', replaced(facts.id));
+  if (known.duty === 'lost') return refuse(metadata, 'WRONG_IDENTITY', replaced(facts.id));
   if (known.diskId !== null && known.diskId !== facts.diskId) {
-    return refuse(catalogue, 'WRONG_IDENTITY', `node ${facts.id} is known with another disk`);
+    return refuse(metadata, 'WRONG_IDENTITY', `node ${facts.id} is known with another disk`);
   }
-  const refusal = tooOld(catalogue, facts, `node ${facts.id}`);
-  if (refusal !== null) return refuse(catalogue, refusal.code, refusal.message);
+  const refusal = tooOld(metadata, facts, `node ${facts.id}`);
+  if (refusal !== null) return refuse(metadata, refusal.code, refusal.message);
   const node: NodeRecord = { ...facts, duty: known.duty };
-  if (sameFacts(known, facts)) return unchanged(catalogue);
-  return changed({ ...catalogue, nodes: byId(catalogue.nodes, node) });
+  if (sameFacts(known, facts)) return unchanged(metadata);
+  return changed({ ...metadata, nodes: byId(metadata.nodes, node) });
 }
 
 /** Whether the catalogue shows a node as it tells itself. */
@@ -56,7 +60,7 @@ export function sameFacts(known: NodeRecord | undefined, facts: NodeFacts): bool
 }
 
 /** The next id; behind the last one, the lowest that no node has ever had. Null: there is none. */
-export function freeNode({ nodes, removedNodes, nextNode }: Catalogue): number | null {
+export function freeNode({ nodes, removedNodes, nextNode }: ClusterMetadata): number | null {
   if (nextNode <= LAST_NODE) return nextNode;
   const used = new Set([...nodes.map(({ id }) => id), ...removedNodes]);
   for (let id = 1; id <= LAST_NODE; id++) if (!used.has(id)) return id;
@@ -68,43 +72,39 @@ export function freeNode({ nodes, removedNodes, nextNode }: Catalogue): number |
  * the id it has, so a joining node may repeat its request and may die at any point of it.
  */
 export function joinNode(
-  catalogue: Catalogue,
+  metadata: ClusterMetadata,
   id: number | null,
   facts: Omit<NodeFacts, 'id'> & { readonly diskId: string },
   homes: readonly number[],
 ): MetaResult {
-  const sameDisk = catalogue.nodes.find((node) => node.diskId === facts.diskId);
+  const sameDisk = metadata.nodes.find((node) => node.diskId === facts.diskId);
   if (sameDisk?.duty === 'lost') {
-    return refuse(catalogue, 'WRONG_IDENTITY', replaced(sameDisk.id));
+    return refuse(metadata, 'WRONG_IDENTITY', replaced(sameDisk.id));
   }
   if (sameDisk !== undefined && (id === null || id === sameDisk.id)) {
-    return unchanged(catalogue, { node: sameDisk.id });
+    return unchanged(metadata, { node: sameDisk.id });
   }
   if (sameDisk !== undefined) {
-    return refuse(catalogue, 'WRONG_IDENTITY', `this disk belongs to node ${sameDisk.id}`);
+    return refuse(metadata, 'WRONG_IDENTITY', `this disk belongs to node ${sameDisk.id}`);
   }
-  const given = id ?? freeNode(catalogue);
-  if (given === null) return refuse(catalogue, 'CONFLICT', 'this cluster has no node id left');
-  if (catalogue.removedNodes.includes(given)) {
+  const given = id ?? freeNode(metadata);
+  if (given === null) return refuse(metadata, 'CONFLICT', 'this cluster has no node id left');
+  if (metadata.removedNodes.includes(given)) {
     const message = `node ${given} was removed from this cluster; its number is never used again`;
-    return refuse(catalogue, 'CONFLICT', message);
+    return refuse(metadata, 'CONFLICT', message);
   }
-  const before = nodeOf(catalogue, given);
-  const isAwaited = isBeingReplaced(catalogue.jobs, given);
+  const before = nodeOf(metadata, given);
+  const isAwaited = isBeingReplaced(metadata.jobs, given);
   if (before !== undefined && before.duty !== 'lost' && !isAwaited) {
     const message = `node ${given} is known with another disk; is that one lost: rkv node replace ${given}`;
-    return refuse(catalogue, 'WRONG_IDENTITY', message);
+    return refuse(metadata, 'WRONG_IDENTITY', message);
   }
-  const isGone = !homes.includes(given) && isForgotten(catalogue, given);
+  const isGone = !homes.includes(given) && isForgotten(metadata, given);
   if (before !== undefined && !(before.duty === 'lost' && isGone)) {
-    return refuse(
-      catalogue,
-      'NOT_READY',
-      `replicas of node ${given}'s lost disk are still members`,
-    );
+    return refuse(metadata, 'NOT_READY', `replicas of node ${given}'s lost disk are still members`);
   }
-  const refusal = tooOld(catalogue, facts, 'the new node');
-  if (refusal !== null) return refuse(catalogue, refusal.code, refusal.message);
+  const refusal = tooOld(metadata, facts, 'the new node');
+  if (refusal !== null) return refuse(metadata, refusal.code, refusal.message);
   const { diskId, addresses, labels, release, versions } = facts;
   const node: NodeRecord = {
     id: given,
@@ -115,11 +115,11 @@ export function joinNode(
     versions,
     duty: 'serving',
   };
-  const nextNode = Math.max(catalogue.nextNode, given + 1);
-  const nodes = byId(catalogue.nodes, node);
+  const nextNode = Math.max(metadata.nextNode, given + 1);
+  const nodes = byId(metadata.nodes, node);
   // It is about to start.
-  const silentNodes = catalogue.silentNodes.filter((one) => one !== given);
-  return changed({ ...catalogue, nodes, nextNode, silentNodes }, { node: given });
+  const silentNodes = metadata.silentNodes.filter((one) => one !== given);
+  return changed({ ...metadata, nodes, nextNode, silentNodes }, { node: given });
 }
 
 const replaced = (id: number): string => `this disk of node ${id} was taken for lost, and replaced`;
@@ -128,7 +128,7 @@ const replaced = (id: number): string => `this disk of node ${id} was taken for 
  * No shard has a replica on the node, or may get one by a change that was not reported yet. Where
  * buckets have no owner, a shard that a split has made is yet to tell where it lives.
  */
-function isForgotten({ shards }: Catalogue, id: number): boolean {
+function isForgotten({ shards }: ClusterMetadata, id: number): boolean {
   const owned = shards.reduce((sum, { range }) => sum + range.last - range.first + 1, 0);
   const isHome = (place: { readonly node: number }): boolean => place.node === id;
   return (
@@ -143,7 +143,7 @@ function isForgotten({ shards }: Catalogue, id: number): boolean {
  * memory.
  */
 export const formerReplicas = (
-  { shards }: Catalogue,
+  { shards }: ClusterMetadata,
   id: number,
 ): readonly (readonly [shard: number, replica: number])[] =>
   shards.map(({ id: shard, members, nextReplica }) => {
@@ -151,33 +151,33 @@ export const formerReplicas = (
     return [shard, (now?.replica ?? nextReplica) - 1];
   });
 
-export function reportSilent(catalogue: Catalogue, nodes: readonly number[]): MetaResult {
-  const silentNodes = nodes.filter((id) => nodeOf(catalogue, id) !== undefined);
-  if (silentNodes.join() === catalogue.silentNodes.join()) return unchanged(catalogue);
-  return changed({ ...catalogue, silentNodes });
+export function reportSilent(metadata: ClusterMetadata, nodes: readonly number[]): MetaResult {
+  const silentNodes = nodes.filter((id) => nodeOf(metadata, id) !== undefined);
+  if (silentNodes.join() === metadata.silentNodes.join()) return unchanged(metadata);
+  return changed({ ...metadata, silentNodes });
 }
 
 /** Only a node that holds nothing any more may go: drain it first. */
-export function removeNode(catalogue: Catalogue, id: number): MetaResult {
-  if (catalogue.removedNodes.includes(id)) return unchanged(catalogue);
-  if (nodeOf(catalogue, id) === undefined) {
-    return refuse(catalogue, 'NOT_FOUND', `there is no node ${id}`);
+export function removeNode(metadata: ClusterMetadata, id: number): MetaResult {
+  if (metadata.removedNodes.includes(id)) return unchanged(metadata);
+  if (nodeOf(metadata, id) === undefined) {
+    return refuse(metadata, 'NOT_FOUND', `there is no node ${id}`);
   }
-  if (catalogue.nodes.length === 1) {
-    return refuse(catalogue, 'CONFLICT', `node ${id} is the last one of this cluster`);
+  if (metadata.nodes.length === 1) {
+    return refuse(metadata, 'CONFLICT', `node ${id} is the last one of this cluster`);
   }
-  const held = catalogue.shards.filter(
+  const held = metadata.shards.filter(
     (shard) =>
       shard.members.some((member) => member.node === id) ||
       shard.wanted?.some((place) => place.node === id),
   );
   if (held.length > 0) {
     const shards = held.map((shard) => shard.id).join(', ');
-    return refuse(catalogue, 'CONFLICT', `node ${id} holds replicas of shards ${shards}`);
+    return refuse(metadata, 'CONFLICT', `node ${id} holds replicas of shards ${shards}`);
   }
   return changed({
-    ...catalogue,
-    nodes: catalogue.nodes.filter((node) => node.id !== id),
-    removedNodes: [...catalogue.removedNodes, id].sort((a, b) => a - b),
+    ...metadata,
+    nodes: metadata.nodes.filter((node) => node.id !== id),
+    removedNodes: [...metadata.removedNodes, id].sort((a, b) => a - b),
   });
 }

@@ -2,7 +2,7 @@
 import { effectiveFactor } from '../../common/shard/bootstrap.js';
 import { isBeingReplaced } from '../jobs/job.js';
 import {
-  type Catalogue,
+  type ClusterMetadata,
   mayVote,
   type NodeRecord,
   nodeOf,
@@ -32,7 +32,7 @@ export const whenPlaced = (shard: ShardRecord): ShardRecord =>
     : { ...shard, members: shard.wanted.map((place) => ({ ...place, replica: 0 })) };
 
 /** A replica that would be new waits for a node that is silent. */
-export const waitsForSilent = ({ silentNodes }: Catalogue, shard: ShardRecord): boolean =>
+export const waitsForSilent = ({ silentNodes }: ClusterMetadata, shard: ShardRecord): boolean =>
   (shard.wanted ?? []).some(
     (place) => silentNodes.includes(place.node) && !votesOn(shard, place.node),
   );
@@ -56,30 +56,30 @@ export function replaceNode(
   return [...stay, { node: to, role: left.role }];
 }
 
-export const shardsOn = (catalogue: Catalogue, node: number): readonly ShardRecord[] =>
-  catalogue.shards.filter((shard) => shard.members.some((member) => member.node === node));
+export const shardsOn = (metadata: ClusterMetadata, node: number): readonly ShardRecord[] =>
+  metadata.shards.filter((shard) => shard.members.some((member) => member.node === node));
 
 /** Those with a replica there that is not just on its way. */
-export const heldOn = (catalogue: Catalogue, node: number): readonly ShardRecord[] =>
-  shardsOn(catalogue, node).filter(({ members }) =>
-    members.some((member) => member.node === node && !isUnderWay(catalogue, member)),
+export const heldOn = (metadata: ClusterMetadata, node: number): readonly ShardRecord[] =>
+  shardsOn(metadata, node).filter(({ members }) =>
+    members.some((member) => member.node === node && !isUnderWay(metadata, member)),
   );
 
 /** It stands there to be read from, for good. */
-export function isReader(catalogue: Catalogue, { node, role }: Placement): boolean {
-  const home = nodeOf(catalogue, node);
+export function isReader(metadata: ClusterMetadata, { node, role }: Placement): boolean {
+  const home = nodeOf(metadata, node);
   return role === 'learner' && home !== undefined && !mayVote(home);
 }
 
 /** Where nodes vote, a learner is on its way to become a voter, or left of a job that is over. */
-export const isUnderWay = (catalogue: Catalogue, place: Placement): boolean =>
-  place.role === 'learner' && !isReader(catalogue, place);
+export const isUnderWay = (metadata: ClusterMetadata, place: Placement): boolean =>
+  place.role === 'learner' && !isReader(metadata, place);
 
 /**
  * Nodes that no majority waits for: readers and those that are drained, without a vote in any
  * shard. Who would rather not vote still does where no other node can.
  */
-export function outsidersOf({ nodes, shards }: Catalogue): readonly number[] {
+export function outsidersOf({ nodes, shards }: ClusterMetadata): readonly number[] {
   const voting = new Set<number>();
   for (const { members } of shards) {
     for (const { node, role } of members) if (role === 'voter') voting.add(node);
@@ -89,8 +89,8 @@ export function outsidersOf({ nodes, shards }: Catalogue): readonly number[] {
     .map(({ id }) => id);
 }
 
-const replicasOn = (catalogue: Catalogue, node: number): number =>
-  catalogue.shards.filter((shard) =>
+const replicasOn = (metadata: ClusterMetadata, node: number): number =>
+  metadata.shards.filter((shard) =>
     (shard.wanted ?? shard.members).some((place) => place.node === node),
   ).length;
 
@@ -98,14 +98,14 @@ const replicasOn = (catalogue: Catalogue, node: number): number =>
  * Nodes for replicas that vote. Who has joined counts when it has come, and who has lost its disk
  * when it is back.
  */
-export const votingHomes = ({ nodes, jobs }: Catalogue): readonly NodeRecord[] =>
+export const votingHomes = ({ nodes, jobs }: ClusterMetadata): readonly NodeRecord[] =>
   nodes
     .filter((node) => node.duty === 'serving' && node.addresses.peer !== null && mayVote(node))
     .filter(({ id }) => !isBeingReplaced(jobs, id));
 
 /** So many voters each shard gets, whatever it was made with. */
-export const factorInForce = (catalogue: Catalogue): number =>
-  effectiveFactor(votingHomes(catalogue).length, catalogue.factor);
+export const factorInForce = (metadata: ClusterMetadata): number =>
+  effectiveFactor(votingHomes(metadata).length, metadata.factor);
 
 /**
  * The node to take over a replica from `from`: one that serves, is heard of and has none of this
@@ -113,25 +113,25 @@ export const factorInForce = (catalogue: Catalogue): number =>
  * with the lowest number. For a voter it is one that may vote, for a reader another that may not.
  */
 export function successorOf(
-  catalogue: Catalogue,
+  metadata: ClusterMetadata,
   shard: ShardRecord,
   from: number,
 ): NodeRecord | null {
   const leaving = shard.members.find((member) => member.node === from);
-  const reads = leaving !== undefined && isReader(catalogue, leaving);
+  const reads = leaving !== undefined && isReader(metadata, leaving);
   const stay = shard.members.filter((member) => member.node !== from);
-  const zoneOf = (id: number) => catalogue.nodes.find((node) => node.id === id)?.labels.zone;
+  const zoneOf = (id: number) => metadata.nodes.find((node) => node.id === id)?.labels.zone;
   const zones = new Set(stay.map((member) => zoneOf(member.node)));
-  const seesRoom = catalogue.clusterVersion >= SECOND_RULES;
-  const ranked = catalogue.nodes
+  const seesRoom = metadata.clusterVersion >= SECOND_RULES;
+  const ranked = metadata.nodes
     .filter((node) => node.duty === 'serving' && node.id !== from && mayVote(node) !== reads)
-    .filter((node) => !catalogue.silentNodes.includes(node.id))
+    .filter((node) => !metadata.silentNodes.includes(node.id))
     .filter((node) => !stay.some((member) => member.node === node.id))
     .map((node) => ({
       node,
       isFull: seesRoom && node.nearlyFull === true ? 1 : 0,
       sharesZone: node.labels.zone !== undefined && zones.has(node.labels.zone) ? 1 : 0,
-      replicas: replicasOn(catalogue, node.id),
+      replicas: replicasOn(metadata, node.id),
     }))
     .sort(
       (a, b) =>

@@ -5,7 +5,7 @@
 
 import { isOver } from '../jobs/job.js';
 import {
-  type Catalogue,
+  type ClusterMetadata,
   type MergeRecord,
   type Placement,
   type ShardFacts,
@@ -34,7 +34,7 @@ function without({ members }: ShardFacts, lost: readonly number[]): readonly Pla
  * Both shards have kept their majority, or neither has: they live on the same nodes. Those that
  * have go on with it, since it may stand in the target's log already.
  */
-function standing(merge: MergeRecord, catalogue: Catalogue, recovery: Recovery): MergeRecord {
+function standing(merge: MergeRecord, metadata: ClusterMetadata, recovery: Recovery): MergeRecord {
   const { attempt, target, source } = merge;
   const { kept, shards } = recovery;
   const bound = shards.filter(({ id }) => id === target || id === source);
@@ -47,27 +47,27 @@ function standing(merge: MergeRecord, catalogue: Catalogue, recovery: Recovery):
   }
   if (isThere) return merge;
   // Taken over, though not on every node: there its replicas are still to be known by name.
-  return { ...merge, phase: 'commit', frozen: merge.frozen ?? shardOf(catalogue, source) ?? null };
+  return { ...merge, phase: 'commit', frozen: merge.frozen ?? shardOf(metadata, source) ?? null };
 }
 
-export function recover(catalogue: Catalogue, recovery: Recovery): MetaResult {
+export function recover(metadata: ClusterMetadata, recovery: Recovery): MetaResult {
   const { lost, shards, nextShard } = recovery;
-  const nodes = catalogue.nodes.filter(({ id }) => !lost.includes(id));
-  if (nodes.length === 0) return refuse(catalogue, 'CONFLICT', 'nobody would be left');
+  const nodes = metadata.nodes.filter(({ id }) => !lost.includes(id));
+  if (nodes.length === 0) return refuse(metadata, 'CONFLICT', 'nobody would be left');
   // Asked for again by a repeated `apply`: the cluster has gone on since.
-  if (nodes.length === catalogue.nodes.length && nextShard <= catalogue.nextShard) {
-    return unchanged(catalogue);
+  if (nodes.length === metadata.nodes.length && nextShard <= metadata.nextShard) {
+    return unchanged(metadata);
   }
   return changed({
-    ...catalogue,
+    ...metadata,
     nodes,
-    removedNodes: [...new Set([...catalogue.removedNodes, ...lost])].sort((a, b) => a - b),
+    removedNodes: [...new Set([...metadata.removedNodes, ...lost])].sort((a, b) => a - b),
     shards: [...shards]
       .sort((a, b) => a.id - b.id)
       .map((shard) => ({ ...shard, leaderWish: null, wanted: without(shard, lost), cut: null })),
-    nextShard: Math.max(catalogue.nextShard, nextShard),
-    merges: catalogue.merges.map((merge) => standing(merge, catalogue, recovery)),
-    jobs: catalogue.jobs.map((job) =>
+    nextShard: Math.max(metadata.nextShard, nextShard),
+    merges: metadata.merges.map((merge) => standing(merge, metadata, recovery)),
+    jobs: metadata.jobs.map((job) =>
       isOver(job)
         ? job
         : { ...job, state: 'failed', step: 'failed', error: 'the cluster lost its majority' },

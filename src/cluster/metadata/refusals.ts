@@ -1,5 +1,11 @@
 /** Why jobs are refused: what several kinds of them have in common. Pure. */
-import { type Catalogue, mayVote, nodeOf, type Placement, SECOND_RULES } from './catalogue.js';
+import {
+  type ClusterMetadata,
+  mayVote,
+  nodeOf,
+  type Placement,
+  SECOND_RULES,
+} from './catalogue.js';
 import { factorInForce } from './places.js';
 import type { Refusal } from './result.js';
 
@@ -10,8 +16,11 @@ export const absent = (what: string): Refusal => ({
 });
 
 /** Why a node cannot take a replica. */
-export function cannotHold(catalogue: Catalogue, { node: id, role }: Placement): Refusal | null {
-  const node = nodeOf(catalogue, id);
+export function cannotHold(
+  metadata: ClusterMetadata,
+  { node: id, role }: Placement,
+): Refusal | null {
+  const node = nodeOf(metadata, id);
   if (node === undefined) return absent(`node ${id}`);
   if (node.duty === 'lost') return conflict(`node ${id} has lost its disk`);
   if (node.duty === 'draining') return conflict(`node ${id} is being drained`);
@@ -19,15 +28,18 @@ export function cannotHold(catalogue: Catalogue, { node: id, role }: Placement):
   return conflict(`node ${id} takes no replicas that vote: its label says votes=no`);
 }
 
-export const firstRefusal = (catalogue: Catalogue, places: readonly Placement[]): Refusal | null =>
-  places.map((one) => cannotHold(catalogue, one)).find((refusal) => refusal !== null) ?? null;
+export const firstRefusal = (
+  metadata: ClusterMetadata,
+  places: readonly Placement[],
+): Refusal | null =>
+  places.map((one) => cannotHold(metadata, one)).find((refusal) => refusal !== null) ?? null;
 
 export const votersOn = (nodes: readonly number[]): readonly Placement[] =>
   nodes.map((node) => ({ node, role: 'voter' }));
 
 /** Why a shard cannot have its replicas, all of which vote, on just these nodes. */
-export const cannotLiveOn = (catalogue: Catalogue, nodes: readonly number[]): Refusal | null =>
-  cannotVote(nodes) ?? tooFew(catalogue, nodes) ?? firstRefusal(catalogue, votersOn(nodes));
+export const cannotLiveOn = (metadata: ClusterMetadata, nodes: readonly number[]): Refusal | null =>
+  cannotVote(nodes) ?? tooFew(metadata, nodes) ?? firstRefusal(metadata, votersOn(nodes));
 
 /** Whatever the cluster is like. */
 function cannotVote(nodes: readonly number[]): Refusal | null {
@@ -39,9 +51,9 @@ function cannotVote(nodes: readonly number[]): Refusal | null {
 }
 
 /** The cluster would add the others at once. */
-function tooFew(catalogue: Catalogue, { length }: readonly number[]): Refusal | null {
-  if (catalogue.clusterVersion < SECOND_RULES) return null;
-  const factor = factorInForce(catalogue);
+function tooFew(metadata: ClusterMetadata, { length }: readonly number[]): Refusal | null {
+  if (metadata.clusterVersion < SECOND_RULES) return null;
+  const factor = factorInForce(metadata);
   if (length >= factor) return null;
   return conflict(`shards have ${factor} replicas here: name ${factor} nodes, not ${length}`);
 }

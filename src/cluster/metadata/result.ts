@@ -1,6 +1,6 @@
 /** What a meta command comes to: the next catalogue and the reply. */
 import type { ErrorCode } from '../../common/errors.js';
-import type { Catalogue } from './catalogue.js';
+import type { ClusterMetadata } from './catalogue.js';
 
 export type MetaReply =
   | {
@@ -14,7 +14,7 @@ export type MetaReply =
   | { readonly ok: false; readonly code: ErrorCode; readonly message: string };
 
 export interface MetaResult {
-  readonly catalogue: Catalogue;
+  readonly metadata: ClusterMetadata;
   readonly reply: MetaReply;
 }
 
@@ -26,18 +26,22 @@ export interface Refusal {
 /** What a command made, by id. */
 type Made = { readonly job?: number; readonly node?: number };
 
-export const refuse = (catalogue: Catalogue, code: ErrorCode, message: string): MetaResult => ({
-  catalogue,
+export const refuse = (
+  metadata: ClusterMetadata,
+  code: ErrorCode,
+  message: string,
+): MetaResult => ({
+  metadata,
   reply: { ok: false, code, message },
 });
 
-export const unchanged = (catalogue: Catalogue, made: Made = {}): MetaResult => ({
-  catalogue,
+export const unchanged = (metadata: ClusterMetadata, made: Made = {}): MetaResult => ({
+  metadata,
   reply: { ok: true, changed: false, ...made },
 });
 
-export const changed = (catalogue: Catalogue, made: Made = {}): MetaResult => ({
-  catalogue,
+export const changed = (metadata: ClusterMetadata, made: Made = {}): MetaResult => ({
+  metadata,
   reply: { ok: true, changed: true, ...made },
 });
 

@@ -4,7 +4,7 @@
  */
 import type { BucketRange, Pact } from '../../common/shard/descriptor.js';
 import {
-  type Catalogue,
+  type ClusterMetadata,
   type LeaderWish,
   type ShardFacts,
   type ShardRecord,
@@ -26,16 +26,16 @@ export const isAsNew = (known: Epochs, report: Epochs): boolean =>
 export const isShown = (known: ShardFacts | undefined, report: ShardFacts): boolean =>
   known !== undefined && isAsNew(known, report) && pactStep(known.pact) >= pactStep(report.pact);
 
-export function reportShard(catalogue: Catalogue, report: ShardFacts): MetaResult {
-  const known = shardOf(catalogue, report.id);
-  if (isShown(known, report)) return unchanged(catalogue);
-  const others = catalogue.shards.filter((other) => other.id !== report.id);
+export function reportShard(metadata: ClusterMetadata, report: ShardFacts): MetaResult {
+  const known = shardOf(metadata, report.id);
+  if (isShown(known, report)) return unchanged(metadata);
+  const others = metadata.shards.filter((other) => other.id !== report.id);
   // A leader that slept through a split or merge tells of buckets that others own by now.
   const range = others.reduce<BucketRange | null>(
     (rest, other) => (other.rangeEpoch >= report.rangeEpoch ? without(rest, other.range) : rest),
     report.range,
   );
-  if (range === null) return unchanged(catalogue);
+  if (range === null) return unchanged(metadata);
   const wish = known?.leaderWish ?? null;
   const shard: ShardRecord = {
     ...report,
@@ -50,8 +50,8 @@ export function reportShard(catalogue: Catalogue, report: ShardFacts): MetaResul
     if (rest === null) return [];
     return [rest === other.range ? other : { ...other, range: rest }];
   });
-  const nextShard = Math.max(catalogue.nextShard, report.id + 1);
-  return changed({ ...catalogue, shards: byId(left, shard), nextShard });
+  const nextShard = Math.max(metadata.nextShard, report.id + 1);
+  return changed({ ...metadata, shards: byId(left, shard), nextShard });
 }
 
 /**
@@ -65,15 +65,19 @@ function without(range: BucketRange | null, taken: BucketRange): BucketRange | n
   return null;
 }
 
-export function wishLeader(catalogue: Catalogue, id: number, wish: LeaderWish | null): MetaResult {
-  const shard = shardOf(catalogue, id);
-  if (shard === undefined) return refuse(catalogue, 'NOT_FOUND', `there is no shard ${id}`);
+export function wishLeader(
+  metadata: ClusterMetadata,
+  id: number,
+  wish: LeaderWish | null,
+): MetaResult {
+  const shard = shardOf(metadata, id);
+  if (shard === undefined) return refuse(metadata, 'NOT_FOUND', `there is no shard ${id}`);
   if (wish !== null && !hasVoter(shard, wish.node)) {
-    return refuse(catalogue, 'CONFLICT', `node ${wish.node} holds no voter of shard ${id}`);
+    return refuse(metadata, 'CONFLICT', `node ${wish.node} holds no voter of shard ${id}`);
   }
   const { leaderWish } = shard;
-  if (leaderWish?.node === wish?.node && leaderWish?.by === wish?.by) return unchanged(catalogue);
-  return changed(withShard(catalogue, { ...shard, leaderWish: wish }));
+  if (leaderWish?.node === wish?.node && leaderWish?.by === wish?.by) return unchanged(metadata);
+  return changed(withShard(metadata, { ...shard, leaderWish: wish }));
 }
 
 const hasVoter = ({ members }: ShardFacts, node: number): boolean =>

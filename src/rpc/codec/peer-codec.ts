@@ -27,7 +27,7 @@ export interface HelloFrame {
   readonly bootCount: number;
   readonly advertise: string;
   readonly link: number;
-  readonly catalogueAt: number;
+  readonly metadataAt: number;
   readonly earlierBoots: readonly string[];
 }
 
@@ -114,7 +114,7 @@ export function helloFrom(wire: rkv.peer.Hello.$Properties): HelloFrame {
     bootCount: receivedCount('boot count', wire.bootCount),
     advertise: wire.advertise ?? '',
     link: receivedCount('link', wire.link),
-    catalogueAt: receivedCount('index of a catalogue', wire.catalogueAt),
+    metadataAt: receivedCount('index of a catalogue', wire.catalogueAt),
     earlierBoots: wire.earlierBoots ?? [],
   };
 }

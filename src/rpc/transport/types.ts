@@ -18,7 +18,7 @@ export interface Identity {
    * Up to which entry of the meta group's log this node has applied a catalogue that names its
    * disk, read anew for each meeting; 0: none does.
    */
-  readonly catalogueAt: number;
+  readonly metadataAt: number;
   /** Ids of the boots before this one, newest first, as far back as the disk remembers them. */
   readonly earlierBoots: readonly string[];
 }

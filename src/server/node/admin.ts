@@ -1,6 +1,6 @@
 /** Administration as the doors offer it: status of everything, topology, transfers, probes. */
 import { randomBytes } from 'node:crypto';
-import type { Catalogue, ShardMember } from '../../cluster/metadata/catalogue.js';
+import type { ClusterMetadata, ShardMember } from '../../cluster/metadata/catalogue.js';
 import { shardOf } from '../../cluster/metadata/catalogue.js';
 import type { MetaState } from '../../cluster/metadata/meta-state.js';
 import type { Router } from '../../cluster/router/types.js';
@@ -89,12 +89,12 @@ export function createAdmin(parts: AdminParts): Admin {
 }
 
 function topologyOf(parts: AdminParts, version: number): Topology {
-  const { catalogue } = parts.meta;
+  const { metadata } = parts.meta;
   return {
     clusterId: parts.clusterId,
     version: parts.host.beats.hearsMajority ? version : 0,
-    nodes: catalogue.nodes.map(({ id, addresses }) => ({ id, grpc: addresses.grpc })),
-    shards: catalogue.shards.map((shard) => ({
+    nodes: metadata.nodes.map(({ id, addresses }) => ({ id, grpc: addresses.grpc })),
+    shards: metadata.shards.map((shard) => ({
       id: shard.id,
       firstBucket: shard.range.first,
       lastBucket: shard.range.last,
@@ -115,7 +115,7 @@ function metaMembers(reports: ReadonlyMap<NodeId, NodeReport>): readonly ShardMe
 
 async function status(parts: AdminParts, timeoutMs: number) {
   const reports = await gatherReports(parts, timeoutMs * STATUS_SHARE);
-  return clusterStatus(parts.clusterId, parts.meta.catalogue, metaMembers(reports), reports);
+  return clusterStatus(parts.clusterId, parts.meta.metadata, metaMembers(reports), reports);
 }
 
 async function transfer(
@@ -124,9 +124,9 @@ async function transfer(
   to: number,
   timeoutMs: number,
 ): Promise<void> {
-  const shard = shardOf(parts.meta.catalogue, id);
+  const shard = shardOf(parts.meta.metadata, id);
   if (shard === undefined) throw new RkvError('NOT_FOUND', `there is no shard ${id}`);
-  if (!parts.meta.catalogue.nodes.some((node) => node.id === to)) {
+  if (!parts.meta.metadata.nodes.some((node) => node.id === to)) {
     throw new RkvError('NOT_FOUND', `there is no node ${to}`);
   }
   const deadline = parts.clock.monotonic() + timeoutMs;
@@ -168,7 +168,7 @@ const noSpace = (node: NodeId, cause: unknown): RkvError =>
   new RkvError('FULL', `node ${node} has too little free disk space to take any write`, { cause });
 
 async function probe(parts: AdminParts, timeoutMs: number) {
-  const { shards } = parts.meta.catalogue;
+  const { shards } = parts.meta.metadata;
   const token = randomBytes(6).toString('hex');
   const deadline = (parts.clock.monotonic() + timeoutMs) as MonoMs;
   const run = (command: Command) => runCommand(parts, command, deadline);
@@ -203,7 +203,7 @@ async function localRead(
   key: Uint8Array,
 ): Promise<Uint8Array | null> {
   const bucket = bucketOf(key);
-  const shard = shardAt(parts.meta.catalogue, bucket);
+  const shard = shardAt(parts.meta.metadata, bucket);
   const replica = parts.host.replicas.get(shardId(shard.id));
   if (replica === undefined || replica.machine === null || replica.fenced) {
     throw new RkvError('NOT_FOUND', `no readable replica of shard ${shard.id} is on this node`);
@@ -214,8 +214,8 @@ async function localRead(
   return result.reply.kind === 'item' ? result.reply.value : null;
 }
 
-const shardAt = (catalogue: Catalogue, bucket: number) =>
+const shardAt = (metadata: ClusterMetadata, bucket: number) =>
   must(
-    catalogue.shards.find(({ range }) => contains(range, bucket)),
+    metadata.shards.find(({ range }) => contains(range, bucket)),
     `shard of bucket ${bucket}`,
   );

@@ -82,7 +82,7 @@ export class Balancer {
   async #round(): Promise<void> {
     const { host, meta, node, logger } = this.#parts;
     let busy = false;
-    if (host.leaders.of(META_GROUP) !== node || !meta.catalogue.balancing) {
+    if (host.leaders.of(META_GROUP) !== node || !meta.metadata.balancing) {
       this.#loads.clear();
       this.#smallSince.clear();
     } else {
@@ -106,7 +106,7 @@ export class Balancer {
     }
     const sight = await this.#look(timeoutMs / 2);
     const steps = verb === 'plan' ? await this.#plan(sight) : await this.#begin(sight);
-    const paused = !this.#parts.meta.catalogue.balancing;
+    const paused = !this.#parts.meta.metadata.balancing;
     return { paused, steps, jobs: this.#jobs(), leaving: this.#leaving(sight) };
   }
 
@@ -123,10 +123,10 @@ export class Balancer {
   async #look(timeoutMs: number): Promise<Sight> {
     const { meta, options } = this.#parts;
     const reports = await gatherReports(this.#parts, timeoutMs);
-    const { catalogue } = meta;
+    const { metadata } = meta;
     return {
-      catalogue,
-      nodes: new Map(catalogue.nodes.map(({ id }) => [id, this.#sightOf(nodeId(id), reports)])),
+      metadata,
+      nodes: new Map(metadata.nodes.map(({ id }) => [id, this.#sightOf(nodeId(id), reports)])),
       shards: shardSights(reports),
       rules: options,
       // Who asks does not want to wait.
@@ -197,30 +197,30 @@ export class Balancer {
   }
 
   #jobs(): readonly number[] {
-    const { jobs } = this.#parts.meta.catalogue;
+    const { jobs } = this.#parts.meta.metadata;
     return jobs.filter((job) => isOwn(job) && !isOver(job)).map(({ id }) => id);
   }
 
   /** Shards that are about to be led elsewhere. */
-  #leaving({ catalogue, nodes }: Sight): readonly number[] {
+  #leaving({ metadata, nodes }: Sight): readonly number[] {
     const { leaders } = this.#parts.host;
-    return catalogue.shards
+    return metadata.shards
       .filter((shard) => {
         const home = homeOf(shard);
         if (home === null || nodes.get(home)?.state !== 'up') return false;
-        return nodeOf(catalogue, home) !== undefined && leaders.of(shardId(shard.id)) !== home;
+        return nodeOf(metadata, home) !== undefined && leaders.of(shardId(shard.id)) !== home;
       })
       .map(({ id }) => id);
   }
 }
 
-function commandOf({ catalogue }: Sight, step: BalanceStep): MetaCommand {
+function commandOf({ metadata }: Sight, step: BalanceStep): MetaCommand {
   const { shard: id } = step;
   if (step.do === 'lead') {
     return { op: 'wish-leader', shard: id, wish: { node: step.to, by: 'balancer' } };
   }
-  const shard = must(shardOf(catalogue, id), 'shard of a step');
-  const request = jobName(catalogue, shard);
+  const shard = must(shardOf(metadata, id), 'shard of a step');
+  const request = jobName(metadata, shard);
   if (step.do === 'split') {
     const args = { shard: id, at: step.at / SLOTS_PER_BUCKET, into: 2 };
     return { op: 'start-job', request, plan: { kind: 'split', args } };

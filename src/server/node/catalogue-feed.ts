@@ -9,7 +9,7 @@ import { META_GROUP, type NodeId, nodeId } from '../../common/ids.js';
 import type { Host } from '../../raftstore/host.js';
 import type { PeerCalls } from './peer-calls.js';
 
-export interface CatalogueFeedParts {
+export interface MetadataFeedParts {
   readonly clock: Clock;
   readonly host: Host;
   readonly meta: MetaState;
@@ -19,14 +19,14 @@ export interface CatalogueFeedParts {
 const EVERY_MS = 250;
 const TIMEOUT_MS = 2_000;
 
-export function startCatalogueFeed(parts: CatalogueFeedParts): { stop(): void } {
+export function startMetadataFeed(parts: MetadataFeedParts): { stop(): void } {
   const { clock, meta, calls } = parts;
   const state: { timer: Timer | null; stopped: boolean } = { timer: null, stopped: false };
   const round = async (): Promise<void> => {
     const from = source(parts);
-    const catalogue = from === null ? null : await calls.catalogue(from, TIMEOUT_MS);
+    const metadata = from === null ? null : await calls.metadata(from, TIMEOUT_MS);
     if (state.stopped || meta.isOwn) return;
-    if (catalogue !== null) meta.adopt(catalogue);
+    if (metadata !== null) meta.adopt(metadata);
     state.timer = clock.after(EVERY_MS, () => void round());
   };
   if (!meta.isOwn) void round();
@@ -39,9 +39,9 @@ export function startCatalogueFeed(parts: CatalogueFeedParts): { stop(): void } 
 }
 
 /** The meta group's leader knows best; before it is known, anybody who lives. */
-function source({ host, meta }: CatalogueFeedParts): NodeId | null {
+function source({ host, meta }: MetadataFeedParts): NodeId | null {
   const leader = host.leaders.of(META_GROUP);
   if (leader !== null && leader !== host.node) return leader;
-  const others = meta.catalogue.nodes.map(({ id }) => nodeId(id)).filter((id) => id !== host.node);
+  const others = meta.metadata.nodes.map(({ id }) => nodeId(id)).filter((id) => id !== host.node);
   return others.find((id) => host.beats.alive(id)) ?? null;
 }

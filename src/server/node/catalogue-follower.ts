@@ -3,7 +3,7 @@
  * host shall work towards, and the end of a node that was removed.
  */
 
-import type { Catalogue } from '../../cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../cluster/metadata/catalogue.js';
 import type { MetaState } from '../../cluster/metadata/meta-state.js';
 import { outsidersOf } from '../../cluster/metadata/places.js';
 import { type NodeId, nodeId } from '../../common/ids.js';
@@ -21,7 +21,7 @@ export interface FollowerParts {
   readonly transport: Transport;
 }
 
-export class CatalogueFollower {
+export class MetadataFollower {
   readonly #parts: FollowerParts;
   readonly #peerAddresses: PeerAddresses;
   /** Which one each node came with last. */
@@ -36,7 +36,7 @@ export class CatalogueFollower {
       bootstrap: nodeOptions.bootstrap,
       connected: (node) => node === self || parts.transport.connected(node),
     });
-    this.#unwatch = parts.meta.watch((catalogue) => this.#onCatalogue(catalogue));
+    this.#unwatch = parts.meta.watch((metadata) => this.#onMetadata(metadata));
   }
 
   stop(): void {
@@ -45,16 +45,16 @@ export class CatalogueFollower {
 
   /** Peers that are not reached where the catalogue has them may have to be dialled elsewhere. */
   maybeRedial(): void {
-    const { catalogue } = this.#parts.meta;
-    if (this.#peerAddresses.hasTurned(catalogue.nodes)) this.#onCatalogue(catalogue);
+    const { metadata } = this.#parts.meta;
+    if (this.#peerAddresses.hasTurned(metadata.nodes)) this.#onMetadata(metadata);
   }
 
-  #onCatalogue(catalogue: Catalogue): void {
+  #onMetadata(metadata: ClusterMetadata): void {
     const { assembly, transport, host } = this.#parts;
-    if (catalogue.removedNodes.includes(assembly.self)) void leaveForGood(assembly);
+    if (metadata.removedNodes.includes(assembly.self)) void leaveForGood(assembly);
     const { dialPeers } = assembly.nodeOptions;
     const peers = new Map<NodeId, string>();
-    for (const node of catalogue.nodes) {
+    for (const node of metadata.nodes) {
       const id = nodeId(node.id);
       if (this.#disks.get(id) !== node.diskId) host.beats.expect(id);
       this.#disks.set(id, node.diskId);
@@ -62,8 +62,8 @@ export class CatalogueFollower {
       if (id !== assembly.self && address !== null) peers.set(id, address);
     }
     transport.setPeers(peers);
-    const outside = new Set(outsidersOf(catalogue).map(nodeId));
+    const outside = new Set(outsidersOf(metadata).map(nodeId));
     host.beats.setPeers([...peers.keys()], outside);
-    host.setWishes(wishesOf(host, catalogue));
+    host.setWishes(wishesOf(host, metadata));
   }
 }

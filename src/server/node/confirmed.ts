@@ -3,7 +3,7 @@
  * behind what the meta group has acknowledged (it hears of commits later, or has just come back).
  */
 
-import type { Catalogue } from '../../cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../cluster/metadata/catalogue.js';
 import type { MetaState } from '../../cluster/metadata/meta-state.js';
 import { type Clock, elapse } from '../../common/clock.js';
 import { codeOf } from '../../common/commands/catalog.js';
@@ -35,17 +35,17 @@ const patience = (clock: Clock, deadline: MonoMs): number =>
   Math.min(LEADER_MS, Math.max(1, deadline - clock.monotonic()));
 
 /** With everything that was acknowledged before the call; rejects NO_LEADER when time is up. */
-export async function confirmedCatalogue(
+export async function confirmedMetadata(
   parts: ConfirmedParts,
   timeoutMs: number,
-): Promise<Catalogue> {
+): Promise<ClusterMetadata> {
   const { clock, host, meta, calls } = parts;
   const deadline = (clock.monotonic() + timeoutMs) as MonoMs;
   for (;;) {
     const node = await whoKnows(parts, META_GROUP, deadline);
-    if (node === host.node) return meta.catalogue;
-    const catalogue = node === null ? null : await calls.catalogue(node, patience(clock, deadline));
-    if (catalogue !== null) return catalogue;
+    if (node === host.node) return meta.metadata;
+    const metadata = node === null ? null : await calls.metadata(node, patience(clock, deadline));
+    if (metadata !== null) return metadata;
     if (clock.monotonic() + RETRY_MS >= deadline) {
       throw new RkvError('NO_LEADER', 'the meta group has no leader', { shard: META_GROUP });
     }

@@ -7,7 +7,7 @@ import { nodeOf, shardOf } from '../../cluster/metadata/catalogue.js';
 import { elapse } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import { META_GROUP, nodeId } from '../../common/ids.js';
-import { type ConfirmedParts, confirmedCatalogue } from './confirmed.js';
+import { type ConfirmedParts, confirmedMetadata } from './confirmed.js';
 import { type GatherParts, reportOf } from './gather.js';
 import type { MetaClient } from './meta-client.js';
 
@@ -24,7 +24,7 @@ const POLL_MS = 50;
 async function newcomer(parts: DepartureParts, id: number, timeoutMs: number) {
   const found = (await reportOf(parts, nodeId(id), timeoutMs))?.groups.find(
     ({ group, members, membersEpoch }) => {
-      const known = shardOf(parts.meta.catalogue, group);
+      const known = shardOf(parts.meta.metadata, group);
       return known && membersEpoch > known.membersEpoch && members.some(({ node }) => node === id);
     },
   );
@@ -59,7 +59,7 @@ export async function removeNode(
     return { why: `has just got shard ${shard}`, hint: 'ask again: the shard leaves it, too' };
   };
   // Its drain may have ended a moment ago, which this node has not heard yet.
-  const known = nodeOf(await confirmedCatalogue(parts, timeoutMs), id);
+  const known = nodeOf(await confirmedMetadata(parts, timeoutMs), id);
   if (known?.duty === 'serving') {
     throw new RkvError('CONFLICT', `node ${id} serves: its replicas have to leave it first`, {
       hint: `rkv node drain ${id}`,

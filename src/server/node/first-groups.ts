@@ -4,7 +4,7 @@
  * voted for or acknowledged before `markBootstrapped`.
  */
 
-import { CATALOGUE_VERSION, type Catalogue } from '../../cluster/metadata/catalogue.js';
+import { type ClusterMetadata, METADATA_VERSION } from '../../cluster/metadata/catalogue.js';
 import type { MetaState } from '../../cluster/metadata/meta-state.js';
 import { must } from '../../common/assert.js';
 import type { EpochMs, GroupId, NodeId } from '../../common/ids.js';
@@ -24,16 +24,16 @@ import { FIRST_VERSION } from './versions.js';
 const DESCRIPTOR_FORMAT = 1;
 
 /** The catalogue every node of a new cluster starts from, computed alike on all of them. */
-export function initialCatalogue(
+export function initialMetadata(
   clusterName: string,
   peers: ReadonlyMap<NodeId, string>,
   plans: readonly GroupPlan[],
   factor: number,
-): Catalogue {
+): ClusterMetadata {
   const nodes = [...peers.keys()].sort((a, b) => a - b);
   const shards = plans.filter((plan) => plan.group !== META_GROUP);
   return {
-    formatVersion: CATALOGUE_VERSION,
+    formatVersion: METADATA_VERSION,
     clusterName,
     clusterVersion: FIRST_VERSION,
     nodes: nodes.map((id) => ({

@@ -32,7 +32,7 @@ export async function gatherReports(
   timeoutMs: number,
 ): Promise<ReadonlyMap<NodeId, NodeReport>> {
   const reports = new Map<NodeId, NodeReport>([[parts.node, parts.ownReport()]]);
-  const others = parts.meta.catalogue.nodes
+  const others = parts.meta.metadata.nodes
     .map((node) => nodeId(node.id))
     .filter((id) => id !== parts.node);
   await Promise.all(

@@ -3,7 +3,7 @@
 import { isOver, type JobRecord } from '../../cluster/jobs/job.js';
 import { stepsOf } from '../../cluster/jobs/progress.js';
 import {
-  type Catalogue,
+  type ClusterMetadata,
   type ShardRecord,
   shardOf,
   shardsOf,
@@ -49,26 +49,26 @@ function leaderOf(
 
 /** What a running job copies at the moment. */
 export function copiesOf(
-  catalogue: Catalogue,
+  metadata: ClusterMetadata,
   job: JobRecord,
   reports: ReadonlyMap<NodeId, NodeReport>,
 ): Copied {
   if (job.state !== 'running') return NOTHING;
   const shard = job.shards
-    .map((id) => shardOf(catalogue, id))
+    .map((id) => shardOf(metadata, id))
     .find((one) => one !== undefined && one.wanted !== null);
   return shard === undefined ? NOTHING : copiedOf(shard, leaderOf(reports, shard.id));
 }
 
 /** Bytes of the shards that a job copies after that one: a node is drained or filled one by one. */
 export function bytesAhead(
-  catalogue: Catalogue,
+  metadata: ClusterMetadata,
   job: JobRecord,
   reports: ReadonlyMap<NodeId, NodeReport>,
 ): number {
   if (job.kind !== 'drain' && job.kind !== 'replace') return 0;
   const { node } = job.args;
-  const shards = shardsOf(catalogue, job.shards);
+  const shards = shardsOf(metadata, job.shards);
   return shards
     .filter(({ wanted }) => wanted === null)
     .filter(({ members }) => members.some((one) => one.node === node) === (job.kind === 'drain'))
@@ -77,31 +77,31 @@ export function bytesAhead(
 
 /** Who keeps a running job from going on; null: nobody. */
 export function waitsFor(
-  catalogue: Catalogue,
+  metadata: ClusterMetadata,
   job: JobRecord,
   lives: { readonly node: (id: number) => boolean; readonly shard: (id: number) => boolean },
 ): string | null {
   if (job.state !== 'running') return null;
-  const shards = shardsOf(catalogue, job.shards);
+  const shards = shardsOf(metadata, job.shards);
   const wished = shards.filter((shard) => shard.wanted !== null || shard.cut !== null);
   const headless = wished.find(({ id }) => !lives.shard(id));
   if (headless !== undefined) return `waits for shard ${headless.id}, which has no leader`;
   const nodes = wished.flatMap(({ wanted }) => wanted ?? []).map(({ node }) => node);
-  const down = [...nodes, ...missedBy(catalogue, job)].find((node) => !lives.node(node));
+  const down = [...nodes, ...missedBy(metadata, job)].find((node) => !lives.node(node));
   return down === undefined ? null : `waits for node ${down}, which is down`;
 }
 
 /** Who could take over the next replica of a drain if they were up. */
-function missedBy(catalogue: Catalogue, job: JobRecord): readonly number[] {
+function missedBy(metadata: ClusterMetadata, job: JobRecord): readonly number[] {
   if (job.kind !== 'drain') return [];
   const { node } = job.args;
-  const [held] = heldOn(catalogue, node);
-  if (held === undefined || successorOf(catalogue, held, node) !== null) return [];
-  return catalogue.silentNodes.filter((id) => id !== node);
+  const [held] = heldOn(metadata, node);
+  if (held === undefined || successorOf(metadata, held, node) !== null) return [];
+  return metadata.silentNodes.filter((id) => id !== node);
 }
 
 export function jobStatus(
-  catalogue: Catalogue,
+  metadata: ClusterMetadata,
   job: JobRecord,
   copied: Copied,
   more: Pick<JobStatus, 'etaMs' | 'maxBytesPerSecond'> & { readonly waits: string | null },
@@ -114,7 +114,7 @@ export function jobStatus(
     kind,
     state,
     step,
-    progress: progressOf(catalogue, job, copied),
+    progress: progressOf(metadata, job, copied),
     etaMs,
     bytesDone: copied.done,
     bytesTotal: copied.total,
@@ -124,10 +124,10 @@ export function jobStatus(
   };
 }
 
-function progressOf(catalogue: Catalogue, job: JobRecord, copied: Copied): number {
+function progressOf(metadata: ClusterMetadata, job: JobRecord, copied: Copied): number {
   if (job.state === 'done') return 1;
   if (isOver(job)) return 0;
-  const { done, total } = stepsOf(catalogue, job);
+  const { done, total } = stepsOf(metadata, job);
   const part = copied.total === 0 ? 0 : copied.done / copied.total;
   return total === 0 ? 0 : Math.round((Math.min(total, done + part) / total) * 1000) / 1000;
 }

@@ -4,7 +4,7 @@
  */
 
 import { isOver, type JobPlan, type JobRecord } from '../../cluster/jobs/job.js';
-import { type Catalogue, jobOf, nodeOf } from '../../cluster/metadata/catalogue.js';
+import { type ClusterMetadata, jobOf, nodeOf } from '../../cluster/metadata/catalogue.js';
 import { applyMeta, type MetaCommand } from '../../cluster/metadata/commands.js';
 import { must } from '../../common/assert.js';
 import type { Clock } from '../../common/clock.js';
@@ -14,7 +14,7 @@ import type { JobRequest, JobStatus } from '../../common/jobs.js';
 import { SLOTS, SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
 import type { Options } from '../../config/options.js';
 import type { JobsAdmin } from '../ports.js';
-import { confirmedCatalogue } from './confirmed.js';
+import { confirmedMetadata } from './confirmed.js';
 import { type GatherParts, gatherReports } from './gather.js';
 import { bytesAhead, copiesOf, Etas, jobStatus, waitsFor } from './job-status.js';
 import type { MetaClient } from './meta-client.js';
@@ -82,13 +82,13 @@ export class Jobs implements JobsAdmin {
   async preview(asked: JobRequest): Promise<JobStatus> {
     const plan = planOf(asked);
     this.#mustAnswer(plan);
-    const now = await confirmedCatalogue(this.#parts, CONFIRM_MS);
-    const { catalogue, reply } = applyMeta(now, { op: 'start-job', request: 'preview', plan });
+    const now = await confirmedMetadata(this.#parts, CONFIRM_MS);
+    const { metadata, reply } = applyMeta(now, { op: 'start-job', request: 'preview', plan });
     if (!reply.ok) throw new RkvError(reply.code, reply.message);
-    const job = must(jobOf(catalogue, reply.job ?? 0), 'the job that would be');
+    const job = must(jobOf(metadata, reply.job ?? 0), 'the job that would be');
     const none = { done: 0, total: 0 };
     const more = { etaMs: null, waits: null, maxBytesPerSecond: null };
-    return { ...jobStatus(catalogue, job, none, more), state: 'queued' };
+    return { ...jobStatus(metadata, job, none, more), state: 'queued' };
   }
 
   async cancel(job: number, timeoutMs: number): Promise<JobStatus> {
@@ -102,24 +102,24 @@ export class Jobs implements JobsAdmin {
     const before = jobOf(known, job);
     if (before === undefined) throw new RkvError('NOT_FOUND', `there is no job ${job}`);
     if (isOver(before)) return this.#status(before, known);
-    await this.#until(waitMs, (catalogue) => {
-      const found = jobOf(catalogue, job);
+    await this.#until(waitMs, (metadata) => {
+      const found = jobOf(metadata, job);
       return found !== undefined && isOver(found);
     });
-    const found = jobOf(meta.catalogue, job);
-    return found === undefined ? this.#status(before, known) : this.#status(found, meta.catalogue);
+    const found = jobOf(meta.metadata, job);
+    return found === undefined ? this.#status(before, known) : this.#status(found, meta.metadata);
   }
 
   async list(): Promise<readonly JobStatus[]> {
-    const catalogue = await confirmedCatalogue(this.#parts, CONFIRM_MS);
-    return Promise.all(catalogue.jobs.map((job) => this.#status(job, catalogue)));
+    const metadata = await confirmedMetadata(this.#parts, CONFIRM_MS);
+    return Promise.all(metadata.jobs.map((job) => this.#status(job, metadata)));
   }
 
   /** This node's catalogue if the job is in it; that it is nowhere only the meta group can say. */
-  async #knowing(job: number): Promise<Catalogue> {
-    const { catalogue } = this.#parts.meta;
-    if (jobOf(catalogue, job) !== undefined) return catalogue;
-    return confirmedCatalogue(this.#parts, CONFIRM_MS);
+  async #knowing(job: number): Promise<ClusterMetadata> {
+    const { metadata } = this.#parts.meta;
+    if (jobOf(metadata, job) !== undefined) return metadata;
+    return confirmedMetadata(this.#parts, CONFIRM_MS);
   }
 
   /**
@@ -138,7 +138,7 @@ export class Jobs implements JobsAdmin {
     if (plan.kind === 'create') nodes.push(...(plan.args.nodes ?? []));
     const silent = nodes.find(
       (id) =>
-        id !== node && nodeOf(meta.catalogue, id) !== undefined && !host.beats.alive(nodeId(id)),
+        id !== node && nodeOf(meta.metadata, id) !== undefined && !host.beats.alive(nodeId(id)),
     );
     if (silent === undefined) return;
     throw new RkvError('CONFLICT', `node ${silent} is down`, { hint: 'rkv node list' });
@@ -157,36 +157,36 @@ export class Jobs implements JobsAdmin {
     timeoutMs: number,
     isSo: (job: JobRecord) => boolean,
   ): Promise<JobStatus> {
-    await this.#until(timeoutMs, (catalogue) => {
-      const job = jobOf(catalogue, id);
+    await this.#until(timeoutMs, (metadata) => {
+      const job = jobOf(metadata, id);
       return job !== undefined && isSo(job);
     });
-    const { catalogue } = this.#parts.meta;
-    const job = jobOf(catalogue, id);
-    if (job !== undefined) return this.#status(job, catalogue);
+    const { metadata } = this.#parts.meta;
+    const job = jobOf(metadata, id);
+    if (job !== undefined) return this.#status(job, metadata);
     const message = `job ${id} stands, but this node has not heard of it yet`;
     throw new RkvError('NOT_READY', message, { hint: `rkv job watch ${id}` });
   }
 
-  async #status(job: JobRecord, catalogue: Catalogue): Promise<JobStatus> {
+  async #status(job: JobRecord, metadata: ClusterMetadata): Promise<JobStatus> {
     const { clock, host } = this.#parts;
     const copies = job.state === 'running' && job.kind !== 'split';
     const reports = copies ? await gatherReports(this.#parts, REPORT_MS) : new Map();
-    const copied = copiesOf(catalogue, job, reports);
-    const ahead = bytesAhead(catalogue, job, reports);
+    const copied = copiesOf(metadata, job, reports);
+    const ahead = bytesAhead(metadata, job, reports);
     const etaMs = this.#etas.of(job, copied, clock.monotonic(), ahead);
-    const waits = waitsFor(catalogue, job, {
+    const waits = waitsFor(metadata, job, {
       node: (id) => host.beats.alive(nodeId(id)),
       shard: (id) => host.leaders.of(groupId(id)) !== null,
     });
     const maxBytesPerSecond = this.#parts.options.jobBytesPerSecond;
-    return jobStatus(catalogue, job, copied, { etaMs, waits, maxBytesPerSecond });
+    return jobStatus(metadata, job, copied, { etaMs, waits, maxBytesPerSecond });
   }
 
   /** Resolves when the catalogue is so, or after `ms`. */
-  #until(ms: number, isSo: (catalogue: Catalogue) => boolean): Promise<void> {
+  #until(ms: number, isSo: (metadata: ClusterMetadata) => boolean): Promise<void> {
     const { meta, clock } = this.#parts;
-    if (isSo(meta.catalogue)) return Promise.resolve();
+    if (isSo(meta.metadata)) return Promise.resolve();
     return new Promise((resolve) => {
       const end = (): void => {
         unwatch();
@@ -194,8 +194,8 @@ export class Jobs implements JobsAdmin {
         resolve();
       };
       const timer = clock.after(ms, end);
-      const unwatch = meta.watch((catalogue) => {
-        if (isSo(catalogue)) end();
+      const unwatch = meta.watch((metadata) => {
+        if (isSo(metadata)) end();
       });
     });
   }

@@ -4,7 +4,7 @@ import { MetaState } from '../../cluster/metadata/meta-state.js';
 import { META_GROUP } from '../../common/ids.js';
 import { type GroupPlan, initialGroups } from '../../common/shard/bootstrap.js';
 import type { Assembly } from './assembly.js';
-import { initialCatalogue } from './first-groups.js';
+import { initialMetadata } from './first-groups.js';
 import { type NodeSpace, watchNodeSpace } from './space.js';
 import { openStorage, type Storage } from './storage.js';
 
@@ -27,7 +27,7 @@ export async function openLocalState(assembly: Assembly): Promise<LocalState> {
   const founders = nodeOptions.bootstrap ?? new Map([[self, options.listenPeer]]);
   const plans = initialGroups([...founders.keys()], options.shards, options.replicas);
   const meta = new MetaState(
-    initialCatalogue(options.clusterName, founders, plans, options.replicas),
+    initialMetadata(options.clusterName, founders, plans, options.replicas),
   );
   if (!dataDir.identity.bootstrapped) return { storage, space, meta, unborn: plans };
   if (storage.state.descriptors.has(META_GROUP)) {
@@ -35,8 +35,8 @@ export async function openLocalState(assembly: Assembly): Promise<LocalState> {
   }
   // Who joined has none until the meta group's leader sends it.
   if (!meta.isOwn && dataDir.identity.seeds !== undefined) {
-    const { catalogue } = await assembly.entrance.member(dataDir.identity);
-    meta.adopt(catalogue);
+    const { metadata } = await assembly.entrance.member(dataDir.identity);
+    meta.adopt(metadata);
   }
   return { storage, space, meta, unborn: null };
 }

@@ -22,7 +22,7 @@ import { createAdmin } from './admin.js';
 import type { Assembly } from './assembly.js';
 import { Balancer } from './balancer.js';
 import { bootstrapCluster } from './bootstrap.js';
-import { startCatalogueFeed } from './catalogue-feed.js';
+import { startMetadataFeed } from './catalogue-feed.js';
 import { bootstrapClusterId } from './cluster-id.js';
 import { type Environment, systemEnvironment, type Witness } from './environment.js';
 import { toNodeError } from './errors.js';
@@ -190,7 +190,7 @@ function answerPeers(
     host,
     metaClient,
     status: report,
-    catalogue: () => meta.catalogue,
+    metadata: () => meta.metadata,
     forward: forwards.forward,
     now: () => clock.monotonic(),
   });
@@ -232,7 +232,7 @@ function createHost(
     former: formerOf(dataDir.identity),
     seed: environment.random(0xffff_ffff),
     spareBytes: (shrinks) => space.spareBytes(shrinks),
-    clusterVersion: () => meta.catalogue.clusterVersion,
+    clusterVersion: () => meta.metadata.clusterVersion,
     openMachine: (group, state) => {
       const partner = (of: GroupId) => host.replicas.get(of)?.machine ?? undefined;
       return openMachine({ group, state, meta, witness, partner });
@@ -288,7 +288,7 @@ function startBackground(
   balancer: Balancer,
 ): { stop(): void } {
   const bytesPerSecond = options.scrubBytesPerSecond;
-  const feed = startCatalogueFeed({ clock, host, meta, calls });
+  const feed = startMetadataFeed({ clock, host, meta, calls });
   const scrubber = startScrubber({ state, host, clock, logger, bytesPerSecond });
   balancer.start();
   return {

@@ -3,8 +3,8 @@
  * leader, status, and the hosts' own errands. One table of methods, one codec each.
  */
 
-import type { Catalogue } from '../../cluster/metadata/catalogue.js';
-import { decodeCatalogue, encodeCatalogue } from '../../cluster/metadata/codec.js';
+import type { ClusterMetadata } from '../../cluster/metadata/catalogue.js';
+import { decodeMetadata, encodeMetadata } from '../../cluster/metadata/codec.js';
 import type { Clock } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { Forward, RouteAnswer } from '../../common/forward.js';
@@ -74,7 +74,7 @@ export interface PeerServices {
   transfer(group: number, to: number): void;
   status(): unknown;
   /** As this node knows it. */
-  catalogue(): Catalogue;
+  metadata(): ClusterMetadata;
   /** Null: this node does not lead the meta group. */
   meta(command: Uint8Array, timeoutMs: number, done: (reply: Uint8Array | null) => void): void;
 }
@@ -154,7 +154,7 @@ function taskOf(
     case METHOD.status:
       return (answer) => answer(toJson(services.status()));
     case METHOD.catalogue:
-      return (answer) => answer(encodeCatalogue(services.catalogue()));
+      return (answer) => answer(encodeMetadata(services.metadata()));
     case METHOD.meta:
       return (answer) =>
         services.meta(body, ERRAND_TIMEOUT_MS, (reply) => answer(reply ?? NOTHING));
@@ -232,10 +232,10 @@ export class PeerCalls implements HostPeers {
   }
 
   /** Null: no answer, or one of a newer build. */
-  catalogue(to: NodeId, timeoutMs: number): Promise<Catalogue | null> {
+  metadata(to: NodeId, timeoutMs: number): Promise<ClusterMetadata | null> {
     return this.#transport
       .call(to, METHOD.catalogue, NOTHING, timeoutMs)
-      .then(decodeCatalogue)
+      .then(decodeMetadata)
       .catch(() => null);
   }
 

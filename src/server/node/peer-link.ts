@@ -57,8 +57,8 @@ export async function openPeerLink(assembly: Assembly, meta: MetaState): Promise
       bootCount,
       earlierBoots: boots.slice(1),
       versions: SPOKEN,
-      get catalogueAt() {
-        return rules.catalogueAt;
+      get metadataAt() {
+        return rules.metadataAt;
       },
     },
     checkPeer: rules.check,
@@ -94,7 +94,7 @@ function handlerOf(
   { meta, late, connected, rules }: HandlerParts,
 ): TransportHandler {
   const refusals = new PeerRefusals({
-    nodes: () => meta.catalogue.nodes.length,
+    nodes: () => meta.metadata.nodes.length,
     bootstrapped: () => assembly.dataDir.identity.bootstrapped,
   });
   return {

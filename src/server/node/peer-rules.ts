@@ -32,9 +32,9 @@ export class PeerRules {
   }
 
   /** What this node says of its own standing (`Identity`). */
-  get catalogueAt(): number {
+  get metadataAt(): number {
     const { self, meta, dataDir, applied } = this.#parts;
-    const own = nodeOf(meta.catalogue, self);
+    const own = nodeOf(meta.metadata, self);
     const isMember = own?.diskId === dataDir.identity.diskId && own.duty !== 'lost';
     return isMember ? (applied() ?? 0) : 0;
   }
@@ -42,9 +42,9 @@ export class PeerRules {
   readonly check = (hello: PeerHello): RefusalReason | null => {
     const { meta, dataDir, applied } = this.#parts;
     // Numbers are never given out again: that one stays true.
-    if (meta.catalogue.removedNodes.includes(hello.node)) return 'removed-node';
-    const isNews = hello.catalogueAt > (applied() ?? Number.POSITIVE_INFINITY);
-    const refusal = isNews ? null : this.#refusalByCatalogue(hello);
+    if (meta.metadata.removedNodes.includes(hello.node)) return 'removed-node';
+    const isNews = hello.metadataAt > (applied() ?? Number.POSITIVE_INFINITY);
+    const refusal = isNews ? null : this.#refusalByMetadata(hello);
     if (refusal !== null) return refusal;
     return isOldCopy(hello, dataDir.peerBoot(hello.node)) ? 'old-boot' : null;
   };
@@ -58,8 +58,8 @@ export class PeerRules {
     this.#parts.dataDir.recordPeerBoot(peer, { count, bootId, diskId }).catch(() => undefined);
   }
 
-  #refusalByCatalogue({ node, diskId }: PeerHello): RefusalReason | null {
-    const known = nodeOf(this.#parts.meta.catalogue, node);
+  #refusalByMetadata({ node, diskId }: PeerHello): RefusalReason | null {
+    const known = nodeOf(this.#parts.meta.metadata, node);
     if (known === undefined) return 'unknown-node';
     if (known.duty === 'lost') {
       // The disk it comes with is a member in a moment, if it is one that was let in.

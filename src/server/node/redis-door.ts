@@ -54,7 +54,7 @@ function doorNode(parts: RedisDoorParts): DoorNode {
     clusterId,
     release: RELEASE,
     shards: () =>
-      meta.catalogue.shards.map(({ id, range, rangeEpoch, members }) => ({
+      meta.metadata.shards.map(({ id, range, rangeEpoch, members }) => ({
         id,
         firstSlot: range.first * SLOTS_PER_BUCKET,
         lastSlot: (range.last + 1) * SLOTS_PER_BUCKET - 1,
@@ -63,7 +63,7 @@ function doorNode(parts: RedisDoorParts): DoorNode {
         nodes: members.filter(({ role }) => role === 'voter').map((member) => member.node),
       })),
     nodes: () =>
-      meta.catalogue.nodes.map(({ id, addresses }) => ({
+      meta.metadata.nodes.map(({ id, addresses }) => ({
         id,
         redis: addresses.redis,
         redisCluster: addresses.redisCluster,

@@ -9,7 +9,7 @@ import type { Timer } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import { META_GROUP, nodeId } from '../../common/ids.js';
 import { type Addresses, NO_ADDRESSES } from '../../common/status.js';
-import { CatalogueFollower, type FollowerParts } from './catalogue-follower.js';
+import { type FollowerParts, MetadataFollower } from './catalogue-follower.js';
 import { RELEASE } from './release.js';
 import { REPORT_TIMEOUT_MS, type ShardReportParts, ShardReports } from './shard-reports.js';
 import { SPOKEN } from './versions.js';
@@ -24,7 +24,7 @@ export type RegistrationParts = FollowerParts & ShardReportParts;
 
 export class Registration {
   readonly #parts: RegistrationParts;
-  readonly #follower: CatalogueFollower;
+  readonly #follower: MetadataFollower;
   readonly #reports: ShardReports;
   #addresses = NO_ADDRESSES;
   /** The data directory is durably marked with it. */
@@ -34,7 +34,7 @@ export class Registration {
 
   constructor(parts: RegistrationParts) {
     this.#parts = parts;
-    this.#follower = new CatalogueFollower(parts);
+    this.#follower = new MetadataFollower(parts);
     this.#reports = new ShardReports(parts);
     this.#version = parts.assembly.dataDir.identity.format;
   }
@@ -91,7 +91,7 @@ export class Registration {
    */
   async #markVersion(): Promise<void> {
     const { assembly, meta } = this.#parts;
-    const version = Math.min(versionAhead(meta.catalogue), SPOKEN.max);
+    const version = Math.min(versionAhead(meta.metadata), SPOKEN.max);
     if (version <= this.#version) return;
     await assembly.dataDir.markVersion(version).then(
       () => {
@@ -105,7 +105,7 @@ export class Registration {
   async #register(): Promise<boolean> {
     const { assembly, meta, metaClient } = this.#parts;
     const facts = this.#facts();
-    if (sameFacts(nodeOf(meta.catalogue, assembly.self), facts)) return true;
+    if (sameFacts(nodeOf(meta.metadata, assembly.self), facts)) return true;
     const command = { op: 'register-node', node: facts } as const;
     const reply = await metaClient.propose(command, REPORT_TIMEOUT_MS).catch(() => null);
     if (reply === null) return false;
@@ -118,7 +118,7 @@ export class Registration {
 
   async #reportSilent(): Promise<void> {
     const { host, meta, metaClient } = this.#parts;
-    const { nodes: all, silentNodes } = meta.catalogue;
+    const { nodes: all, silentNodes } = meta.metadata;
     const nodes = all
       .map(({ id }) => id)
       .filter((id) => host.beats.silentMs(nodeId(id)) > SILENT_MS);
@@ -129,7 +129,7 @@ export class Registration {
   /** After the last node of an upgrade: only now may anybody propose what the old build did not. */
   async #raiseVersion(): Promise<void> {
     const { meta, metaClient } = this.#parts;
-    const version = nextVersion(meta.catalogue);
+    const version = nextVersion(meta.metadata);
     if (version === null) return;
     await metaClient.propose({ op: 'raise-version', version }, REPORT_TIMEOUT_MS).catch(() => null);
   }

@@ -4,7 +4,11 @@
  */
 
 import { mergeOf } from '../../cluster/jobs/merges.js';
-import type { Catalogue, ShardMember, ShardRecord } from '../../cluster/metadata/catalogue.js';
+import type {
+  ClusterMetadata,
+  ShardMember,
+  ShardRecord,
+} from '../../cluster/metadata/catalogue.js';
 import { freeNode } from '../../cluster/metadata/nodes.js';
 import type { Clock } from '../../common/clock.js';
 import { META_GROUP, type MonoMs, type NodeId } from '../../common/ids.js';
@@ -154,9 +158,9 @@ const slotsOf = (first: number, last: number): readonly [number, number] => [
 ];
 
 /** What its leader works towards; it serves all the while, unless it is frozen. */
-function workOn(catalogue: Catalogue, { id, cut, wanted, pact }: ShardRecord): ShardStateName {
+function workOn(metadata: ClusterMetadata, { id, cut, wanted, pact }: ShardRecord): ShardStateName {
   if (pact.kind === 'frozen') return 'frozen';
-  if (mergeOf(catalogue, id) !== undefined) return 'merging';
+  if (mergeOf(metadata, id) !== undefined) return 'merging';
   if (cut !== null) return 'splitting';
   return wanted === null ? 'serving' : 'moving';
 }
@@ -217,8 +221,12 @@ function memberStatus(
   };
 }
 
-function nodeStatus(id: number, catalogue: Catalogue, report: NodeReport | undefined): NodeStatus {
-  const known = catalogue.nodes.find((node) => node.id === id);
+function nodeStatus(
+  id: number,
+  metadata: ClusterMetadata,
+  report: NodeReport | undefined,
+): NodeStatus {
+  const known = metadata.nodes.find((node) => node.id === id);
   if (report === undefined) {
     return {
       id,
@@ -254,25 +262,25 @@ function healthOf(
 
 export function clusterStatus(
   clusterId: string,
-  catalogue: Catalogue,
+  metadata: ClusterMetadata,
   metaMembers: readonly ShardMember[],
   reports: ReadonlyMap<NodeId, NodeReport>,
 ): ClusterStatus {
   const meta = groupStatus(META_GROUP, [0, 0], metaMembers, 'serving', reports);
-  const shards = catalogue.shards.map((shard) => {
+  const shards = metadata.shards.map((shard) => {
     const slots = slotsOf(shard.range.first, shard.range.last);
-    return groupStatus(shard.id, slots, shard.members, workOn(catalogue, shard), reports);
+    return groupStatus(shard.id, slots, shard.members, workOn(metadata, shard), reports);
   });
-  const nodes = catalogue.nodes.map((node) =>
-    nodeStatus(node.id, catalogue, reports.get(node.id as NodeId)),
+  const nodes = metadata.nodes.map((node) =>
+    nodeStatus(node.id, metadata, reports.get(node.id as NodeId)),
   );
   return {
     cluster: {
-      name: catalogue.clusterName,
+      name: metadata.clusterName,
       id: clusterId,
-      version: catalogue.clusterVersion,
+      version: metadata.clusterVersion,
       health: healthOf([meta, ...shards], nodes),
-      nextNode: freeNode(catalogue) ?? catalogue.nextNode,
+      nextNode: freeNode(metadata) ?? metadata.nextNode,
     },
     meta,
     nodes,

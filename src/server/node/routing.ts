@@ -1,6 +1,6 @@
 /** The router's ports, from the catalogue, the known leaders and this node's replicas. */
 
-import type { Catalogue, ShardFacts } from '../../cluster/metadata/catalogue.js';
+import type { ClusterMetadata, ShardFacts } from '../../cluster/metadata/catalogue.js';
 import type { MetaState } from '../../cluster/metadata/meta-state.js';
 import type { LocalShard, RouterPorts, ShardPlace } from '../../cluster/router/ports.js';
 import type { Clock } from '../../common/clock.js';
@@ -69,7 +69,7 @@ export function createRouting(parts: RoutingParts): RouterPorts {
   };
   // A split or merge that was applied here counts before the catalogue has heard of it.
   let news: readonly ShardFacts[] = [];
-  const rebuild = ({ shards, merged }: Catalogue): void => {
+  const rebuild = ({ shards, merged }: ClusterMetadata): void => {
     const known = (id: number): number => shards.find((one) => one.id === id)?.rangeEpoch ?? 0;
     const isOver = (id: number): boolean => merged.some(({ shard }) => shard === id);
     news = news.filter(({ id, rangeEpoch }) => rangeEpoch > known(id) && !isOver(id));
@@ -79,11 +79,11 @@ export function createRouting(parts: RoutingParts): RouterPorts {
   meta.watch(rebuild);
   host.splits.onSplit(({ parent, child }) => {
     news = [...news, factsOf(parent), factsOf(child)];
-    rebuild(meta.catalogue);
+    rebuild(meta.metadata);
   });
   host.takeovers.onMerge(({ target }) => {
     news = [...news, factsOf(target)];
-    rebuild(meta.catalogue);
+    rebuild(meta.metadata);
   });
   host.leaders.onChange(tell);
   const locals = new WeakMap<Replica, LocalShard>();

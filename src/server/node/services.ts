@@ -1,6 +1,6 @@
 /** What this node does when a peer calls: see `peer-calls.ts` for the table. */
 
-import type { Catalogue } from '../../cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../cluster/metadata/catalogue.js';
 import { rowByCode } from '../../common/commands/catalog.js';
 import { groupId, type MonoMs, nodeId, replicaId } from '../../common/ids.js';
 import type { Host } from '../../raftstore/host.js';
@@ -11,14 +11,14 @@ export interface ServiceParts {
   readonly host: Host;
   readonly metaClient: MetaClient;
   readonly status: () => unknown;
-  readonly catalogue: () => Catalogue;
+  readonly metadata: () => ClusterMetadata;
   /** To another node. */
   readonly forward: PeerCalls['forward'];
   readonly now: () => MonoMs;
 }
 
 export function peerServices(parts: ServiceParts): PeerServices {
-  const { host, metaClient, status, catalogue } = parts;
+  const { host, metaClient, status, metadata } = parts;
   return {
     forward(forward, deadline, done) {
       const replica = host.replicas.get(forward.group);
@@ -55,7 +55,7 @@ export function peerServices(parts: ServiceParts): PeerServices {
     whoIsGone: (replicas) => replicas.filter((name) => host.life.isGone(name)),
     transfer: (group, to) => host.transfer(groupId(group), nodeId(to)),
     status,
-    catalogue,
+    metadata,
     meta: (command, timeoutMs, done) => metaClient.here(command, timeoutMs, done),
   };
 }

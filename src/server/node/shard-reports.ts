@@ -48,9 +48,9 @@ export class ShardReports {
     for (const [group, replica] of host.replicas) {
       if (group === META_GROUP || !replica.leads || replica.machine === null) continue;
       // Of a shard that is part of another by now nobody wants to hear.
-      const isOver = meta.catalogue.merged.some(({ shard }) => shard === group);
+      const isOver = meta.metadata.merged.some(({ shard }) => shard === group);
       const facts = factsOf(replica.descriptor);
-      if (isOver || isShown(shardOf(meta.catalogue, group), facts)) continue;
+      if (isOver || isShown(shardOf(meta.metadata, group), facts)) continue;
       await this.#reportShard(replica.descriptor);
     }
   }

@@ -4,7 +4,11 @@
  */
 
 import { mergeOf } from '../../cluster/jobs/merges.js';
-import { type Catalogue, type MergeRecord, shardOf } from '../../cluster/metadata/catalogue.js';
+import {
+  type ClusterMetadata,
+  type MergeRecord,
+  shardOf,
+} from '../../cluster/metadata/catalogue.js';
 import { metaPlacement } from '../../cluster/metadata/placement.js';
 import { type GroupId, groupId, META_GROUP, nodeId, replicaId, shardId } from '../../common/ids.js';
 import { orderTakeover } from '../../common/shard/merge.js';
@@ -12,37 +16,36 @@ import type { Host } from '../../raftstore/host.js';
 import type { Placement } from '../../raftstore/steps.js';
 import type { MergeWish, Wishes } from '../../raftstore/wishes.js';
 
-export const wishesOf = (host: Host, catalogue: Catalogue): Wishes => ({
+export const wishesOf = (host: Host, metadata: ClusterMetadata): Wishes => ({
   leader(group) {
-    const wish = shardOf(catalogue, group)?.leaderWish ?? null;
+    const wish = shardOf(metadata, group)?.leaderWish ?? null;
     return wish === null ? null : nodeId(wish.node);
   },
   members(group) {
-    const wanted =
-      group === META_GROUP ? ofMeta(host, catalogue) : shardOf(catalogue, group)?.wanted;
+    const wanted = group === META_GROUP ? ofMeta(host, metadata) : shardOf(metadata, group)?.wanted;
     return wanted?.map(({ node, role }): Placement => ({ node: nodeId(node), role })) ?? null;
   },
   cut(group) {
-    const cut = shardOf(catalogue, group)?.cut ?? null;
+    const cut = shardOf(metadata, group)?.cut ?? null;
     return cut === null ? null : { ...cut, child: shardId(cut.child) };
   },
   merge(group) {
-    const merge = mergeOf(catalogue, group);
-    return merge === undefined ? null : mergeWishOf(catalogue, merge, group);
+    const merge = mergeOf(metadata, group);
+    return merge === undefined ? null : mergeWishOf(metadata, merge, group);
   },
   merged(group) {
-    const merged = catalogue.merged.find(({ shard }) => shard === group);
+    const merged = metadata.merged.find(({ shard }) => shard === group);
     if (merged === undefined) return null;
     const { into, attempt, replicas } = merged;
     return { into: groupId(into), attempt, replicas: replicas.map(replicaId) };
   },
   homes(group) {
-    if (group === META_GROUP) return catalogue.nodes.map(({ id }) => nodeId(id));
-    return shardOf(catalogue, group)?.members.map(({ node }) => nodeId(node)) ?? [];
+    if (group === META_GROUP) return metadata.nodes.map(({ id }) => nodeId(id));
+    return shardOf(metadata, group)?.members.map(({ node }) => nodeId(node)) ?? [];
   },
 });
 
-function ofMeta(host: Host, { nodes }: Catalogue) {
+function ofMeta(host: Host, { nodes }: ClusterMetadata) {
   const members = host.replicas.get(META_GROUP)?.descriptor.members ?? [];
   const voters = new Set<number>();
   for (const { node, role } of members) if (role === 'voter') voters.add(node);
@@ -54,7 +57,7 @@ function ofMeta(host: Host, { nodes }: Catalogue) {
 }
 
 /** What an attempt asks of one of the two shards that it binds. */
-function mergeWishOf(catalogue: Catalogue, merge: MergeRecord, group: GroupId): MergeWish {
+function mergeWishOf(metadata: ClusterMetadata, merge: MergeRecord, group: GroupId): MergeWish {
   const { attempt, tries, target, source, phase, frozen } = merge;
   const isTarget = group === target;
   const wish = { attempt, partner: shardId(isTarget ? source : target) };
@@ -65,7 +68,7 @@ function mergeWishOf(catalogue: Catalogue, merge: MergeRecord, group: GroupId): 
       : { ...wish, phase: 'wait' };
   }
   if (isTarget) return { ...wish, phase: 'hold', tries };
-  const { pact } = shardOf(catalogue, target) ?? { pact: null };
+  const { pact } = shardOf(metadata, target) ?? { pact: null };
   const held = pact?.kind === 'held' && pact.attempt === attempt;
   return { ...wish, phase: held ? 'freeze' : 'wait' };
 }

@@ -4,8 +4,8 @@
  * never committed, and is applied here alone, would part this copy from the others. Reads only.
  */
 
-import type { Catalogue } from '../../cluster/metadata/catalogue.js';
-import { decodeCatalogue, decodeMetaCommand } from '../../cluster/metadata/codec.js';
+import type { ClusterMetadata } from '../../cluster/metadata/catalogue.js';
+import { decodeMetaCommand, decodeMetadata } from '../../cluster/metadata/codec.js';
 import { applyMeta } from '../../cluster/metadata/commands.js';
 import { type LogIndex, META_GROUP } from '../../common/ids.js';
 import type { Descriptor } from '../../common/shard/descriptor.js';
@@ -18,15 +18,15 @@ import { decodeConfig, decodeEntry } from '../../rpc/codec/entry/codec.js';
 const PAGE_BYTES = 1024 * 1024;
 
 export interface Ahead {
-  readonly catalogue: Catalogue;
+  readonly metadata: ClusterMetadata;
   readonly descriptor: Descriptor;
 }
 
 /** Null: there is no catalogue. `last`: where the log of its group ends. */
 export async function readAhead(log: Log, rows: ShardState, last: LogIndex): Promise<Ahead | null> {
-  const catalogue = await readCatalogue(rows);
-  if (catalogue === null) return null;
-  let now: Ahead = { catalogue, descriptor: rows.descriptor };
+  const metadata = await readMetadata(rows);
+  if (metadata === null) return null;
+  let now: Ahead = { metadata, descriptor: rows.descriptor };
   while (now.descriptor.applied.index < last) {
     const next = (now.descriptor.applied.index + 1) as LogIndex;
     const entries = await log.entries(META_GROUP, next, last, PAGE_BYTES);
@@ -37,15 +37,15 @@ export async function readAhead(log: Log, rows: ShardState, last: LogIndex): Pro
   return now;
 }
 
-async function readCatalogue(rows: ShardState): Promise<Catalogue | null> {
+async function readMetadata(rows: ShardState): Promise<ClusterMetadata | null> {
   for await (const { key, value } of rows.rows('m')) {
-    if (key === 'catalogue') return decodeCatalogue(value);
+    if (key === 'catalogue') return decodeMetadata(value);
   }
   return null;
 }
 
 /** As the group's own replicas apply it. */
-function after({ catalogue, descriptor }: Ahead, { index, term, kind, bytes }: LogEntry): Ahead {
+function after({ metadata, descriptor }: Ahead, { index, term, kind, bytes }: LogEntry): Ahead {
   const applied = { index, term };
   if (kind === 'config') {
     const { change, placed } = decodeConfig(bytes);
@@ -53,14 +53,14 @@ function after({ catalogue, descriptor }: Ahead, { index, term, kind, bytes }: L
     const changed = changeMembers(before, change);
     const members = changed.ok ? changed.members : before;
     const more = applyConfigToDescriptor(descriptor, { placed }, members);
-    return { catalogue, descriptor: { ...descriptor, ...more, applied } };
+    return { metadata, descriptor: { ...descriptor, ...more, applied } };
   }
   const payload = kind === 'normal' ? decodeEntry(bytes) : null;
   const commands = payload?.kind === 'meta' ? payload.commands : [];
   const homes = descriptor.members.map(({ node }) => node);
   const told = commands.reduce(
-    (known, command) => applyMeta(known, decodeMetaCommand(command), homes).catalogue,
-    catalogue,
+    (known, command) => applyMeta(known, decodeMetaCommand(command), homes).metadata,
+    metadata,
   );
-  return { catalogue: told, descriptor: { ...descriptor, applied } };
+  return { metadata: told, descriptor: { ...descriptor, applied } };
 }

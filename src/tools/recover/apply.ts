@@ -4,7 +4,7 @@
  * again: what is done already is found to need no help.
  */
 import { join } from 'node:path';
-import type { Catalogue, ShardFacts } from '../../cluster/metadata/catalogue.js';
+import type { ClusterMetadata, ShardFacts } from '../../cluster/metadata/catalogue.js';
 import { encodeMetaCommand } from '../../cluster/metadata/codec.js';
 import { replaceFile } from '../../common/atomic-file.js';
 import { RkvError } from '../../common/errors.js';
@@ -54,7 +54,7 @@ export async function recoverFrom(dirs: readonly string[], check: Check): Promis
     fate.kind === 'kept' ? [fate.copy.descriptor.shard] : [],
   );
   const isWhole = (group: GroupId): boolean => !kept.includes(group);
-  for (const survivor of before) await settle({ survivor, catalogue: first.catalogue, isWhole });
+  for (const survivor of before) await settle({ survivor, metadata: first.metadata, isWhole });
   const now = await lookAll(dirs);
   const settled = assess(now);
   check(now, settled);
@@ -88,7 +88,7 @@ async function rewrite({ dir, identity, copies }: Survivor, found: Assessment): 
   });
   if (isHome || found.meta.kind === 'whole') return;
   // It has no catalogue from here on, and asks the node that has.
-  const seed = found.catalogue.nodes.find(({ id }) => id === found.meta.copy.node)?.addresses.peer;
+  const seed = found.metadata.nodes.find(({ id }) => id === found.meta.copy.node)?.addresses.peer;
   const seeds = seed == null ? [] : [seed];
   await replaceFile(join(dir, 'node.json'), encodeIdentity({ ...identity, seeds }));
 }
@@ -105,13 +105,13 @@ function fateRecords(copy: Copy, found: Assessment): readonly LogRecord[] {
     throw new RkvError('INTERNAL', `${nameOf(group)} has not applied its log to the end`);
   }
   const { payloads, unborn } = aloneFrom(fate);
-  const more = group === META_GROUP ? [catalogueOf(found, copy)] : [];
+  const more = group === META_GROUP ? [metadataOf(found, copy)] : [];
   return recordsOf(copy, [...payloads, ...more], unborn);
 }
 
 const isHeld = (fate: Fate): fate is Held => fate.kind === 'whole' || fate.kind === 'kept';
 
-function catalogueOf(found: Assessment, { descriptor }: Copy): EntryPayload {
+function metadataOf(found: Assessment, { descriptor }: Copy): EntryPayload {
   const { lost, shards, nextShard } = found;
   const plans = new Map(plansOf(found).map((plan) => [plan.group, plan]));
   const facts = shards.flatMap((fate): readonly ShardFacts[] => {
@@ -133,7 +133,7 @@ function catalogueOf(found: Assessment, { descriptor }: Copy): EntryPayload {
 }
 
 /** Buckets that nobody has begin anew where the catalogue lives. */
-function plansOf({ catalogue, meta, shards }: Assessment): readonly GroupPlan[] {
+function plansOf({ metadata, meta, shards }: Assessment): readonly GroupPlan[] {
   const node = nodeId(meta.copy.node);
   const member = { replica: replicaId(1), node, role: 'voter', outgoing: null } as const;
   return shards.flatMap((fate) =>
@@ -144,13 +144,16 @@ function plansOf({ catalogue, meta, shards }: Assessment): readonly GroupPlan[] 
             group: fate.shard,
             range: fate.range,
             members: [{ ...member, demoted: false }],
-            rangeEpoch: epoch(newestEpoch(catalogue, fate) + 1),
+            rangeEpoch: epoch(newestEpoch(metadata, fate) + 1),
           },
         ],
   );
 }
 
-function newestEpoch({ shards }: Catalogue, { range }: Extract<Fate, { kind: 'gone' }>): number {
+function newestEpoch(
+  { shards }: ClusterMetadata,
+  { range }: Extract<Fate, { kind: 'gone' }>,
+): number {
   const before = shards.filter(
     (one) => one.range.first <= range.last && range.first <= one.range.last,
   );

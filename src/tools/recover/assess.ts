@@ -3,7 +3,7 @@
  * go on from their best copy, and which buckets nobody has any more. Pure.
  */
 
-import type { Catalogue } from '../../cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../cluster/metadata/catalogue.js';
 import { RkvError } from '../../common/errors.js';
 import { type GroupId, META_GROUP, shardId } from '../../common/ids.js';
 import type { BucketRange, Member } from '../../common/shard/descriptor.js';
@@ -41,7 +41,7 @@ export type Fate =
   | { readonly kind: 'gone'; readonly shard: GroupId; readonly range: BucketRange };
 
 export interface Assessment {
-  readonly catalogue: Catalogue;
+  readonly metadata: ClusterMetadata;
   /** Members of the cluster whose directories are not among the survivors. */
   readonly lost: readonly number[];
   readonly meta: Held;
@@ -75,17 +75,17 @@ export function assess(survivors: readonly Survivor[]): Assessment {
   });
   const meta = held.find(({ copy }) => copy.descriptor.shard === META_GROUP);
   const home = survivors.find(({ identity }) => identity.nodeId === meta?.copy.node);
-  const catalogue = home?.catalogue;
-  if (meta === undefined || !catalogue) {
+  const metadata = home?.metadata;
+  if (meta === undefined || !metadata) {
     throw new RkvError('CONFLICT', 'none of these directories has the catalogue of the cluster');
   }
   const ids = new Ids(
-    Math.max(catalogue.nextShard + RESERVE, ...[...best.keys()].map((id) => id + 1)),
+    Math.max(metadata.nextShard + RESERVE, ...[...best.keys()].map((id) => id + 1)),
   );
   const others = held.filter((one) => one !== meta);
   return {
-    catalogue,
-    lost: catalogue.nodes.map(({ id }) => id).filter((id) => !nodes.has(id)),
+    metadata,
+    lost: metadata.nodes.map(({ id }) => id).filter((id) => !nodes.has(id)),
     meta,
     ...owners(others, ids),
     nextShard: ids.next,

@@ -81,11 +81,11 @@ export function mustBelongTogether(survivors: readonly Survivor[]): void {
 }
 
 export function planOf(survivors: readonly Survivor[], found: Assessment): RecoveryPlan {
-  const { catalogue, lost, meta, shards } = found;
+  const { metadata, lost, meta, shards } = found;
   const { clusterId = '' } = survivors[0]?.identity ?? {};
   return {
     format: FORMAT,
-    cluster: { id: clusterId, name: catalogue.clusterName },
+    cluster: { id: clusterId, name: metadata.clusterName },
     survivors: survivors.map(({ dir, identity: { nodeId: node, diskId } }) => ({
       node,
       dir,
@@ -93,7 +93,7 @@ export function planOf(survivors: readonly Survivor[], found: Assessment): Recov
     })),
     lost: lost.map((node) => ({
       node,
-      grpc: catalogue.nodes.find(({ id }) => id === node)?.addresses.grpc ?? null,
+      grpc: metadata.nodes.find(({ id }) => id === node)?.addresses.grpc ?? null,
       boots: bootsOf(survivors, node),
     })),
     meta: planned(goesOnBehind(survivors, found) ? { ...meta, kind: 'kept' } : meta),

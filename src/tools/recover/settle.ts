@@ -4,7 +4,7 @@
  * committed, since nobody is left to say otherwise: what was acknowledged is among it.
  */
 
-import type { Catalogue } from '../../cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../cluster/metadata/catalogue.js';
 import { elapse } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { GroupId, LogIndex } from '../../common/ids.js';
@@ -28,7 +28,7 @@ const STUCK_MS = 60_000;
 
 export interface SettleRequest {
   readonly survivor: Survivor;
-  readonly catalogue: Catalogue;
+  readonly metadata: ClusterMetadata;
   /** Groups that go on by their majority; of these nothing is decided here. */
   readonly isWhole: (group: GroupId) => boolean;
 }
@@ -48,7 +48,7 @@ export async function settle(request: SettleRequest): Promise<void> {
   const node = await startNode(
     { options, bootstrap: null, join: null, labels: {} },
     silentLogger,
-    alone(witness, identity, request.catalogue),
+    alone(witness, identity, request.metadata),
   );
   try {
     const failed = node.failed.then((error) => Promise.reject(error));
@@ -59,11 +59,11 @@ export async function settle(request: SettleRequest): Promise<void> {
 }
 
 /** Neither peers nor clients reach it, and it reaches nobody. */
-function alone(witness: Witness, identity: Identity, catalogue: Catalogue): Environment {
+function alone(witness: Witness, identity: Identity, metadata: ClusterMetadata): Environment {
   const { openRedisDoor: _, ...machine } = systemEnvironment;
   const { clusterId, nodeId: node, hard } = identity;
-  const { clusterName } = catalogue;
-  const member = { clusterId, clusterName, node, hard, catalogue, former: 0 };
+  const { clusterName } = metadata;
+  const member = { clusterId, clusterName, node, hard, catalogue: metadata, former: 0 };
   return {
     ...machine,
     witness,

@@ -1,6 +1,6 @@
 /** What one surviving data directory holds of each group, and how far it is. */
 
-import type { Catalogue } from '../../cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../cluster/metadata/catalogue.js';
 import { logIndex, META_GROUP } from '../../common/ids.js';
 import type { BucketRange, Descriptor } from '../../common/shard/descriptor.js';
 import type { RestoredGroup } from '../../raftstore/replica/ports.js';
@@ -28,7 +28,7 @@ export interface Survivor {
   readonly dir: string;
   readonly identity: Identity;
   /** Null: the directory has no replica of the meta group. */
-  readonly catalogue: Catalogue | null;
+  readonly metadata: ClusterMetadata | null;
   readonly copies: readonly Copy[];
   /** The last start that it has met of each other node. */
   readonly boots: ReadonlyMap<number, PeerBoot>;
@@ -62,6 +62,6 @@ export function look(dir: string): Promise<Survivor> {
       });
     }
     const boots = await metBoots(dir);
-    return { dir, identity, catalogue: meta?.catalogue ?? null, copies, boots };
+    return { dir, identity, catalogue: meta?.metadata ?? null, copies, boots };
   });
 }

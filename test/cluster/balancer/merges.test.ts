@@ -3,9 +3,9 @@ import { describe, expect, it } from 'vitest';
 import { nextMerge, smallNeighbours } from '../../../src/cluster/balancer/merges.js';
 import { nextSteps, planAll } from '../../../src/cluster/balancer/plan.js';
 import { jobName, type ShardSight, type Sight } from '../../../src/cluster/balancer/sight.js';
-import type { Catalogue } from '../../../src/cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../../src/cluster/metadata/catalogue.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';
-import { newCatalogue, taken, theShard } from '../metadata/support.js';
+import { newMetadata, taken, theShard } from '../metadata/support.js';
 import { PLAIN, sightOf } from './support.js';
 
 const MIB = 1024 * 1024;
@@ -18,18 +18,25 @@ const RULES = {
 const SMALL: ShardSight = { bytes: MIB, load: 10, halves: null };
 
 /** Split in the middle, by the balancer or a person. */
-function split(catalogue: Catalogue, shard: number, by: 'balancer' | 'person'): Catalogue {
+function split(
+  metadata: ClusterMetadata,
+  shard: number,
+  by: 'balancer' | 'person',
+): ClusterMetadata {
   const request =
-    by === 'balancer' ? jobName(catalogue, theShard(catalogue, shard)) : `person ${shard}`;
+    by === 'balancer' ? jobName(metadata, theShard(metadata, shard)) : `person ${shard}`;
   const plan = { kind: 'split', args: { shard, at: null, into: 2 } } as const;
-  const running = taken(catalogue, { op: 'start-job', request, plan });
+  const running = taken(metadata, { op: 'start-job', request, plan });
   return new ModelLeaders(running).settle(running);
 }
 
-const seen = (catalogue: Catalogue, sizes: Readonly<Record<number, ShardSight>> = {}): Sight => ({
-  catalogue,
-  nodes: new Map(catalogue.nodes.map(({ id }) => [id, { state: 'up', roomBytes: null }])),
-  shards: new Map(catalogue.shards.map(({ id }) => [id, sizes[id] ?? SMALL])),
+const seen = (
+  metadata: ClusterMetadata,
+  sizes: Readonly<Record<number, ShardSight>> = {},
+): Sight => ({
+  metadata,
+  nodes: new Map(metadata.nodes.map(({ id }) => [id, { state: 'up', roomBytes: null }])),
+  shards: new Map(metadata.shards.map(({ id }) => [id, sizes[id] ?? SMALL])),
   rules: RULES,
   calm: null,
 });
@@ -39,7 +46,7 @@ const mergesOf = (sight: Sight) =>
 
 describe('small neighbours', () => {
   it('merge again where the balancer has cut: the elder keeps its name', () => {
-    const twice = split(split(newCatalogue(), 1, 'balancer'), 1, 'balancer');
+    const twice = split(split(newMetadata(), 1, 'balancer'), 1, 'balancer');
     expect(twice.ownCuts).toEqual([16, 32]);
     const sight = seen(twice);
     expect(nextSteps(sight)).toEqual([{ do: 'merge', shard: 6, into: 1, why: 'small neighbours' }]);
@@ -50,12 +57,12 @@ describe('small neighbours', () => {
   });
 
   it('stay apart where a person has cut, or the cluster was born so', () => {
-    expect(mergesOf(seen(newCatalogue()))).toEqual([]);
-    const byPerson = split(newCatalogue(), 4, 'person');
+    expect(mergesOf(seen(newMetadata()))).toEqual([]);
+    const byPerson = split(newMetadata(), 4, 'person');
     expect(mergesOf(seen(byPerson))).toEqual([]);
     // Who cuts where the balancer has cut before means it.
     const merge = { kind: 'merge', args: { target: 4, source: 5 } } as const;
-    const own = split(newCatalogue(), 4, 'balancer');
+    const own = split(newMetadata(), 4, 'balancer');
     const running = taken(own, { op: 'start-job', request: 'merge', plan: merge });
     const merged = new ModelLeaders(running).settle(running);
     expect(merged.shards).toHaveLength(4);
@@ -63,9 +70,9 @@ describe('small neighbours', () => {
   });
 
   it('are small by what splits a shard: a quarter of it, both together', () => {
-    const catalogue = split(newCatalogue(), 1, 'balancer');
+    const metadata = split(newMetadata(), 1, 'balancer');
     const isSmall = (size: Partial<ShardSight>, rules: Partial<Sight['rules']> = {}): boolean => {
-      const sight = seen(catalogue, { 1: { ...SMALL, ...size } });
+      const sight = seen(metadata, { 1: { ...SMALL, ...size } });
       return smallNeighbours({ ...sight, rules: { ...RULES, ...rules } }).length > 0;
     };
     expect(isSmall({ bytes: 255 * MIB })).toBe(true);
@@ -75,45 +82,45 @@ describe('small neighbours', () => {
     expect(isSmall({ load: 1e6 }, { splitLoad: 0 })).toBe(true);
     expect(isSmall({}, { splitBytes: 0 })).toBe(false);
     expect(isSmall({}, { mergeAfterMs: 0 })).toBe(false);
-    const sight = seen(catalogue);
+    const sight = seen(metadata);
     expect(smallNeighbours({ ...sight, shards: new Map([[1, SMALL]]) })).toEqual([]);
   });
 });
 
 describe('a merge', () => {
-  const catalogue = split(newCatalogue(), 1, 'balancer');
+  const metadata = split(newMetadata(), 1, 'balancer');
 
   it('waits until it has been calm there, and for everything else there is to do', () => {
-    const sight = seen(catalogue);
+    const sight = seen(metadata);
     expect(mergesOf({ ...sight, calm: new Set() })).toEqual([]);
     expect(mergesOf({ ...sight, calm: new Set([32]) })).toEqual([[5, 1]]);
     const large = { 3: { ...SMALL, bytes: 1_100 * MIB } };
-    const steps = [...planAll(seen(catalogue, large))].map((step) => step.do);
+    const steps = [...planAll(seen(metadata, large))].map((step) => step.do);
     expect(steps.indexOf('split')).toBe(0);
     expect(steps.indexOf('merge')).toBe(steps.length - 1);
     const plan = { kind: 'split', args: { shard: 3, at: null, into: 2 } } as const;
-    const busy = taken(catalogue, { op: 'start-job', request: 'split', plan });
+    const busy = taken(metadata, { op: 'start-job', request: 'split', plan });
     expect(mergesOf(seen(busy))).toEqual([]);
   });
 
   it('leaves alone what a person leads somewhere, has refused, or what has a node down', () => {
     const wish = { node: 2, by: 'person' } as const;
-    expect(mergesOf(seen(taken(catalogue, { op: 'wish-leader', shard: 5, wish })))).toEqual([]);
+    expect(mergesOf(seen(taken(metadata, { op: 'wish-leader', shard: 5, wish })))).toEqual([]);
     const plan = { kind: 'merge', args: { target: 1, source: 5 } } as const;
-    const request = jobName(catalogue, theShard(catalogue, 5));
-    const running = taken(catalogue, { op: 'start-job', request, plan });
+    const request = jobName(metadata, theShard(metadata, 5));
+    const running = taken(metadata, { op: 'start-job', request, plan });
     const [job] = running.jobs.slice(-1);
     const refused = taken(running, { op: 'cancel-job', job: job?.id ?? 0 });
     expect(mergesOf(seen(new ModelLeaders(refused).settle(refused)))).toEqual([]);
-    const sight = seen(catalogue);
+    const sight = seen(metadata);
     const nodes = new Map(sight.nodes).set(3, { state: 'away', roomBytes: null });
     expect(mergesOf({ ...sight, nodes })).toEqual([]);
   });
 
   it('is not tried for ever, and its shards are free for everything else', () => {
     const plan = { kind: 'merge', args: { target: 1, source: 5 } } as const;
-    const request = jobName(catalogue, theShard(catalogue, 5));
-    let now = taken(catalogue, { op: 'start-job', request, plan });
+    const request = jobName(metadata, theShard(metadata, 5));
+    let now = taken(metadata, { op: 'start-job', request, plan });
     const leaders = new ModelLeaders(now);
     while (now.jobs.at(-1)?.state === 'running') {
       const attempt = now.merges[0]?.attempt ?? 0;
@@ -139,10 +146,10 @@ describe('a merge', () => {
       [2, 3],
     ].map((places) => ({ ...SMALL, places, leaderWish: null }));
     const sight = sightOf(Array(4).fill(PLAIN), drawn, null, RULES);
-    const ranges = sight.catalogue.shards.map(({ range }) => range.first);
+    const ranges = sight.metadata.shards.map(({ range }) => range.first);
     const nextOf = (ownCuts: number[], roomBytes: number | null = null) => {
       const nodes = new Map([1, 2, 3, 4].map((id) => [id, { state: 'up', roomBytes }] as const));
-      const next = nextMerge({ ...sight, nodes, catalogue: { ...sight.catalogue, ownCuts } });
+      const next = nextMerge({ ...sight, nodes, metadata: { ...sight.metadata, ownCuts } });
       return next === null ? null : [next.source.id, next.target.id];
     };
     expect(nextOf(ranges)).toEqual([4, 3]);

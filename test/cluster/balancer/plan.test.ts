@@ -41,11 +41,11 @@ const anySight = fc
   )
   .map(([nodes, shards, zone, rules, cuts]): Sight => {
     const sight = sightOf(nodes, shards, zone, rules);
-    const ownCuts = cuts.map((at) => sight.catalogue.shards[at]?.range.first ?? 0);
-    return { ...sight, catalogue: { ...sight.catalogue, ownCuts } };
+    const ownCuts = cuts.map((at) => sight.metadata.shards[at]?.range.first ?? 0);
+    return { ...sight, metadata: { ...sight.metadata, ownCuts } };
   });
 
-const placesOf = ({ catalogue: { shards } }: Sight): string =>
+const placesOf = ({ metadata: { shards } }: Sight): string =>
   JSON.stringify(
     shards.map(({ range, members, leaderWish }) => [range, members.map((m) => m.node), leaderWish]),
   );
@@ -53,14 +53,14 @@ const placesOf = ({ catalogue: { shards } }: Sight): string =>
 function mustBeAllowed(sight: Sight): void {
   for (const step of nextMoves(sight)) {
     if (step.do === 'split' || step.do === 'merge') continue;
-    const node = sight.catalogue.nodes.find(({ id }) => id === step.to);
+    const node = sight.metadata.nodes.find(({ id }) => id === step.to);
     const seen = sight.nodes.get(step.to);
     expect(node?.labels.votes).toBe(step.do === 'copy' ? 'no' : undefined);
     expect(node?.duty).toBe('serving');
     expect(seen?.state).toBe('up');
     expect(seen?.roomBytes).not.toBe(0);
   }
-  for (const { members } of sight.catalogue.shards) {
+  for (const { members } of sight.metadata.shards) {
     const nodes = members.map(({ node }) => node);
     expect(new Set(nodes).size).toBe(nodes.length);
   }
@@ -196,18 +196,18 @@ describe('the balancer', () => {
     const sight = sightOf(Array(4).fill(PLAIN), [{ ...small, bytes: 900 * MIB }], null, {
       splitBytes: 300 * MIB,
     });
-    const { catalogue } = sight;
-    const request = jobName(catalogue, theShard(catalogue, 1));
+    const { metadata } = sight;
+    const request = jobName(metadata, theShard(metadata, 1));
     const wanted = [1, 2, 4].map((node) => ({ node, role: 'voter' as const }));
     const plan = { kind: 'rebalance', args: { shard: 1, wanted } } as const;
-    const started = taken(catalogue, { op: 'start-job', request, plan });
+    const started = taken(metadata, { op: 'start-job', request, plan });
     const lose = { kind: 'replace', args: { node: 4 } } as const;
     const failed = taken(started, { op: 'start-job', request: 'lost', plan: lose });
     expect(failed.jobs[0]).toMatchObject({ state: 'failed' });
-    expect(nextMoves({ ...sight, catalogue: failed })).toMatchObject([{ do: 'split', shard: 1 }]);
+    expect(nextMoves({ ...sight, metadata: failed })).toMatchObject([{ do: 'split', shard: 1 }]);
     expect(jobName(failed, theShard(failed, 1))).not.toBe(request);
     const refused = taken(started, { op: 'cancel-job', job: 1 });
-    expect(nextMoves({ ...sight, catalogue: refused })).toEqual([]);
+    expect(nextMoves({ ...sight, metadata: refused })).toEqual([]);
   });
 
   it('splits what is too large in the middle, until nothing is', () => {

@@ -3,11 +3,11 @@ import fc from 'fast-check';
 import { homeOf } from '../../../src/cluster/balancer/leaders.js';
 import type { NodeSight, ShardSight, Sight } from '../../../src/cluster/balancer/sight.js';
 import type {
-  Catalogue,
+  ClusterMetadata,
   NodeRecord,
   ShardRecord,
 } from '../../../src/cluster/metadata/catalogue.js';
-import { newCatalogue } from '../metadata/support.js';
+import { newMetadata } from '../metadata/support.js';
 
 const MIB = 1024 * 1024;
 
@@ -58,8 +58,8 @@ export function sightOf(
   leaderZone: string | null = null,
   rules: Partial<Sight['rules']> = {},
 ): Sight {
-  const born = newCatalogue(nodes.length, shards.length);
-  const catalogue: Catalogue = {
+  const born = newMetadata(nodes.length, shards.length);
+  const metadata: ClusterMetadata = {
     ...born,
     nodes: born.nodes.map((node, i) => {
       const { zone, duty, votes } = nodes[i] as Drawn;
@@ -75,7 +75,7 @@ export function sightOf(
     }),
   };
   return {
-    catalogue,
+    metadata,
     nodes: new Map(nodes.map(({ state, roomBytes }, i) => [i + 1, { state, roomBytes }])),
     shards: new Map(shards.map(({ bytes, load, halves }, i) => [i + 1, { bytes, load, halves }])),
     rules: { leaderZone, splitBytes: 0, splitLoad: 0, mergeAfterMs: 0, ...rules },
@@ -87,31 +87,31 @@ const tally = (nodes: readonly (number | null)[], all: readonly NodeRecord[]): r
   all.map(({ id }) => nodes.filter((node) => node === id).length);
 
 /** Leaders and replicas by node. */
-export const leadersOf = ({ catalogue }: Sight): readonly number[] =>
-  tally(catalogue.shards.map(homeOf), catalogue.nodes);
+export const leadersOf = ({ metadata }: Sight): readonly number[] =>
+  tally(metadata.shards.map(homeOf), metadata.nodes);
 
-export const replicasOf = ({ catalogue }: Sight): readonly number[] =>
+export const replicasOf = ({ metadata }: Sight): readonly number[] =>
   tally(
-    catalogue.shards.flatMap((shard) => shard.members.map(({ node }) => node)),
-    catalogue.nodes,
+    metadata.shards.flatMap((shard) => shard.members.map(({ node }) => node)),
+    metadata.nodes,
   );
 
 export const gap = (counts: readonly number[]): number => Math.max(...counts) - Math.min(...counts);
 
-export const votersWhereNoneMayBe = ({ catalogue }: Sight): number => {
+export const votersWhereNoneMayBe = ({ metadata }: Sight): number => {
   const mayNot = new Set(
-    catalogue.nodes.filter(({ labels }) => labels.votes === 'no').map(({ id }) => id),
+    metadata.nodes.filter(({ labels }) => labels.votes === 'no').map(({ id }) => id),
   );
-  const members = catalogue.shards.flatMap((shard) => shard.members);
+  const members = metadata.shards.flatMap((shard) => shard.members);
   return members.filter(({ node, role }) => role === 'voter' && mayNot.has(node)).length;
 };
 
 /** Pairs of voters of one shard that stand in one zone. */
-export const sharedZones = ({ catalogue }: Sight): number =>
-  catalogue.shards.reduce((sum, { members }) => {
+export const sharedZones = ({ metadata }: Sight): number =>
+  metadata.shards.reduce((sum, { members }) => {
     const zones = members
       .filter(({ role }) => role === 'voter')
-      .map(({ node }) => catalogue.nodes.find(({ id }) => id === node)?.labels.zone)
+      .map(({ node }) => metadata.nodes.find(({ id }) => id === node)?.labels.zone)
       .filter((zone) => zone !== undefined);
     return sum + zones.filter((zone, i) => zones.indexOf(zone) !== i).length;
   }, 0);

@@ -1,10 +1,10 @@
 /** Replicas on their way to a node that leaves, or that dies before it has them. */
 import { describe, expect, it } from 'vitest';
 import type { JobPlan } from '../../../src/cluster/jobs/job.js';
-import type { Catalogue } from '../../../src/cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../../src/cluster/metadata/catalogue.js';
 import { applyMeta, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';
-import { newCatalogue, nodeFacts, taken, theShard } from '../metadata/support.js';
+import { newMetadata, nodeFacts, taken, theShard } from '../metadata/support.js';
 
 const starts = (plan: JobPlan, request: string = plan.kind): MetaCommand => ({
   op: 'start-job',
@@ -20,11 +20,12 @@ const give = (request = 'balance-1-1-1'): MetaCommand => {
   return starts({ kind: 'rebalance', args: { shard: 1, wanted } }, request);
 };
 /** Node 4 has joined three others. */
-const four = (): Catalogue =>
-  taken(newCatalogue(), { op: 'join-node', id: 4, node: nodeFacts(4, 'disk-4') });
-const ends = ({ jobs }: Catalogue) => jobs.map(({ kind, state, error }) => [kind, state, error]);
-const homesOf = (catalogue: Catalogue, shard = 1) =>
-  theShard(catalogue, shard).members.map(({ node }) => node);
+const four = (): ClusterMetadata =>
+  taken(newMetadata(), { op: 'join-node', id: 4, node: nodeFacts(4, 'disk-4') });
+const ends = ({ jobs }: ClusterMetadata) =>
+  jobs.map(({ kind, state, error }) => [kind, state, error]);
+const homesOf = (metadata: ClusterMetadata, shard = 1) =>
+  theShard(metadata, shard).members.map(({ node }) => node);
 
 describe('a node that is drained', () => {
   it.each([
@@ -76,7 +77,7 @@ describe('a node that is drained', () => {
   });
 
   it('and is dead is not to be started first', () => {
-    const now = taken(newCatalogue(), { op: 'report-silent', nodes: [3] });
+    const now = taken(newMetadata(), { op: 'report-silent', nodes: [3] });
     expect(applyMeta(now, drain(3)).reply).toMatchObject({
       message: 'no other node can take shard 1 from node 3: add a node first',
     });
@@ -106,7 +107,7 @@ describe('a node that dies before it has its replica', () => {
     const join = (id: number): MetaCommand => {
       return { op: 'join-node', id, node: nodeFacts(id, `disk-${id}`) };
     };
-    let now = taken(newCatalogue(1, 1), join(2), join(3));
+    let now = taken(newMetadata(1, 1), join(2), join(3));
     for (let i = 0; i < 4; i++) {
       now = taken(now, { op: 'report-silent', nodes: [3] });
       expect(theShard(now, 1).wanted).toBeNull();
@@ -117,7 +118,7 @@ describe('a node that dies before it has its replica', () => {
 });
 
 it('a voter on a node that was removed before anybody knew is replaced', () => {
-  const before = taken(newCatalogue(4, 1), move(1, 4));
+  const before = taken(newMetadata(4, 1), move(1, 4));
   const leaders = new ModelLeaders(before);
   while (leaders.work(1, before));
   const cancelled = taken(before, { op: 'cancel-job', job: 1 });

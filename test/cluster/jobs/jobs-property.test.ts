@@ -7,11 +7,11 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { advanceJobs } from '../../../src/cluster/jobs/advance-jobs.js';
 import { isOver, type JobPlan } from '../../../src/cluster/jobs/job.js';
-import { type Catalogue, nodeOf } from '../../../src/cluster/metadata/catalogue.js';
+import { type ClusterMetadata, nodeOf } from '../../../src/cluster/metadata/catalogue.js';
 import { applyMeta, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { BUCKETS } from '../../../src/common/shard/slot.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';
-import { newCatalogue, nodeFacts } from '../metadata/support.js';
+import { newMetadata, nodeFacts } from '../metadata/support.js';
 
 const shard = fc.integer({ min: 1, max: 9 });
 const node = fc.integer({ min: 1, max: 6 });
@@ -77,52 +77,52 @@ const event = fc.oneof(
   },
 );
 
-function check(catalogue: Catalogue): void {
+function check(metadata: ClusterMetadata): void {
   const owners: number[] = new Array(BUCKETS).fill(0);
-  for (const { range } of catalogue.shards) {
+  for (const { range } of metadata.shards) {
     for (let at = range.first; at <= range.last; at++) owners[at] = (owners[at] ?? 0) + 1;
   }
   expect(Math.max(...owners)).toBe(1);
   // Nothing moves on without news.
-  expect(advanceJobs(catalogue)).toBe(catalogue);
+  expect(advanceJobs(metadata)).toBe(metadata);
 }
 
 /** With success, as the last one who wanted it has heard. */
-function isDrained({ nodes, jobs }: Catalogue, id: number): boolean {
+function isDrained({ nodes, jobs }: ClusterMetadata, id: number): boolean {
   const drains = jobs.filter((job) => job.kind === 'drain' && job.args.node === id);
   const isLeaving = nodes.some((one) => one.id === id && one.duty === 'draining');
   return isLeaving && drains.at(-1)?.state === 'done';
 }
 
 let disks = 0;
-const lostNode = ({ nodes }: Catalogue) => nodes.find(({ duty }) => duty === 'lost');
+const lostNode = ({ nodes }: ClusterMetadata) => nodes.find(({ duty }) => duty === 'lost');
 
 it('all jobs end, whatever their leaders sleep through', () => {
   fc.assert(
     fc.property(fc.array(event, { maxLength: 60, size: 'max' }), (events) => {
-      let catalogue = newCatalogue(5);
-      const leaders = new ModelLeaders(catalogue);
+      let metadata = newMetadata(5);
+      const leaders = new ModelLeaders(metadata);
       const applyChecked: typeof applyMeta = (now, command) => {
         const result = applyMeta(now, command);
-        check(result.catalogue);
+        check(result.metadata);
         return result;
       };
-      const past: Catalogue[] = [catalogue];
+      const past: ClusterMetadata[] = [metadata];
       const apply = (command: MetaCommand): void => {
-        catalogue = applyChecked(catalogue, command).catalogue;
-        past.push(catalogue);
+        metadata = applyChecked(metadata, command).metadata;
+        past.push(metadata);
       };
       events.forEach((one, i) => {
         if (one.do === 'start') apply({ op: 'start-job', request: `${i}`, plan: one.asked });
         else if (one.do === 'cancel') apply({ op: 'cancel-job', job: one.id });
         else if (one.do === 'again') {
-          const job = catalogue.jobs.find(({ id }) => id === one.id);
+          const job = metadata.jobs.find(({ id }) => id === one.id);
           apply({ op: 'cancel-job', job: one.id });
           if (job !== undefined) apply({ op: 'start-job', request: `${i}`, plan: job });
         } else if (one.do === 'silent') apply({ op: 'report-silent', nodes: one.nodes });
         else if (one.do === 'leave') apply({ op: 'remove-node', node: one.id });
         else if (one.do === 'work')
-          leaders.work(one.id, past.at(-1 - (one.ago % past.length)) as Catalogue);
+          leaders.work(one.id, past.at(-1 - (one.ago % past.length)) as ClusterMetadata);
         else if (one.do === 'abort')
           apply({ op: 'abort-merge', attempt: one.attempt, why: 'late' });
         else if (one.do === 'settle') {
@@ -131,30 +131,30 @@ it('all jobs end, whatever their leaders sleep through', () => {
         } else if (leaders.shards.has(one.id)) apply(leaders.report(one.id));
       });
       apply({ op: 'report-silent', nodes: [] });
-      catalogue = leaders.settle(catalogue, applyChecked);
+      metadata = leaders.settle(metadata, applyChecked);
       // Whose disk was lost comes with another one as soon as it is let in.
-      for (let lost = lostNode(catalogue); lost !== undefined; lost = lostNode(catalogue)) {
-        const before = catalogue;
+      for (let lost = lostNode(metadata); lost !== undefined; lost = lostNode(metadata)) {
+        const before = metadata;
         apply({ op: 'join-node', id: lost.id, node: nodeFacts(lost.id, `disk ${++disks}`) });
-        expect(catalogue).not.toBe(before);
-        catalogue = leaders.settle(catalogue, applyChecked);
+        expect(metadata).not.toBe(before);
+        metadata = leaders.settle(metadata, applyChecked);
       }
-      expect(catalogue.jobs.filter((job) => !isOver(job))).toEqual([]);
-      expect(catalogue.merges).toEqual([]);
-      expect(catalogue.shards.filter((one) => one.wanted !== null || one.cut !== null)).toEqual([]);
-      expect(catalogue.shards).toHaveLength(leaders.shards.size);
-      const covered = catalogue.shards.reduce(
+      expect(metadata.jobs.filter((job) => !isOver(job))).toEqual([]);
+      expect(metadata.merges).toEqual([]);
+      expect(metadata.shards.filter((one) => one.wanted !== null || one.cut !== null)).toEqual([]);
+      expect(metadata.shards).toHaveLength(leaders.shards.size);
+      const covered = metadata.shards.reduce(
         (sum, { range }) => sum + range.last - range.first + 1,
         0,
       );
       expect(covered).toBe(BUCKETS);
       // Disks that are lost while others are drained may leave two nodes.
-      const isRoom = catalogue.nodes.filter(({ duty }) => duty === 'serving').length >= 3;
-      for (const { members } of catalogue.shards) {
+      const isRoom = metadata.nodes.filter(({ duty }) => duty === 'serving').length >= 3;
+      for (const { members } of metadata.shards) {
         expect(members.every(({ role }) => role === 'voter')).toBe(true);
-        expect(members.filter(({ node }) => isDrained(catalogue, node))).toEqual([]);
+        expect(members.filter(({ node }) => isDrained(metadata, node))).toEqual([]);
         if (isRoom) expect(members).toHaveLength(3);
-        const isKnown = ({ node }: { readonly node: number }) => nodeOf(catalogue, node);
+        const isKnown = ({ node }: { readonly node: number }) => nodeOf(metadata, node);
         if (isRoom) expect(members.every(isKnown)).toBe(true);
         expect(new Set(members.map(({ node }) => node)).size).toBe(members.length);
       }

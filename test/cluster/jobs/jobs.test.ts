@@ -2,20 +2,20 @@ import { describe, expect, it } from 'vitest';
 import { FINISHED_JOBS } from '../../../src/cluster/jobs/advance-jobs.js';
 import type { JobPlan, JobRecord } from '../../../src/cluster/jobs/job.js';
 import { OPEN_JOBS } from '../../../src/cluster/jobs/jobs.js';
-import type { Catalogue } from '../../../src/cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../../src/cluster/metadata/catalogue.js';
 import { applyMeta } from '../../../src/cluster/metadata/commands.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';
-import { newCatalogue, nodeFacts, taken, theShard } from '../metadata/support.js';
+import { newMetadata, nodeFacts, taken, theShard } from '../metadata/support.js';
 
 const { id: _, ...newcomer } = nodeFacts(0, 'disk-new');
-const fourNodes = (): Catalogue =>
-  taken(newCatalogue(), { op: 'join-node', id: null, node: newcomer });
+const fourNodes = (): ClusterMetadata =>
+  taken(newMetadata(), { op: 'join-node', id: null, node: newcomer });
 
 let asked = 0;
-const start = (catalogue: Catalogue, plan: JobPlan) =>
-  applyMeta(catalogue, { op: 'start-job', request: `request ${++asked}`, plan });
-const started = (catalogue: Catalogue, plan: JobPlan): Catalogue => {
-  const { catalogue: next, reply } = start(catalogue, plan);
+const start = (metadata: ClusterMetadata, plan: JobPlan) =>
+  applyMeta(metadata, { op: 'start-job', request: `request ${++asked}`, plan });
+const started = (metadata: ClusterMetadata, plan: JobPlan): ClusterMetadata => {
+  const { metadata: next, reply } = start(metadata, plan);
   expect(reply).toMatchObject({ ok: true, changed: true });
   return next;
 };
@@ -27,22 +27,22 @@ const move = (shard: number, from: number, to: number): JobPlan => ({
   kind: 'move',
   args: { shard, from, to },
 });
-const theJob = (catalogue: Catalogue, id = 1): JobRecord =>
-  catalogue.jobs.find((job) => job.id === id) ?? expect.fail(`job ${id}`);
+const theJob = (metadata: ClusterMetadata, id = 1): JobRecord =>
+  metadata.jobs.find((job) => job.id === id) ?? expect.fail(`job ${id}`);
 
-const settle = (catalogue: Catalogue) => new ModelLeaders(catalogue).settle(catalogue);
-const ranges = (catalogue: Catalogue) =>
-  [...catalogue.shards]
+const settle = (metadata: ClusterMetadata) => new ModelLeaders(metadata).settle(metadata);
+const ranges = (metadata: ClusterMetadata) =>
+  [...metadata.shards]
     .sort((a, b) => a.range.first - b.range.first)
     .map(({ id, range }) => [id, range.first, range.last]);
-const nodesOf = (catalogue: Catalogue, id: number) =>
-  theShard(catalogue, id)
+const nodesOf = (metadata: ClusterMetadata, id: number) =>
+  theShard(metadata, id)
     .members.map((member) => member.node)
     .sort();
 
 describe('a split', () => {
   it('wishes a cut in the middle, and is done when parent and child have reported', () => {
-    const running = started(newCatalogue(), split(4));
+    const running = started(newMetadata(), split(4));
     expect(theShard(running, 4).cut).toEqual({ at: 224, child: 5, attempt: 1 });
     expect(theJob(running)).toMatchObject({ state: 'running', shards: [4, 5] });
     const done = settle(running);
@@ -52,7 +52,7 @@ describe('a split', () => {
   });
 
   it('into several cuts from the end, one after the other', () => {
-    const done = settle(started(newCatalogue(), split(1, null, 4)));
+    const done = settle(started(newMetadata(), split(1, null, 4)));
     expect(ranges(done).slice(0, 4)).toEqual([
       [1, 0, 15],
       [7, 16, 31],
@@ -63,7 +63,7 @@ describe('a split', () => {
   });
 
   it('behind another of the same shard finds the middle of what is left', () => {
-    const two = started(started(newCatalogue(), split(4)), split(4));
+    const two = started(started(newMetadata(), split(4)), split(4));
     expect(theJob(two, 2)).toMatchObject({ state: 'queued', step: 'waits for job 1' });
     expect(ranges(settle(two)).slice(3)).toEqual([
       [4, 192, 207],
@@ -78,17 +78,17 @@ describe('a split', () => {
     [split(4, 3), 'CONFLICT', 'slot 192 is not in shard 4, which has 12288-16383'],
     [split(4, null, 65), 'CONFLICT', 'shard 4 has 64 x 64 slots: it cannot become 65 shards'],
   ])('that cannot be is refused and nothing begun: %j', (plan, code, message) => {
-    const catalogue = newCatalogue();
-    const result = start(catalogue, plan);
+    const metadata = newMetadata();
+    const result = start(metadata, plan);
     expect(result.reply).toEqual({ ok: false, code, message });
-    expect(result.catalogue).toBe(catalogue);
+    expect(result.metadata).toBe(metadata);
   });
 });
 
 describe('a split that is decided after it was cancelled', () => {
   /** Its leader has proposed it by then; the next job comes before anybody tells of it. */
-  const late = (next: JobPlan): Catalogue => {
-    const running = started(newCatalogue(), split(1, 32));
+  const late = (next: JobPlan): ClusterMetadata => {
+    const running = started(newMetadata(), split(1, 32));
     const leaders = new ModelLeaders(running);
     const again = started(taken(running, { op: 'cancel-job', job: 1 }), next);
     leaders.work(1, running);
@@ -161,7 +161,7 @@ describe('a move', () => {
 
 it('no replica that votes goes to where none may', () => {
   const reader = { ...newcomer, labels: { votes: 'no' } };
-  const catalogue = taken(newCatalogue(), { op: 'join-node', id: null, node: reader });
+  const metadata = taken(newMetadata(), { op: 'join-node', id: null, node: reader });
   const create: JobPlan = { kind: 'create', args: { first: 0, last: 63, nodes: [1, 2, 4] } };
   const wanted = [1, 2, 4].map((node) => ({ node, role: 'voter' as const }));
   for (const plan of [
@@ -169,7 +169,7 @@ it('no replica that votes goes to where none may', () => {
     create,
     { kind: 'rebalance', args: { shard: 1, wanted } } as const,
   ]) {
-    expect(start(catalogue, plan).reply).toEqual({
+    expect(start(metadata, plan).reply).toEqual({
       ok: false,
       code: 'CONFLICT',
       message: 'node 4 takes no replicas that vote: its label says votes=no',
@@ -198,7 +198,7 @@ describe('a drain', () => {
     expect(nodesOf(underWay, 1)).toEqual([1, 2, 3, 4]);
     const again = start(underWay, drain);
     expect(again.reply).toMatchObject({ ok: true, job: 1 });
-    const back = taken(again.catalogue, { op: 'serve-node', node: 2 });
+    const back = taken(again.metadata, { op: 'serve-node', node: 2 });
     expect(settle(back).nodes.every(({ duty }) => duty === 'serving')).toBe(true);
   });
 
@@ -213,7 +213,7 @@ describe('a drain', () => {
   });
 
   it('without a node that could take over is refused', () => {
-    expect(start(newCatalogue(), { kind: 'drain', args: { node: 2 } }).reply).toEqual({
+    expect(start(newMetadata(), { kind: 'drain', args: { node: 2 } }).reply).toEqual({
       ok: false,
       code: 'CONFLICT',
       message: 'no other node can take shard 1 from node 2: add a node first',
@@ -223,8 +223,8 @@ describe('a drain', () => {
 
 describe('a drained node', () => {
   const drain = (node: number): JobPlan => ({ kind: 'drain', args: { node } });
-  const dutyOf = (catalogue: Catalogue, id: number) =>
-    catalogue.nodes.find((node) => node.id === id)?.duty;
+  const dutyOf = (metadata: ClusterMetadata, id: number) =>
+    metadata.nodes.find((node) => node.id === id)?.duty;
 
   it('serves again when that is asked for, while it is drained and afterwards', () => {
     const running = started(fourNodes(), drain(2));
@@ -233,7 +233,7 @@ describe('a drained node', () => {
       expect(dutyOf(back, 2)).toBe('serving');
       expect(settle(back).shards.every(({ members }) => members.length === 3)).toBe(true);
       expect(start(back, move(1, 1, 2)).reply).not.toMatchObject({ code: 'NOT_FOUND' });
-      expect(applyMeta(back, { op: 'serve-node', node: 2 }).catalogue).toBe(back);
+      expect(applyMeta(back, { op: 'serve-node', node: 2 }).metadata).toBe(back);
     }
     expect(theJob(taken(running, { op: 'serve-node', node: 2 })).state).toBe('cancelled');
     expect(applyMeta(running, { op: 'serve-node', node: 9 }).reply).toMatchObject({
@@ -341,14 +341,14 @@ describe('cancelling', () => {
   });
 
   it('leaves the cuts that are made, and takes the node of a drain back into service', () => {
-    const cutting = taken(started(newCatalogue(), split(4)), cancel(1));
+    const cutting = taken(started(newMetadata(), split(4)), cancel(1));
     expect(theShard(cutting, 4).cut).toBeNull();
     const drained = started(fourNodes(), { kind: 'drain', args: { node: 2 } });
     expect(taken(drained, cancel(1)).nodes.every((node) => node.duty === 'serving')).toBe(true);
   });
 
   it('what is over or was never there is refused', () => {
-    const done = settle(started(newCatalogue(), split(4)));
+    const done = settle(started(newMetadata(), split(4)));
     expect(applyMeta(done, cancel(1)).reply).toMatchObject({ code: 'CONFLICT' });
     expect(applyMeta(done, cancel(7)).reply).toMatchObject({ code: 'NOT_FOUND' });
   });
@@ -357,31 +357,31 @@ describe('cancelling', () => {
 describe('the list of jobs', () => {
   it('has one job for a request that came twice', () => {
     const command = { op: 'start-job', request: 'once', plan: split(4) } as const;
-    const first = applyMeta(newCatalogue(), command);
-    const again = applyMeta(first.catalogue, command);
+    const first = applyMeta(newMetadata(), command);
+    const again = applyMeta(first.metadata, command);
     expect(again.reply).toEqual({ ok: true, changed: false, job: 1 });
-    expect(again.catalogue).toBe(first.catalogue);
+    expect(again.metadata).toBe(first.metadata);
   });
 
   it('is bounded: old ones are forgotten, too many open ones refused', () => {
-    let catalogue = newCatalogue();
-    for (let i = 0; i < OPEN_JOBS; i++) catalogue = started(catalogue, split(1, 1 + (i % 60)));
-    expect(start(catalogue, split(2)).reply).toMatchObject({ code: 'OVERLOADED' });
-    for (const job of catalogue.jobs) {
-      catalogue = taken(catalogue, { op: 'cancel-job', job: job.id });
+    let metadata = newMetadata();
+    for (let i = 0; i < OPEN_JOBS; i++) metadata = started(metadata, split(1, 1 + (i % 60)));
+    expect(start(metadata, split(2)).reply).toMatchObject({ code: 'OVERLOADED' });
+    for (const job of metadata.jobs) {
+      metadata = taken(metadata, { op: 'cancel-job', job: job.id });
     }
-    expect(catalogue.jobs).toHaveLength(FINISHED_JOBS);
-    expect(catalogue.jobs.at(-1)?.id).toBe(OPEN_JOBS);
+    expect(metadata.jobs).toHaveLength(FINISHED_JOBS);
+    expect(metadata.jobs.at(-1)?.id).toBe(OPEN_JOBS);
   });
 
   it('keeps those that ended last, whenever they were started', () => {
-    let catalogue = started(newCatalogue(), split(1));
+    let metadata = started(newMetadata(), split(1));
     for (let id = 2; id <= FINISHED_JOBS + 2; id++) {
-      catalogue = taken(started(catalogue, split(2)), { op: 'cancel-job', job: id });
+      metadata = taken(started(metadata, split(2)), { op: 'cancel-job', job: id });
     }
-    const ids = ({ jobs }: Catalogue) => jobs.map(({ id }) => id);
-    expect(ids(catalogue).slice(0, 2)).toEqual([1, 3]);
-    const done = settle(catalogue);
+    const ids = ({ jobs }: ClusterMetadata) => jobs.map(({ id }) => id);
+    expect(ids(metadata).slice(0, 2)).toEqual([1, 3]);
+    const done = settle(metadata);
     expect(theJob(done).state).toBe('done');
     expect(ids(done).slice(0, 2)).toEqual([1, 4]);
     expect(done.jobs).toHaveLength(FINISHED_JOBS);

@@ -2,29 +2,29 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { isOver, type JobPlan } from '../../../src/cluster/jobs/job.js';
 import { MOST_TRIES } from '../../../src/cluster/jobs/merges.js';
-import type { Catalogue } from '../../../src/cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../../src/cluster/metadata/catalogue.js';
 import { applyMeta, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { BUCKETS } from '../../../src/common/shard/slot.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';
-import { newCatalogue, taken, theShard } from '../metadata/support.js';
+import { newMetadata, taken, theShard } from '../metadata/support.js';
 
 const merge = (target: number, source: number): JobPlan => ({
   kind: 'merge',
   args: { target, source },
 });
-const start = (catalogue: Catalogue, plan: JobPlan, request = 'merge') =>
-  applyMeta(catalogue, { op: 'start-job', request, plan });
-const started = (catalogue: Catalogue, plan: JobPlan): Catalogue => {
-  const { catalogue: next, reply } = start(catalogue, plan);
+const start = (metadata: ClusterMetadata, plan: JobPlan, request = 'merge') =>
+  applyMeta(metadata, { op: 'start-job', request, plan });
+const started = (metadata: ClusterMetadata, plan: JobPlan): ClusterMetadata => {
+  const { metadata: next, reply } = start(metadata, plan);
   expect(reply).toMatchObject({ ok: true, changed: true });
   return next;
 };
-const theJob = (catalogue: Catalogue) => catalogue.jobs[0] ?? expect.fail('a job');
+const theJob = (metadata: ClusterMetadata) => metadata.jobs[0] ?? expect.fail('a job');
 const abort = (attempt: number): MetaCommand => ({ op: 'abort-merge', attempt, why: 'a test' });
 
 /** A merge of 2 into 1 whose source is frozen, not yet settled. */
 function frozen() {
-  const running = started(newCatalogue(), merge(1, 2));
+  const running = started(newMetadata(), merge(1, 2));
   const leaders = new ModelLeaders(running);
   leaders.work(1, running);
   const held = taken(running, leaders.report(1));
@@ -35,7 +35,7 @@ function frozen() {
 
 describe('a merge', () => {
   it('leaves the target with all buckets, and the source is no more', () => {
-    const done = new ModelLeaders(newCatalogue()).settle(started(newCatalogue(), merge(2, 3)));
+    const done = new ModelLeaders(newMetadata()).settle(started(newMetadata(), merge(2, 3)));
     expect(theJob(done)).toMatchObject({ state: 'done', shards: [2, 3], error: null });
     expect(done.shards.map(({ id }) => id)).toEqual([1, 2, 4]);
     expect(theShard(done, 2).range).toEqual({ first: 64, last: 191 });
@@ -44,7 +44,7 @@ describe('a merge', () => {
   });
 
   it("moves the source to the target's nodes first", () => {
-    const running = started(newCatalogue(5), merge(1, 2));
+    const running = started(newMetadata(5), merge(1, 2));
     expect(theShard(running, 2).wanted?.map(({ node }) => node)).toEqual([1, 2, 3]);
     expect(running.merges).toEqual([]);
     const done = new ModelLeaders(running).settle(running);
@@ -62,10 +62,10 @@ describe('a merge', () => {
       'shards 1 and 3 are no neighbours: they have slots 0-4095 and 8192-12287',
     ],
   ])('that cannot be is refused and nothing begun: %j', (plan, code, message) => {
-    const catalogue = newCatalogue();
-    const result = start(catalogue, plan);
+    const metadata = newMetadata();
+    const result = start(metadata, plan);
     expect(result.reply).toEqual({ ok: false, code, message });
-    expect(result.catalogue).toBe(catalogue);
+    expect(result.metadata).toBe(metadata);
   });
 });
 
@@ -82,7 +82,7 @@ describe('the decision of an attempt', () => {
 
   it('is no commit before the target is known to be held', () => {
     const { commit } = frozen();
-    const unaware = started(newCatalogue(), merge(1, 2));
+    const unaware = started(newMetadata(), merge(1, 2));
     expect(taken(unaware, commit)).toBe(unaware);
   });
 
@@ -108,7 +108,7 @@ describe('the decision of an attempt', () => {
   });
 
   it('that is no too often fails the job, with the reason', () => {
-    let now = started(newCatalogue(), merge(1, 2));
+    let now = started(newMetadata(), merge(1, 2));
     const leaders = new ModelLeaders(now);
     for (let attempt = 1; attempt <= MOST_TRIES; attempt++) {
       now = taken(now, abort(attempt));
@@ -157,15 +157,15 @@ it('leaders with old catalogues never merge what was not decided', () => {
   );
   fc.assert(
     fc.property(fc.array(event, { maxLength: 120, size: 'max' }), (events) => {
-      const past: Catalogue[] = [newCatalogue()];
+      const past: ClusterMetadata[] = [newMetadata()];
       const asked: MetaCommand[] = [];
-      const leaders = new ModelLeaders(newCatalogue());
+      const leaders = new ModelLeaders(newMetadata());
       const apply = (command: MetaCommand): void => {
         asked.push(command);
-        past.push(applyMeta(past.at(-1) as Catalogue, command).catalogue);
+        past.push(applyMeta(past.at(-1) as ClusterMetadata, command).metadata);
       };
       events.forEach(({ do: what, id, ago }, i) => {
-        const seen = past.at(-1 - (ago % past.length)) as Catalogue;
+        const seen = past.at(-1 - (ago % past.length)) as ClusterMetadata;
         if (what === 'work') leaders.workOnMerge(id, seen);
         else if (what === 'abort') apply(abort(past.at(-1)?.merges[0]?.attempt ?? id));
         else if (what === 'again' && asked.length > 0)
@@ -179,7 +179,7 @@ it('leaders with old catalogues never merge what was not decided', () => {
           apply(leaders.report(id));
         }
       });
-      const end = leaders.settle(past.at(-1) as Catalogue);
+      const end = leaders.settle(past.at(-1) as ClusterMetadata);
       expect(end.jobs.filter((job) => !isOver(job))).toEqual([]);
       expect(end.merges).toEqual([]);
       expect(end.shards.map(({ id }) => id)).toEqual([...leaders.shards.keys()].sort());

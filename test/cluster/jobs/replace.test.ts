@@ -1,10 +1,10 @@
 /** A lost disk: nobody keeps a place for what was on it, then its node comes with another one. */
 import { describe, expect, it } from 'vitest';
-import type { Catalogue } from '../../../src/cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../../src/cluster/metadata/catalogue.js';
 import { applyMeta, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { formerReplicas } from '../../../src/cluster/metadata/nodes.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';
-import { newCatalogue, nodeFacts, taken, theShard } from '../metadata/support.js';
+import { newMetadata, nodeFacts, taken, theShard } from '../metadata/support.js';
 
 const plan = { kind: 'replace', args: { node: 2 } } as const;
 const replace: MetaCommand = { op: 'start-job', request: 'r', plan };
@@ -17,10 +17,10 @@ const registers = (disk: string): MetaCommand => ({
   op: 'register-node',
   node: nodeFacts(2, disk),
 });
-const young = (nodes = 3): Catalogue => taken(newCatalogue(nodes), registers('old'));
-const stepOf = ({ jobs }: Catalogue) => [jobs[0]?.state, jobs[0]?.step];
-const nodesOf = (catalogue: Catalogue) =>
-  catalogue.shards.map(({ members }) => members.map(({ node }) => node).sort());
+const young = (nodes = 3): ClusterMetadata => taken(newMetadata(nodes), registers('old'));
+const stepOf = ({ jobs }: ClusterMetadata) => [jobs[0]?.state, jobs[0]?.step];
+const nodesOf = (metadata: ClusterMetadata) =>
+  metadata.shards.map(({ members }) => members.map(({ node }) => node).sort());
 
 describe('a lost disk', () => {
   it('is forgotten by every shard first; the next one gets all of its replicas', () => {
@@ -68,7 +68,7 @@ describe('a lost disk', () => {
     };
     const lose = { kind: 'replace', args: { node: 4 } } as const;
     const lost: MetaCommand = { op: 'start-job', request: 'lose', plan: lose };
-    let now = taken(newCatalogue(5), moves(2, 4, 5), lost, moves(1, 3, 4));
+    let now = taken(newMetadata(5), moves(2, 4, 5), lost, moves(1, 3, 4));
     const leaders = new ModelLeaders(now);
     const states = () => now.jobs.map(({ state }) => state);
     expect(states()).toEqual(['running', 'queued', 'running']);
@@ -83,7 +83,7 @@ describe('a lost disk', () => {
     };
     const drain = { kind: 'drain', args: { node: 2 } } as const;
     const asked: MetaCommand = { op: 'start-job', request: 'drain', plan: drain };
-    const lost = taken(newCatalogue(5), lose(2), lose(1), asked);
+    const lost = taken(newMetadata(5), lose(2), lose(1), asked);
     const leaders = new ModelLeaders(lost);
     const back = leaders.settle(taken(leaders.settle(lost), comes('new', 1)));
     for (const { members } of back.shards) {
@@ -104,7 +104,7 @@ describe('a lost disk', () => {
   });
 
   it('a child of a split that is yet to tell where it lives is waited for', () => {
-    const lost = taken(newCatalogue(4, 1), replace);
+    const lost = taken(newMetadata(4, 1), replace);
     const [shard] = lost.shards;
     const { range } = shard ?? expect.fail('a shard');
     // Its leader has cut it, and has moved away from node 2; the child is unknown.
@@ -149,7 +149,7 @@ describe('a lost disk', () => {
 
   it('ends the jobs that wait for the node to take a replica', () => {
     const move = { kind: 'move', args: { shard: 1, from: 1, to: 4 } } as const;
-    const moving = taken(newCatalogue(4), { op: 'start-job', request: 'm', plan: move });
+    const moving = taken(newMetadata(4), { op: 'start-job', request: 'm', plan: move });
     const lost = taken(moving, {
       op: 'start-job',
       request: 'r',
@@ -163,12 +163,12 @@ describe('a lost disk', () => {
   });
 
   it('that had the only replica of a shard cannot be replaced', () => {
-    expect(applyMeta(newCatalogue(3, 4, 1), replace).reply).toEqual({
+    expect(applyMeta(newMetadata(3, 4, 1), replace).reply).toEqual({
       ok: false,
       code: 'CONFLICT',
       message: 'shard 2 was on node 2 alone: nobody else has its data',
     });
     const unknown = { ...replace, plan: { kind: 'replace', args: { node: 9 } } } as const;
-    expect(applyMeta(newCatalogue(), unknown).reply).toMatchObject({ code: 'NOT_FOUND' });
+    expect(applyMeta(newMetadata(), unknown).reply).toMatchObject({ code: 'NOT_FOUND' });
   });
 });

@@ -1,70 +1,70 @@
 import { describe, expect, it } from 'vitest';
 import { nodeOf, shardOf } from '../../../src/cluster/metadata/catalogue.js';
-import { decodeCatalogue, encodeCatalogue } from '../../../src/cluster/metadata/codec.js';
+import { decodeMetadata, encodeMetadata } from '../../../src/cluster/metadata/codec.js';
 import { applyMeta } from '../../../src/cluster/metadata/commands.js';
 import { nextVersion, versionAhead } from '../../../src/cluster/metadata/nodes.js';
-import { newCatalogue, nodeFacts, taken } from './support.js';
+import { newMetadata, nodeFacts, taken } from './support.js';
 
 describe('nodes in the catalogue', () => {
   it('a node registers once and may change its address', () => {
-    const first = applyMeta(newCatalogue(), { op: 'register-node', node: nodeFacts(1, 'disk-a') });
+    const first = applyMeta(newMetadata(), { op: 'register-node', node: nodeFacts(1, 'disk-a') });
     expect(first.reply).toEqual({ ok: true, changed: true });
-    const again = applyMeta(first.catalogue, { op: 'register-node', node: nodeFacts(1, 'disk-a') });
+    const again = applyMeta(first.metadata, { op: 'register-node', node: nodeFacts(1, 'disk-a') });
     expect(again.reply).toEqual({ ok: true, changed: false });
-    expect(again.catalogue).toBe(first.catalogue);
+    expect(again.metadata).toBe(first.metadata);
     const addresses = { ...nodeFacts(1, 'disk-a').addresses, grpc: 'b:9' };
-    const moved = applyMeta(first.catalogue, {
+    const moved = applyMeta(first.metadata, {
       op: 'register-node',
       node: { ...nodeFacts(1, 'disk-a'), addresses },
     });
-    expect(nodeOf(moved.catalogue, 1)?.addresses.grpc).toBe('b:9');
+    expect(nodeOf(moved.metadata, 1)?.addresses.grpc).toBe('b:9');
   });
 
   it('another disk under a known number is refused', () => {
-    const { catalogue } = applyMeta(newCatalogue(), {
+    const { metadata } = applyMeta(newMetadata(), {
       op: 'register-node',
       node: nodeFacts(2, 'disk-a'),
     });
-    const wiped = applyMeta(catalogue, { op: 'register-node', node: nodeFacts(2, 'disk-b') });
+    const wiped = applyMeta(metadata, { op: 'register-node', node: nodeFacts(2, 'disk-b') });
     expect(wiped.reply).toMatchObject({ ok: false, code: 'WRONG_IDENTITY' });
-    expect(wiped.catalogue).toBe(catalogue);
+    expect(wiped.metadata).toBe(metadata);
   });
 
   it('a node nobody knows is refused', () => {
-    const unknown = applyMeta(newCatalogue(), { op: 'register-node', node: nodeFacts(9, 'disk') });
+    const unknown = applyMeta(newMetadata(), { op: 'register-node', node: nodeFacts(9, 'disk') });
     expect(unknown.reply).toMatchObject({ ok: false, code: 'NOT_FOUND' });
   });
 });
 
 describe('shards in the catalogue', () => {
   it('the larger epoch wins, an older report changes nothing, the wish stays', () => {
-    const wished = applyMeta(newCatalogue(), {
+    const wished = applyMeta(newMetadata(), {
       op: 'wish-leader',
       shard: 2,
       wish: { node: 3, by: 'person' },
-    }).catalogue;
+    }).metadata;
     const { leaderWish: _, wanted, cut, ...known } = shardOf(wished, 2) ?? expect.fail('shard 2');
     const newer = { ...known, membersEpoch: 5 };
     const reported = applyMeta(wished, { op: 'report-shard', shard: newer });
-    expect(shardOf(reported.catalogue, 2)).toEqual({
+    expect(shardOf(reported.metadata, 2)).toEqual({
       ...newer,
       leaderWish: { node: 3, by: 'person' },
       wanted,
       cut,
     });
-    const late = applyMeta(reported.catalogue, { op: 'report-shard', shard: known });
+    const late = applyMeta(reported.metadata, { op: 'report-shard', shard: known });
     expect(late.reply).toEqual({ ok: true, changed: false });
   });
 
   it('a leader can be wished for among the voters only', () => {
     expect(
-      applyMeta(newCatalogue(), { op: 'wish-leader', shard: 1, wish: { node: 9, by: 'person' } })
+      applyMeta(newMetadata(), { op: 'wish-leader', shard: 1, wish: { node: 9, by: 'person' } })
         .reply,
     ).toMatchObject({
       code: 'CONFLICT',
     });
     expect(
-      applyMeta(newCatalogue(), { op: 'wish-leader', shard: 77, wish: { node: 1, by: 'person' } })
+      applyMeta(newMetadata(), { op: 'wish-leader', shard: 77, wish: { node: 1, by: 'person' } })
         .reply,
     ).toMatchObject({
       code: 'NOT_FOUND',
@@ -75,16 +75,16 @@ describe('shards in the catalogue', () => {
 describe('the cluster version', () => {
   it('is raised only when every node speaks it', () => {
     const op = 'register-node' as const;
-    const one = applyMeta(newCatalogue(), {
+    const one = applyMeta(newMetadata(), {
       op: 'register-node',
       node: nodeFacts(1, 'a', 3),
-    }).catalogue;
+    }).metadata;
     expect(applyMeta(one, { op: 'raise-version', version: 3 }).reply).toMatchObject({
       code: 'CONFLICT',
     });
     const all = [2, 3].reduce(
-      (catalogue, id) =>
-        applyMeta(catalogue, { op: 'register-node', node: nodeFacts(id, `d${id}`, 3) }).catalogue,
+      (metadata, id) =>
+        applyMeta(metadata, { op: 'register-node', node: nodeFacts(id, `d${id}`, 3) }).metadata,
       one,
     );
     expect([nextVersion(one), versionAhead(one)]).toEqual([null, one.clusterVersion]);
@@ -95,18 +95,18 @@ describe('the cluster version', () => {
     const ready = taken(all, ...marked.map((node) => ({ op, node })));
     expect([nextVersion(two), nextVersion(ready)]).toEqual([null, 3]);
     const raised = applyMeta(all, { op: 'raise-version', version: 3 });
-    expect(nextVersion(raised.catalogue)).toBeNull();
-    expect(raised.catalogue.clusterVersion).toBe(3);
-    const old = applyMeta(raised.catalogue, { op: 'register-node', node: nodeFacts(3, 'd3', 1) });
+    expect(nextVersion(raised.metadata)).toBeNull();
+    expect(raised.metadata.clusterVersion).toBe(3);
+    const old = applyMeta(raised.metadata, { op: 'register-node', node: nodeFacts(3, 'd3', 1) });
     expect(old.reply).toMatchObject({ ok: false, code: 'CONFLICT' });
   });
 });
 
 describe('the stored catalogue', () => {
   it('comes back as it was; another format is refused, never guessed', () => {
-    const catalogue = newCatalogue();
-    expect(decodeCatalogue(encodeCatalogue(catalogue))).toEqual(catalogue);
-    const other = encodeCatalogue({ ...catalogue, formatVersion: 99 });
-    expect(() => decodeCatalogue(other)).toThrow(/format 99/);
+    const metadata = newMetadata();
+    expect(decodeMetadata(encodeMetadata(metadata))).toEqual(metadata);
+    const other = encodeMetadata({ ...metadata, formatVersion: 99 });
+    expect(() => decodeMetadata(other)).toThrow(/format 99/);
   });
 });

@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import { SECOND_RULES } from '../../../src/cluster/metadata/catalogue.js';
 import { applyMeta } from '../../../src/cluster/metadata/commands.js';
 import { successorOf } from '../../../src/cluster/metadata/places.js';
-import { newCatalogue, nodeFacts, taken, theShard } from './support.js';
+import { newMetadata, nodeFacts, taken, theShard } from './support.js';
 
 /** What each of the two versions makes of it. */
 const both = <T>(ask: (clusterVersion: number) => T): readonly [first: T, second: T] => [
@@ -18,7 +18,7 @@ it('makes a new shard on fewer nodes than shards have replicas', () => {
   const plan = { kind: 'create', args: { first: 200, last: 215, nodes: [2] } } as const;
   const command = { op: 'start-job', request: 'new', plan } as const;
   const made = both((clusterVersion) => {
-    return applyMeta({ ...newCatalogue(3), clusterVersion }, command).reply.ok;
+    return applyMeta({ ...newMetadata(3), clusterVersion }, command).reply.ok;
   });
   expect(made).toEqual([true, false]);
 });
@@ -26,7 +26,7 @@ it('makes a new shard on fewer nodes than shards have replicas', () => {
 it('chooses nodes without asking for room on their disks', () => {
   const node = { ...nodeFacts(2, 'd2'), nearlyFull: true } as const;
   const chosen = both((clusterVersion) => {
-    const full = taken({ ...newCatalogue(3, 1, 1), clusterVersion }, { op: 'register-node', node });
+    const full = taken({ ...newMetadata(3, 1, 1), clusterVersion }, { op: 'register-node', node });
     return successorOf(full, theShard(full, 1), 1)?.id;
   });
   expect(chosen).toEqual([2, 3]);
@@ -34,7 +34,7 @@ it('chooses nodes without asking for room on their disks', () => {
 
 it('leaves its name to what it had begun for a node that is lost', () => {
   const names = both((clusterVersion) => {
-    let now = { ...newCatalogue(1, 1), clusterVersion };
+    let now = { ...newMetadata(1, 1), clusterVersion };
     for (const id of [2, 3]) {
       const node = nodeFacts(id, `d${id}`);
       now = taken(now, { op: 'join-node', id, node }, { op: 'register-node', node });

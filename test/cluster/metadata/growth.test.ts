@@ -1,23 +1,23 @@
 /** A cluster born on one node that grows: each shard gets the replicas that were asked for. */
 import { describe, expect, it } from 'vitest';
 import { isOver } from '../../../src/cluster/jobs/job.js';
-import type { Catalogue } from '../../../src/cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../../src/cluster/metadata/catalogue.js';
 import { applyMeta } from '../../../src/cluster/metadata/commands.js';
 import { ModelLeaders } from './model-leaders.js';
-import { newCatalogue, nodeFacts, taken } from './support.js';
+import { newMetadata, nodeFacts, taken } from './support.js';
 
-const come = (catalogue: Catalogue, id: number): Catalogue => {
+const come = (metadata: ClusterMetadata, id: number): ClusterMetadata => {
   const node = nodeFacts(id, `disk-${id}`);
-  const joined = taken(catalogue, { op: 'join-node', id, node });
+  const joined = taken(metadata, { op: 'join-node', id, node });
   return taken(joined, { op: 'register-node', node });
 };
-const homes = ({ shards }: Catalogue) =>
+const homes = ({ shards }: ClusterMetadata) =>
   shards.map(({ members }) => members.map(({ node }) => node).sort((a, b) => a - b));
-const open = ({ jobs }: Catalogue) => jobs.filter((job) => !isOver(job));
+const open = ({ jobs }: ClusterMetadata) => jobs.filter((job) => !isOver(job));
 
 describe('the replication factor', () => {
   it('stays at one with two nodes and comes to three with the third', () => {
-    const two = come(newCatalogue(1, 2), 2);
+    const two = come(newMetadata(1, 2), 2);
     expect(open(two)).toEqual([]);
     const three = come(two, 3);
     expect(open(three)).toHaveLength(2);
@@ -31,7 +31,7 @@ describe('the replication factor', () => {
   });
 
   it('counts a node when it has come, not when it was let in', () => {
-    const two = come(newCatalogue(1, 1), 2);
+    const two = come(newMetadata(1, 1), 2);
     const { addresses, ...node } = nodeFacts(3, 'disk-3');
     const nowhere = { ...addresses, peer: null };
     const invited = taken(two, {
@@ -44,7 +44,7 @@ describe('the replication factor', () => {
   });
 
   it('counts nobody who does not vote', () => {
-    const two = come(newCatalogue(1, 1), 2);
+    const two = come(newMetadata(1, 1), 2);
     const third = nodeFacts(3, 'disk-3');
     const reader = { ...third, labels: { votes: 'no' } };
     const three = taken(two, { op: 'join-node', id: 3, node: reader });
@@ -55,29 +55,29 @@ describe('the replication factor', () => {
   });
 
   it('is what was asked for: one stays one', () => {
-    expect(open(come(come(newCatalogue(1, 2, 1), 2), 3))).toEqual([]);
+    expect(open(come(come(newMetadata(1, 2, 1), 2), 3))).toEqual([]);
   });
 
   it('is the least that a new shard is made with: it would get the others at once', () => {
-    const create = (catalogue: Catalogue) =>
-      applyMeta(catalogue, {
+    const create = (metadata: ClusterMetadata) =>
+      applyMeta(metadata, {
         op: 'start-job',
         request: 'new',
         plan: { kind: 'create', args: { first: 200, last: 215, nodes: [2] } },
       });
-    expect(create(newCatalogue(3)).reply).toEqual({
+    expect(create(newMetadata(3)).reply).toEqual({
       ok: false,
       code: 'CONFLICT',
       message: 'shards have 3 replicas here: name 3 nodes, not 1',
     });
-    for (const young of [newCatalogue(2), newCatalogue(3, 4, 1)]) {
-      const { catalogue } = create(young);
-      expect(homes(new ModelLeaders(catalogue).settle(catalogue))[5]).toEqual([2]);
+    for (const young of [newMetadata(2), newMetadata(3, 4, 1)]) {
+      const { metadata } = create(young);
+      expect(homes(new ModelLeaders(metadata).settle(metadata))[5]).toEqual([2]);
     }
   });
 
   it('leaves a shard alone whose job an operator has cancelled', () => {
-    const three = come(come(newCatalogue(1, 1), 2), 3);
+    const three = come(come(newMetadata(1, 1), 2), 3);
     const [job] = open(three);
     const cancelled = taken(three, { op: 'cancel-job', job: job?.id ?? 0 });
     const settled = new ModelLeaders(cancelled).settle(cancelled);
@@ -88,7 +88,7 @@ describe('the replication factor', () => {
   it.each([1, 2, 3])(
     'comes after a node has lost its disk %d times before its replica',
     (times) => {
-      let now = come(come(newCatalogue(1, 1), 2), 3);
+      let now = come(come(newMetadata(1, 1), 2), 3);
       for (let i = 1; i <= times; i++) {
         const plan = { kind: 'replace', args: { node: 3 } } as const;
         const lost = taken(now, { op: 'start-job', request: `lost-${i}`, plan });
@@ -100,7 +100,7 @@ describe('the replication factor', () => {
   );
 
   it('many shards grow some at a time, until all have', () => {
-    const young = come(come(newCatalogue(1, 40), 2), 3);
+    const young = come(come(newMetadata(1, 40), 2), 3);
     expect(open(young).length).toBeLessThan(40);
     const grown = new ModelLeaders(young).settle(young);
     expect(new Set(homes(grown).map((nodes) => nodes.join()))).toEqual(new Set(['1,2,3']));

@@ -5,7 +5,7 @@
 import { expect } from 'vitest';
 import { mergeOf } from '../../../src/cluster/jobs/merges.js';
 import type {
-  Catalogue,
+  ClusterMetadata,
   MergeRecord,
   ShardFacts,
   ShardMember,
@@ -22,16 +22,16 @@ export class ModelLeaders {
   readonly shards = new Map<number, ShardFacts>();
   #nextReplica = 100;
 
-  constructor(catalogue: Catalogue) {
-    for (const shard of catalogue.shards) this.shards.set(shard.id, bare(shard));
+  constructor(metadata: ClusterMetadata) {
+    for (const shard of metadata.shards) this.shards.set(shard.id, bare(shard));
   }
 
   /** One step of one shard's leader, who sees this catalogue; false: nothing is left to do. */
-  work(id: number, catalogue: Catalogue): boolean {
+  work(id: number, metadata: ClusterMetadata): boolean {
     const shard = this.shards.get(id);
-    const known = catalogue.shards.find((one) => one.id === id);
+    const known = metadata.shards.find((one) => one.id === id);
     if (shard === undefined || known === undefined) return false;
-    if (this.workOnMerge(id, catalogue)) return true;
+    if (this.workOnMerge(id, metadata)) return true;
     const { cut, wanted } = known;
     // What binds a shard leaves its range and members alone.
     if (shard.pact.kind !== 'none') return false;
@@ -70,9 +70,9 @@ export class ModelLeaders {
   }
 
   /** Towards the attempt that this catalogue shows, which may be an old one. */
-  workOnMerge(id: number, catalogue: Catalogue): boolean {
+  workOnMerge(id: number, metadata: ClusterMetadata): boolean {
     const shard = this.shards.get(id);
-    const merge = mergeOf(catalogue, id);
+    const merge = mergeOf(metadata, id);
     if (shard === undefined || merge === undefined) return false;
     const { attempt, phase } = merge;
     if (phase === 'abort') return this.#release(shard, attempt);
@@ -83,7 +83,7 @@ export class ModelLeaders {
       this.shards.set(id, { ...shard, pact });
       return true;
     }
-    const target = catalogue.shards.find((one) => one.id === merge.target);
+    const target = metadata.shards.find((one) => one.id === merge.target);
     if (target?.pact.kind !== 'held' || target.pact.attempt !== attempt) return false;
     const at = { index: logIndex(100), term: term(6) };
     const pact = { kind: 'frozen', attempt, partner: shardId(merge.target), at } as const;
@@ -129,15 +129,15 @@ export class ModelLeaders {
   }
 
   /** All work and report until there is nothing left to do and no news. */
-  settle(catalogue: Catalogue, apply = applyMeta): Catalogue {
-    let now = catalogue;
-    for (let before: Catalogue | null = null; before !== now; ) {
+  settle(metadata: ClusterMetadata, apply = applyMeta): ClusterMetadata {
+    let now = metadata;
+    for (let before: ClusterMetadata | null = null; before !== now; ) {
       before = now;
       for (const id of [...this.shards.keys()]) {
         while (this.work(id, now));
         const verdict = this.verdict(id);
-        if (verdict !== null) now = apply(now, verdict).catalogue;
-        if (this.shards.has(id)) now = apply(now, this.report(id)).catalogue;
+        if (verdict !== null) now = apply(now, verdict).metadata;
+        if (this.shards.has(id)) now = apply(now, this.report(id)).metadata;
       }
     }
     return now;

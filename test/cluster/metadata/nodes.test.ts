@@ -1,30 +1,30 @@
 import { describe, expect, it } from 'vitest';
 import { nodeOf } from '../../../src/cluster/metadata/catalogue.js';
 import { applyMeta } from '../../../src/cluster/metadata/commands.js';
-import { newCatalogue, nodeFacts, taken } from './support.js';
+import { newMetadata, nodeFacts, taken } from './support.js';
 
 const { id: _, ...newcomer } = nodeFacts(0, 'disk-new');
 const join = { op: 'join-node', id: null, node: newcomer } as const;
 
 describe('a node that joins', () => {
   it('gets the next number, and the same one however often it asks', () => {
-    const first = applyMeta(newCatalogue(), join);
+    const first = applyMeta(newMetadata(), join);
     expect(first.reply).toEqual({ ok: true, changed: true, node: 4 });
-    expect(nodeOf(first.catalogue, 4)).toEqual({ ...newcomer, id: 4, duty: 'serving' });
-    const again = applyMeta(first.catalogue, join);
+    expect(nodeOf(first.metadata, 4)).toEqual({ ...newcomer, id: 4, duty: 'serving' });
+    const again = applyMeta(first.metadata, join);
     expect(again.reply).toEqual({ ok: true, changed: false, node: 4 });
-    expect(again.catalogue).toBe(first.catalogue);
+    expect(again.metadata).toBe(first.metadata);
   });
 
   it('may choose a free number, which later ones step over', () => {
-    const chosen = applyMeta(newCatalogue(), { ...join, id: 7 });
+    const chosen = applyMeta(newMetadata(), { ...join, id: 7 });
     expect(chosen.reply).toMatchObject({ node: 7 });
     const next = { ...join, node: { ...newcomer, diskId: 'another' } };
-    expect(applyMeta(chosen.catalogue, next).reply).toMatchObject({ node: 8 });
+    expect(applyMeta(chosen.metadata, next).reply).toMatchObject({ node: 8 });
   });
 
   it('gets the lowest number that no node has had when the last one is taken', () => {
-    const chosen = applyMeta(newCatalogue(), { ...join, id: 65_535 }).catalogue;
+    const chosen = applyMeta(newMetadata(), { ...join, id: 65_535 }).metadata;
     const next = { ...join, node: { ...newcomer, diskId: 'another' } };
     const removed = { ...chosen, removedNodes: [4] };
     expect(applyMeta(removed, next).reply).toMatchObject({ node: 5 });
@@ -37,37 +37,37 @@ describe('a node that joins', () => {
   });
 
   it('is refused a number that is taken or was removed, or two numbers for one disk', () => {
-    expect(applyMeta(newCatalogue(), { ...join, id: 2 }).reply).toMatchObject({
+    expect(applyMeta(newMetadata(), { ...join, id: 2 }).reply).toMatchObject({
       code: 'WRONG_IDENTITY',
     });
-    const removed = taken(newCatalogue(), join, { op: 'remove-node', node: 4 });
+    const removed = taken(newMetadata(), join, { op: 'remove-node', node: 4 });
     expect(applyMeta(removed, { ...join, id: 4 }).reply).toMatchObject({ code: 'CONFLICT' });
     expect(applyMeta(removed, join).reply).toMatchObject({ node: 5 });
-    expect(applyMeta(taken(newCatalogue(), join), { ...join, id: 5 }).reply).toMatchObject({
+    expect(applyMeta(taken(newMetadata(), join), { ...join, id: 5 }).reply).toMatchObject({
       code: 'WRONG_IDENTITY',
     });
   });
 
   it('must speak the version of the cluster', () => {
-    const raised = { ...newCatalogue(), clusterVersion: 3 };
+    const raised = { ...newMetadata(), clusterVersion: 3 };
     expect(applyMeta(raised, join).reply).toMatchObject({ code: 'CONFLICT' });
   });
 });
 
 describe('a node that leaves', () => {
   it('is not there, is the last one, or holds replicas: refused', () => {
-    const refusal = (catalogue: ReturnType<typeof newCatalogue>, node: number) =>
-      applyMeta(catalogue, { op: 'remove-node', node }).reply;
-    expect(refusal(newCatalogue(), 9)).toMatchObject({ code: 'NOT_FOUND' });
-    expect(refusal(newCatalogue(1), 1)).toMatchObject({ code: 'CONFLICT' });
-    expect(refusal(newCatalogue(), 2)).toMatchObject({
+    const refusal = (metadata: ReturnType<typeof newMetadata>, node: number) =>
+      applyMeta(metadata, { op: 'remove-node', node }).reply;
+    expect(refusal(newMetadata(), 9)).toMatchObject({ code: 'NOT_FOUND' });
+    expect(refusal(newMetadata(1), 1)).toMatchObject({ code: 'CONFLICT' });
+    expect(refusal(newMetadata(), 2)).toMatchObject({
       code: 'CONFLICT',
       message: 'node 2 holds replicas of shards 1, 2, 3, 4',
     });
   });
 
   it('is gone for good, and removing it again changes nothing', () => {
-    const gone = taken(newCatalogue(), join, { op: 'remove-node', node: 4 });
+    const gone = taken(newMetadata(), join, { op: 'remove-node', node: 4 });
     expect(nodeOf(gone, 4)).toBeUndefined();
     expect(applyMeta(gone, { op: 'remove-node', node: 4 }).reply).toEqual({
       ok: true,

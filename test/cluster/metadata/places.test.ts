@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { outsidersOf, successorOf } from '../../../src/cluster/metadata/places.js';
-import { newCatalogue, nodeFacts, taken, theShard } from './support.js';
+import { newMetadata, nodeFacts, taken, theShard } from './support.js';
 
 const registered = (id: number) =>
   ({ op: 'register-node', node: nodeFacts(id, `d${id}`) }) as const;
@@ -8,7 +8,7 @@ const nearlyFull = (id: number) =>
   ({ op: 'register-node', node: { ...nodeFacts(id, `d${id}`), nearlyFull: true } }) as const;
 
 it('who takes over a replica has room on its disk, if anybody has', () => {
-  const one = newCatalogue(3, 1, 1);
+  const one = newMetadata(3, 1, 1);
   const successor = (now = one) => successorOf(now, theShard(now, 1), 1)?.id;
   expect(successor()).toBe(2);
   const full = taken(one, nearlyFull(2));
@@ -18,9 +18,9 @@ it('who takes over a replica has room on its disk, if anybody has', () => {
 });
 
 it('majorities wait for whoever votes in a shard, also for a node that would rather not', () => {
-  const three = newCatalogue(3, 1, 3);
+  const three = newMetadata(3, 1, 3);
   const labelled = (id: number, votes: string) =>
     ({ op: 'register-node', node: { ...nodeFacts(id, `d${id}`), labels: { votes } } }) as const;
   expect(outsidersOf(taken(three, labelled(3, 'no')))).toEqual([]);
-  expect(outsidersOf(taken(newCatalogue(3, 1, 1), labelled(3, 'no')))).toEqual([3]);
+  expect(outsidersOf(taken(newMetadata(3, 1, 1), labelled(3, 'no')))).toEqual([3]);
 });

@@ -1,14 +1,14 @@
 /** The catalogue of a cluster that goes on from what was left of it. */
 import { describe, expect, it } from 'vitest';
-import type { Catalogue, ShardFacts } from '../../../src/cluster/metadata/catalogue.js';
+import type { ClusterMetadata, ShardFacts } from '../../../src/cluster/metadata/catalogue.js';
 import { applyMeta, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { logIndex, shardId, term } from '../../../src/common/ids.js';
 import { ModelLeaders } from './model-leaders.js';
-import { newCatalogue, taken } from './support.js';
+import { newMetadata, taken } from './support.js';
 
 it('only who is left counts; shards let go of the others, and open jobs have failed', () => {
   const drain = { kind: 'drain', args: { node: 5 } } as const;
-  const before = taken(newCatalogue(5, 5), { op: 'start-job', request: 'r', plan: drain });
+  const before = taken(newMetadata(5, 5), { op: 'start-job', request: 'r', plan: drain });
   const facts = before.shards.map(({ leaderWish: _, wanted: __, cut: ___, ...rest }) => rest);
   const recovery = { lost: [3, 4, 5], shards: facts, kept: [], nextShard: 1_006 };
   const command: MetaCommand = { op: 'recover', recovery };
@@ -17,14 +17,14 @@ it('only who is left counts; shards let go of the others, and open jobs have fai
   expect(after).toMatchObject({ removedNodes: [3, 4, 5], nextShard: 1_006 });
   expect(after.jobs).toMatchObject([{ state: 'failed', error: 'the cluster lost its majority' }]);
   expect(after.shards[0]?.wanted?.map(({ node }) => node)).toEqual([1, 2]);
-  expect(applyMeta(after, command).catalogue).toBe(after);
+  expect(applyMeta(after, command).metadata).toBe(after);
   const nobody = { op: 'recover', recovery: { ...recovery, lost: [1, 2, 3, 4, 5] } } as const;
   expect(applyMeta(before, nobody).reply).toMatchObject({ code: 'CONFLICT' });
 });
 
 describe('a merge', () => {
   const attempt = 3;
-  const before = newCatalogue(3, 2);
+  const before = newMetadata(3, 2);
   const facts = before.shards.map(({ leaderWish: _, wanted: __, cut: ___, ...rest }) => rest);
   const [target, source] = facts as [ShardFacts, ShardFacts];
   const at = { index: logIndex(20), term: term(5) };
@@ -40,7 +40,11 @@ describe('a merge', () => {
   const over = { kind: 'none', attempt } as const;
   const widened = { ...target, range: { first: 0, last: 255 }, rangeEpoch: 3, pact: over };
 
-  const recovered = (merges: Catalogue['merges'], shards: readonly ShardFacts[], kept = [0]) => {
+  const recovered = (
+    merges: ClusterMetadata['merges'],
+    shards: readonly ShardFacts[],
+    kept = [0],
+  ) => {
     const recovery = { lost: [3], shards, kept, nextShard: 2_000 };
     return taken({ ...before, merges }, { op: 'recover', recovery });
   };

@@ -1,18 +1,18 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { Catalogue, ShardFacts } from '../../../src/cluster/metadata/catalogue.js';
+import type { ClusterMetadata, ShardFacts } from '../../../src/cluster/metadata/catalogue.js';
 import { BUCKETS } from '../../../src/common/shard/slot.js';
-import { newCatalogue, taken, theShard } from './support.js';
+import { newMetadata, taken, theShard } from './support.js';
 
-const factsOf = (catalogue: Catalogue, id: number): ShardFacts => {
-  const { leaderWish: _, wanted: __, cut: ___, ...facts } = theShard(catalogue, id);
+const factsOf = (metadata: ClusterMetadata, id: number): ShardFacts => {
+  const { leaderWish: _, wanted: __, cut: ___, ...facts } = theShard(metadata, id);
   return facts;
 };
-const report = (catalogue: Catalogue, ...shards: ShardFacts[]): Catalogue =>
-  taken(catalogue, ...shards.map((shard) => ({ op: 'report-shard', shard }) as const));
+const report = (metadata: ClusterMetadata, ...shards: ShardFacts[]): ClusterMetadata =>
+  taken(metadata, ...shards.map((shard) => ({ op: 'report-shard', shard }) as const));
 
 describe('a split in the catalogue', () => {
-  const start = newCatalogue();
+  const start = newMetadata();
   const whole = factsOf(start, 4);
   const parent = { ...whole, rangeEpoch: 2, range: { first: 192, last: 223 } };
   const child = { ...whole, id: 5, rangeEpoch: 2, range: { first: 224, last: 255 } };
@@ -45,7 +45,7 @@ describe('a split in the catalogue', () => {
 
 /** Splits and merges as the logs decide them: each step is what its leader reports. */
 function history(steps: readonly (readonly [number, number])[]) {
-  const start = newCatalogue();
+  const start = newMetadata();
   let shards = start.shards.map(({ id }) => factsOf(start, id));
   const reports: ShardFacts[] = [];
   const replace = (gone: readonly number[], ...now: ShardFacts[]): void => {
@@ -72,9 +72,9 @@ function history(steps: readonly (readonly [number, number])[]) {
   return { reports: [...reports, ...shards], alive: shards };
 }
 
-function owners(catalogue: Catalogue): number[] {
+function owners(metadata: ClusterMetadata): number[] {
   const counts: number[] = new Array(BUCKETS).fill(0);
-  for (const { range } of catalogue.shards) {
+  for (const { range } of metadata.shards) {
     for (let bucket = range.first; bucket <= range.last; bucket++)
       counts[bucket] = (counts[bucket] ?? 0) + 1;
   }
@@ -87,13 +87,13 @@ describe('reports in any order, late and repeated', () => {
     fc.assert(
       fc.property(steps, fc.array(fc.nat(1000), { maxLength: 60 }), (changes, order) => {
         const { reports, alive } = history(changes);
-        let catalogue = newCatalogue();
+        let metadata = newMetadata();
         for (const pick of order) {
-          catalogue = report(catalogue, reports[pick % reports.length] as ShardFacts);
-          expect(Math.max(...owners(catalogue))).toBeLessThanOrEqual(1);
+          metadata = report(metadata, reports[pick % reports.length] as ShardFacts);
+          expect(Math.max(...owners(metadata))).toBeLessThanOrEqual(1);
         }
-        catalogue = report(catalogue, ...alive);
-        expect(catalogue.shards.map(({ id }) => factsOf(catalogue, id))).toEqual(
+        metadata = report(metadata, ...alive);
+        expect(metadata.shards.map(({ id }) => factsOf(metadata, id))).toEqual(
           [...alive].sort((a, b) => a.id - b.id),
         );
       }),

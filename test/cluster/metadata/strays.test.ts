@@ -1,43 +1,43 @@
 /** Learners that no job wishes any more: their leader had not heard yet that it is over. */
 import { expect, it } from 'vitest';
 import type { JobPlan } from '../../../src/cluster/jobs/job.js';
-import type { Catalogue } from '../../../src/cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../../src/cluster/metadata/catalogue.js';
 import { ModelLeaders } from './model-leaders.js';
-import { newCatalogue, nodeFacts, taken, theShard } from './support.js';
+import { newMetadata, nodeFacts, taken, theShard } from './support.js';
 
-const started = (catalogue: Catalogue, plan: JobPlan): Catalogue =>
-  taken(catalogue, { op: 'start-job', request: plan.kind, plan });
-const cancelled = (catalogue: Catalogue): Catalogue =>
-  taken(catalogue, { op: 'cancel-job', job: 1 });
+const started = (metadata: ClusterMetadata, plan: JobPlan): ClusterMetadata =>
+  taken(metadata, { op: 'start-job', request: plan.kind, plan });
+const cancelled = (metadata: ClusterMetadata): ClusterMetadata =>
+  taken(metadata, { op: 'cancel-job', job: 1 });
 const move = { kind: 'move', args: { shard: 1, from: 3, to: 5 } } as const;
-const placesOf = ({ shards }: Catalogue) =>
+const placesOf = ({ shards }: ClusterMetadata) =>
   shards.map(({ members }) => members.map(({ node, role }) => `${node} ${role}`).join());
 const THREE_VOTERS = /^\d voter,\d voter,\d voter$/;
 
 /** Cancelled when the leader of shard 1 has taken so many steps, and told of none. */
 function cancelledAfter(steps: number, plan: JobPlan) {
-  const running = started(newCatalogue(5), plan);
+  const running = started(newMetadata(5), plan);
   const leaders = new ModelLeaders(running);
   for (let i = 0; i < steps; i++) expect(leaders.work(1, running)).toBe(true);
   return { leaders, catalogue: cancelled(running) };
 }
 
 it('one that was added before its leader heard of the cancel is taken back', () => {
-  const { leaders, catalogue } = cancelledAfter(1, { kind: 'drain', args: { node: 1 } });
+  const { leaders, catalogue: metadata } = cancelledAfter(1, { kind: 'drain', args: { node: 1 } });
   expect(leaders.shards.get(1)?.members).toHaveLength(4);
-  expect(placesOf(leaders.settle(catalogue))).toEqual(placesOf(newCatalogue(5)));
+  expect(placesOf(leaders.settle(metadata))).toEqual(placesOf(newMetadata(5)));
 });
 
 it('one that has left the voters already goes: the change was decided', () => {
-  const { leaders, catalogue } = cancelledAfter(2, move);
-  const told = taken(catalogue, leaders.report(1));
+  const { leaders, catalogue: metadata } = cancelledAfter(2, move);
+  const told = taken(metadata, leaders.report(1));
   expect(placesOf(told)[0]).toBe('1 voter,2 voter,3 learner,5 voter');
   expect(placesOf(leaders.settle(told))[0]).toBe('1 voter,2 voter,5 voter');
 });
 
 it('no child of a split keeps one that its parent had not told of', () => {
-  const { leaders, catalogue } = cancelledAfter(1, move);
-  const cut = started(catalogue, { kind: 'split', args: { shard: 1, at: null, into: 2 } });
+  const { leaders, catalogue: metadata } = cancelledAfter(1, move);
+  const cut = started(metadata, { kind: 'split', args: { shard: 1, at: null, into: 2 } });
   expect(leaders.work(1, cut)).toBe(true);
   expect(leaders.shards.get(5)?.members).toHaveLength(4);
   const settled = leaders.settle(cut);
@@ -46,8 +46,8 @@ it('no child of a split keeps one that its parent had not told of', () => {
 });
 
 it('a disk that is lost as soon as it votes leaves none behind', () => {
-  const { leaders, catalogue } = cancelledAfter(2, move);
-  const lost = leaders.settle(started(catalogue, { kind: 'replace', args: { node: 5 } }));
+  const { leaders, catalogue: metadata } = cancelledAfter(2, move);
+  const lost = leaders.settle(started(metadata, { kind: 'replace', args: { node: 5 } }));
   expect(placesOf(lost)[0]).toBe('1 voter,2 voter');
   const back = leaders.settle(taken(lost, { op: 'join-node', id: 5, node: nodeFacts(5, 'new') }));
   for (const places of placesOf(back)) expect(places).toMatch(THREE_VOTERS);
@@ -55,7 +55,7 @@ it('a disk that is lost as soon as it votes leaves none behind', () => {
 
 it('a replica to read from does not move to where nodes vote', () => {
   const reader = { ...nodeFacts(0, 'reader'), labels: { votes: 'no' } };
-  const six = taken(newCatalogue(5), { op: 'join-node', id: null, node: reader });
+  const six = taken(newMetadata(5), { op: 'join-node', id: null, node: reader });
   const wanted = [...theShard(six, 1).members, { node: 6, role: 'learner' as const }];
   const copied = started(six, { kind: 'rebalance', args: { shard: 1, wanted } });
   const leaders = new ModelLeaders(copied);

@@ -1,18 +1,22 @@
 /** A young cluster's catalogue, and commands applied to it. */
 import { expect } from 'vitest';
-import type { Catalogue, NodeFacts, ShardRecord } from '../../../src/cluster/metadata/catalogue.js';
+import type {
+  ClusterMetadata,
+  NodeFacts,
+  ShardRecord,
+} from '../../../src/cluster/metadata/catalogue.js';
 import { shardOf } from '../../../src/cluster/metadata/catalogue.js';
 import { applyMeta, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { nodeId } from '../../../src/common/ids.js';
 import { initialGroups } from '../../../src/common/shard/bootstrap.js';
-import { initialCatalogue } from '../../../src/server/node/first-groups.js';
+import { initialMetadata } from '../../../src/server/node/first-groups.js';
 import { SPOKEN } from '../../../src/server/node/versions.js';
 
-export function newCatalogue(nodes = 3, shards = 4, factor = 3): Catalogue {
+export function newMetadata(nodes = 3, shards = 4, factor = 3): ClusterMetadata {
   const ids = Array.from({ length: nodes }, (_, i) => nodeId(i + 1));
   const peers = new Map(ids.map((id) => [id, `127.0.0.1:70${id}3`]));
   const plans = initialGroups(ids, shards, factor);
-  return { ...initialCatalogue('test', peers, plans, factor), clusterVersion: SPOKEN.max };
+  return { ...initialMetadata('test', peers, plans, factor), clusterVersion: SPOKEN.max };
 }
 
 export const nodeFacts = (
@@ -30,12 +34,12 @@ export const nodeFacts = (
 });
 
 /** Applies commands that must be taken. */
-export const taken = (catalogue: Catalogue, ...commands: MetaCommand[]): Catalogue =>
+export const taken = (metadata: ClusterMetadata, ...commands: MetaCommand[]): ClusterMetadata =>
   commands.reduce((now, command) => {
-    const { catalogue: next, reply } = applyMeta(now, command);
+    const { metadata: next, reply } = applyMeta(now, command);
     expect(reply).toMatchObject({ ok: true });
     return next;
-  }, catalogue);
+  }, metadata);
 
-export const theShard = (catalogue: Catalogue, id: number): ShardRecord =>
-  shardOf(catalogue, id) ?? expect.fail(`shard ${id}`);
+export const theShard = (metadata: ClusterMetadata, id: number): ShardRecord =>
+  shardOf(metadata, id) ?? expect.fail(`shard ${id}`);

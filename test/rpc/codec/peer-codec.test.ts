@@ -27,7 +27,7 @@ const HELLO: HelloFrame = {
   bootCount: 7,
   advertise: '127.0.0.1:7000',
   link: 4,
-  catalogueAt: 31,
+  metadataAt: 31,
   earlierBoots: ['b-0', 'a-9'],
 };
 const NODE = fc.integer({ min: 1, max: 65_535 }).map(nodeId);

@@ -24,7 +24,7 @@ const HELLO: HelloFrame = {
   bootCount: 1,
   advertise: 'x:1',
   link: 0,
-  catalogueAt: 0,
+  metadataAt: 0,
   earlierBoots: [],
 };
 const kindOf = <K extends string>(kind: K) => fc.constant(kind);

@@ -114,7 +114,7 @@ export async function openNode(spec: NodeSpec): Promise<TestNode> {
       bootId: `boot-${id}-${boot}`,
       bootCount: boot,
       versions: { min: 1, max: 1 },
-      catalogueAt: 0,
+      metadataAt: 0,
       earlierBoots: [],
     },
     checkPeer: () => null,

@@ -167,7 +167,7 @@ describe('handshake', () => {
     versions: { min: 1, max: 2 },
     advertise: 'x:1',
     link: 1,
-    catalogueAt: 0,
+    metadataAt: 0,
     earlierBoots: [],
   };
   const identity = { ...hello, diskId: 'mine', bootId: 'mine', versions: { min: 2, max: 3 } };

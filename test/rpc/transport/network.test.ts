@@ -240,7 +240,7 @@ describe('strangers', () => {
     bootCount: 1,
     advertise: '',
     link: 1,
-    catalogueAt: 0,
+    metadataAt: 0,
     earlierBoots: [],
     ...over,
   });

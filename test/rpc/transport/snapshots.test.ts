@@ -183,7 +183,7 @@ describe('a sender that is not honest', () => {
     bootCount: 1,
     advertise: '',
     link: 0,
-    catalogueAt: 0,
+    metadataAt: 0,
     earlierBoots: [],
   };
   const welcome: SnapshotDown = { kind: 'welcome', welcome: { kind: 'accepted', hello: HELLO } };

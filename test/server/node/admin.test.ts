@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { RkvError } from '../../../src/common/errors.js';
 import { Leaders } from '../../../src/raftstore/leaders.js';
 import { type AdminParts, createAdmin } from '../../../src/server/node/admin.js';
-import { newCatalogue } from '../../cluster/metadata/support.js';
+import { newMetadata } from '../../cluster/metadata/support.js';
 import { manualClock } from '../../support/manual-clock.js';
 
 it('a node that is cut off says so by version 0, and counts on afterwards', () => {
@@ -37,7 +37,7 @@ it.each([
       beats: { whenTimeIsKnown: () => undefined },
       duties: { takesAppends },
     },
-    meta: { catalogue: newCatalogue(), watch: () => undefined },
+    meta: { catalogue: newMetadata(), watch: () => undefined },
     router: { execute },
   } as unknown as AdminParts);
   await expect(admin.probe(1000)).rejects.toMatchObject({ code });

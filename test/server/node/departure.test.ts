@@ -19,7 +19,7 @@ function cluster(
   let now = 0;
   let looks = 0;
   let asked = 0;
-  const catalogueWith = (known: Duty) => ({
+  const metadataWith = (known: Duty) => ({
     nodes: [{ id: 2, duty: known }],
     shards: [{ id: 5, membersEpoch: 3 }],
   });
@@ -45,11 +45,11 @@ function cluster(
       leaders: { of: () => 3 },
       beats: { alive: () => true },
     },
-    meta: { catalogue: catalogueWith(shown) },
+    meta: { catalogue: metadataWith(shown) },
     calls: {
       forward: (...[, , , done]: Parameters<PeerCalls['forward']>) =>
         done({ kind: 'reply', reply: { kind: 'integer', value: 0n } }),
-      catalogue: async () => catalogueWith(duty),
+      catalogue: async () => metadataWith(duty),
       // What node 2 knows of shard 5, look after look.
       async status() {
         const membersEpoch = epochs[Math.min(asked++, epochs.length - 1)];

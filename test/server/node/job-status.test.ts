@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { JobPlan, JobRecord } from '../../../src/cluster/jobs/job.js';
-import type { Catalogue } from '../../../src/cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../../src/cluster/metadata/catalogue.js';
 import type { MonoMs, NodeId } from '../../../src/common/ids.js';
 import {
   bytesAhead,
@@ -10,17 +10,17 @@ import {
   waitsFor,
 } from '../../../src/server/node/job-status.js';
 import type { GroupReport, NodeReport } from '../../../src/server/node/reports.js';
-import { newCatalogue, nodeFacts, taken } from '../../cluster/metadata/support.js';
+import { newMetadata, nodeFacts, taken } from '../../cluster/metadata/support.js';
 
 const { id: _, ...newcomer } = nodeFacts(0, 'disk-new');
 
-function started(plan: JobPlan): { readonly catalogue: Catalogue; readonly job: JobRecord } {
-  const catalogue = taken(
-    newCatalogue(),
+function started(plan: JobPlan): { readonly metadata: ClusterMetadata; readonly job: JobRecord } {
+  const metadata = taken(
+    newMetadata(),
     { op: 'join-node', id: null, node: newcomer },
     { op: 'start-job', request: 'r', plan },
   );
-  return { catalogue, job: catalogue.jobs[0] ?? expect.fail('a job') };
+  return { metadata, job: metadata.jobs[0] ?? expect.fail('a job') };
 }
 
 /** Node 2 leads shard 2; its new replica on node 4 is as far as `state` and `sentBytes` say. */
@@ -37,16 +37,16 @@ function reports(state: 'snapshot' | 'replicate', sentBytes: number) {
 }
 
 describe('the progress of a job', () => {
-  const { catalogue, job } = started({ kind: 'move', args: { shard: 2, from: 1, to: 4 } });
+  const { metadata, job } = started({ kind: 'move', args: { shard: 2, from: 1, to: 4 } });
 
   it('counts the bytes on their way to a new replica, never more than there are', () => {
     const copied = (...args: Parameters<typeof reports>) =>
-      copiesOf(catalogue, job, reports(...args));
+      copiesOf(metadata, job, reports(...args));
     expect(copied('snapshot', 0)).toEqual({ done: 0, total: 1000 });
     expect(copied('snapshot', 400)).toEqual({ done: 400, total: 1000 });
     expect(copied('snapshot', 1200)).toEqual({ done: 1000, total: 1000 });
     expect(copied('replicate', 0)).toEqual({ done: 1000, total: 1000 });
-    expect(copiesOf(catalogue, job, new Map())).toEqual({ done: 0, total: 0 });
+    expect(copiesOf(metadata, job, new Map())).toEqual({ done: 0, total: 0 });
   });
 
   it('is a share of the steps and of the copy under way', () => {
@@ -55,7 +55,7 @@ describe('the progress of a job', () => {
       waits: null,
       maxBytesPerSecond: 20,
     });
-    const status = jobStatus(catalogue, job, { done: 400, total: 1000 }, at(900));
+    const status = jobStatus(metadata, job, { done: 400, total: 1000 }, at(900));
     expect(status).toEqual({
       id: 1,
       kind: 'move',
@@ -70,16 +70,16 @@ describe('the progress of a job', () => {
       error: null,
     });
     const drain = started({ kind: 'drain', args: { node: 2 } });
-    const half = jobStatus(drain.catalogue, drain.job, { done: 500, total: 1000 }, at(null));
+    const half = jobStatus(drain.metadata, drain.job, { done: 500, total: 1000 }, at(null));
     expect(half.progress).toBe(0.125);
     const none = { done: 0, total: 0 };
-    expect(jobStatus(catalogue, { ...job, state: 'done' }, none, at(null)).progress).toBe(1);
-    expect(jobStatus(catalogue, { ...job, state: 'failed' }, none, at(null)).progress).toBe(0);
+    expect(jobStatus(metadata, { ...job, state: 'done' }, none, at(null)).progress).toBe(1);
+    expect(jobStatus(metadata, { ...job, state: 'failed' }, none, at(null)).progress).toBe(0);
   });
 
   it('says who keeps it from going on', () => {
     const waits = (down: number | null, headless = 0) =>
-      waitsFor(catalogue, job, { node: (id) => id !== down, shard: (id) => id !== headless });
+      waitsFor(metadata, job, { node: (id) => id !== down, shard: (id) => id !== headless });
     expect([waits(null), waits(1), waits(4), waits(4, 2)]).toEqual([
       null,
       null,
@@ -87,14 +87,14 @@ describe('the progress of a job', () => {
       'waits for shard 2, which has no leader',
     ]);
     const waiting = { etaMs: null, waits: waits(4), maxBytesPerSecond: 20 };
-    expect(jobStatus(catalogue, job, { done: 0, total: 0 }, waiting).step).toBe(
+    expect(jobStatus(metadata, job, { done: 0, total: 0 }, waiting).step).toBe(
       'moves shard 2 to nodes 2, 3, 4; waits for node 4, which is down',
     );
   });
 
   it('says which node a drain misses', () => {
-    const { catalogue, job } = started({ kind: 'drain', args: { node: 2 } });
-    const now = taken(catalogue, { op: 'report-silent', nodes: [4] });
+    const { metadata, job } = started({ kind: 'drain', args: { node: 2 } });
+    const now = taken(metadata, { op: 'report-silent', nodes: [4] });
     const down = { node: (id: number) => id !== 4, shard: () => true };
     expect(waitsFor(now, job, down)).toBe('waits for node 4, which is down');
     expect(waitsFor(now, job, { ...down, node: () => true })).toBeNull();
@@ -111,16 +111,16 @@ describe('the progress of a job', () => {
   });
 
   it('tells the time that a drain needs for all its shards', () => {
-    const { catalogue, job } = started({ kind: 'drain', args: { node: 2 } });
+    const { metadata, job } = started({ kind: 'drain', args: { node: 2 } });
     const groups = [1, 2, 3, 4].map((group) => ({ group, leads: true, term: 3, bytes: 1000 }));
     const all = new Map([[2 as NodeId, { groups } as unknown as NodeReport]]);
-    const ahead = bytesAhead(catalogue, job, all);
+    const ahead = bytesAhead(metadata, job, all);
     expect(ahead).toBe(3000);
     const etas = new Etas();
     expect(etas.of(job, { done: 0, total: 1000 }, 0 as MonoMs, ahead)).toBeNull();
     expect(etas.of(job, { done: 500, total: 1000 }, 1000 as MonoMs, ahead)).toBe(7000);
     // The next one goes on at the same pace.
     expect(etas.of(job, { done: 0, total: 1000 }, 2000 as MonoMs, 2000)).toBe(6000);
-    expect(bytesAhead(catalogue, { ...job, kind: 'replace' } as JobRecord, all)).toBe(0);
+    expect(bytesAhead(metadata, { ...job, kind: 'replace' } as JobRecord, all)).toBe(0);
   });
 });

@@ -1,13 +1,13 @@
 /** Who asks for a job hears of all that was acknowledged, however far behind the asked node is. */
 import { describe, expect, it } from 'vitest';
-import type { Catalogue } from '../../../src/cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../../src/cluster/metadata/catalogue.js';
 import { MetaState } from '../../../src/cluster/metadata/meta-state.js';
 import { META_GROUP, type MonoMs } from '../../../src/common/ids.js';
 import type { PendingRead } from '../../../src/raftstore/replica/types.js';
 import { type JobParts, Jobs } from '../../../src/server/node/jobs.js';
-import { newCatalogue, taken } from '../../cluster/metadata/support.js';
+import { newMetadata, taken } from '../../cluster/metadata/support.js';
 
-const before = newCatalogue();
+const before = newMetadata();
 const after = taken(before, {
   op: 'start-job',
   request: 'r',
@@ -20,7 +20,7 @@ const after = taken(before, {
  */
 function nodeBehind(
   answers: readonly ('not-leader' | 'reply')[] | null,
-  newest: Catalogue,
+  newest: ClusterMetadata,
   leader: number | null = null,
 ) {
   const meta = new MetaState(before);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Catalogue, Duty } from '../../../src/cluster/metadata/catalogue.js';
+import type { ClusterMetadata, Duty } from '../../../src/cluster/metadata/catalogue.js';
 import { MetaState } from '../../../src/cluster/metadata/meta-state.js';
 import { type LogIndex, logIndex, nodeId } from '../../../src/common/ids.js';
 import type { PeerHello } from '../../../src/rpc/transport/types.js';
@@ -15,13 +15,13 @@ function rules(
   bootstrapped = true,
 ) {
   const node = { id: 2, diskId, duty };
-  const catalogue = { nodes: [node], removedNodes: [7] } as unknown as Catalogue;
+  const metadata = { nodes: [node], removedNodes: [7] } as unknown as ClusterMetadata;
   const dataDir = {
     identity: { diskId: 'disk', bootstrapped },
     peerBoot: (peer: number) => boots.get(peer) ?? null,
     recordPeerBoot: async (peer: number, boot: PeerBoot) => void boots.set(peer, boot),
   } as unknown as DataDir;
-  const parts = { self: nodeId(2), meta: new MetaState(catalogue), dataDir };
+  const parts = { self: nodeId(2), meta: new MetaState(metadata), dataDir };
   const peerRules = new PeerRules({ ...parts, applied: () => applied });
   /** Who is not refused is reached, too. */
   const check = (hello: PeerHello) => {
@@ -40,7 +40,7 @@ const hello = (bootId: string, bootCount: number, diskId = 'disk', node = 2): Pe
   bootCount,
   versions: { min: 1, max: 1 },
   advertise: 'a:1',
-  catalogueAt: 0,
+  metadataAt: 0,
   earlierBoots: [],
 });
 
@@ -64,7 +64,7 @@ describe('which peers are talked to', () => {
     const { check, peerRules } = rules();
     expect(check(hello('x', 1))).toBeNull();
     const claims = { ...hello('stranger', 2 ** 40), earlierBoots: ['x'] };
-    expect(peerRules.check({ ...claims, catalogueAt: 2 ** 40 })).toBeNull();
+    expect(peerRules.check({ ...claims, metadataAt: 2 ** 40 })).toBeNull();
     expect(check({ ...hello('y', 2), earlierBoots: ['x'] })).toBeNull();
   });
 
@@ -124,9 +124,9 @@ describe('which peers are talked to', () => {
   it('a later catalogue than its own is believed: new nodes, new disks, but no removed one', () => {
     const later = { catalogueAt: 21 };
     const { check } = rules(new Map(), 'other');
-    for (const catalogueAt of [0, 20]) {
-      expect(check({ ...hello('x', 1), catalogueAt })).toBe('wrong-disk');
-      expect(check({ ...hello('x', 1, 'disk', 9), catalogueAt })).toBe('unknown-node');
+    for (const metadataAt of [0, 20]) {
+      expect(check({ ...hello('x', 1), metadataAt })).toBe('wrong-disk');
+      expect(check({ ...hello('x', 1, 'disk', 9), metadataAt })).toBe('unknown-node');
     }
     expect(check({ ...hello('x', 1), ...later })).toBeNull();
     expect(check({ ...hello('x', 1, 'disk', 9), ...later })).toBeNull();
@@ -139,11 +139,11 @@ describe('which peers are talked to', () => {
   });
 
   it('says how late its own catalogue is when that names its disk', () => {
-    expect(rules(new Map(), 'disk').peerRules.catalogueAt).toBe(20);
-    expect(rules(new Map(), 'disk', 'draining').peerRules.catalogueAt).toBe(20);
-    expect(rules(new Map(), 'disk', 'lost').peerRules.catalogueAt).toBe(0);
-    expect(rules(new Map(), 'other').peerRules.catalogueAt).toBe(0);
-    expect(rules().peerRules.catalogueAt).toBe(0);
-    expect(rules(new Map(), 'disk', 'serving', null).peerRules.catalogueAt).toBe(0);
+    expect(rules(new Map(), 'disk').peerRules.metadataAt).toBe(20);
+    expect(rules(new Map(), 'disk', 'draining').peerRules.metadataAt).toBe(20);
+    expect(rules(new Map(), 'disk', 'lost').peerRules.metadataAt).toBe(0);
+    expect(rules(new Map(), 'other').peerRules.metadataAt).toBe(0);
+    expect(rules().peerRules.metadataAt).toBe(0);
+    expect(rules(new Map(), 'disk', 'serving', null).peerRules.metadataAt).toBe(0);
   });
 });

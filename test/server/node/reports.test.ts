@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import type { Clock } from '../../../src/common/clock.js';
 import type { Host } from '../../../src/raftstore/host.js';
 import { clusterStatus, Reporter } from '../../../src/server/node/reports.js';
-import { newCatalogue } from '../../cluster/metadata/support.js';
+import { newMetadata } from '../../cluster/metadata/support.js';
 
 /** A replica of shard 4 that has served so many reads. */
 const replicaWith = (reads: number) => ({
@@ -36,19 +36,19 @@ it('a shard that comes back to a node is counted anew', () => {
 
 it('the next node is one that can be', () => {
   const nextNodeOf = (nextNode: number): number =>
-    clusterStatus('c', { ...newCatalogue(), nextNode }, [], new Map()).cluster.nextNode;
+    clusterStatus('c', { ...newMetadata(), nextNode }, [], new Map()).cluster.nextNode;
   expect([nextNodeOf(4), nextNodeOf(65_536)]).toEqual([4, 4]);
   expect(nextNodeOf(9)).toBe(9);
 });
 
 it('a node that takes no more data makes its cluster a degraded one', () => {
-  const catalogue = newCatalogue();
+  const metadata = newMetadata();
   const meta = { group: 0, leads: true, members: [], progress: [], hottest: [] };
   const healthWith = (more: object) => {
     const reports = new Map(
-      catalogue.nodes.map(({ id }) => [id, { node: { id, ...more }, groups: [meta] }]),
+      metadata.nodes.map(({ id }) => [id, { node: { id, ...more }, groups: [meta] }]),
     ) as unknown as Parameters<typeof clusterStatus>[3];
-    return clusterStatus('c', { ...catalogue, shards: [] }, [], reports).cluster.health;
+    return clusterStatus('c', { ...metadata, shards: [] }, [], reports).cluster.health;
   };
   expect(healthWith({})).toBe('ok');
   expect(healthWith({ nearlyFull: { freeBytes: 1, reserveBytes: 2 } })).toBe('degraded');

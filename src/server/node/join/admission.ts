@@ -10,7 +10,7 @@ import { toRkvError } from '../../../common/errors.js';
 import { META_GROUP } from '../../../common/ids.js';
 import { NO_ADDRESSES } from '../../../common/status.js';
 import type { HardOptions } from '../../../config/options.js';
-import { type ConfirmedParts, confirmedCatalogue } from '../confirmed.js';
+import { type ConfirmedParts, confirmedMetadata } from '../confirmed.js';
 import type { GatherParts } from '../gather.js';
 import type { MetaClient } from '../meta-client.js';
 import { untoldShard } from './untold.js';
@@ -34,7 +34,7 @@ export async function admit(parts: AdmissionParts, question: unknown): Promise<J
     return { kind: 'refused', code: 'CONFLICT', message: 'this build does not know the question' };
   }
   const { clusterId, hard, meta } = parts;
-  const { clusterName } = meta.catalogue;
+  const { clusterName } = meta.metadata;
   if (asked.ask === 'cluster') return { kind: 'cluster', cluster: { clusterId, clusterName } };
   if (asked.clusterId !== null && asked.clusterId !== clusterId) {
     const message = `this is cluster ${clusterId} ('${clusterName}'), not ${asked.clusterId}`;
@@ -62,11 +62,11 @@ async function propose(
   const { clock, host, meta, metaClient } = parts;
   // A member that starts again needs no decision; when all start, there may be nobody to take one
   // until it is up.
-  const known = meta.catalogue.nodes.find(({ diskId }) => diskId === node.diskId);
+  const known = meta.metadata.nodes.find(({ diskId }) => diskId === node.diskId);
   const isMember = known !== undefined && known.duty !== 'lost' && (id === null || id === known.id);
   if (isMember) return welcome(parts, known.id, fresh);
   // A founder that listens at a port of the system's choice: the other would never find it again.
-  if (nodeOf(meta.catalogue, host.node)?.addresses.peer?.endsWith(':0') === true) {
+  if (nodeOf(meta.metadata, host.node)?.addresses.peer?.endsWith(':0') === true) {
     return notYet('this node has yet to tell its address');
   }
   const untold = id === null ? null : await untoldOf(parts, id);
@@ -83,30 +83,30 @@ async function propose(
 
 /** Of a node whose disk is lost: the shard that may have had a replica there unheard of. */
 async function untoldOf(parts: AdmissionParts, id: number): Promise<number | null> {
-  const catalogue = await confirmedCatalogue(parts, PROPOSE_MS);
-  return nodeOf(catalogue, id)?.duty === 'lost' ? untoldShard(parts, catalogue, PROPOSE_MS) : null;
+  const metadata = await confirmedMetadata(parts, PROPOSE_MS);
+  return nodeOf(metadata, id)?.duty === 'lost' ? untoldShard(parts, metadata, PROPOSE_MS) : null;
 }
 
 function welcome(parts: AdmissionParts, node: number, fresh: boolean): JoinAnswer {
   const { clusterId, hard, host, meta } = parts;
-  const { catalogue } = meta;
+  const { metadata } = meta;
   const own = host.replicas.get(META_GROUP)?.descriptor;
   if (fresh && (own === undefined || own.members.length === 0)) {
     return notYet('this node has no replica of the meta group yet');
   }
   const now = own?.members.find((member) => member.node === node)?.replica;
   const former = (now ?? own?.nextReplica ?? 1) - 1;
-  const { clusterName } = catalogue;
+  const { clusterName } = metadata;
   return {
     kind: 'member',
-    member: { clusterId, clusterName, node, hard, catalogue, former },
+    member: { clusterId, clusterName, node, hard, metadata, former },
   };
 }
 
 /** The command is applied elsewhere first. */
 async function shown(meta: MetaState, clock: Clock, id: number, diskId: string): Promise<boolean> {
   const until = clock.monotonic() + SHOWN_MS;
-  const isShown = (): boolean => nodeOf(meta.catalogue, id)?.diskId === diskId;
+  const isShown = (): boolean => nodeOf(meta.metadata, id)?.diskId === diskId;
   while (!isShown() && clock.monotonic() < until) await elapse(clock, POLL_MS);
   return isShown();
 }

@@ -44,13 +44,13 @@ export class Entrance {
     const id = wish?.nodeId ?? null;
     await this.#environment.mustHavePorts?.(options);
     const member = await this.#ask([], { diskId, id, clusterId: options.clusterId, fresh: true });
-    const { clusterId, node, hard, catalogue } = member;
-    const seeds = catalogue.nodes.flatMap(({ id, addresses }) =>
+    const { clusterId, node, hard, metadata } = member;
+    const seeds = metadata.nodes.flatMap(({ id, addresses }) =>
       id === node || addresses.peer === null ? [] : [addresses.peer],
     );
     this.#member = member;
-    const former = [[META_GROUP, member.former] as const, ...formerReplicas(catalogue, node)];
-    const format = versionAhead(catalogue);
+    const former = [[META_GROUP, member.former] as const, ...formerReplicas(metadata, node)];
+    const format = versionAhead(metadata);
     return { format, clusterId, nodeId: nodeId(node), hard, seeds, former };
   }
 

@@ -4,7 +4,7 @@
  * spoken to as that replica, without its memory.
  */
 
-import type { Catalogue } from '../../../cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../../cluster/metadata/catalogue.js';
 import { isAsNew } from '../../../cluster/metadata/shards.js';
 import { type GroupId, groupId, type MonoMs } from '../../../common/ids.js';
 import { type ConfirmedParts, whoKnows } from '../confirmed.js';
@@ -13,7 +13,7 @@ import { type GatherParts, gatherReports } from '../gather.js';
 /** A shard that has moved on from what the catalogue shows, or that nobody answers for; or null. */
 export async function untoldShard(
   parts: ConfirmedParts & GatherParts,
-  { shards }: Catalogue,
+  { shards }: ClusterMetadata,
   timeoutMs: number,
 ): Promise<GroupId | null> {
   const deadline = (parts.clock.monotonic() + timeoutMs) as MonoMs;

@@ -3,7 +3,7 @@
  * in its life, so it is JSON; each side checks what the other sent.
  */
 
-import type { Catalogue, NodeFacts } from '../../../cluster/metadata/catalogue.js';
+import type { ClusterMetadata, NodeFacts } from '../../../cluster/metadata/catalogue.js';
 import { type ErrorCode, isErrorCode } from '../../../common/errors.js';
 import type { HardOptions } from '../../../config/options.js';
 
@@ -36,7 +36,7 @@ export interface Membership extends ClusterName {
   readonly node: number;
   /** Options that are the same on every node of the cluster, for as long as it lives. */
   readonly hard: HardOptions;
-  readonly catalogue: Catalogue;
+  readonly metadata: ClusterMetadata;
   /** The newest replica of the meta group that the node may have had on an earlier disk. */
   readonly former: number;
 }
@@ -87,14 +87,14 @@ export function parseAnswer(value: unknown): JoinAnswer | null {
   if (!isRecord(body) || !isText(body.clusterId) || typeof body.clusterName !== 'string') {
     return null;
   }
-  const { clusterId, clusterName, node, hard, catalogue, former } = body;
+  const { clusterId, clusterName, node, hard, catalogue: metadata, former } = body;
   if (value.kind === 'cluster') return { kind: 'cluster', cluster: { clusterId, clusterName } };
-  if (!isCount(node) || !isRecord(hard) || !isRecord(catalogue)) return null;
-  if (!Array.isArray(catalogue.nodes) || !Array.isArray(catalogue.shards)) return null;
+  if (!isCount(node) || !isRecord(hard) || !isRecord(metadata)) return null;
+  if (!Array.isArray(metadata.nodes) || !Array.isArray(metadata.shards)) return null;
   if (!Number.isSafeInteger(former)) return null;
   const known = {
     hard: hard as HardOptions,
-    catalogue: catalogue as unknown as Catalogue,
+    catalogue: metadata as unknown as ClusterMetadata,
     former: former as number,
   };
   return { kind: 'member', member: { clusterId, clusterName, node, ...known } };

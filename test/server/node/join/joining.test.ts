@@ -23,7 +23,7 @@ const member = (clusterId: string): JoinAnswer => ({
     clusterName: 'x',
     node: 4,
     hard: {},
-    catalogue: { nodes: [], shards: [] } as never,
+    metadata: { nodes: [], shards: [] } as never,
     former: 0,
   },
 });

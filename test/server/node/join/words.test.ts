@@ -34,8 +34,15 @@ describe('questions', () => {
 });
 
 describe('answers', () => {
-  const catalogue = { nodes: [], shards: [] };
-  const member = { clusterId: 'c', clusterName: 'x', node: 4, hard: {}, catalogue, former: 3 };
+  const metadata = { nodes: [], shards: [] };
+  const member = {
+    clusterId: 'c',
+    clusterName: 'x',
+    node: 4,
+    hard: {},
+    catalogue: metadata,
+    former: 3,
+  };
 
   it('are taken as they were sent', () => {
     const refused = { kind: 'refused', code: 'CONFLICT', message: 'no' };
