@@ -18,7 +18,6 @@ import type { ConfigChange, Proposal, SoftState } from '../raft/types.js';
 import { Beats } from './beats.js';
 import { Campaigns } from './campaigns.js';
 import { ClusterClock } from './cluster-clock.js';
-import { PeriodicTasks } from './duties.js';
 import { Expiry } from './expiry.js';
 import { Fencing } from './fencing.js';
 import { FrameQueue } from './frame-queue.js';
@@ -26,6 +25,7 @@ import { Leaders } from './leaders.js';
 import { preferredNode } from './leadership.js';
 import { Life } from './life.js';
 import { Merges } from './merges.js';
+import { PeriodicTasks } from './periodic-tasks.js';
 import { ReadGate } from './read-gate.js';
 import { Reconciler } from './reconciler.js';
 import type {

@@ -1,6 +1,6 @@
 /** What is made of surviving directories: pure, from what each of them says of its replicas. */
 import { describe, expect, it } from 'vitest';
-import type { ClusterMetadata } from '../../src/cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../src/cluster/metadata/cluster-metadata.js';
 import { groupId, META_GROUP, type NodeId, nodeId, replicaId } from '../../src/common/ids.js';
 import type { Descriptor, Member } from '../../src/common/shard/descriptor.js';
 import { emptyDescriptor } from '../../src/common/shard/empty.js';

@@ -1,7 +1,7 @@
 /** What a plan asks of nodes and shards again and again, looked up once. */
 
 import { isOver } from '../jobs/job.js';
-import { mayVote, type ShardRecord } from '../metadata/catalogue.js';
+import { mayVote, type ShardRecord } from '../metadata/cluster-metadata.js';
 import { type NodeSight, refused, type Sight } from './sight.js';
 
 interface Place extends NodeSight {

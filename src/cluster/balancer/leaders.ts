@@ -1,6 +1,6 @@
 /** Where shards shall be led: away from who leaves, in the preferred zone, evenly. Pure. */
 import { leaderHome } from '../../common/shard/turns.js';
-import type { ShardRecord } from '../metadata/catalogue.js';
+import type { ShardRecord } from '../metadata/cluster-metadata.js';
 import { Ground } from './ground.js';
 import { type Sight, sizeOf } from './sight.js';
 import { type Change, type Piece, spread } from './spread.js';

@@ -9,7 +9,7 @@
 
 import { isOver } from '../jobs/job.js';
 import { MOST_TRIES } from '../jobs/merges.js';
-import type { ShardRecord } from '../metadata/catalogue.js';
+import type { ShardRecord } from '../metadata/cluster-metadata.js';
 import { isPlaced, placementOf } from '../metadata/places.js';
 import { Ground } from './ground.js';
 import { type Sight, sizeOf } from './sight.js';

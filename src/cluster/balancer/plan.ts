@@ -4,7 +4,7 @@
  */
 import type { BalanceStep } from '../../common/balance.js';
 import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
-import { type ShardRecord, shardOf } from '../metadata/catalogue.js';
+import { type ShardRecord, shardOf } from '../metadata/cluster-metadata.js';
 import { byId } from '../metadata/result.js';
 import { Ground } from './ground.js';
 import { spreadLeaders } from './leaders.js';

@@ -2,7 +2,7 @@
  * Replicas to read from (DESIGN section 7, "Placement"): where nodes do not vote, each shard has
  * one learner in each of their zones. Pure.
  */
-import { mayVote, type ShardRecord } from '../metadata/catalogue.js';
+import { mayVote, type ShardRecord } from '../metadata/cluster-metadata.js';
 import { isReader } from '../metadata/places.js';
 import type { Ground } from './ground.js';
 import { type Sight, sizeOf } from './sight.js';

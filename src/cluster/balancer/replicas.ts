@@ -3,7 +3,7 @@
  * stay where they are as long as a node is away: the cluster needs its hands for other things then,
  * and what would be moved may be back in a moment. Pure.
  */
-import type { ShardMember, ShardRecord } from '../metadata/catalogue.js';
+import type { ShardMember, ShardRecord } from '../metadata/cluster-metadata.js';
 import { Ground } from './ground.js';
 import { homeOf, NOT_THERE } from './leaders.js';
 import { type Sight, sizeOf } from './sight.js';

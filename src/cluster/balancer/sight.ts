@@ -4,7 +4,7 @@
  */
 
 import type { JobRecord } from '../jobs/job.js';
-import type { ClusterMetadata, ShardRecord } from '../metadata/catalogue.js';
+import type { ClusterMetadata, ShardRecord } from '../metadata/cluster-metadata.js';
 
 export interface NodeSight {
   /** `away`: silent, and expected back; `lost`: for so long that nobody counts on it. */

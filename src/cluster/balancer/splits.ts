@@ -2,7 +2,7 @@
  * Shards that have outgrown their place: too large to be copied soon, or with more load than a
  * node's fair part, which no move of whole shards can even out. Pure.
  */
-import type { ShardRecord } from '../metadata/catalogue.js';
+import type { ShardRecord } from '../metadata/cluster-metadata.js';
 import { Ground } from './ground.js';
 import { type Sight, sizeOf } from './sight.js';
 

@@ -16,7 +16,7 @@ import {
   withDuty,
   withJob,
   withShard,
-} from '../metadata/catalogue.js';
+} from '../metadata/cluster-metadata.js';
 import { isPlaced, isUnderWay, placementOf, waitsForSilent } from '../metadata/places.js';
 import { isOver, type JobPlan, type JobRecord } from './job.js';
 import { checkPlan, cutsOfPlan, nextStep, type Step, shardsOfPlan } from './job-kinds.js';

@@ -5,7 +5,7 @@
  * command of the meta group, as jobs are.
  */
 import { isOwn } from '../balancer/sight.js';
-import { type ClusterMetadata, nodeOf, shardOf, withShard } from '../metadata/catalogue.js';
+import { type ClusterMetadata, nodeOf, shardOf, withShard } from '../metadata/cluster-metadata.js';
 import { heldOn, newNodesOf } from '../metadata/places.js';
 import { failJob, startJob } from './jobs.js';
 

@@ -14,7 +14,7 @@ import {
   type ShardRecord,
   shardOf,
   shardsOf,
-} from '../metadata/catalogue.js';
+} from '../metadata/cluster-metadata.js';
 import {
   heldOn,
   isPlaced,

@@ -2,7 +2,7 @@
  * Jobs as the catalogue keeps them. A job has no process that could die: it sets wishes on shards,
  * their leaders work towards these, and their reports show when it is done (docs/adr/0012).
  */
-import type { Placement } from '../metadata/catalogue.js';
+import type { Placement } from '../metadata/cluster-metadata.js';
 
 /** What is asked for, by kind. Buckets, never slots. */
 export interface JobArgsOf {

@@ -16,7 +16,7 @@ import {
   withDuty,
   withJob,
   withShard,
-} from '../metadata/catalogue.js';
+} from '../metadata/cluster-metadata.js';
 import { isDecided } from '../metadata/places.js';
 import { changed, type MetaResult, refuse, unchanged } from '../metadata/result.js';
 import { isOver, type JobPlan, type JobRecord } from './job.js';

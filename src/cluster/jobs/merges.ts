@@ -13,7 +13,7 @@ import {
   type ShardFacts,
   shardOf,
   withJob,
-} from '../metadata/catalogue.js';
+} from '../metadata/cluster-metadata.js';
 import { changed, type MetaResult, unchanged } from '../metadata/result.js';
 import { reportShard } from '../metadata/shards.js';
 import { isOver, type JobRecord } from './job.js';

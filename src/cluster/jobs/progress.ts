@@ -1,5 +1,5 @@
 /** How far a job has come, in whole steps, from what the reports show. Pure. */
-import { type ClusterMetadata, nodeOf, shardOf } from '../metadata/catalogue.js';
+import { type ClusterMetadata, nodeOf, shardOf } from '../metadata/cluster-metadata.js';
 import type { JobRecord } from './job.js';
 
 export interface StepsDone {

@@ -1,5 +1,5 @@
 /** Meta commands, replies and the catalogue as versioned JSON: small, rare, readable in a dump. */
-import { type ClusterMetadata, METADATA_VERSION } from './catalogue.js';
+import { type ClusterMetadata, METADATA_VERSION } from './cluster-metadata.js';
 import type { MetaCommand } from './commands.js';
 import type { MetaReply } from './result.js';
 

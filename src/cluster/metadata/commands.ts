@@ -8,7 +8,7 @@ import { turnBack } from '../jobs/comings.js';
 import type { JobPlan } from '../jobs/job.js';
 import { cancelJob, serveNode, startJob } from '../jobs/jobs.js';
 import { abortMerge, commitMerge } from '../jobs/merges.js';
-import type { ClusterMetadata, LeaderWish, NodeFacts, ShardFacts } from './catalogue.js';
+import type { ClusterMetadata, LeaderWish, NodeFacts, ShardFacts } from './cluster-metadata.js';
 import { growShards } from './growth.js';
 import { joinNode, registerNode, removeNode, reportSilent } from './nodes.js';
 import { type Recovery, recover } from './recovery.js';

@@ -6,7 +6,12 @@
 
 import { isOver } from '../jobs/job.js';
 import { OPEN_JOBS, startJob } from '../jobs/jobs.js';
-import { type ClusterMetadata, nodeOf, type Placement, type ShardRecord } from './catalogue.js';
+import {
+  type ClusterMetadata,
+  nodeOf,
+  type Placement,
+  type ShardRecord,
+} from './cluster-metadata.js';
 import { factorInForce, isReader, placementOf, successorOf, votingHomes } from './places.js';
 
 /** The others are for people. */

@@ -3,7 +3,7 @@
  * by the node (routing, peers, leader wishes).
  */
 import type { ShardState } from '../../kv/types.js';
-import type { ClusterMetadata } from './catalogue.js';
+import type { ClusterMetadata } from './cluster-metadata.js';
 import { decodeMetaCommand, decodeMetadata, encodeMetadata, encodeMetaReply } from './codec.js';
 import { applyMeta } from './commands.js';
 

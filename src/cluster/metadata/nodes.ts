@@ -2,7 +2,12 @@
 
 import { BUCKETS } from '../../common/shard/slot.js';
 import { isBeingReplaced } from '../jobs/job.js';
-import { type ClusterMetadata, type NodeFacts, type NodeRecord, nodeOf } from './catalogue.js';
+import {
+  type ClusterMetadata,
+  type NodeFacts,
+  type NodeRecord,
+  nodeOf,
+} from './cluster-metadata.js';
 import { byId, changed, type MetaResult, type Refusal, refuse, unchanged } from './result.js';
 
 /** Above it there is no node id. */

@@ -4,7 +4,7 @@
  * node that comes or flaps moves nobody.
  */
 import { effectiveFactor } from '../../common/shard/bootstrap.js';
-import { mayVote, type NodeRecord, type Placement } from './catalogue.js';
+import { mayVote, type NodeRecord, type Placement } from './cluster-metadata.js';
 
 const MOST_VOTERS = 5;
 /** One of them may fail. */

@@ -9,7 +9,7 @@ import {
   type Placement,
   SECOND_RULES,
   type ShardRecord,
-} from './catalogue.js';
+} from './cluster-metadata.js';
 
 export const placementOf = (shard: ShardRecord): readonly Placement[] =>
   shard.members.map(({ node, role }) => ({ node, role }));

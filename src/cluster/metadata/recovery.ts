@@ -10,7 +10,7 @@ import {
   type Placement,
   type ShardFacts,
   shardOf,
-} from './catalogue.js';
+} from './cluster-metadata.js';
 import { changed, type MetaResult, refuse, unchanged } from './result.js';
 
 export interface Recovery {

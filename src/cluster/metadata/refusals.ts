@@ -5,7 +5,7 @@ import {
   nodeOf,
   type Placement,
   SECOND_RULES,
-} from './catalogue.js';
+} from './cluster-metadata.js';
 import { factorInForce } from './places.js';
 import type { Refusal } from './result.js';
 

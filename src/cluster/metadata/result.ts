@@ -1,6 +1,6 @@
 /** What a meta command comes to: the next catalogue and the reply. */
 import type { ErrorCode } from '../../common/errors.js';
-import type { ClusterMetadata } from './catalogue.js';
+import type { ClusterMetadata } from './cluster-metadata.js';
 
 export type MetaReply =
   | {

@@ -10,7 +10,7 @@ import {
   type ShardRecord,
   shardOf,
   withShard,
-} from './catalogue.js';
+} from './cluster-metadata.js';
 import { byId, changed, type MetaResult, refuse, unchanged } from './result.js';
 
 /** Along a shard's log its pacts only go up in this number. */

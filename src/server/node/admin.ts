@@ -1,7 +1,7 @@
 /** Administration as the doors offer it: status of everything, topology, transfers, probes. */
 import { randomBytes } from 'node:crypto';
-import type { ClusterMetadata, ShardMember } from '../../cluster/metadata/catalogue.js';
-import { shardOf } from '../../cluster/metadata/catalogue.js';
+import type { ClusterMetadata, ShardMember } from '../../cluster/metadata/cluster-metadata.js';
+import { shardOf } from '../../cluster/metadata/cluster-metadata.js';
 import type { MetaState } from '../../cluster/metadata/meta-state.js';
 import type { Router } from '../../cluster/router/types.js';
 import { must } from '../../common/assert.js';

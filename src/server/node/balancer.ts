@@ -22,7 +22,7 @@ import {
   type Sight,
 } from '../../cluster/balancer/sight.js';
 import { isOver } from '../../cluster/jobs/job.js';
-import { nodeOf, shardOf } from '../../cluster/metadata/catalogue.js';
+import { nodeOf, shardOf } from '../../cluster/metadata/cluster-metadata.js';
 import type { MetaCommand } from '../../cluster/metadata/commands.js';
 import { placementOf, replaceNode } from '../../cluster/metadata/places.js';
 import { must } from '../../common/assert.js';

@@ -3,7 +3,7 @@
  * host shall work towards, and the end of a node that was removed.
  */
 
-import type { ClusterMetadata } from '../../cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
 import type { MetaState } from '../../cluster/metadata/meta-state.js';
 import { outsidersOf } from '../../cluster/metadata/places.js';
 import { type NodeId, nodeId } from '../../common/ids.js';

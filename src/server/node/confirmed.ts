@@ -3,7 +3,7 @@
  * behind what the meta group has acknowledged (it hears of commits later, or has just come back).
  */
 
-import type { ClusterMetadata } from '../../cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
 import type { MetaState } from '../../cluster/metadata/meta-state.js';
 import { type Clock, elapse } from '../../common/clock.js';
 import { codeOf } from '../../common/commands/catalog.js';

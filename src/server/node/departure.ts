@@ -3,7 +3,7 @@
  * left is its vote in the meta group, without which the others must be able to decide.
  */
 
-import { nodeOf, shardOf } from '../../cluster/metadata/catalogue.js';
+import { nodeOf, shardOf } from '../../cluster/metadata/cluster-metadata.js';
 import { elapse } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import { META_GROUP, nodeId } from '../../common/ids.js';

@@ -4,7 +4,7 @@
  * voted for or acknowledged before `markBootstrapped`.
  */
 
-import { type ClusterMetadata, METADATA_VERSION } from '../../cluster/metadata/catalogue.js';
+import { type ClusterMetadata, METADATA_VERSION } from '../../cluster/metadata/cluster-metadata.js';
 import type { MetaState } from '../../cluster/metadata/meta-state.js';
 import { must } from '../../common/assert.js';
 import type { EpochMs, GroupId, NodeId } from '../../common/ids.js';

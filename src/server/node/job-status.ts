@@ -7,7 +7,7 @@ import {
   type ShardRecord,
   shardOf,
   shardsOf,
-} from '../../cluster/metadata/catalogue.js';
+} from '../../cluster/metadata/cluster-metadata.js';
 import { heldOn, isDecided, successorOf } from '../../cluster/metadata/places.js';
 import type { MonoMs, NodeId } from '../../common/ids.js';
 import type { JobStatus } from '../../common/jobs.js';

@@ -4,7 +4,7 @@
  */
 
 import { isOver, type JobPlan, type JobRecord } from '../../cluster/jobs/job.js';
-import { type ClusterMetadata, jobOf, nodeOf } from '../../cluster/metadata/catalogue.js';
+import { type ClusterMetadata, jobOf, nodeOf } from '../../cluster/metadata/cluster-metadata.js';
 import { applyMeta, type MetaCommand } from '../../cluster/metadata/commands.js';
 import { must } from '../../common/assert.js';
 import type { Clock } from '../../common/clock.js';

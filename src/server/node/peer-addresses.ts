@@ -4,7 +4,7 @@
  * looked for at the address of the `--bootstrap` list too, in turns.
  */
 
-import type { NodeRecord } from '../../cluster/metadata/catalogue.js';
+import type { NodeRecord } from '../../cluster/metadata/cluster-metadata.js';
 import type { Clock } from '../../common/clock.js';
 import type { NodeId } from '../../common/ids.js';
 

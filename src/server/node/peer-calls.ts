@@ -3,7 +3,7 @@
  * leader, status, and the hosts' own errands. One table of methods, one codec each.
  */
 
-import type { ClusterMetadata } from '../../cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
 import { decodeMetadata, encodeMetadata } from '../../cluster/metadata/codec.js';
 import type { Clock } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';

@@ -8,7 +8,7 @@
  * catalogue is the later one. An empty or copied directory has none that names its disk and is.
  */
 
-import { nodeOf } from '../../cluster/metadata/catalogue.js';
+import { nodeOf } from '../../cluster/metadata/cluster-metadata.js';
 import type { MetaState } from '../../cluster/metadata/meta-state.js';
 import type { LogIndex, NodeId } from '../../common/ids.js';
 import type { PeerProcess } from '../../raftstore/replica/ports.js';

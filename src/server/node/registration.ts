@@ -3,7 +3,7 @@
  * By the same clock the shards led here are reported, and by the meta group's leader who is silent.
  */
 
-import { type NodeFacts, nodeOf } from '../../cluster/metadata/catalogue.js';
+import { type NodeFacts, nodeOf } from '../../cluster/metadata/cluster-metadata.js';
 import { nextVersion, sameFacts, versionAhead } from '../../cluster/metadata/nodes.js';
 import type { Timer } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';

@@ -8,7 +8,7 @@ import type {
   ClusterMetadata,
   ShardMember,
   ShardRecord,
-} from '../../cluster/metadata/catalogue.js';
+} from '../../cluster/metadata/cluster-metadata.js';
 import { freeNode } from '../../cluster/metadata/nodes.js';
 import type { Clock } from '../../common/clock.js';
 import { META_GROUP, type MonoMs, type NodeId } from '../../common/ids.js';

@@ -1,6 +1,6 @@
 /** The router's ports, from the catalogue, the known leaders and this node's replicas. */
 
-import type { ClusterMetadata, ShardFacts } from '../../cluster/metadata/catalogue.js';
+import type { ClusterMetadata, ShardFacts } from '../../cluster/metadata/cluster-metadata.js';
 import type { MetaState } from '../../cluster/metadata/meta-state.js';
 import type { LocalShard, RouterPorts, ShardPlace } from '../../cluster/router/ports.js';
 import type { Clock } from '../../common/clock.js';

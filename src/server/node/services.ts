@@ -1,6 +1,6 @@
 /** What this node does when a peer calls: see `peer-calls.ts` for the table. */
 
-import type { ClusterMetadata } from '../../cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
 import { rowByCode } from '../../common/commands/catalog.js';
 import { groupId, type MonoMs, nodeId, replicaId } from '../../common/ids.js';
 import type { Host } from '../../raftstore/host.js';

@@ -1,5 +1,5 @@
 /** A shard for the catalogue: what its own log has decided, as a replica of it here knows it. */
-import type { ShardFacts } from '../../cluster/metadata/catalogue.js';
+import type { ShardFacts } from '../../cluster/metadata/cluster-metadata.js';
 import type { Descriptor } from '../../common/shard/descriptor.js';
 
 export const factsOf = (descriptor: Descriptor): ShardFacts => ({

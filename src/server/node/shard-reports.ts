@@ -3,7 +3,7 @@
  * what their leaders ask it to decide.
  */
 
-import { shardOf } from '../../cluster/metadata/catalogue.js';
+import { shardOf } from '../../cluster/metadata/cluster-metadata.js';
 import type { MetaState } from '../../cluster/metadata/meta-state.js';
 import { isShown } from '../../cluster/metadata/shards.js';
 import { META_GROUP } from '../../common/ids.js';

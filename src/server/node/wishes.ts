@@ -8,7 +8,7 @@ import {
   type ClusterMetadata,
   type MergeRecord,
   shardOf,
-} from '../../cluster/metadata/catalogue.js';
+} from '../../cluster/metadata/cluster-metadata.js';
 import { metaPlacement } from '../../cluster/metadata/placement.js';
 import { type GroupId, groupId, META_GROUP, nodeId, replicaId, shardId } from '../../common/ids.js';
 import { orderTakeover } from '../../common/shard/merge.js';

@@ -4,7 +4,7 @@
  * never committed, and is applied here alone, would part this copy from the others. Reads only.
  */
 
-import type { ClusterMetadata } from '../../cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
 import { decodeMetaCommand, decodeMetadata } from '../../cluster/metadata/codec.js';
 import { applyMeta } from '../../cluster/metadata/commands.js';
 import { type LogIndex, META_GROUP } from '../../common/ids.js';

@@ -4,7 +4,7 @@
  * again: what is done already is found to need no help.
  */
 import { join } from 'node:path';
-import type { ClusterMetadata, ShardFacts } from '../../cluster/metadata/catalogue.js';
+import type { ClusterMetadata, ShardFacts } from '../../cluster/metadata/cluster-metadata.js';
 import { encodeMetaCommand } from '../../cluster/metadata/codec.js';
 import { replaceFile } from '../../common/atomic-file.js';
 import { RkvError } from '../../common/errors.js';

@@ -3,7 +3,7 @@
  * go on from their best copy, and which buckets nobody has any more. Pure.
  */
 
-import type { ClusterMetadata } from '../../cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
 import { RkvError } from '../../common/errors.js';
 import { type GroupId, META_GROUP, shardId } from '../../common/ids.js';
 import type { BucketRange, Member } from '../../common/shard/descriptor.js';

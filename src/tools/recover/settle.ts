@@ -4,7 +4,7 @@
  * committed, since nobody is left to say otherwise: what was acknowledged is among it.
  */
 
-import type { ClusterMetadata } from '../../cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
 import { elapse } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { GroupId, LogIndex } from '../../common/ids.js';

@@ -1,6 +1,6 @@
 /** What one surviving data directory holds of each group, and how far it is. */
 
-import type { ClusterMetadata } from '../../cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
 import { logIndex, META_GROUP } from '../../common/ids.js';
 import type { BucketRange, Descriptor } from '../../common/shard/descriptor.js';
 import type { RestoredGroup } from '../../raftstore/replica/ports.js';

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { nextMerge, smallNeighbours } from '../../../src/cluster/balancer/merges.js';
 import { nextSteps, planAll } from '../../../src/cluster/balancer/plan.js';
 import { jobName, type ShardSight, type Sight } from '../../../src/cluster/balancer/sight.js';
-import type { ClusterMetadata } from '../../../src/cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';
 import { newMetadata, taken, theShard } from '../metadata/support.js';
 import { PLAIN, sightOf } from './support.js';

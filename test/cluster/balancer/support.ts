@@ -6,7 +6,7 @@ import type {
   ClusterMetadata,
   NodeRecord,
   ShardRecord,
-} from '../../../src/cluster/metadata/catalogue.js';
+} from '../../../src/cluster/metadata/cluster-metadata.js';
 import { newMetadata } from '../metadata/support.js';
 
 const MIB = 1024 * 1024;

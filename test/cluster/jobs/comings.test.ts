@@ -1,7 +1,7 @@
 /** Replicas on their way to a node that leaves, or that dies before it has them. */
 import { describe, expect, it } from 'vitest';
 import type { JobPlan } from '../../../src/cluster/jobs/job.js';
-import type { ClusterMetadata } from '../../../src/cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { applyMeta, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';
 import { newMetadata, nodeFacts, taken, theShard } from '../metadata/support.js';

@@ -7,7 +7,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { advanceJobs } from '../../../src/cluster/jobs/advance-jobs.js';
 import { isOver, type JobPlan } from '../../../src/cluster/jobs/job.js';
-import { type ClusterMetadata, nodeOf } from '../../../src/cluster/metadata/catalogue.js';
+import { type ClusterMetadata, nodeOf } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { applyMeta, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { BUCKETS } from '../../../src/common/shard/slot.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { FINISHED_JOBS } from '../../../src/cluster/jobs/advance-jobs.js';
 import type { JobPlan, JobRecord } from '../../../src/cluster/jobs/job.js';
 import { OPEN_JOBS } from '../../../src/cluster/jobs/jobs.js';
-import type { ClusterMetadata } from '../../../src/cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { applyMeta } from '../../../src/cluster/metadata/commands.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';
 import { newMetadata, nodeFacts, taken, theShard } from '../metadata/support.js';

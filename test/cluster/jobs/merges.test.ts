@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { isOver, type JobPlan } from '../../../src/cluster/jobs/job.js';
 import { MOST_TRIES } from '../../../src/cluster/jobs/merges.js';
-import type { ClusterMetadata } from '../../../src/cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { applyMeta, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { BUCKETS } from '../../../src/common/shard/slot.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';

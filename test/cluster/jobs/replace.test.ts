@@ -1,6 +1,6 @@
 /** A lost disk: nobody keeps a place for what was on it, then its node comes with another one. */
 import { describe, expect, it } from 'vitest';
-import type { ClusterMetadata } from '../../../src/cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { applyMeta, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { formerReplicas } from '../../../src/cluster/metadata/nodes.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { nodeOf, shardOf } from '../../../src/cluster/metadata/catalogue.js';
+import { nodeOf, shardOf } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { decodeMetadata, encodeMetadata } from '../../../src/cluster/metadata/codec.js';
 import { applyMeta } from '../../../src/cluster/metadata/commands.js';
 import { nextVersion, versionAhead } from '../../../src/cluster/metadata/nodes.js';

@@ -3,7 +3,7 @@
  * commands, and its catalogue must come to the same.
  */
 import { expect, it } from 'vitest';
-import { SECOND_RULES } from '../../../src/cluster/metadata/catalogue.js';
+import { SECOND_RULES } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { applyMeta } from '../../../src/cluster/metadata/commands.js';
 import { successorOf } from '../../../src/cluster/metadata/places.js';
 import { newMetadata, nodeFacts, taken, theShard } from './support.js';

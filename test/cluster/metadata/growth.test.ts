@@ -1,7 +1,7 @@
 /** A cluster born on one node that grows: each shard gets the replicas that were asked for. */
 import { describe, expect, it } from 'vitest';
 import { isOver } from '../../../src/cluster/jobs/job.js';
-import type { ClusterMetadata } from '../../../src/cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { applyMeta } from '../../../src/cluster/metadata/commands.js';
 import { ModelLeaders } from './model-leaders.js';
 import { newMetadata, nodeFacts, taken } from './support.js';

@@ -10,7 +10,7 @@ import type {
   ShardFacts,
   ShardMember,
   ShardRecord,
-} from '../../../src/cluster/metadata/catalogue.js';
+} from '../../../src/cluster/metadata/cluster-metadata.js';
 import { applyMeta, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { must } from '../../../src/common/assert.js';
 import { logIndex, shardId, term } from '../../../src/common/ids.js';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { nodeOf } from '../../../src/cluster/metadata/catalogue.js';
+import { nodeOf } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { applyMeta } from '../../../src/cluster/metadata/commands.js';
 import { newMetadata, nodeFacts, taken } from './support.js';
 

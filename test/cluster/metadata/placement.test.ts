@@ -1,6 +1,6 @@
 /** Where the meta group lives: everywhere; and who of them votes. */
 import { describe, expect, it } from 'vitest';
-import type { NodeRecord } from '../../../src/cluster/metadata/catalogue.js';
+import type { NodeRecord } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { metaPlacement, type Standing } from '../../../src/cluster/metadata/placement.js';
 
 const node = (id: number, zone?: string, duty: NodeRecord['duty'] = 'serving'): NodeRecord => ({

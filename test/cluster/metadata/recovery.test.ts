@@ -1,6 +1,9 @@
 /** The catalogue of a cluster that goes on from what was left of it. */
 import { describe, expect, it } from 'vitest';
-import type { ClusterMetadata, ShardFacts } from '../../../src/cluster/metadata/catalogue.js';
+import type {
+  ClusterMetadata,
+  ShardFacts,
+} from '../../../src/cluster/metadata/cluster-metadata.js';
 import { applyMeta, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { logIndex, shardId, term } from '../../../src/common/ids.js';
 import { ModelLeaders } from './model-leaders.js';

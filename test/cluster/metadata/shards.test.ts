@@ -1,6 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { ClusterMetadata, ShardFacts } from '../../../src/cluster/metadata/catalogue.js';
+import type {
+  ClusterMetadata,
+  ShardFacts,
+} from '../../../src/cluster/metadata/cluster-metadata.js';
 import { BUCKETS } from '../../../src/common/shard/slot.js';
 import { newMetadata, taken, theShard } from './support.js';
 

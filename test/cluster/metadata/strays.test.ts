@@ -1,7 +1,7 @@
 /** Learners that no job wishes any more: their leader had not heard yet that it is over. */
 import { expect, it } from 'vitest';
 import type { JobPlan } from '../../../src/cluster/jobs/job.js';
-import type { ClusterMetadata } from '../../../src/cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { ModelLeaders } from './model-leaders.js';
 import { newMetadata, nodeFacts, taken, theShard } from './support.js';
 

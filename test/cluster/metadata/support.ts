@@ -4,8 +4,8 @@ import type {
   ClusterMetadata,
   NodeFacts,
   ShardRecord,
-} from '../../../src/cluster/metadata/catalogue.js';
-import { shardOf } from '../../../src/cluster/metadata/catalogue.js';
+} from '../../../src/cluster/metadata/cluster-metadata.js';
+import { shardOf } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { applyMeta, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { nodeId } from '../../../src/common/ids.js';
 import { initialGroups } from '../../../src/common/shard/bootstrap.js';

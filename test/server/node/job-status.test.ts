@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { JobPlan, JobRecord } from '../../../src/cluster/jobs/job.js';
-import type { ClusterMetadata } from '../../../src/cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
 import type { MonoMs, NodeId } from '../../../src/common/ids.js';
 import {
   bytesAhead,

@@ -1,6 +1,6 @@
 /** Who asks for a job hears of all that was acknowledged, however far behind the asked node is. */
 import { describe, expect, it } from 'vitest';
-import type { ClusterMetadata } from '../../../src/cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { MetaState } from '../../../src/cluster/metadata/meta-state.js';
 import { META_GROUP, type MonoMs } from '../../../src/common/ids.js';
 import type { PendingRead } from '../../../src/raftstore/replica/types.js';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { ClusterMetadata, Duty } from '../../../src/cluster/metadata/catalogue.js';
+import type { ClusterMetadata, Duty } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { MetaState } from '../../../src/cluster/metadata/meta-state.js';
 import { type LogIndex, logIndex, nodeId } from '../../../src/common/ids.js';
 import type { PeerHello } from '../../../src/rpc/transport/types.js';

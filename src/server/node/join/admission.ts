@@ -3,7 +3,7 @@
  * Asking twice is harmless, since a disk keeps the id it was given.
  */
 
-import { nodeOf } from '../../../cluster/metadata/catalogue.js';
+import { nodeOf } from '../../../cluster/metadata/cluster-metadata.js';
 import type { MetaState } from '../../../cluster/metadata/meta-state.js';
 import { type Clock, elapse } from '../../../common/clock.js';
 import { toRkvError } from '../../../common/errors.js';

@@ -4,7 +4,7 @@
  * spoken to as that replica, without its memory.
  */
 
-import type { ClusterMetadata } from '../../../cluster/metadata/catalogue.js';
+import type { ClusterMetadata } from '../../../cluster/metadata/cluster-metadata.js';
 import { isAsNew } from '../../../cluster/metadata/shards.js';
 import { type GroupId, groupId, type MonoMs } from '../../../common/ids.js';
 import { type ConfirmedParts, whoKnows } from '../confirmed.js';

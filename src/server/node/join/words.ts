@@ -3,7 +3,7 @@
  * in its life, so it is JSON; each side checks what the other sent.
  */
 
-import type { ClusterMetadata, NodeFacts } from '../../../cluster/metadata/catalogue.js';
+import type { ClusterMetadata, NodeFacts } from '../../../cluster/metadata/cluster-metadata.js';
 import { type ErrorCode, isErrorCode } from '../../../common/errors.js';
 import type { HardOptions } from '../../../config/options.js';
 
