@@ -41,7 +41,7 @@ export const PURE_FOLDERS = [
     exceptions: [
       { path: 'src/storage/engine/ordered-store.ts', why: 'the ordered store answers from a disk' },
       { path: 'src/kv/types.ts', why: 'the store of the machine opens and reads from a disk' },
-      { path: 'src/kv/snapshots.ts', why: 'a snapshot goes from a disk to a disk' },
+      { path: 'src/storage/store/snapshot-types.ts', why: 'a snapshot goes from a disk to a disk' },
       { path: 'src/machine/store/', why: 'reads and flushes go to the ordered store' },
       { path: 'src/kv/machine.ts', why: 'opens from rows, looks for due keys in the store' },
       { path: 'src/kv/reader.ts', why: 'a read may wait for the store; apply never does' },
@@ -92,6 +92,6 @@ export const PORT_SUITES = [
     port: 'src/storage/engine/ordered-store.ts',
     suite: 'test/storage/engine/conformance/ordered-store.ts',
   },
-  { port: 'src/raftstore/replica/ports.ts', suite: 'test/storage/wal/conformance/log.ts' },
-  { port: 'src/raftstore/replica/ports.ts', suite: 'test/rpc/transport/conformance/transport.ts' },
+  { port: 'src/rpc/transport/transport.ts', suite: 'test/storage/wal/conformance/log.ts' },
+  { port: 'src/rpc/transport/transport.ts', suite: 'test/rpc/transport/conformance/transport.ts' },
 ];

@@ -7,6 +7,8 @@ import { must } from '../common/assert.js';
 import { MAX_REPLY_BYTES, MAX_REPLY_ELEMENTS } from '../common/limits.js';
 import type { Prng } from '../common/prng.js';
 import type { Reply } from '../common/reply.js';
+import type { ElementRange, Head, Place, ShardState } from '../storage/store/types.js';
+import { fitsWhole } from '../storage/store/whole.js';
 import type { Call } from './apply/call.js';
 import { decodeHashHead } from './collections/field-codec.js';
 import { hashOf, MEMBERS_FROM, MEMBERS_TO, memberPosition } from './collections/names.js';
@@ -26,8 +28,7 @@ import {
 } from './commands/hash-reads.js';
 import { failed } from './commands/replies.js';
 import type { ReadTime } from './read-time.js';
-import type { ElementRange, Head, Place, ReadResult, ShardState } from './types.js';
-import { fitsWhole } from './whole.js';
+import type { ReadResult } from './types.js';
 
 const TWO_32 = 2 ** 32;
 const PAGE_BYTES = 1024 * 1024;

@@ -5,9 +5,9 @@
 import { fromByteKey } from '../common/bytes.js';
 import type { EpochMs } from '../common/ids.js';
 import type { DueFields } from '../rpc/codec/entry/types.js';
+import type { Head, Place, ShardState } from '../storage/store/types.js';
 import { decodeHashHead } from './collections/field-codec.js';
 import { DUE_FROM, DUE_TO, dueDeadline, dueMember } from './collections/names.js';
-import type { Head, Place, ShardState } from './types.js';
 import { HASH } from './value-type.js';
 
 /** About as large as an entry of commands may be. */

@@ -11,6 +11,7 @@ import type { Command } from '../common/request.js';
 import { isDue, planMerge, planPact, type TakeoverOrder } from '../common/shard/merge.js';
 import { planSplit, type SplitOrder } from '../common/shard/split.js';
 import type { Due, EntryPayload } from '../rpc/codec/entry/types.js';
+import type { Place, ShardState } from '../storage/store/types.js';
 import { MAX_MADE_BYTES, MAX_SEEN_BYTES } from './apply/effort.js';
 import { applyEffects, applyExpire } from './apply/evaluated.js';
 import { applyExpireFields } from './apply/expire-fields.js';
@@ -28,9 +29,7 @@ import type {
   Machine,
   MetaRunner,
   Outcome,
-  Place,
   ReadResult,
-  ShardState,
 } from './types.js';
 
 export interface MachineOptions {

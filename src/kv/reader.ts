@@ -9,6 +9,7 @@ import { RkvError } from '../common/errors.js';
 import type { EpochMs, MonoMs } from '../common/ids.js';
 import type { Command } from '../common/request.js';
 import { contains } from '../common/shard/descriptor.js';
+import type { Header, ShardState, Want } from '../storage/store/types.js';
 import { type Call, prepareCall } from './apply/call.js';
 import type { VisibleRows } from './apply/visible-rows.js';
 import { readHash } from './collection-reader.js';
@@ -18,7 +19,7 @@ import { failed } from './commands/replies.js';
 import { handlerOf } from './commands/table.js';
 import type { ReadTime } from './read-time.js';
 import { rangeOf, type ScanLimits, scan } from './scan.js';
-import type { Header, ReadResult, ShardState, Want } from './types.js';
+import type { ReadResult } from './types.js';
 import { HASH } from './value-type.js';
 import { randomKey, walk, walkOf } from './walk.js';
 

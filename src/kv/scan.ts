@@ -8,10 +8,11 @@ import { bytesOption, integerOption } from '../common/commands/grammar.js';
 import type { MonoMs } from '../common/ids.js';
 import type { PageItem } from '../common/reply.js';
 import type { BucketRange } from '../common/shard/descriptor.js';
+import type { ScanPage, ScanRange, ShardState } from '../storage/store/types.js';
 import type { Call } from './apply/call.js';
 import type { VisibleRows } from './apply/visible-rows.js';
 import type { ReadTime } from './read-time.js';
-import type { ReadResult, ScanPage, ScanRange, ShardState } from './types.js';
+import type { ReadResult } from './types.js';
 import { STRING, typeName } from './value-type.js';
 
 /** Bounds of one page of one shard. */

@@ -18,11 +18,12 @@ import type { PageItem, Reply } from '../common/reply.js';
 import type { Command } from '../common/request.js';
 import { type BucketRange, contains } from '../common/shard/descriptor.js';
 import { BUCKETS, slotOf } from '../common/shard/slot.js';
+import type { ScanPage, ShardState } from '../storage/store/types.js';
 import type { Call } from './apply/call.js';
 import type { VisibleRows } from './apply/visible-rows.js';
 import type { ReadTime } from './read-time.js';
 import { larger, prefixEnd, type ScanLimits } from './scan.js';
-import type { ReadResult, ScanPage, ShardState } from './types.js';
+import type { ReadResult } from './types.js';
 import { typeNamed } from './value-type.js';
 
 /** Keys read at once when a hash is looked for, or when some are skipped. */

@@ -5,8 +5,8 @@
  */
 import type { Timer } from '../common/clock.js';
 import type { MonoMs, NodeId } from '../common/ids.js';
+import type { NodeBeat } from '../rpc/transport/transport.js';
 import type { Host } from './host.js';
-import type { NodeBeat } from './replica/ports.js';
 import type { HostParts } from './types.js';
 
 /** What a node leads is told again every so many beats, in case one was lost. */

@@ -1,5 +1,5 @@
 /** Records of all groups on their way to the log: what one turn owes it becomes one frame. */
-import type { Log, LogRecord } from './replica/ports.js';
+import type { Log, LogRecord } from '../storage/wal/log.js';
 
 interface QueuedRecords {
   readonly records: readonly LogRecord[];

@@ -15,6 +15,13 @@ import { createPrng } from '../common/prng.js';
 import { createRateLimiter } from '../common/rate-limiter.js';
 import type { Placed } from '../common/shard/members.js';
 import type { ConfigChange, Proposal, SoftState } from '../raft/types.js';
+import type {
+  NodeBeat,
+  PeerMessage,
+  SnapshotHeader,
+  TransportHandler,
+} from '../rpc/transport/transport.js';
+import type { LogRecord } from '../storage/wal/log.js';
 import { Beats } from './beats.js';
 import { Campaigns } from './campaigns.js';
 import { ClusterClock } from './cluster-clock.js';
@@ -28,13 +35,6 @@ import { Merges } from './merges.js';
 import { PeriodicTasks } from './periodic-tasks.js';
 import { ReadGate } from './read-gate.js';
 import { Reconciler } from './reconciler.js';
-import type {
-  LogRecord,
-  NodeBeat,
-  PeerMessage,
-  SnapshotHeader,
-  TransportHandler,
-} from './replica/ports.js';
 import type { Replica } from './replica/replica.js';
 import type { ReplicaHost } from './replica/types.js';
 import { ReplicaFactory } from './replica-factory.js';

@@ -12,7 +12,7 @@ import type { Machine } from '../kv/types.js';
 import type { RaftConfig } from '../raft/config.js';
 import { createRaft } from '../raft/core.js';
 import type { Members, Restored } from '../raft/types.js';
-import type { RestoredGroup } from './replica/ports.js';
+import type { RestoredGroup } from '../storage/wal/log.js';
 import { Replica } from './replica/replica.js';
 import type { ReplicaHost } from './replica/types.js';
 import type { HostLimits, HostParts } from './types.js';

@@ -6,12 +6,14 @@ import { type GroupId, META_GROUP, type NodeId, type ReplicaId } from '../common
 import type { RateLimiter } from '../common/rate-limiter.js';
 import type { Descriptor } from '../common/shard/descriptor.js';
 import { membersOf } from '../common/shard/members.js';
-import type { IncomingSnapshot } from '../kv/snapshots.js';
-import type { Machine, NodeState } from '../kv/types.js';
+import type { Machine } from '../kv/types.js';
 import type { MessageOf } from '../raft/types.js';
+import type { SnapshotHeader, SnapshotSink, Transport } from '../rpc/transport/transport.js';
+import type { IncomingSnapshot } from '../storage/store/snapshot-types.js';
+import type { NodeState } from '../storage/store/types.js';
+import type { Log } from '../storage/wal/log.js';
 import { ArrivalRoom, type RoomParts } from './arrival-room.js';
 import type { Received } from './replica/installation.js';
-import type { Log, SnapshotHeader, SnapshotSink, Transport } from './replica/ports.js';
 import type { Replica } from './replica/replica.js';
 import { isRefusal, SnapshotBackoff } from './snapshot-backoff.js';
 import { Tails } from './tails.js';

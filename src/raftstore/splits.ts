@@ -15,14 +15,15 @@ import type { Descriptor } from '../common/shard/descriptor.js';
 import { orderSplit, planSplit } from '../common/shard/split.js';
 import type { AppliedSplit, CommittedEntry, Machine } from '../kv/types.js';
 import { decodeEntry } from '../rpc/codec/entry/codec.js';
+import type { PeerMessage } from '../rpc/transport/transport.js';
+import type { LogRecord } from '../storage/wal/log.js';
 import type { Host } from './host.js';
-import type { LogRecord, PeerMessage } from './replica/ports.js';
 import type { Replica } from './replica/replica.js';
 import type { ReplicaFactory } from './replica-factory.js';
 import type { HostParts } from './types.js';
 
 /** Messages of the leader that a child being born gets: a few milliseconds' worth. */
-const MOST_KEPT = 64;
+const MAX_KEPT = 64;
 
 /** A child between the beginning of its log and its opening. */
 interface Birth {
@@ -65,7 +66,7 @@ export class Splits {
     const kept = this.#births.get(message.group)?.kept;
     if (kept === undefined) return false;
     // What is lost comes again, only later.
-    if (kept.length < MOST_KEPT) kept.push({ from, message });
+    if (kept.length < MAX_KEPT) kept.push({ from, message });
     return true;
   }
 

@@ -4,7 +4,7 @@
  * its copy gone, and need the next one, for ever (DESIGN section 5).
  */
 import type { GroupId, LogIndex, NodeId, ReplicaId } from '../common/ids.js';
-import type { Log } from './replica/ports.js';
+import type { Log } from '../storage/wal/log.js';
 import type { Replica } from './replica/replica.js';
 
 /** Entries that a receiver may lack and count as one that has caught up. */

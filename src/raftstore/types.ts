@@ -1,9 +1,11 @@
 /** What a host is built from, and what it asks of the node around it. */
 import type { Clock } from '../common/clock.js';
 import type { GroupId, LogIndex, NodeId, ReplicaId, Term } from '../common/ids.js';
-import type { Machine, NodeState, ShardState } from '../kv/types.js';
+import type { Machine } from '../kv/types.js';
 import type { TraceEvent } from '../raft/types.js';
-import type { Log, Transport } from './replica/ports.js';
+import type { Transport } from '../rpc/transport/transport.js';
+import type { NodeState, ShardState } from '../storage/store/types.js';
+import type { Log } from '../storage/wal/log.js';
 import type { ReplicaLimits } from './replica/types.js';
 
 /** Times in milliseconds, sizes in bytes. */

@@ -3,8 +3,8 @@ import { assert } from '../../src/common/assert.js';
 import type { ByteKey } from '../../src/common/bytes.js';
 import { crc32 } from '../../src/common/checksum.js';
 import type { EpochMs } from '../../src/common/ids.js';
-import type { Facts } from '../../src/kv/facts.js';
-import type { ElementPage, ElementRange, Place } from '../../src/kv/types.js';
+import type { Facts } from '../../src/storage/store/collection-stats.js';
+import type { ElementPage, ElementRange, Place } from '../../src/storage/store/types.js';
 
 type Generations = Map<string, Map<ByteKey, Uint8Array>>;
 

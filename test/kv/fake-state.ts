@@ -8,6 +8,7 @@ import { asBuffer, type ByteKey, fromByteKey } from '../../src/common/bytes.js';
 import { crc32 } from '../../src/common/checksum.js';
 import type { EpochMs, Revision } from '../../src/common/ids.js';
 import type { BucketRange, Descriptor } from '../../src/common/shard/descriptor.js';
+import { FACTS_BYTES } from '../../src/storage/store/row-codec.js';
 import type {
   DueRow,
   ElementPage,
@@ -21,8 +22,7 @@ import type {
   ShardState,
   Table,
   Want,
-} from '../../src/kv/types.js';
-import { FACTS_BYTES } from '../../src/storage/store/row-codec.js';
+} from '../../src/storage/store/types.js';
 import { FakeElements } from './fake-elements.js';
 
 const isIn = (bucket: number, of?: BucketRange): boolean =>

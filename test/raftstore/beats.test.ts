@@ -3,8 +3,8 @@ import { describe, expect, it } from 'vitest';
 import { type NodeId, nodeId } from '../../src/common/ids.js';
 import { Beats } from '../../src/raftstore/beats.js';
 import type { Host } from '../../src/raftstore/host.js';
-import type { NodeBeat } from '../../src/raftstore/replica/ports.js';
 import type { HostParts } from '../../src/raftstore/types.js';
+import type { NodeBeat } from '../../src/rpc/transport/transport.js';
 import { manualClock } from '../support/manual-clock.js';
 
 const HEARTBEAT_MS = 100;

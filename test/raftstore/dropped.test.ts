@@ -6,10 +6,10 @@
 import { describe, expect, it } from 'vitest';
 import { groupId, type NodeId, nodeId } from '../../src/common/ids.js';
 import { Host } from '../../src/raftstore/host.js';
-import type { TransportHandler } from '../../src/raftstore/replica/ports.js';
 import type { AppendFrame } from '../../src/rpc/codec/peer-codec.js';
 import { DEFAULT_TRANSPORT_LIMITS } from '../../src/rpc/transport/limits.js';
 import { PeerLanes } from '../../src/rpc/transport/peer-lanes.js';
+import type { TransportHandler } from '../../src/rpc/transport/transport.js';
 import { at, id, Solo } from '../raft/support/build.js';
 import { manualClock } from '../support/manual-clock.js';
 

@@ -3,10 +3,10 @@ import { expect, it } from 'vitest';
 import { groupId, nodeId, type ReplicaId } from '../../src/common/ids.js';
 import type { Host } from '../../src/raftstore/host.js';
 import { Life } from '../../src/raftstore/life.js';
-import type { PeerMessage } from '../../src/raftstore/replica/ports.js';
 import type { ReplicaFactory } from '../../src/raftstore/replica-factory.js';
 import type { HostParts, HostPeers } from '../../src/raftstore/types.js';
 import { NO_WISHES } from '../../src/raftstore/wishes.js';
+import type { PeerMessage } from '../../src/rpc/transport/transport.js';
 import { manualClock } from '../support/manual-clock.js';
 
 const GROUP = groupId(2);

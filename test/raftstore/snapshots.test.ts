@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { systemClock } from '../../src/common/clock.js';
 import { groupId, logIndex, nodeId, replicaId, term } from '../../src/common/ids.js';
 import type { Received } from '../../src/raftstore/replica/installation.js';
-import type { SnapshotHeader } from '../../src/raftstore/replica/ports.js';
 import { type SnapshotParts, Snapshots } from '../../src/raftstore/snapshots.js';
+import type { SnapshotHeader } from '../../src/rpc/transport/transport.js';
 
 const HEADER: SnapshotHeader = {
   group: groupId(1),

@@ -2,7 +2,7 @@
  * The catalogue of one replica of the meta group: applied to by its log, kept as one row, watched
  * by the node (routing, peers, leader wishes).
  */
-import type { ShardState } from '../../kv/types.js';
+import type { ShardState } from '../../storage/store/types.js';
 import type { ClusterMetadata } from './cluster-metadata.js';
 import { decodeMetaCommand, decodeMetadata, encodeMetadata, encodeMetaReply } from './codec.js';
 import { applyMeta } from './commands.js';

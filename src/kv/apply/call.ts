@@ -19,8 +19,8 @@ import { relativeTimeAt } from '../../common/commands/times.js';
 import type { Command } from '../../common/request.js';
 import { bucketOf } from '../../common/shard/slot.js';
 import { UnknownEntry } from '../../rpc/codec/entry/unknown.js';
+import type { Want } from '../../storage/store/types.js';
 import { memberName } from '../collections/names.js';
-import type { Want } from '../types.js';
 
 /** The keys of one bucket, or all of them. */
 export interface Call {

@@ -6,7 +6,7 @@
 import { MAX_REPLY_BYTES } from '../../common/limits.js';
 import type { Reply } from '../../common/reply.js';
 import { ITEM_BYTES, replyBytes } from '../../common/reply-size.js';
-import type { Header } from '../types.js';
+import type { Header } from '../../storage/store/types.js';
 
 /** Of a command, or of a transaction in all: about two tenths of a second. */
 const MAX_STEPS = 17 * 1024 * 1024;

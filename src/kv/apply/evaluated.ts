@@ -3,7 +3,8 @@ import { assert } from '../../common/assert.js';
 import type { Term } from '../../common/ids.js';
 import { contains } from '../../common/shard/descriptor.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
-import type { Outcome, Want } from '../types.js';
+import type { Want } from '../../storage/store/types.js';
+import type { Outcome } from '../types.js';
 import { admit, CONFLICT, MOVED, type Shard } from './write.js';
 
 export type PayloadOf<K extends EntryPayload['kind']> = Extract<EntryPayload, { kind: K }>;

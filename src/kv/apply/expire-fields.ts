@@ -1,8 +1,8 @@
 /** Expiry of fields that a leader has found (`machine/due-hashes`): apply looks at each again. */
 import { assert } from '../../common/assert.js';
 import { contains } from '../../common/shard/descriptor.js';
+import type { Want } from '../../storage/store/types.js';
 import { Hash } from '../collections/hash.js';
-import type { Want } from '../types.js';
 import type { PayloadOf } from './evaluated.js';
 import type { Shard } from './write.js';
 

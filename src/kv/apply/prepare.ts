@@ -5,8 +5,9 @@
 import { type BucketRange, contains } from '../../common/shard/descriptor.js';
 import { decodeConfig, decodeEntry } from '../../rpc/codec/entry/codec.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
+import type { Want } from '../../storage/store/types.js';
 import { memberName } from '../collections/names.js';
-import type { CommittedEntry, Want } from '../types.js';
+import type { CommittedEntry } from '../types.js';
 import { type Call, prepareCall, wantOf } from './call.js';
 
 export interface Prepared {

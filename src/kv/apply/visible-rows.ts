@@ -7,9 +7,17 @@ import { assert } from '../../common/assert.js';
 import type { ByteKey } from '../../common/bytes.js';
 import type { EpochMs, Revision } from '../../common/ids.js';
 import type { BucketRange, Descriptor } from '../../common/shard/descriptor.js';
-import type { ElementPage, Head, Header, NewHead, Place, ShardState, Want } from '../types.js';
+import type {
+  ElementPage,
+  Head,
+  Header,
+  NewHead,
+  Place,
+  ShardState,
+  Want,
+} from '../../storage/store/types.js';
+import { fitsWhole } from '../../storage/store/whole.js';
 import { STRING } from '../value-type.js';
-import { fitsWhole } from '../whole.js';
 import { Effort, MAX_SEEN_BYTES } from './effort.js';
 
 /** Whatever key it has by now: no two collections of a bucket have begun at one revision. */

@@ -7,7 +7,7 @@ import { assert } from '../../common/assert.js';
 import { asBuffer } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import type { EpochMs, Revision } from '../../common/ids.js';
-import { getUint56, putUint56, UINT56_BYTES } from '../integers.js';
+import { getUint56, putUint56, UINT56_BYTES } from '../../common/integers.js';
 
 const HEAD_VERSION = 1;
 const HEAD_BYTES = 1 + 2 * UINT56_BYTES;

@@ -8,8 +8,8 @@
  */
 import { EMPTY_BYTES, toByteKey } from '../../common/bytes.js';
 import type { EpochMs, Revision } from '../../common/ids.js';
+import type { Head, Header, NewHead, Place } from '../../storage/store/types.js';
 import type { Changed, VisibleRows } from '../apply/visible-rows.js';
-import type { Head, Header, NewHead, Place } from '../types.js';
 import { HASH } from '../value-type.js';
 import {
   decodeField,

@@ -7,9 +7,9 @@ import {
 } from '../../common/commands/bitfield.js';
 import { MAX_VALUE_BYTES } from '../../common/limits.js';
 import type { Reply } from '../../common/reply.js';
+import type { Place } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
 import type { VisibleRows } from '../apply/visible-rows.js';
-import type { Place } from '../types.js';
 import { grown, stringOf } from './bits.js';
 import { failed, integer, NULL } from './replies.js';
 

@@ -2,9 +2,9 @@
 import { toByteKey } from '../../common/bytes.js';
 import { BIT_OPERATIONS } from '../../common/commands/bits.js';
 import type { Reply } from '../../common/reply.js';
+import type { Place } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
 import type { VisibleRows } from '../apply/visible-rows.js';
-import type { Place } from '../types.js';
 import { stringOf } from './bits.js';
 import { failed, integer, ZERO } from './replies.js';
 

@@ -5,9 +5,9 @@ import { integerOption } from '../../common/commands/grammar.js';
 import { parseInteger } from '../../common/commands/integer.js';
 import { MAX_VALUE_BYTES } from '../../common/limits.js';
 import type { Reply } from '../../common/reply.js';
+import type { Head, Place } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
 import type { VisibleRows } from '../apply/visible-rows.js';
-import type { Head, Place } from '../types.js';
 import { STRING } from '../value-type.js';
 import { failed, integer, ONE, ZERO } from './replies.js';
 

@@ -3,11 +3,11 @@
 import { elementsOf } from '../../common/commands/elements.js';
 import type { EpochMs } from '../../common/ids.js';
 import type { Reply } from '../../common/reply.js';
+import type { Place } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
 import type { VisibleRows } from '../apply/visible-rows.js';
 import type { Field } from '../collections/field-codec.js';
 import { Hash } from '../collections/hash.js';
-import type { Place } from '../types.js';
 import { bytesOf, deadlineAt, putDeadline, wordAt } from './hashes.js';
 import { failed, integer, ONE, ZERO } from './replies.js';
 

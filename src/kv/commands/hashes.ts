@@ -15,11 +15,11 @@ import {
 } from '../../common/commands/long-double.js';
 import type { EpochMs } from '../../common/ids.js';
 import type { Reply } from '../../common/reply.js';
+import type { Place } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
 import type { VisibleRows } from '../apply/visible-rows.js';
 import type { Field } from '../collections/field-codec.js';
 import { Hash } from '../collections/hash.js';
-import type { Place } from '../types.js';
 import { failed, integer, NULL, ONE, ZERO } from './replies.js';
 
 const WRONG_TYPE = failed('WRONG_TYPE');

@@ -1,8 +1,8 @@
 /** What PFADD, PFCOUNT and PFMERGE do to strings that are HyperLogLogs. */
 import type { FailureCode, Reply } from '../../common/reply.js';
+import type { Head, Place } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
 import type { VisibleRows } from '../apply/visible-rows.js';
-import type { Head, Place } from '../types.js';
 import { STRING } from '../value-type.js';
 import { REGISTERS } from '../values/hll-sparse.js';
 import {

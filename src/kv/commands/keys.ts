@@ -3,9 +3,9 @@
 import { integerOption } from '../../common/commands/grammar.js';
 import type { EpochMs } from '../../common/ids.js';
 import type { Reply } from '../../common/reply.js';
+import type { Head, Header, Place } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
 import type { VisibleRows } from '../apply/visible-rows.js';
-import type { Head, Header, Place } from '../types.js';
 import { typeName } from '../value-type.js';
 import { failed, integer, ONE, ZERO } from './replies.js';
 

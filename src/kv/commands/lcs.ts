@@ -5,9 +5,9 @@
  */
 import { integerOption } from '../../common/commands/grammar.js';
 import type { Reply } from '../../common/reply.js';
+import type { Place } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
 import type { VisibleRows } from '../apply/visible-rows.js';
-import type { Place } from '../types.js';
 import { STRING } from '../value-type.js';
 import { failed, integer } from './replies.js';
 

@@ -1,7 +1,7 @@
 /** Replies that many commands give; those that never differ are one object each. */
 import type { Revision } from '../../common/ids.js';
 import { FAILURE_CODES, type FailureCode, type Reply } from '../../common/reply.js';
-import type { Head } from '../types.js';
+import type { Head } from '../../storage/store/types.js';
 
 export const NULL: Reply = { kind: 'null' };
 export const ZERO: Reply = { kind: 'integer', value: 0n };

@@ -3,9 +3,9 @@ import { asBuffer, EMPTY_BYTES } from '../../common/bytes.js';
 import { parseInteger } from '../../common/commands/integer.js';
 import { MAX_VALUE_BYTES } from '../../common/limits.js';
 import type { Reply } from '../../common/reply.js';
+import type { Place } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
 import type { VisibleRows } from '../apply/visible-rows.js';
-import type { Place } from '../types.js';
 import { STRING } from '../value-type.js';
 import { failed, integer, ZERO } from './replies.js';
 

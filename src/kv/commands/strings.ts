@@ -17,9 +17,9 @@ import type { EpochMs, Revision } from '../../common/ids.js';
 import { MAX_VALUE_BYTES } from '../../common/limits.js';
 import type { Reply } from '../../common/reply.js';
 import { xxh3 } from '../../common/xxh3.js';
+import type { Head, Header, Place } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
 import type { VisibleRows } from '../apply/visible-rows.js';
-import type { Head, Header, Place } from '../types.js';
 import { STRING } from '../value-type.js';
 import { failed, integer, item, NULL, ONE, unchanged, written, ZERO } from './replies.js';
 

@@ -3,10 +3,10 @@
  * order and sees what the ones before it did. One that fails does not stop the others, as in Redis.
  */
 import type { Reply } from '../../common/reply.js';
+import type { Place } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
 import { MAX_SEEN_BYTES } from '../apply/effort.js';
 import type { VisibleRows } from '../apply/visible-rows.js';
-import type { Place } from '../types.js';
 import { failed, NULL } from './replies.js';
 import type { Handler } from './table.js';
 

@@ -15,7 +15,7 @@ import type { EpochMs } from '../../common/ids.js';
 import { SESSION_WINDOW_MS } from '../../common/limits.js';
 import type { Reply } from '../../common/reply.js';
 import type { SessionStamp } from '../../common/request.js';
-import type { ShardState } from '../types.js';
+import type { ShardState } from '../../storage/store/types.js';
 import { keptReply } from './kept.js';
 import type { Session } from './session.js';
 import { copyMarks, finishLoading, loadRow, storeSessions } from './storage.js';
@@ -26,7 +26,7 @@ import { SessionTable, slotOfTime, type TableCounts, timeOfSlot } from './table.
  * and the one before it stay: without them every request of the moment would be refused, whoever
  * sends it. So the table runs over by what a shard can apply in two seconds: half a million records
  * where many buckets are touched at once, 64 MiB, as from `maxBytes` on no reply is kept with them.
- * Cluster time that stands still has no such end; there `MOST_MEMORY` is the bound.
+ * Cluster time that stands still has no such end; there `MAX_MEMORY` is the bound.
  */
 export interface SessionLimits {
   readonly maxRecords: number;
@@ -42,7 +42,7 @@ export const SESSION_LIMITS: SessionLimits = {
 };
 
 /** Times `maxBytes`: where even the last second goes. */
-const MOST_MEMORY = 4;
+const MAX_MEMORY = 4;
 /** Memory of a session without its records, roughly. */
 const SESSION_BYTES = 1024;
 
@@ -202,7 +202,7 @@ export class Sessions {
 
   #isOutOfMemory(): boolean {
     const { bytes, sessions } = this.#table.counts;
-    return bytes + SESSION_BYTES * sessions > MOST_MEMORY * this.#limits.maxBytes;
+    return bytes + SESSION_BYTES * sessions > MAX_MEMORY * this.#limits.maxBytes;
   }
 
   #raiseHorizon(horizon: EpochMs): void {

@@ -5,7 +5,7 @@
 import { assert } from '../../common/assert.js';
 import type { ByteKey } from '../../common/bytes.js';
 import type { EpochMs } from '../../common/ids.js';
-import type { ShardState } from '../types.js';
+import type { ShardState } from '../../storage/store/types.js';
 import {
   decodeKey,
   decodeMark,

@@ -9,7 +9,7 @@
  */
 import { assert } from '../../common/assert.js';
 import type { EpochMs } from '../../common/ids.js';
-import type { ShardState } from '../types.js';
+import type { ShardState } from '../../storage/store/types.js';
 import { recordBytes } from './kept.js';
 import { markKey, recordKey } from './rows.js';
 import { type RecordPart, Session } from './session.js';

@@ -7,7 +7,7 @@ import { toByteKey } from '../../common/bytes.js';
 import { parseInteger } from '../../common/commands/integer.js';
 import type { EpochMs } from '../../common/ids.js';
 import { MAX_ELEMENT_BYTES } from '../../common/limits.js';
-import { fitsWhole } from '../whole.js';
+import { fitsWhole } from '../../storage/store/whole.js';
 import { decodeListpack } from './listpack.js';
 import { encodeLength, encodeString, type RdbReader } from './rdb-strings.js';
 

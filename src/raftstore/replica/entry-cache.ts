@@ -9,7 +9,7 @@ import { EMPTY_BYTES } from '../../common/bytes.js';
 import type { LogIndex, Term } from '../../common/ids.js';
 import type { EntryMeta } from '../../raft/types.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
-import type { LogEntry } from './ports.js';
+import type { LogEntry } from '../../storage/wal/log.js';
 
 /** Committed or not yet. */
 export interface CachedEntry extends LogEntry {

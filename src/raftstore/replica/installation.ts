@@ -6,7 +6,7 @@
 import { assert, must } from '../../common/assert.js';
 import type { GroupId, LogIndex, ReplicaId } from '../../common/ids.js';
 import type { Machine } from '../../kv/types.js';
-import type { LogRecord } from './ports.js';
+import type { LogRecord } from '../../storage/wal/log.js';
 import type { ReplicaHost } from './types.js';
 
 export interface Received {

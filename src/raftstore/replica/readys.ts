@@ -5,7 +5,7 @@
  */
 import type { GroupId, ReplicaId } from '../../common/ids.js';
 import type { Message, Raft, Ready } from '../../raft/types.js';
-import type { LogEntry, LogRecord } from './ports.js';
+import type { LogEntry, LogRecord } from '../../storage/wal/log.js';
 
 export interface InFlight {
   readonly ready: Ready;

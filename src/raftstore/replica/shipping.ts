@@ -7,8 +7,8 @@ import { must } from '../../common/assert.js';
 import { EMPTY_BYTES } from '../../common/bytes.js';
 import type { GroupId, LogIndex, NodeId, ReplicaId } from '../../common/ids.js';
 import type { Message, MessageOf, Raft } from '../../raft/types.js';
+import type { LogEntry } from '../../storage/wal/log.js';
 import type { EntryCache } from './entry-cache.js';
-import type { LogEntry } from './ports.js';
 import type { ReplicaHost } from './types.js';
 
 /** Reads entries back from the log; null when a part of them is gone. */

@@ -15,7 +15,7 @@ import type { Descriptor, Member } from '../../common/shard/descriptor.js';
 import type { AppliedMerge } from '../../common/shard/merge.js';
 import type { AppliedSplit, CommittedEntry, Machine } from '../../kv/types.js';
 import type { LogFloor, Message, Raft, SoftState } from '../../raft/types.js';
-import type { LogRecord } from './ports.js';
+import type { LogRecord } from '../../storage/wal/log.js';
 import type { ReadLog, RecentLog } from './shipping.js';
 
 /** Never `unreachable`: the replica is here. */

@@ -7,9 +7,9 @@
  * over, riding on its next envelope. Pure bookkeeping; the caller writes what `next` gives.
  */
 import type { GroupId } from '../../common/ids.js';
-import type { PeerMessage } from '../../raftstore/replica/ports.js';
 import type { AppendFrame } from '../codec/peer-codec.js';
 import type { TransportLimits } from './limits.js';
+import type { PeerMessage } from './transport.js';
 
 /** Estimates of encoded sizes; only their order of magnitude matters for the bounds. */
 const MESSAGE_BYTES = 48;

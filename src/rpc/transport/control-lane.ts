@@ -4,8 +4,8 @@
  * said about leaders is kept until it was sent. Pure bookkeeping.
  */
 import type { GroupId } from '../../common/ids.js';
-import type { NodeBeat, PeerMessage } from '../../raftstore/replica/ports.js';
 import type { ControlFrame } from '../codec/peer-codec.js';
+import type { NodeBeat, PeerMessage } from './transport.js';
 
 export class ControlLane {
   private readonly maxMessages: number;

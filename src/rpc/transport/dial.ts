@@ -5,7 +5,6 @@
  */
 import type { Client, ClientReadableStream } from '@grpc/grpc-js';
 import type { Clock, Timer } from '../../common/clock.js';
-import type { PeerProcess } from '../../raftstore/replica/ports.js';
 import { type CallFrame, decodeCalls } from '../codec/call-codec.js';
 import {
   type AppendFrame,
@@ -21,6 +20,7 @@ import { WireError } from '../codec/wire-error.js';
 import { createPeerClient, openStream, STREAM_NAMES, type StreamName } from './channel.js';
 import type { TransportLimits } from './limits.js';
 import { type Assembler, createAssembler } from './pieces.js';
+import type { PeerProcess } from './transport.js';
 
 export interface DialEvents {
   /** A welcome came; the answer says why its sender is not talked to, null: go on. */

@@ -14,13 +14,6 @@ import { assert } from '../../common/assert.js';
 import type { NodeId } from '../../common/ids.js';
 import type { Listener } from '../../common/listener.js';
 import { StrangerLog } from '../../common/logging/stranger-log.js';
-import type {
-  NodeBeat,
-  PeerMessage,
-  PeerProcess,
-  SnapshotHeader,
-  Transport,
-} from '../../raftstore/replica/ports.js';
 import { decodeHello, encodeWelcome, type HelloFrame } from '../codec/peer-codec.js';
 import type { SnapshotTotals } from '../codec/snapshot-codec.js';
 import { WireError } from '../codec/wire-error.js';
@@ -34,6 +27,7 @@ import { Peer, type PeerHost } from './peer.js';
 import { SnapshotFetch } from './snapshot-fetch.js';
 import { SnapshotOffers } from './snapshot-offers.js';
 import type { SnapshotCall } from './snapshot-pump.js';
+import type { NodeBeat, PeerMessage, PeerProcess, SnapshotHeader, Transport } from './transport.js';
 import type { GrpcTransportOptions, RefusalReason } from './types.js';
 
 export interface GrpcTransport extends Transport {

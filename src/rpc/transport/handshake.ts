@@ -1,7 +1,7 @@
 /** Judges a hello: pure rules that hold on both sides of a stream, before the integrator's own. */
 import type { NodeId } from '../../common/ids.js';
-import type { PeerProcess } from '../../raftstore/replica/ports.js';
 import type { HelloFrame } from '../codec/peer-codec.js';
+import type { PeerProcess } from './transport.js';
 import type { Identity, PeerHello, RefusalReason } from './types.js';
 
 export interface Judge {

@@ -5,10 +5,10 @@
  */
 import type { Clock } from '../../common/clock.js';
 import type { NodeId } from '../../common/ids.js';
-import type { PeerMessage, Transport, TransportHandler } from '../../raftstore/replica/ports.js';
 import type { CallDone } from './call-lane.js';
 import type { TransportLimits } from './limits.js';
 import { MemoryNode } from './memory-node.js';
+import type { PeerMessage, Transport, TransportHandler } from './transport.js';
 
 export interface MemoryNodeOptions {
   readonly self: NodeId;

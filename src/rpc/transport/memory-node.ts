@@ -1,7 +1,6 @@
 /** One node of a memory network: the transport port over the lanes every transport has. */
 import type { Clock } from '../../common/clock.js';
 import type { NodeId } from '../../common/ids.js';
-import type { NodeBeat, PeerMessage, SnapshotHeader } from '../../raftstore/replica/ports.js';
 import { type CallFrame, decodeCalls, encodeCalls } from '../codec/call-codec.js';
 import {
   type AppendFrame,
@@ -18,6 +17,7 @@ import { CallError, SnapshotError } from './errors.js';
 import { checkTransportLimits } from './limits.js';
 import type { MemoryNetwork, MemoryNodeOptions, MemoryTransport } from './memory-network.js';
 import { PeerLanes } from './peer-lanes.js';
+import type { NodeBeat, PeerMessage, SnapshotHeader } from './transport.js';
 
 /** One connection of two nodes; each connection is another object. */
 export interface MemoryLink {

@@ -4,7 +4,6 @@
  */
 import type { Clock, Timer } from '../../common/clock.js';
 import { monoMs, type NodeId } from '../../common/ids.js';
-import type { NodeBeat, PeerMessage, TransportHandler } from '../../raftstore/replica/ports.js';
 import type { CallFrame } from '../codec/call-codec.js';
 import type { AppendFrame, ControlFrame } from '../codec/peer-codec.js';
 import { AppendLane } from './append-lane.js';
@@ -13,6 +12,7 @@ import type { StreamName } from './channel.js';
 import { ControlLane } from './control-lane.js';
 import { CallError } from './errors.js';
 import type { TransportLimits } from './limits.js';
+import type { NodeBeat, PeerMessage, TransportHandler } from './transport.js';
 
 /** The way out: takes envelopes while it is `open`, and says `onDrain` when it is again. */
 export interface WayOut {

@@ -7,7 +7,6 @@
  *   down ──(its three streams here, ours there, one process)──▶ up ──(one ends, a new boot)──▶ down
  */
 import type { NodeId } from '../../common/ids.js';
-import type { PeerProcess } from '../../raftstore/replica/ports.js';
 import { encodeWelcome, type HelloFrame } from '../codec/peer-codec.js';
 import type { StreamName } from './channel.js';
 import type { Dial } from './dial.js';
@@ -15,6 +14,7 @@ import { Dialer } from './dialer.js';
 import { Outgoing } from './outgoing.js';
 import type { OutCall } from './outlet.js';
 import { PeerLanes } from './peer-lanes.js';
+import type { PeerProcess } from './transport.js';
 import type { GrpcTransportOptions, RefusalReason } from './types.js';
 
 /** What a peer needs of the transport it belongs to. */

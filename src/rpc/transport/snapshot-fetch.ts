@@ -8,7 +8,6 @@ import { unreachable } from '../../common/assert.js';
 import { crc32 } from '../../common/checksum.js';
 import type { Timer } from '../../common/clock.js';
 import type { NodeId } from '../../common/ids.js';
-import type { SnapshotSink } from '../../raftstore/replica/ports.js';
 import type { HelloFrame } from '../codec/peer-codec.js';
 import {
   decodeSnapshotDown,
@@ -20,6 +19,7 @@ import {
 import { WireError } from '../codec/wire-error.js';
 import { createPeerClient, openSnapshotStream } from './channel.js';
 import { type Assembler, createAssembler } from './pieces.js';
+import type { SnapshotSink } from './transport.js';
 import type { GrpcTransportOptions } from './types.js';
 
 export interface FetchOrder {

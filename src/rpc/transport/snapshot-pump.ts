@@ -5,7 +5,6 @@ import { asBuffer } from '../../common/bytes.js';
 import { crc32 } from '../../common/checksum.js';
 import type { Clock, Timer } from '../../common/clock.js';
 import type { RateLimiter } from '../../common/rate-limiter.js';
-import type { SnapshotHeader } from '../../raftstore/replica/ports.js';
 import {
   encodeSnapshotDown,
   type SnapshotTotals,
@@ -14,6 +13,7 @@ import {
 import { SnapshotError } from './errors.js';
 import type { TransportLimits } from './limits.js';
 import { cut } from './pieces.js';
+import type { SnapshotHeader } from './transport.js';
 
 export type SnapshotCall = ServerDuplexStream<Buffer, Buffer>;
 

@@ -2,8 +2,8 @@
 import type { Clock } from '../../common/clock.js';
 import type { NodeId } from '../../common/ids.js';
 import type { Prng } from '../../common/prng.js';
-import type { TransportHandler } from '../../raftstore/replica/ports.js';
 import type { TransportLimits } from './limits.js';
+import type { TransportHandler } from './transport.js';
 
 /** This node, as peers shall know it. */
 export interface Identity {

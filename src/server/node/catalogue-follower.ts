@@ -8,7 +8,7 @@ import type { MetaState } from '../../cluster/metadata/meta-state.js';
 import { outsidersOf } from '../../cluster/metadata/places.js';
 import { type NodeId, nodeId } from '../../common/ids.js';
 import type { Host } from '../../raftstore/host.js';
-import type { Transport } from '../../raftstore/replica/ports.js';
+import type { Transport } from '../../rpc/transport/transport.js';
 import type { Assembly } from './assembly.js';
 import { PeerAddresses } from './peer-addresses.js';
 import { leaveForGood } from './removed.js';

@@ -17,8 +17,8 @@ import {
 } from '../../common/shard/bootstrap.js';
 import { type Descriptor, NO_PACT } from '../../common/shard/descriptor.js';
 import { NO_ADDRESSES } from '../../common/status.js';
-import type { NodeState } from '../../kv/types.js';
-import type { Log, LogRecord } from '../../raftstore/replica/ports.js';
+import type { NodeState } from '../../storage/store/types.js';
+import type { Log, LogRecord } from '../../storage/wal/log.js';
 import { FIRST_VERSION } from './versions.js';
 
 const DESCRIPTOR_FORMAT = 1;

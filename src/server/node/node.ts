@@ -15,7 +15,7 @@ import { adoptRecorded, hardOptions } from '../../config/options.js';
 import { createMachine, type MachineOptions } from '../../kv/machine.js';
 import type { Machine, MetaContext } from '../../kv/types.js';
 import { Host } from '../../raftstore/host.js';
-import type { Transport } from '../../raftstore/replica/ports.js';
+import type { Transport } from '../../rpc/transport/transport.js';
 import { createGate } from '../gate.js';
 import type { RespDoor } from '../resp/types.js';
 import { createAdmin } from './admin.js';

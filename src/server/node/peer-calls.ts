@@ -19,7 +19,6 @@ import {
 } from '../../common/ids.js';
 import { MAX_FORWARDED_REPLY_BYTES } from '../../common/limits.js';
 import { ITEM_BYTES, replyBytes } from '../../common/reply-size.js';
-import type { AnswerCall, Transport } from '../../raftstore/replica/ports.js';
 import type { AppliedGroup, DigestReport, HostPeers, ReplicaName } from '../../raftstore/types.js';
 import { UnknownEntry } from '../../rpc/codec/entry/unknown.js';
 import {
@@ -28,6 +27,7 @@ import {
   encodeAnswer,
   encodeForward,
 } from '../../rpc/codec/forward-codec.js';
+import type { AnswerCall, Transport } from '../../rpc/transport/transport.js';
 
 export const METHOD = {
   forward: 1,
@@ -39,7 +39,7 @@ export const METHOD = {
   transfer: 7,
   gone: 8,
   askGone: 9,
-  catalogue: 10,
+  metadata: 10,
   askApplied: 11,
 } as const;
 

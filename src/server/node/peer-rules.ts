@@ -11,7 +11,7 @@
 import { nodeOf } from '../../cluster/metadata/cluster-metadata.js';
 import type { MetaState } from '../../cluster/metadata/meta-state.js';
 import type { LogIndex, NodeId } from '../../common/ids.js';
-import type { PeerProcess } from '../../raftstore/replica/ports.js';
+import type { PeerProcess } from '../../rpc/transport/transport.js';
 import type { PeerHello, RefusalReason } from '../../rpc/transport/types.js';
 import type { DataDir } from './identity.js';
 import type { PeerBoot } from './identity-file.js';

@@ -3,8 +3,9 @@
  * per bucket the keys, bytes and digest they come to. The scrub and both ends of a snapshot compare
  * that with what apply has counted.
  */
+
+import { DIGEST_MODULUS, digestMinus, digestPlus } from '../../common/integers.js';
 import type { BucketRange } from '../../common/shard/descriptor.js';
-import { DIGEST_MODULUS, digestMinus, digestPlus } from '../../kv/integers.js';
 import { Counts } from './counts.js';
 import { nameStart } from './element-codec.js';
 import {

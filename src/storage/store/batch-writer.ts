@@ -5,7 +5,7 @@
  * missing at the next start. A failed write is final: nothing after it is written.
  */
 import { assert } from '../../common/assert.js';
-import { getUint56, putUint56 } from '../../kv/integers.js';
+import { getUint56, putUint56 } from '../../common/integers.js';
 import type { OrderedStore, StoreBatch } from '../engine/ordered-store.js';
 import { NODE_ROWS, nodeKey } from './keys.js';
 import { decodeRow, encodeRow } from './row-codec.js';

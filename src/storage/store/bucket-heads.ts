@@ -4,13 +4,13 @@
  */
 import { asBuffer, type ByteKey } from '../../common/bytes.js';
 import type { SpaceId } from '../../common/ids.js';
-import type { Header, ScanRange } from '../../kv/types.js';
 import type { StoreIterator } from '../engine/ordered-store.js';
 import { corrupt } from './context.js';
 import { countIndex } from './counts.js';
 import { HEAD_KEY_BYTES, headKey, TABLE_CODES, tableStart } from './keys.js';
 import { decodeHead, headValue } from './row-codec.js';
 import type { ShardRows } from './shard-rows.js';
+import type { Header, ScanRange } from './types.js';
 
 export interface StoredHead {
   readonly key: ByteKey;

@@ -5,8 +5,8 @@
  * a row.
  */
 import { crc32 } from '../../common/checksum.js';
+import { getUint32, putUint32 } from '../../common/integers.js';
 import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../common/limits.js';
-import { getUint32, putUint32 } from '../../kv/integers.js';
 
 export const CHUNK_BYTES = 1024 * 1024;
 export const CHUNK_VERSION = 1;

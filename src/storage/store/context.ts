@@ -3,13 +3,13 @@ import type { Clock } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { GroupId, SpaceId } from '../../common/ids.js';
 import type { Descriptor, Piece } from '../../common/shard/descriptor.js';
-import type { NodeStateHooks } from '../../kv/types.js';
 import type { OrderedStore } from '../engine/ordered-store.js';
 import type { HeaderTable } from './header-table.js';
 import type { ReadBudget } from './read-budget.js';
 import type { ScanSlots } from './scan-slots.js';
 import type { ShardRows } from './shard-rows.js';
 import type { StoredKeys } from './stored-keys.js';
+import type { NodeStateHooks } from './types.js';
 
 /** What memory has to write, over all shards. */
 export interface Overlay {

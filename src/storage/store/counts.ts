@@ -3,16 +3,17 @@
  * and written as one packed row beside the descriptor, so that they are those of the rows in the
  * same batch. The scrub and both ends of a snapshot count again and compare.
  */
-import { PROBE_DATABASE } from '../../common/limits.js';
-import { type BucketRange, contains } from '../../common/shard/descriptor.js';
-import { BUCKETS } from '../../common/shard/slot.js';
+
 import {
   DIGEST_MODULUS,
   digestMinus,
   digestPlus,
   getUint56,
   putUint56,
-} from '../../kv/integers.js';
+} from '../../common/integers.js';
+import { PROBE_DATABASE } from '../../common/limits.js';
+import { type BucketRange, contains } from '../../common/shard/descriptor.js';
+import { BUCKETS } from '../../common/shard/slot.js';
 
 export interface Count {
   keys: number;

@@ -4,12 +4,12 @@
  */
 import { asBuffer } from '../../common/bytes.js';
 import type { EpochMs } from '../../common/ids.js';
-import type { Place } from '../../kv/types.js';
 import type { StoreIterator } from '../engine/ordered-store.js';
 import { corrupt } from './context.js';
 import { deadlineKey, decodeDeadlineKey, TABLE_CODES, tableStart } from './keys.js';
 import { decodeRow, dueOf } from './row-codec.js';
 import type { ShardRows } from './shard-rows.js';
+import type { Place } from './types.js';
 
 export interface DueKey {
   readonly place: Place;

@@ -5,7 +5,6 @@
  * due.
  */
 import type { EpochMs } from '../../common/ids.js';
-import type { Place } from '../../kv/types.js';
 import type { StoreIterator, StoreSnapshot } from '../engine/ordered-store.js';
 import { checkedDeadline, DeadlineStream, type DueKey } from './deadline-stream.js';
 import { Heap } from './heap.js';
@@ -15,6 +14,7 @@ import type { HeadRow } from './rows.js';
 import { RunReader } from './run-reader.js';
 import { bucketsOf, iterateShard } from './shard-iterator.js';
 import type { ShardRows } from './shard-rows.js';
+import type { Place } from './types.js';
 
 /** Rows that are read of a bucket first, of `count` that come from all of them. */
 const firstPage = (count: number, buckets: number): number =>

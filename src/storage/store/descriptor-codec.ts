@@ -6,6 +6,7 @@
 
 import { RkvError } from '../../common/errors.js';
 import type { NodeId, ReplicaId, SpaceId } from '../../common/ids.js';
+import { getUint32, getUint56, putUint32, putUint56 } from '../../common/integers.js';
 import type {
   BucketRange,
   Descriptor,
@@ -15,7 +16,6 @@ import type {
   Piece,
   ReplicaState,
 } from '../../common/shard/descriptor.js';
-import { getUint32, getUint56, putUint32, putUint56 } from '../../kv/integers.js';
 
 export const DESCRIPTOR_VERSION = 1;
 

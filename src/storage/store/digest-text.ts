@@ -1,7 +1,7 @@
 /** What replicas tell each other to find out whether they hold the same. */
 import { crc32 } from '../../common/checksum.js';
+import { putUint56, UINT56_BYTES } from '../../common/integers.js';
 import type { Descriptor } from '../../common/shard/descriptor.js';
-import { putUint56, UINT56_BYTES } from '../../kv/integers.js';
 import { pactNumbers } from './descriptor-codec.js';
 
 /**

@@ -7,8 +7,8 @@
 import type { ByteKey } from '../../common/bytes.js';
 import { crc32 } from '../../common/checksum.js';
 import type { SpaceId } from '../../common/ids.js';
-import type { Home } from '../../kv/facts.js';
-import { putUint56, UINT56_BYTES } from '../../kv/integers.js';
+import { putUint56, UINT56_BYTES } from '../../common/integers.js';
+import type { Home } from './collection-stats.js';
 import { PREFIX_BYTES, putPrefix, SPACE_BYTES, TABLE_CODES } from './keys.js';
 import { CRC_BYTES, checkedCrc, fillRow, ROW_VERSION, rowLength } from './row-codec.js';
 

@@ -4,14 +4,14 @@
  */
 import type { ByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
-import type { Want } from '../../kv/types.js';
-import { fitsWhole } from '../../kv/whole.js';
 import { elementCrc, elementKey } from './element-codec.js';
 import { readElements } from './element-pages.js';
 import { type CollectionRows, ElementRow } from './element-rows.js';
 import type { Room } from './loader.js';
 import type { ShardRows } from './shard-rows.js';
 import { bytesOf, Slices } from './slices.js';
+import type { Want } from './types.js';
+import { fitsWhole } from './whole.js';
 
 /**
  * Who deletes or overwrites an element needs no more of it: of those that have no room this much

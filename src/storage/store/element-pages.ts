@@ -7,7 +7,6 @@ import { assert } from '../../common/assert.js';
 import { asBuffer, type ByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import type { EpochMs, MonoMs } from '../../common/ids.js';
-import type { ElementPage, ElementRange, Place } from '../../kv/types.js';
 import type { StoreIterator } from '../engine/ordered-store.js';
 import { corrupt } from './context.js';
 import {
@@ -20,6 +19,7 @@ import {
 import type { CollectionRows, ElementRow } from './element-rows.js';
 import { Heap } from './heap.js';
 import type { ShardRows } from './shard-rows.js';
+import type { ElementPage, ElementRange, Place } from './types.js';
 
 const PAGE = 512;
 const READ_AHEAD_BYTES = 64 * 1024;

@@ -4,7 +4,7 @@
  * the head finds them, and a collection whose head goes is forgotten as a whole.
  */
 import type { ByteKey } from '../../common/bytes.js';
-import type { Facts, Home } from '../../kv/facts.js';
+import type { Facts, Home } from './collection-stats.js';
 
 export class ElementRow {
   readonly collection: CollectionRows;

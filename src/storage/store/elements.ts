@@ -8,10 +8,9 @@
  */
 import { assert, must } from '../../common/assert.js';
 import { asBuffer, type ByteKey, EMPTY_BYTES } from '../../common/bytes.js';
-import type { Facts } from '../../kv/facts.js';
-import { digestMinus, digestPlus } from '../../kv/integers.js';
-import type { ElementPage, Known, NewHead, Place } from '../../kv/types.js';
+import { digestMinus, digestPlus } from '../../common/integers.js';
 import type { StoreBatch } from '../engine/ordered-store.js';
+import type { Facts } from './collection-stats.js';
 import { corrupt } from './context.js';
 import {
   decodeElement,
@@ -27,6 +26,7 @@ import type { Grave } from './graves.js';
 import { crcOfStored } from './row-codec.js';
 import type { HeadRow } from './rows.js';
 import type { ShardRows } from './shard-rows.js';
+import type { ElementPage, Known, NewHead, Place } from './types.js';
 
 const ROW_BYTES = 200;
 

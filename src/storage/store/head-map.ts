@@ -1,8 +1,8 @@
 /** Heads of one replica that are in memory, by database; a key's bucket follows from the key. */
 import type { ByteKey } from '../../common/bytes.js';
 import { PROBE_DATABASE } from '../../common/limits.js';
-import type { Place } from '../../kv/types.js';
 import type { HeadRow } from './rows.js';
+import type { Place } from './types.js';
 
 export class HeadMap {
   private readonly maps: (Map<ByteKey, HeadRow> | undefined)[] = [];

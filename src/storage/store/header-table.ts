@@ -13,7 +13,7 @@
  * returns. The salt of a shard's rows is theirs alone; with a new one all its entries are gone.
  */
 import type { EpochMs, Revision } from '../../common/ids.js';
-import type { Header, Place } from '../../kv/types.js';
+import type { Header, Place } from './types.js';
 
 const SLOT_WORDS = 14;
 export const SLOT_BYTES = 4 * SLOT_WORDS;

@@ -7,9 +7,8 @@
 import { endOfTurn } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { GroupId, ReplicaId, SpaceId } from '../../common/ids.js';
+import { putUint32 } from '../../common/integers.js';
 import { type BucketRange, contains, type Descriptor } from '../../common/shard/descriptor.js';
-import { putUint32 } from '../../kv/integers.js';
-import type { IncomingSnapshot } from '../../kv/snapshots.js';
 import { Auditor } from './auditor.js';
 import type { BatchWriter } from './batch-writer.js';
 import { ChunkReader, type ChunkRow } from './chunk-codec.js';
@@ -19,6 +18,7 @@ import { decodeDescriptor } from './descriptor-codec.js';
 import { putNodeRow } from './flusher.js';
 import { bucketOfKey, NODE_ROWS, nodeKey, SPACE_BYTES } from './keys.js';
 import { decodeRow } from './row-codec.js';
+import type { IncomingSnapshot } from './snapshot-types.js';
 
 const ROWS_PER_LOOK = 32;
 const SLICE_MS = 1;

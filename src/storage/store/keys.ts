@@ -4,9 +4,9 @@
  */
 import type { ByteKey } from '../../common/bytes.js';
 import type { SpaceId } from '../../common/ids.js';
+import { getUint32, getUint64, putUint32, putUint64 } from '../../common/integers.js';
 import { BUCKETS } from '../../common/shard/slot.js';
-import { getUint32, getUint64, putUint32, putUint64 } from '../../kv/integers.js';
-import type { Table } from '../../kv/types.js';
+import type { Table } from './types.js';
 
 /** Tables are named by their letter's code, so a dump of keys can be read. */
 export const TABLE_CODES = {

@@ -6,7 +6,6 @@
 import { asBuffer } from '../../common/bytes.js';
 import { endOfTurn } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
-import type { Head, Header, Place, Want } from '../../kv/types.js';
 import { corrupt } from './context.js';
 import { ElementLoader, wantsElements } from './element-loader.js';
 import { headKey } from './keys.js';
@@ -14,6 +13,7 @@ import { decodeHead, headOf, headValue } from './row-codec.js';
 import { HeadRow } from './rows.js';
 import type { ShardRows } from './shard-rows.js';
 import { bytesOf, Slices } from './slices.js';
+import type { Head, Header, Place, Want } from './types.js';
 
 /** They read nothing, but a command may have hundreds of thousands. */
 const NEW_KEYS_AT_ONCE = 1000;

@@ -18,8 +18,6 @@ import {
   ZERO_TERM,
 } from '../../common/ids.js';
 import type { Descriptor, Piece } from '../../common/shard/descriptor.js';
-import type { IncomingSnapshot, OutgoingSnapshot } from '../../kv/snapshots.js';
-import type { NodeState, NodeStateHooks, ShardState } from '../../kv/types.js';
 import type { OrderedStore } from '../engine/ordered-store.js';
 import { BatchWriter, type SpaceCounter } from './batch-writer.js';
 import { Births } from './births.js';
@@ -42,8 +40,10 @@ import { deleteDropped, deleteReplica, Replicas } from './replicas.js';
 import { ScanSlots } from './scan-slots.js';
 import { type ScrubOptions, type ScrubResult, scrubReplica } from './scrub.js';
 import { ShardRows } from './shard-rows.js';
+import type { IncomingSnapshot, OutgoingSnapshot } from './snapshot-types.js';
 import { memoryStats, type StoreStats } from './stats.js';
 import { rememberedKeys } from './stored-keys.js';
+import type { NodeState, NodeStateHooks, ShardState } from './types.js';
 import { watchedHooks } from './watched-hooks.js';
 import { Wipes } from './wipes.js';
 

@@ -5,8 +5,8 @@
  */
 import { asBuffer } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
+import { getUint56 } from '../../common/integers.js';
 import type { Descriptor } from '../../common/shard/descriptor.js';
-import { getUint56 } from '../../kv/integers.js';
 import type { OrderedStore } from '../engine/ordered-store.js';
 import { type BatchNumbers, readNumbers } from './batch-writer.js';
 import { type Counts, decodeCounts } from './counts.js';

@@ -9,7 +9,6 @@ import { endOfTurn } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { GroupId } from '../../common/ids.js';
 import type { Descriptor, Piece } from '../../common/shard/descriptor.js';
-import type { OutgoingSnapshot } from '../../kv/snapshots.js';
 import type { StoreSnapshot } from '../engine/ordered-store.js';
 import { Auditor } from './auditor.js';
 import { ChunkWriter } from './chunk-codec.js';
@@ -18,6 +17,7 @@ import { type Counts, decodeCounts } from './counts.js';
 import { decodeDescriptor } from './descriptor-codec.js';
 import { bucketStart, NODE_ROWS, nodeKey, SPACE_BYTES } from './keys.js';
 import { decodeRow } from './row-codec.js';
+import type { OutgoingSnapshot } from './snapshot-types.js';
 
 const PAGE = 1000;
 const READ_AHEAD_BYTES = 512 * 1024;

@@ -6,7 +6,6 @@
 import { assert } from '../../common/assert.js';
 import type { ByteKey } from '../../common/bytes.js';
 import type { SpaceId } from '../../common/ids.js';
-import type { Table } from '../../kv/types.js';
 import type { StoreBatch } from '../engine/ordered-store.js';
 import type { Overlay } from './context.js';
 import type { Counts } from './counts.js';
@@ -14,6 +13,7 @@ import { putRowKey, rowKey, rowKeyLength, TABLE_CODES } from './keys.js';
 import { crcOfStored, encodeRow, fillRow, rowLength } from './row-codec.js';
 import { CANCELLED, PlainRow } from './rows.js';
 import type { TableRow } from './table-stream.js';
+import type { Table } from './types.js';
 
 const ROW_BYTES = 120;
 

@@ -10,7 +10,6 @@ import { assert } from '../../common/assert.js';
 import { asBuffer } from '../../common/bytes.js';
 import { crc32 } from '../../common/checksum.js';
 import type { EpochMs, Revision, SpaceId } from '../../common/ids.js';
-import type { Facts, Home } from '../../kv/facts.js';
 import {
   DIGEST_MODULUS,
   digestPlus,
@@ -19,9 +18,10 @@ import {
   putUint32,
   putUint56,
   UINT56_BYTES,
-} from '../../kv/integers.js';
-import type { Head, Header, NewHead, Place } from '../../kv/types.js';
+} from '../../common/integers.js';
+import type { Facts, Home } from './collection-stats.js';
 import { HEAD_KEY_BYTES, putHeadKey, SPACE_BYTES } from './keys.js';
+import type { Head, Header, NewHead, Place } from './types.js';
 
 export const ROW_VERSION = 1;
 /** Of the head of a collection whose elements lie under another key's name: see `Facts.home`. */

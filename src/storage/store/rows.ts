@@ -9,9 +9,9 @@
  */
 import type { ByteKey } from '../../common/bytes.js';
 import type { EpochMs } from '../../common/ids.js';
-import type { Head, Header, Place, Table } from '../../kv/types.js';
 import type { CollectionRows } from './element-rows.js';
 import { dueOf, headKeyLength, headOf, headValue } from './row-codec.js';
+import type { Head, Header, Place, Table } from './types.js';
 
 export class HeadRow implements Place {
   readonly bucket: number;

@@ -7,7 +7,6 @@
 import { asBuffer, type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import { contains } from '../../common/shard/descriptor.js';
-import type { Header, ScanPage, ScanRange } from '../../kv/types.js';
 import type { StoreIterator, StoreSnapshot } from '../engine/ordered-store.js';
 import { BucketHeads, type StoredHead } from './bucket-heads.js';
 import { corrupt } from './context.js';
@@ -18,6 +17,7 @@ import { decodeHead, headKeyLength, headValue } from './row-codec.js';
 import type { HeadRow } from './rows.js';
 import { bucketsOf, iterateShard } from './shard-iterator.js';
 import type { ShardRows } from './shard-rows.js';
+import type { Header, ScanPage, ScanRange } from './types.js';
 
 const MIN_PAGE = 2;
 const MAX_PAGE = 1000;

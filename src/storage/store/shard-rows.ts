@@ -8,20 +8,6 @@ import type { ByteKey } from '../../common/bytes.js';
 import type { EpochMs, GroupId, Revision, SpaceId } from '../../common/ids.js';
 import { META_GROUP } from '../../common/ids.js';
 import { type BucketRange, contains, type Descriptor } from '../../common/shard/descriptor.js';
-import type {
-  DueRow,
-  ElementPage,
-  ElementRange,
-  Head,
-  Header,
-  NewHead,
-  Place,
-  ScanPage,
-  ScanRange,
-  ShardState,
-  Table,
-  Want,
-} from '../../kv/types.js';
 import type { StoreContext } from './context.js';
 import type { Counts } from './counts.js';
 import { Deadlines } from './deadlines.js';
@@ -39,6 +25,20 @@ import { assertHead, bytesOf, digestOf, dueOf, encodeHead } from './row-codec.js
 import { HeadRow } from './rows.js';
 import { scanShard } from './scan.js';
 import { streamTable, type TableRow } from './table-stream.js';
+import type {
+  DueRow,
+  ElementPage,
+  ElementRange,
+  Head,
+  Header,
+  NewHead,
+  Place,
+  ScanPage,
+  ScanRange,
+  ShardState,
+  Table,
+  Want,
+} from './types.js';
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 

@@ -2,10 +2,11 @@
  * What a key takes in the store of one replica: keys and values of its rows as docs/formats.md has
  * them, before LevelDB shares beginnings of keys and compresses. For MEMORY USAGE.
  */
-import type { Header, Place } from '../../kv/types.js';
+
 import { generationName } from './element-codec.js';
 import { deadlineKeyLength, PREFIX_BYTES } from './keys.js';
 import { CRC_BYTES, dueOf, HEADER_BYTES, headKeyLength, rowLength } from './row-codec.js';
+import type { Header, Place } from './types.js';
 
 const EMPTY_ROW_BYTES = rowLength(0);
 

@@ -3,13 +3,13 @@
  * for, bucket by bucket in key order.
  */
 import type { ByteKey } from '../../common/bytes.js';
-import type { Table } from '../../kv/types.js';
 import { corrupt } from './context.js';
 import { PREFIX_BYTES, TABLE_CODES, tableStart } from './keys.js';
 import { decodeRow } from './row-codec.js';
 import { RunReader } from './run-reader.js';
 import { bucketsOf, iterateShard } from './shard-iterator.js';
 import type { ShardRows } from './shard-rows.js';
+import type { Table } from './types.js';
 
 export interface TableRow {
   readonly bucket: number;

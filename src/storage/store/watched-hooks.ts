@@ -3,7 +3,7 @@
  * and the groups with a wrong row are remembered, for those found before anybody listened.
  */
 import type { GroupId } from '../../common/ids.js';
-import type { NodeStateHooks } from '../../kv/types.js';
+import type { NodeStateHooks } from './types.js';
 
 export function watchedHooks(hooks: NodeStateHooks, corrupt: Map<GroupId, string>): NodeStateHooks {
   let told = false;

@@ -3,9 +3,9 @@
  * make a new segment and write the tail into it again; from there on it is a RunningLog.
  */
 import path from 'node:path';
-import type { Log } from '../../raftstore/replica/ports.js';
 import { LogFailure, systemCodeOf } from './errors.js';
 import { type LogFs, nodeLogFs } from './fs.js';
+import type { Log } from './log.js';
 import type { FileLogOptions } from './options.js';
 import { mustBeWhole, Replayer } from './replay.js';
 import { RunningLog } from './running-log.js';

@@ -6,15 +6,8 @@
 import type { Clock } from '../../common/clock.js';
 import type { GroupId, LogIndex } from '../../common/ids.js';
 import type { LogFloor } from '../../raft/types.js';
-import type {
-  Log,
-  LogEntry,
-  LogRecord,
-  LogStats,
-  RestoredGroup,
-  RestoredLog,
-} from '../../raftstore/replica/ports.js';
 import type { GroupLog } from './group-log.js';
+import type { Log, LogEntry, LogRecord, LogStats, RestoredGroup, RestoredLog } from './log.js';
 import { fromMemory } from './reader.js';
 import { type EntryRef, type MetaRecord, pendingRef } from './refs.js';
 import { Retention } from './retention.js';

@@ -4,9 +4,9 @@
  */
 import { must } from '../../common/assert.js';
 import type { LogIndex } from '../../common/ids.js';
-import type { LogEntry } from '../../raftstore/replica/ports.js';
 import type { FrameCache } from './cache.js';
 import type { GroupLog } from './group-log.js';
+import type { LogEntry } from './log.js';
 import type { EntryRef, FrameRef, SegmentRef } from './refs.js';
 import type { Segments } from './segments.js';
 

@@ -4,7 +4,7 @@
  */
 import type { GroupId, LogIndex, ReplicaId, Term } from '../../common/ids.js';
 import type { EntryKind } from '../../raft/types.js';
-import type { LogRecord } from '../../raftstore/replica/ports.js';
+import type { LogRecord } from './log.js';
 import type { SegmentKey } from './segment.js';
 
 export interface SegmentRef {

@@ -5,20 +5,13 @@
 import type { Timer } from '../../common/clock.js';
 import type { GroupId, LogIndex } from '../../common/ids.js';
 import type { LogFloor } from '../../raft/types.js';
-import type {
-  Log,
-  LogEntry,
-  LogRecord,
-  LogStats,
-  RestoredGroup,
-  RestoredLog,
-} from '../../raftstore/replica/ports.js';
 import { FrameCache } from './cache.js';
 import { Compactor } from './compaction.js';
 import { Descriptors } from './descriptors.js';
 import { isLogError, isOutOfDescriptors, type LogError, LogFailure } from './errors.js';
 import { FRAME_HEADER } from './frame.js';
 import type { LogFs } from './fs.js';
+import type { Log, LogEntry, LogRecord, LogStats, RestoredGroup, RestoredLog } from './log.js';
 import type { FileLogOptions } from './options.js';
 import type { Item } from './queue.js';
 import { fromDisk, fromMemory } from './reader.js';

@@ -6,8 +6,8 @@ import { unreachable } from '../../common/assert.js';
 import type { GroupId, LogIndex, ReplicaId } from '../../common/ids.js';
 import { ZERO_INDEX, ZERO_TERM } from '../../common/ids.js';
 import type { HardState, LogFloor } from '../../raft/types.js';
-import type { RestoredGroup, RestoredLog } from '../../raftstore/replica/ports.js';
 import { GroupLog } from './group-log.js';
+import type { RestoredGroup, RestoredLog } from './log.js';
 import { pickRefs, type Wanted } from './reader.js';
 import type { EntryRef, MetaRef, Owner } from './refs.js';
 

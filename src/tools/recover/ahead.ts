@@ -10,10 +10,10 @@ import { applyMeta } from '../../cluster/metadata/commands.js';
 import { type LogIndex, META_GROUP } from '../../common/ids.js';
 import type { Descriptor } from '../../common/shard/descriptor.js';
 import { applyConfigToDescriptor, membersOf } from '../../common/shard/members.js';
-import type { ShardState } from '../../kv/types.js';
 import { changeMembers } from '../../raft/members/algebra.js';
-import type { Log, LogEntry } from '../../raftstore/replica/ports.js';
 import { decodeConfig, decodeEntry } from '../../rpc/codec/entry/codec.js';
+import type { ShardState } from '../../storage/store/types.js';
+import type { Log, LogEntry } from '../../storage/wal/log.js';
 
 const PAGE_BYTES = 1024 * 1024;
 

@@ -19,9 +19,9 @@ import { planPact } from '../../common/shard/merge.js';
 import { orderSplit, planSplit } from '../../common/shard/split.js';
 import { changeMembers, isJoint } from '../../raft/members/algebra.js';
 import type { ConfigChange, ConfigStep, EntryKind, Members } from '../../raft/types.js';
-import type { LogEntry, LogRecord } from '../../raftstore/replica/ports.js';
 import { encodeEntry } from '../../rpc/codec/entry/codec.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
+import type { LogEntry, LogRecord } from '../../storage/wal/log.js';
 import { type Held, RESERVE } from './assess.js';
 import type { Copy } from './survivor.js';
 

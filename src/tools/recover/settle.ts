@@ -10,7 +10,6 @@ import { RkvError } from '../../common/errors.js';
 import type { GroupId, LogIndex } from '../../common/ids.js';
 import { silentLogger } from '../../common/logging/logger.js';
 import type { Host } from '../../raftstore/host.js';
-import type { Log, RestoredGroup } from '../../raftstore/replica/ports.js';
 import { openGrpcTransport } from '../../rpc/transport/grpc-transport.js';
 import {
   type Environment,
@@ -19,6 +18,7 @@ import {
 } from '../../server/node/environment.js';
 import type { Identity } from '../../server/node/identity.js';
 import { startNode } from '../../server/node/node.js';
+import type { Log, RestoredGroup } from '../../storage/wal/log.js';
 import { optionsOf } from './data-dir.js';
 import { endOf, type Survivor } from './survivor.js';
 
@@ -63,7 +63,7 @@ function alone(witness: Witness, identity: Identity, metadata: ClusterMetadata):
   const { openRedisDoor: _, ...machine } = systemEnvironment;
   const { clusterId, nodeId: node, hard } = identity;
   const { clusterName } = metadata;
-  const member = { clusterId, clusterName, node, hard, catalogue: metadata, former: 0 };
+  const member = { clusterId, clusterName, node, hard, metadata, former: 0 };
   return {
     ...machine,
     witness,

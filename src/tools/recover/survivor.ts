@@ -3,8 +3,8 @@
 import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
 import { logIndex, META_GROUP } from '../../common/ids.js';
 import type { BucketRange, Descriptor } from '../../common/shard/descriptor.js';
-import type { RestoredGroup } from '../../raftstore/replica/ports.js';
 import type { Identity, PeerBoot } from '../../server/node/identity-file.js';
+import type { RestoredGroup } from '../../storage/wal/log.js';
 import { readAhead } from './ahead.js';
 import { metBoots, withStorage } from './data-dir.js';
 
@@ -62,6 +62,6 @@ export function look(dir: string): Promise<Survivor> {
       });
     }
     const boots = await metBoots(dir);
-    return { dir, identity, catalogue: meta?.metadata ?? null, copies, boots };
+    return { dir, identity, metadata: meta?.metadata ?? null, copies, boots };
   });
 }

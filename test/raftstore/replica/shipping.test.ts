@@ -8,9 +8,9 @@ import {
 } from '../../../src/common/ids.js';
 import type { Message, Raft } from '../../../src/raft/types.js';
 import { EntryCache } from '../../../src/raftstore/replica/entry-cache.js';
-import type { LogEntry } from '../../../src/raftstore/replica/ports.js';
 import { Shipping } from '../../../src/raftstore/replica/shipping.js';
 import type { ReplicaHost } from '../../../src/raftstore/replica/types.js';
+import type { LogEntry } from '../../../src/storage/wal/log.js';
 
 const entry = (index: number): LogEntry => ({
   index: index as LogIndex,

@@ -9,13 +9,6 @@ import {
   term,
 } from '../../../src/common/ids.js';
 import { createPrng } from '../../../src/common/prng.js';
-import type {
-  NodeBeat,
-  PeerMessage,
-  SnapshotHeader,
-  SnapshotSink,
-  TransportHandler,
-} from '../../../src/raftstore/replica/ports.js';
 import {
   type GrpcTransport,
   openGrpcTransport,
@@ -24,6 +17,13 @@ import {
   DEFAULT_TRANSPORT_LIMITS,
   type TransportLimits,
 } from '../../../src/rpc/transport/limits.js';
+import type {
+  NodeBeat,
+  PeerMessage,
+  SnapshotHeader,
+  SnapshotSink,
+  TransportHandler,
+} from '../../../src/rpc/transport/transport.js';
 import type { GrpcTransportOptions, TransportLogger } from '../../../src/rpc/transport/types.js';
 
 export type Event =

@@ -5,7 +5,6 @@ import { crc32 } from '../../../src/common/checksum.js';
 import { systemClock } from '../../../src/common/clock.js';
 import { groupId, logIndex, nodeId, replicaId, term } from '../../../src/common/ids.js';
 import { createRateLimiter } from '../../../src/common/rate-limiter.js';
-import type { SnapshotHeader, SnapshotSink } from '../../../src/raftstore/replica/ports.js';
 import type { HelloFrame } from '../../../src/rpc/codec/peer-codec.js';
 import {
   decodeSnapshotUp,
@@ -19,6 +18,7 @@ import {
 } from '../../../src/rpc/transport/channel.js';
 import { DEFAULT_TRANSPORT_LIMITS } from '../../../src/rpc/transport/limits.js';
 import { SnapshotFetch } from '../../../src/rpc/transport/snapshot-fetch.js';
+import type { SnapshotHeader, SnapshotSink } from '../../../src/rpc/transport/transport.js';
 import { logRecorder, openPair, recorder, until } from './harness.js';
 
 const endings: (() => unknown)[] = [];

@@ -6,8 +6,8 @@ import { type EpochMs, epoch, groupId, nodeId } from '../../../src/common/ids.js
 import { MAX_VALUE_BYTES } from '../../../src/common/limits.js';
 import type { Reply } from '../../../src/common/reply.js';
 import { LINEARIZABLE } from '../../../src/common/request.js';
-import type { CallFailure, Transport } from '../../../src/raftstore/replica/ports.js';
 import { decodeAnswer, encodeAnswer, encodeForward } from '../../../src/rpc/codec/forward-codec.js';
+import type { CallFailure, Transport } from '../../../src/rpc/transport/transport.js';
 import {
   METHOD,
   PeerCalls,

@@ -7,7 +7,7 @@
 import { codeOf } from '../../../src/common/commands/catalog.js';
 import type { GroupId, NodeId } from '../../../src/common/ids.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
-import type { LogRecord } from '../../../src/raftstore/replica/ports.js';
+import type { LogRecord } from '../../../src/storage/wal/log.js';
 import type { Cluster } from '../cluster.js';
 import type { CleanUpStep } from '../node/clean-up.js';
 import type { Applied, Watcher } from '../node/observer.js';

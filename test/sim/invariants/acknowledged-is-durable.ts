@@ -6,7 +6,7 @@
 import type { GroupId, NodeId } from '../../../src/common/ids.js';
 import type { Machine } from '../../../src/kv/types.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
-import type { Log } from '../../../src/raftstore/replica/ports.js';
+import type { Log } from '../../../src/storage/wal/log.js';
 import type { Outcome } from '../load/client.js';
 import type { LogMirror } from '../node/log-mirror.js';
 import type { Applied } from '../node/observer.js';

@@ -11,7 +11,7 @@ import {
   type Term,
 } from '../../../src/common/ids.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
-import type { Log, LogRecord } from '../../../src/raftstore/replica/ports.js';
+import type { Log, LogRecord } from '../../../src/storage/wal/log.js';
 import type { Outcome } from '../load/client.js';
 import { LogMirror } from '../node/log-mirror.js';
 import type { Applied } from '../node/observer.js';

@@ -6,7 +6,7 @@
  */
 import { crc32 } from '../../../src/common/checksum.js';
 import type { NodeId } from '../../../src/common/ids.js';
-import type { LogRecord } from '../../../src/raftstore/replica/ports.js';
+import type { LogRecord } from '../../../src/storage/wal/log.js';
 import type { LogMirror } from '../node/log-mirror.js';
 import { type Invariant, mustHold } from './invariant.js';
 

@@ -5,7 +5,7 @@
  */
 import type { GroupId, NodeId } from '../../../src/common/ids.js';
 import type { HardState, TraceEvent } from '../../../src/raft/types.js';
-import type { Log, LogRecord } from '../../../src/raftstore/replica/ports.js';
+import type { Log, LogRecord } from '../../../src/storage/wal/log.js';
 import type { Applied } from '../node/observer.js';
 import { type Invariant, mustHold } from './invariant.js';
 

@@ -2,7 +2,7 @@
  * One connection of two simulated nodes. Envelopes go through the real codecs; the messages inside
  * them may be lost, doubled or delayed on their own, as the wire is told to.
  */
-import type { PeerMessage } from '../../../src/raftstore/replica/ports.js';
+
 import { type CallFrame, decodeCalls, encodeCalls } from '../../../src/rpc/codec/call-codec.js';
 import {
   type AppendFrame,
@@ -13,6 +13,7 @@ import {
   encodeControl,
   type Received,
 } from '../../../src/rpc/codec/peer-codec.js';
+import type { PeerMessage } from '../../../src/rpc/transport/transport.js';
 import type { StreamKind, Wire } from './network.js';
 import type { SimTransport } from './transport.js';
 

@@ -2,9 +2,10 @@
  * A snapshot on its way between simulated nodes: one chunk waits for the one before, each step
  * takes the wire over and the wire back, and a connection that ends takes the stream with it.
  */
-import type { SnapshotHeader, SnapshotSink } from '../../../src/raftstore/replica/ports.js';
+
 import type { SnapshotTotals } from '../../../src/rpc/codec/snapshot-codec.js';
 import { SnapshotError } from '../../../src/rpc/transport/errors.js';
+import type { SnapshotHeader, SnapshotSink } from '../../../src/rpc/transport/transport.js';
 import type { Link } from './link.js';
 import type { SimTransport } from './transport.js';
 

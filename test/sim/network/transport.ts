@@ -4,16 +4,16 @@
  * much of what goes wrong in a cluster goes wrong there.
  */
 import type { NodeId } from '../../../src/common/ids.js';
-import type {
-  NodeBeat,
-  PeerMessage,
-  SnapshotHeader,
-} from '../../../src/raftstore/replica/ports.js';
 import type { SnapshotTotals } from '../../../src/rpc/codec/snapshot-codec.js';
 import { type CallDone, NO_BODY } from '../../../src/rpc/transport/call-lane.js';
 import { CallError, SnapshotError } from '../../../src/rpc/transport/errors.js';
 import type { GrpcTransport } from '../../../src/rpc/transport/grpc-transport.js';
 import { PeerLanes, type WayOut } from '../../../src/rpc/transport/peer-lanes.js';
+import type {
+  NodeBeat,
+  PeerMessage,
+  SnapshotHeader,
+} from '../../../src/rpc/transport/transport.js';
 import type { GrpcTransportOptions, PeerHello } from '../../../src/rpc/transport/types.js';
 import type { Process } from '../world/process.js';
 import { Link } from './link.js';

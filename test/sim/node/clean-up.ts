@@ -3,9 +3,9 @@
  * puts a grave, slices take its elements away, the last one the grave.
  */
 import type { ByteKey } from '../../../src/common/bytes.js';
-import type { ShardState } from '../../../src/kv/types.js';
 import { PREFIX_BYTES, TABLE_CODES } from '../../../src/storage/store/keys.js';
 import { ShardRows } from '../../../src/storage/store/shard-rows.js';
+import type { ShardState } from '../../../src/storage/store/types.js';
 import type { Coverage } from '../coverage.js';
 import type { Change } from '../model-store/rows.js';
 

@@ -5,7 +5,7 @@
 import { crc32 } from '../../../src/common/checksum.js';
 import type { GroupId, NodeId } from '../../../src/common/ids.js';
 import type { HardState } from '../../../src/raft/types.js';
-import type { Log, LogEntry, LogRecord } from '../../../src/raftstore/replica/ports.js';
+import type { Log, LogEntry, LogRecord } from '../../../src/storage/wal/log.js';
 import type { Watcher } from './observer.js';
 
 export interface Held {

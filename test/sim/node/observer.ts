@@ -6,8 +6,8 @@ import { type GroupId, type NodeId, replicaId } from '../../../src/common/ids.js
 import type { AppliedEntry, CommittedEntry, Machine } from '../../../src/kv/types.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
 import type { Host } from '../../../src/raftstore/host.js';
-import type { Log, LogRecord } from '../../../src/raftstore/replica/ports.js';
 import type { Witness } from '../../../src/server/node/environment.js';
+import type { Log, LogRecord } from '../../../src/storage/wal/log.js';
 import type { Coverage } from '../coverage.js';
 import type { Timeline } from '../world/timeline.js';
 import { type CleanUpStep, hasWiped } from './clean-up.js';

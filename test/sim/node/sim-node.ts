@@ -8,14 +8,14 @@ import { type ErrorCode, RkvError, toRkvError } from '../../../src/common/errors
 import { type GroupId, type NodeId, nodeId } from '../../../src/common/ids.js';
 import type { Logger } from '../../../src/common/logging/logger.js';
 import type { Options } from '../../../src/config/options.js';
-import type { ShardState } from '../../../src/kv/types.js';
 import type { Host } from '../../../src/raftstore/host.js';
-import type { RestoredLog } from '../../../src/raftstore/replica/ports.js';
 import type { GrpcDoorOptions } from '../../../src/server/grpc/types.js';
 import type { Environment } from '../../../src/server/node/environment.js';
 import { startNode } from '../../../src/server/node/node.js';
 import type { JoinOptions, RunningNode } from '../../../src/server/node/types.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
+import type { ShardState } from '../../../src/storage/store/types.js';
+import type { RestoredLog } from '../../../src/storage/wal/log.js';
 import type { Coverage } from '../coverage.js';
 import { SimDataDir } from '../disk/data-dir.js';
 import { Disk } from '../disk/disk.js';

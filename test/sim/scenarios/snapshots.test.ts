@@ -1,7 +1,7 @@
 /** Stories of a follower that is too far behind and gets a snapshot. */
 import { describe, expect, it, vi } from 'vitest';
 import { groupId, nodeId } from '../../../src/common/ids.js';
-import type { LogRecord } from '../../../src/raftstore/replica/ports.js';
+import type { LogRecord } from '../../../src/storage/wal/log.js';
 import type { Watcher } from '../node/observer.js';
 import { command } from './caller.js';
 import { BUSY_MACHINE_MS, eachDraw, Stage } from './stage.js';

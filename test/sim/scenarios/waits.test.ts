@@ -6,15 +6,15 @@
 import { expect, it } from 'vitest';
 import type { JobPlan } from '../../../src/cluster/jobs/job.js';
 import { type GroupId, groupId } from '../../../src/common/ids.js';
-import type { Log } from '../../../src/raftstore/replica/ports.js';
 import type { Replica } from '../../../src/raftstore/replica/replica.js';
+import type { Log } from '../../../src/storage/wal/log.js';
 import { askJob } from '../merging.js';
 import { type Attempt, command } from './caller.js';
 import { BUSY_MACHINE_MS, eachDraw, Stage } from './stage.js';
 
 const KEYS = Array.from({ length: 8 }, (_, i) => `key ${i}`);
 const ONE = groupId(1);
-const MOST_MS = 40;
+const MAX_MS = 40;
 /** Milliseconds for each shard that leaves a node: what it has to send, no pauses between. */
 const DRAIN_MS = 600;
 
@@ -49,7 +49,7 @@ async function mustWaitShortly(stage: Stage, plan: JobPlan, isDone: () => boolea
       caller.attempt = stage.begin(command('set', key, 'v'), node);
     }
     await stage.pass(1);
-    expect(longest, `${plan.kind} keeps callers waiting`).toBeLessThan(MOST_MS);
+    expect(longest, `${plan.kind} keeps callers waiting`).toBeLessThan(MAX_MS);
   }
 }
 
@@ -167,7 +167,7 @@ it('a write that comes while the log seals its tail goes as soon as that is done
         const write = stage.begin(command('set', 'k', 'new'), stage.node(1));
         const begun = stage.cluster.timeline.now;
         await stage.until('it is answered', () => write.answer !== null);
-        expect(stage.cluster.timeline.now - begun).toBeLessThan(MOST_MS);
+        expect(stage.cluster.timeline.now - begun).toBeLessThan(MAX_MS);
       }
       await stage.rest();
     });
@@ -186,7 +186,7 @@ it('reads that come while others are confirmed are asked for as soon as those ar
       await stage.pass(2);
     }
     stage.joinAgain(1);
-    await stage.pass(MOST_MS);
+    await stage.pass(MAX_MS);
     for (const { answer } of reads) expect(answer).toMatchObject({ kind: 'item' });
     await stage.rest();
   });

@@ -2,9 +2,9 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { toByteKey } from '../../../src/common/bytes.js';
 import type { EpochMs, Revision, SpaceId } from '../../../src/common/ids.js';
+import { DIGEST_MODULUS, digestMinus, digestPlus } from '../../../src/common/integers.js';
 import type { Descriptor } from '../../../src/common/shard/descriptor.js';
-import type { Facts } from '../../../src/kv/facts.js';
-import { DIGEST_MODULUS, digestMinus, digestPlus } from '../../../src/kv/integers.js';
+import type { Facts } from '../../../src/storage/store/collection-stats.js';
 import { Counts, decodeCounts } from '../../../src/storage/store/counts.js';
 import { decodeDescriptor, encodeDescriptor } from '../../../src/storage/store/descriptor-codec.js';
 import {

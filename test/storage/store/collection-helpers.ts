@@ -2,9 +2,9 @@
 import { fromByteKey } from '../../../src/common/bytes.js';
 import type { EpochMs, Revision } from '../../../src/common/ids.js';
 import { logIndex, revision, term } from '../../../src/common/ids.js';
-import type { ShardState } from '../../../src/kv/types.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
 import { spaceOfKey, tableOfKey } from '../../../src/storage/store/keys.js';
+import type { ShardState } from '../../../src/storage/store/types.js';
 import { placeOf } from './helpers.js';
 
 export const COLLECTION = 2;

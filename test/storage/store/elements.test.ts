@@ -6,10 +6,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { revision } from '../../../src/common/ids.js';
-import type { ShardState } from '../../../src/kv/types.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
 import { TABLE_CODES } from '../../../src/storage/store/keys.js';
+import type { ShardState } from '../../../src/storage/store/types.js';
 import { change, read, rowsOf, until } from './collection-helpers.js';
 import { del, descriptorOf, GROUP, mortal, openShard, openState, placeOf, put } from './helpers.js';
 

@@ -1,9 +1,9 @@
 /** The count of keys with a deadline: kept by every change, the same after crash and snapshot. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import type { ShardState } from '../../../src/kv/types.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import { Counts, decodeCounts } from '../../../src/storage/store/counts.js';
+import type { ShardState } from '../../../src/storage/store/types.js';
 import { applied } from './collection-helpers.js';
 import { del, descriptorOf, GROUP, openState, put } from './helpers.js';
 

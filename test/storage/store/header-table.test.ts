@@ -2,9 +2,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { replicaId } from '../../../src/common/ids.js';
-import type { Header, Place, ShardState } from '../../../src/kv/types.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import { HeaderTable, SLOT_BYTES } from '../../../src/storage/store/header-table.js';
+import type { Header, Place, ShardState } from '../../../src/storage/store/types.js';
 import { del, descriptorOf, GROUP, get, openShard, openState, placeOf, put } from './helpers.js';
 
 const SET_BYTES = 8 * SLOT_BYTES;

@@ -17,10 +17,16 @@ import {
 } from '../../../src/common/ids.js';
 import type { Descriptor } from '../../../src/common/shard/descriptor.js';
 import { bucketOf } from '../../../src/common/shard/slot.js';
-import type { Head, NewHead, NodeStateHooks, Place, ShardState } from '../../../src/kv/types.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
 import { type NodeStateOptions, openNodeState } from '../../../src/storage/store/node-state.js';
+import type {
+  Head,
+  NewHead,
+  NodeStateHooks,
+  Place,
+  ShardState,
+} from '../../../src/storage/store/types.js';
 import { descriptorWith } from '../../support/descriptor.js';
 
 export const GROUP = groupId(1);

@@ -6,10 +6,10 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type GroupId, groupId, type Revision, revision } from '../../../src/common/ids.js';
 import { orderSplit, planSplit } from '../../../src/common/shard/split.js';
-import type { ShardState, Want } from '../../../src/kv/types.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore, StoreIterator } from '../../../src/storage/engine/ordered-store.js';
 import { Freshness } from '../../../src/storage/store/freshness.js';
+import type { ShardState, Want } from '../../../src/storage/store/types.js';
 import { applied, COLLECTION, change } from './collection-helpers.js';
 import { descriptorOf, GROUP, newHead, openState, placeOf, put } from './helpers.js';
 

@@ -5,10 +5,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { logIndex, revision, term } from '../../../src/common/ids.js';
-import type { NodeState, ShardState } from '../../../src/kv/types.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
 import { SLOT_BYTES } from '../../../src/storage/store/header-table.js';
+import type { NodeState, ShardState } from '../../../src/storage/store/types.js';
 import {
   del,
   descriptorOf,

@@ -8,10 +8,10 @@ import type { RkvError } from '../../../src/common/errors.js';
 import { groupId, replicaId } from '../../../src/common/ids.js';
 import { createPrng } from '../../../src/common/prng.js';
 import type { Descriptor } from '../../../src/common/shard/descriptor.js';
-import type { NodeState, ShardState } from '../../../src/kv/types.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
 import { TABLE_CODES } from '../../../src/storage/store/keys.js';
+import type { NodeState, ShardState } from '../../../src/storage/store/types.js';
 import { createModelDisk, type ModelDisk } from '../../sim/model-store/model-disk.js';
 import { change, read, rowsOf, until } from './collection-helpers.js';
 import {

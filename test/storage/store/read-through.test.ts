@@ -1,7 +1,7 @@
 /** A read of one key that memory does not have: straight from the store, and nothing stays. */
 import { describe, expect, it } from 'vitest';
-import type { ShardState } from '../../../src/kv/types.js';
 import { spaceOfKey, TABLE_CODES, tableOfKey } from '../../../src/storage/store/keys.js';
+import type { ShardState } from '../../../src/storage/store/types.js';
 import { damage, del, openShard, placeOf, put } from './helpers.js';
 
 const isHead = (key: Buffer): boolean => spaceOfKey(key) > 0 && tableOfKey(key) === TABLE_CODES.d;

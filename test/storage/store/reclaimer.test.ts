@@ -2,7 +2,6 @@
 import { setImmediate as endOfTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { revision, spaceId } from '../../../src/common/ids.js';
-import type { ShardState } from '../../../src/kv/types.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { StoreRange } from '../../../src/storage/engine/ordered-store.js';
 import { Counts } from '../../../src/storage/store/counts.js';
@@ -11,6 +10,7 @@ import { OpenViews } from '../../../src/storage/store/open-views.js';
 import { wholeSpace } from '../../../src/storage/store/pieces.js';
 import { Reclaimer } from '../../../src/storage/store/reclaimer.js';
 import type { ShardRows } from '../../../src/storage/store/shard-rows.js';
+import type { ShardState } from '../../../src/storage/store/types.js';
 import { del, descriptorOf, GROUP, openShard, put } from './helpers.js';
 
 const MIB = 1024 * 1024;

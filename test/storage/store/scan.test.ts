@@ -1,9 +1,9 @@
 /** Scans against a sorted model, both ways, by pages, while flushes and changes go on. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { ShardState } from '../../../src/kv/types.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
+import type { ShardState } from '../../../src/storage/store/types.js';
 import { del, GROUP, openShard, openState, placeOf, put, scanAll } from './helpers.js';
 
 const key = fc.string({

@@ -3,8 +3,6 @@ import { describe, expect, it } from 'vitest';
 import { crc32 } from '../../../src/common/checksum.js';
 import { replicaId } from '../../../src/common/ids.js';
 import type { Descriptor } from '../../../src/common/shard/descriptor.js';
-import type { OutgoingSnapshot } from '../../../src/kv/snapshots.js';
-import type { NodeState } from '../../../src/kv/types.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
 import {
@@ -14,6 +12,8 @@ import {
   TABLE_CODES,
   tableOfKey,
 } from '../../../src/storage/store/keys.js';
+import type { OutgoingSnapshot } from '../../../src/storage/store/snapshot-types.js';
+import type { NodeState } from '../../../src/storage/store/types.js';
 import {
   damage,
   del,

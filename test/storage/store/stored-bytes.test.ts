@@ -1,8 +1,8 @@
 /** What MEMORY USAGE says is what the rows of the key really come to. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import type { Header } from '../../../src/kv/types.js';
 import { storedBytes } from '../../../src/storage/store/stored-bytes.js';
+import type { Header } from '../../../src/storage/store/types.js';
 import { change } from './collection-helpers.js';
 import { openShard, placeOf, put } from './helpers.js';
 

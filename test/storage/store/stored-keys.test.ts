@@ -2,12 +2,12 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { replicaId, spaceId } from '../../../src/common/ids.js';
-import type { ShardState } from '../../../src/kv/types.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
-import { MOST_CUTS } from '../../../src/storage/store/key-parts.js';
+import { MAX_CUTS } from '../../../src/storage/store/key-parts.js';
 import { headKey, rowKey } from '../../../src/storage/store/keys.js';
 import { StoredKeys } from '../../../src/storage/store/stored-keys.js';
+import type { ShardState } from '../../../src/storage/store/types.js';
 import { del, descriptorOf, GROUP, get, openShard, openState, placeOf, put } from './helpers.js';
 
 const OLD = spaceId(4);
@@ -67,7 +67,7 @@ describe('the filter of stored keys', () => {
         const filter = new StoredKeys(2 ** 16, OWN);
         for (const name of names) filter.add(headKey(OWN, 3, 0, name));
         for (const name of names) {
-          const cuts = [...name.matchAll(/[:/]/g)].slice(0, MOST_CUTS);
+          const cuts = [...name.matchAll(/[:/]/g)].slice(0, MAX_CUTS);
           for (const { index } of cuts) {
             const beginning = headKey(OWN, 3, 0, name.slice(0, index + 1));
             expect(filter.mayHave(beginning)).toBe(true);

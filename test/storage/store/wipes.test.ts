@@ -5,10 +5,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Revision, revision } from '../../../src/common/ids.js';
-import type { ShardState } from '../../../src/kv/types.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import { Counts, decodeCounts } from '../../../src/storage/store/counts.js';
 import { TABLE_CODES, tableOfKey } from '../../../src/storage/store/keys.js';
+import type { ShardState } from '../../../src/storage/store/types.js';
 import { change, read, rowsOf } from './collection-helpers.js';
 import {
   damage,

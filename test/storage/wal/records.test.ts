@@ -1,8 +1,8 @@
 /** Every record comes back from a payload as it went in, whatever its numbers. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import type { LogRecord } from '../../../src/raftstore/replica/ports.js';
 import { ByteReader, ByteWriter, MalformedRecord } from '../../../src/storage/wal/bytes.js';
+import type { LogRecord } from '../../../src/storage/wal/log.js';
 import { FrameQueue, type Item } from '../../../src/storage/wal/queue.js';
 import {
   type Decoded,

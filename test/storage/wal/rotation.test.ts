@@ -3,7 +3,7 @@
  * and of a start. Whatever was acknowledged is there afterwards, in the order it was written.
  */
 import { expect, test } from 'vitest';
-import type { LogRecord } from '../../../src/raftstore/replica/ports.js';
+import type { LogRecord } from '../../../src/storage/wal/log.js';
 import { SPARE_NAME, segmentName } from '../../../src/storage/wal/segment.js';
 import { CrashFs, systemError } from './support/crash-fs.js';
 import {

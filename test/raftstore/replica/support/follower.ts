@@ -13,9 +13,9 @@ import { emptyDescriptor } from '../../../../src/common/shard/empty.js';
 import type { CommittedEntry, Machine } from '../../../../src/kv/types.js';
 import { createRaft } from '../../../../src/raft/core.js';
 import type { Message, MessageOf } from '../../../../src/raft/types.js';
-import type { LogEntry, LogRecord } from '../../../../src/raftstore/replica/ports.js';
 import { Replica } from '../../../../src/raftstore/replica/replica.js';
 import type { ReplicaHost, ReplicaLimits } from '../../../../src/raftstore/replica/types.js';
+import type { LogEntry, LogRecord } from '../../../../src/storage/wal/log.js';
 import { at, CONFIG, id, members, message, restored, term } from '../../../raft/support/build.js';
 
 const GROUP = groupId(1);

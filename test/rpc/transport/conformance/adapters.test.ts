@@ -1,9 +1,9 @@
 import { systemClock } from '../../../../src/common/clock.js';
 import { type NodeId, nodeId } from '../../../../src/common/ids.js';
-import type { Transport } from '../../../../src/raftstore/replica/ports.js';
 import type { GrpcTransport } from '../../../../src/rpc/transport/grpc-transport.js';
 import { DEFAULT_TRANSPORT_LIMITS } from '../../../../src/rpc/transport/limits.js';
 import { MemoryNetwork } from '../../../../src/rpc/transport/memory-network.js';
+import type { Transport } from '../../../../src/rpc/transport/transport.js';
 import { openNode } from '../harness.js';
 import { transportConformance, type World } from './transport.js';
 

@@ -15,7 +15,7 @@ import type {
   SnapshotHeader,
   SnapshotSink,
   Transport,
-} from '../../../../src/raftstore/replica/ports.js';
+} from '../../../../src/rpc/transport/transport.js';
 import {
   append,
   appendReply,

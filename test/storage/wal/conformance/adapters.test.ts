@@ -2,9 +2,9 @@ import fs from 'node:fs/promises';
 import os from 'node:os';
 import path from 'node:path';
 import { systemClock } from '../../../../src/common/clock.js';
-import type { Log } from '../../../../src/raftstore/replica/ports.js';
 import { openFileLog } from '../../../../src/storage/wal/file-log.js';
 import { nodeLogFs } from '../../../../src/storage/wal/fs.js';
+import type { Log } from '../../../../src/storage/wal/log.js';
 import { createMemoryDisk, openMemoryLog } from '../../../../src/storage/wal/memory-log.js';
 import { type LogHarness, logConformance } from './log.js';
 

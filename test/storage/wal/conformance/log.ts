@@ -4,7 +4,7 @@
  * in which only what was acknowledged is sure to be there.
  */
 import { afterEach, expect, test } from 'vitest';
-import type { Log } from '../../../../src/raftstore/replica/ports.js';
+import type { Log } from '../../../../src/storage/wal/log.js';
 import {
   append,
   contents,

@@ -1,9 +1,9 @@
 /** Opening logs on a CrashFs, their clock, and short ways to write records. */
 import { systemClock } from '../../../../src/common/clock.js';
 import type { GroupId, LogIndex, ReplicaId, SpaceId, Term } from '../../../../src/common/ids.js';
-import type { Log, LogEntry, LogRecord } from '../../../../src/raftstore/replica/ports.js';
 import type { LogError } from '../../../../src/storage/wal/errors.js';
 import { openFileLog } from '../../../../src/storage/wal/file-log.js';
+import type { Log, LogEntry, LogRecord } from '../../../../src/storage/wal/log.js';
 import type { FileLogOptions } from '../../../../src/storage/wal/options.js';
 import { type ManualClock, manualClock } from '../../../support/manual-clock.js';
 import type { CrashFs } from './crash-fs.js';

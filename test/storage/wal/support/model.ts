@@ -3,7 +3,7 @@
  * from the beginning into plain maps. No frames, no segments, no compaction.
  */
 
-import type { Log, LogRecord, RestoredLog } from '../../../../src/raftstore/replica/ports.js';
+import type { Log, LogRecord, RestoredLog } from '../../../../src/storage/wal/log.js';
 
 interface ModelGroup {
   readonly replica: number;

@@ -1,6 +1,6 @@
 /** What a collection's head says of its element rows; the store keeps all but `wake`. */
-import type { ByteKey } from '../common/bytes.js';
-import type { EpochMs } from '../common/ids.js';
+import type { ByteKey } from '../../common/bytes.js';
+import type { EpochMs } from '../../common/ids.js';
 
 export interface Facts {
   readonly rows: number;

@@ -1,6 +1,6 @@
 /** A replica as a stream, out of one node's store and into another's. */
-import type { SpaceId } from '../common/ids.js';
-import type { Descriptor } from '../common/shard/descriptor.js';
+import type { SpaceId } from '../../common/ids.js';
+import type { Descriptor } from '../../common/shard/descriptor.js';
 
 export interface SnapshotSummary {
   readonly chunks: number;

@@ -1,6 +1,6 @@
 /** Which collections may be brought into memory as a whole: decided by the replicated head. */
-import { MAX_WHOLE_BYTES } from '../common/limits.js';
-import type { Facts } from './facts.js';
+import { MAX_WHOLE_BYTES } from '../../common/limits.js';
+import type { Facts } from './collection-stats.js';
 
 /** What an element takes beside its bytes, roughly. */
 const ELEMENT_BYTES = 64;
