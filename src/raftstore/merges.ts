@@ -33,7 +33,7 @@ const HELD_MS = 15_000;
 /** After each attempt that was given up. */
 const PAUSE_MS = 1_000;
 /** A replica that is further behind has more to do than a moment's work. */
-const MOST_BEHIND = 1_000;
+const MAX_BEHIND = 1_000;
 const ASK_AGAIN_MS = 300;
 
 interface Stage {
@@ -183,7 +183,7 @@ export class Merges {
     for (const { replica: self, node } of descriptor.members) {
       if (!this.#host.beats.alive(node)) return `node ${node} does not answer`;
       const member = progress.find((one) => one.replica === self);
-      const follows = member?.state === 'replicate' && lastIndex - member.match <= MOST_BEHIND;
+      const follows = member?.state === 'replicate' && lastIndex - member.match <= MAX_BEHIND;
       if (!follows) return `the replica of shard ${group} on node ${node} is behind`;
     }
     return null;

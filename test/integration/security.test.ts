@@ -81,7 +81,7 @@ it('a peer of another cluster, version or number is told why it is refused', asy
     bootCount: 1_000,
     advertise: '',
     link: 1,
-    catalogueAt: 0,
+    metadataAt: 0,
     earlierBoots: [],
   };
   const ask = (change: Partial<typeof hello>) => answerTo(encodeHello({ ...hello, ...change }));

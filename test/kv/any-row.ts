@@ -12,7 +12,7 @@ export interface Words {
 }
 
 const integer: fc.Arbitrary<Arg> = fc.constantFrom<Arg>(0, 1, -1, 7, 40, '9223372036854775807');
-const MOST_GROUPS = 3;
+const MAX_GROUPS = 3;
 
 function positional({ type, words }: Positional, { key, value }: Words): fc.Arbitrary<Arg> {
   switch (type) {
@@ -40,7 +40,7 @@ const group = (positionals: readonly Positional[], words: Words): fc.Arbitrary<A
   fc.tuple(...positionals.map((one) => positional(one, words))) as fc.Arbitrary<Arg[]>;
 
 const groups = (one: fc.Arbitrary<Arg[]>, minLength: number): fc.Arbitrary<Arg[]> =>
-  fc.array(one, { minLength, maxLength: MOST_GROUPS }).map((list) => list.flat());
+  fc.array(one, { minLength, maxLength: MAX_GROUPS }).map((list) => list.flat());
 
 function argsOf(row: CommandRow, words: Words): fc.Arbitrary<readonly Arg[]> {
   const first = group(row.positionals, words);

@@ -8,7 +8,7 @@
  */
 
 import { isOver } from '../jobs/job.js';
-import { MOST_TRIES } from '../jobs/merges.js';
+import { MAX_TRIES } from '../jobs/merges.js';
 import type { ShardRecord } from '../metadata/cluster-metadata.js';
 import { isPlaced, placementOf } from '../metadata/places.js';
 import { Ground } from './ground.js';
@@ -64,7 +64,7 @@ export function nextMerge(sight: Sight): Merge | null {
     sight.metadata.jobs.some(
       ({ kind, args, tries }) =>
         kind === 'merge' &&
-        tries >= MOST_TRIES &&
+        tries >= MAX_TRIES &&
         args.target === target.id &&
         args.source === source.id,
     );

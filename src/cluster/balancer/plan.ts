@@ -146,12 +146,12 @@ export function whenDone(sight: Sight, steps: readonly BalanceStep[]): Sight {
 }
 
 /** So many steps are shown at most. */
-const MOST_STEPS = 1_000;
+const MAX_STEPS = 1_000;
 
 /** All that is to be done as things are, step by step: each takes a while to find. */
 export function* planAll(sight: Sight): Generator<BalanceStep> {
   let now = sight;
-  for (let i = 0; i < MOST_STEPS; i++) {
+  for (let i = 0; i < MAX_STEPS; i++) {
     const steps = nextSteps(now);
     if (steps.length === 0) return;
     yield* steps;

@@ -19,7 +19,7 @@ import { reportShard } from '../metadata/shards.js';
 import { isOver, type JobRecord } from './job.js';
 
 /** Attempts of one job that may be given up before it is. */
-export const MOST_TRIES = 5;
+export const MAX_TRIES = 5;
 /** Shards that are part of others by now, and still known by name. */
 const REMEMBERED = 256;
 
@@ -159,7 +159,7 @@ function givenUp(metadata: ClusterMetadata, merge: MergeRecord): ClusterMetadata
   const why = merge.why ?? 'given up';
   const error = `${tries} attempts were given up, the last one because ${why}`;
   const next: JobRecord =
-    tries >= MOST_TRIES
+    tries >= MAX_TRIES
       ? { ...job, tries, state: 'failed', step: 'failed', error }
       : { ...job, tries, step: `tries again: ${why}` };
   return withJob(metadata, next);

@@ -48,7 +48,7 @@ export type MetaCommand =
   | { readonly op: 'raise-version'; readonly version: number };
 
 /** Two are the rule: the second finds nothing to do. */
-const MOST_PASSES = 8;
+const MAX_PASSES = 8;
 
 /**
  * What the command does, and what the jobs then can do. `homes`: nodes with a replica of the meta
@@ -63,7 +63,7 @@ export function applyMeta(
   if (result.metadata === metadata) return result;
   // A job that has just ended may leave a shard that can grow now, and nobody may ask again.
   let now = result.metadata;
-  for (let pass = 0; pass < MOST_PASSES; pass++) {
+  for (let pass = 0; pass < MAX_PASSES; pass++) {
     const next = moveOn(now);
     if (next === now) break;
     now = next;

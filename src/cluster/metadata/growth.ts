@@ -15,7 +15,7 @@ import {
 import { factorInForce, isReader, placementOf, successorOf, votingHomes } from './places.js';
 
 /** The others are for people. */
-const MOST_JOBS = OPEN_JOBS / 4;
+const MAX_JOBS = OPEN_JOBS / 4;
 
 /** Starts a job for each shard that has fewer replicas than it could have. */
 export function growShards(metadata: ClusterMetadata): ClusterMetadata {
@@ -24,7 +24,7 @@ export function growShards(metadata: ClusterMetadata): ClusterMetadata {
   let now = metadata;
   for (const shard of metadata.shards) {
     const open = now.jobs.filter((job) => !isOver(job));
-    if (open.length >= MOST_JOBS) break;
+    if (open.length >= MAX_JOBS) break;
     const there = withoutRemoved(metadata, shard);
     const members = there.members.filter((member) => !isReader(metadata, member));
     // Another learner is on its way somewhere, or about to be taken back.

@@ -6,7 +6,7 @@
 import { effectiveFactor } from '../../common/shard/bootstrap.js';
 import { mayVote, type NodeRecord, type Placement } from './cluster-metadata.js';
 
-const MOST_VOTERS = 5;
+const MAX_VOTERS = 5;
 /** One of them may fail. */
 const FEWEST_SAFE = 3;
 
@@ -26,7 +26,7 @@ export interface Standing {
 export function metaPlacement(known: readonly NodeRecord[], standing: Standing): Placement[] {
   const nodes = known.filter(({ duty }) => duty !== 'lost');
   const staying = known.filter(({ duty }) => duty !== 'draining');
-  const willing = effectiveFactor(staying.filter(mayVote).length, MOST_VOTERS);
+  const willing = effectiveFactor(staying.filter(mayVote).length, MAX_VOTERS);
   // A vote too many is better than a catalogue that is lost with one node.
   const unasked = staying.filter((node) => mayVote(node) || standing.votes(node.id)).length;
   const count = Math.max(willing, effectiveFactor(unasked, FEWEST_SAFE));

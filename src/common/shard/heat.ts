@@ -12,7 +12,7 @@ import type { BucketRange } from './descriptor.js';
 import { BUCKETS, bucketOf } from './slot.js';
 
 const MEAN_DISTANCE = 32;
-const MOST_KEYS = 32;
+const MAX_KEYS = 32;
 /** After so many samples each counts half. */
 const FADES_AFTER = 512;
 /** Below that nothing is said. */
@@ -20,7 +20,7 @@ const ENOUGH = 64;
 /** A key with less than this part of all requests is as cold as others. */
 const HOT_PART = 0.02;
 /** Longer ones are known by their beginning. */
-const MOST_KEY_BYTES = 256;
+const MAX_KEY_BYTES = 256;
 
 export interface HotKey {
   readonly key: ByteKey;
@@ -38,9 +38,9 @@ export class Heat {
   /** Where a key is counted. */
   readonly #places = new Map<string, number>();
   readonly #names: Named[] = [];
-  readonly #counts = new Float64Array(MOST_KEYS);
+  readonly #counts = new Float64Array(MAX_KEYS);
   /** What a count may have taken over from the key whose place it has. */
-  readonly #errors = new Float64Array(MOST_KEYS);
+  readonly #errors = new Float64Array(MAX_KEYS);
   readonly #buckets = new Float64Array(BUCKETS);
   readonly #prng: Prng;
   #distance = 1;
@@ -65,7 +65,7 @@ export class Heat {
     this.#samples++;
     const bucket = bucketOf(key);
     this.#buckets[bucket] = (this.#buckets[bucket] as number) + 1;
-    this.#count(toByteKey(key.subarray(0, MOST_KEY_BYTES)), database);
+    this.#count(toByteKey(key.subarray(0, MAX_KEY_BYTES)), database);
     if (--this.#untilFades <= 0) this.#fade();
   }
 
@@ -73,7 +73,7 @@ export class Heat {
     const name = nameOf(key, database);
     let place = this.#places.get(name);
     if (place === undefined) {
-      place = this.#places.size < MOST_KEYS ? this.#places.size : this.#coldest();
+      place = this.#places.size < MAX_KEYS ? this.#places.size : this.#coldest();
       const before = this.#names[place];
       if (before !== undefined) this.#places.delete(nameOf(before.key, before.database));
       this.#errors[place] = this.#counts[place] as number;
@@ -87,7 +87,7 @@ export class Heat {
   #coldest(): number {
     const counts = this.#counts;
     let coldest = 0;
-    for (let place = 1; place < MOST_KEYS; place++) {
+    for (let place = 1; place < MAX_KEYS; place++) {
       if ((counts[place] as number) < (counts[coldest] as number)) coldest = place;
     }
     return coldest;

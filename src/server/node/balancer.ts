@@ -48,7 +48,7 @@ const TIMEOUT_MS = 2_000;
 /** While there is work it looks so many times more often. */
 const HASTE = 5;
 /** Leaders that change at a time. */
-const MOST_LEADERS = 8;
+const MAX_LEADERS = 8;
 
 export class Balancer {
   readonly #parts: BalancerParts;
@@ -176,7 +176,7 @@ export class Balancer {
     };
     if (this.#jobs().length === 0) await work(nextMoves(sight));
     let now = sight;
-    for (let i = 0; i < MOST_LEADERS; i++) {
+    for (let i = 0; i < MAX_LEADERS; i++) {
       const steps = nextLeaders(now);
       if (steps.length === 0) break;
       await work(steps);

@@ -8,20 +8,20 @@ export const fitsArity = (arity: number, words: number): boolean =>
   arity >= 0 ? words === arity : words >= -arity;
 
 /** Words that this node reads by itself, in one go; WATCH may have as many keys. */
-const MOST_LOCAL_WORDS = 64 * 1024;
+const MAX_LOCAL_WORDS = 64 * 1024;
 
 /** More arguments than the error about an unknown command has room for. */
-const MOST_SHOWN = 64;
+const MAX_SHOWN = 64;
 
 function fitting(entry: Entry, words: number): Entry | string {
   if (!fitsArity(entry.row.arity, words)) return wrongArity(entry.fullName);
-  const isRight = entry.row.kind === 'data' || words <= MOST_LOCAL_WORDS;
+  const isRight = entry.row.kind === 'data' || words <= MAX_LOCAL_WORDS;
   return isRight ? entry : tooManyWords(entry.fullName);
 }
 
 export function resolve(registry: Registry, parsed: Parsed): Entry | string {
   const entry = registry.find(parsed.bytes, parsed.start(0), parsed.end(0));
-  if (entry === undefined) return unknownCommand(parsed.latin1(0), parsed.args(1, MOST_SHOWN));
+  if (entry === undefined) return unknownCommand(parsed.latin1(0), parsed.args(1, MAX_SHOWN));
   const { argc } = parsed;
   if (entry.subcommands === null) {
     return fitting(entry, argc);

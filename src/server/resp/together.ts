@@ -12,8 +12,8 @@ import type { Command } from '../../common/request.js';
 import type { Pending } from './pending.js';
 
 /** Of one transaction, so that it never comes near the limits of an entry. */
-const MOST_COMMANDS = 128;
-const MOST_BYTES = 64 * 1024;
+const MAX_COMMANDS = 128;
+const MAX_BYTES = 64 * 1024;
 
 /** What a command in a transaction gets that did not run for what the others had taken. */
 const NO_ROOM: ReadonlySet<FailureCode> = new Set(['TOO_LARGE', 'REPLY_TOO_LARGE']);
@@ -45,12 +45,12 @@ export function runFrom(first: Pending): readonly Pending[] {
   const run = [first];
   if (!mayGoTogether(first)) return run;
   let bytes = first.size;
-  for (let last = first; run.length < MOST_COMMANDS; ) {
+  for (let last = first; run.length < MAX_COMMANDS; ) {
     const { dependents } = last;
     const next = dependents?.length === 1 ? dependents[0] : undefined;
     if (next === undefined || next.blockers > 1 || !mayGoTogether(next)) break;
     bytes += next.size;
-    if (bytes > MOST_BYTES) break;
+    if (bytes > MAX_BYTES) break;
     run.push(next);
     last = next;
   }

@@ -4,7 +4,7 @@
  */
 
 /** The beginnings up to the first few cuts of a key are known, not those up to later ones. */
-export const MOST_CUTS = 4;
+export const MAX_CUTS = 4;
 
 const CUTS = new Uint8Array(256);
 for (const char of ':/.}') CUTS[char.charCodeAt(0)] = 1;
@@ -15,7 +15,7 @@ export const isCut = (byte: number): boolean => CUTS[byte] === 1;
 /** Lengths of the known beginnings of a key whose name starts at `from`, the shortest first. */
 export function beginnings(key: Uint8Array, from = 0): number[] {
   const lengths: number[] = [];
-  for (let i = from; i < key.length && lengths.length < MOST_CUTS; i++) {
+  for (let i = from; i < key.length && lengths.length < MAX_CUTS; i++) {
     if (isCut(key[i] as number)) lengths.push(i + 1);
   }
   return lengths;

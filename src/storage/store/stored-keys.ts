@@ -44,7 +44,7 @@ export class StoredKeys {
 
   /**
    * False: the store surely has no head of this key, and none that begins with it when it ends with
-   * one of its first `MOST_CUTS` cuts.
+   * one of its first `MAX_CUTS` cuts.
    */
   mayHave(key: Uint8Array): boolean {
     const bits = this.hash(key, key.length);

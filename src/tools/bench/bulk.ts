@@ -8,7 +8,7 @@ import type { Reply } from '../../common/reply.js';
 import type { Command } from '../../common/request.js';
 import type { Target } from './types.js';
 
-const MOST_IN_FLIGHT = 512;
+const MAX_IN_FLIGHT = 512;
 const REST_MS = 100;
 
 export interface Bulk {
@@ -51,7 +51,7 @@ export async function runBulk(target: Target, bulk: Bulk, patienceMs: number): P
     }
   };
   try {
-    await Promise.all(Array.from({ length: bulk.inFlight ?? MOST_IN_FLIGHT }, work));
+    await Promise.all(Array.from({ length: bulk.inFlight ?? MAX_IN_FLIGHT }, work));
   } finally {
     isOver = true;
   }

@@ -12,7 +12,7 @@ export type Reshard =
   | Extract<JobRequest, { readonly kind: 'split' | 'merge' | 'move' }>;
 
 /** Above it shards are merged before more are split. */
-const MOST_SHARDS = 12;
+const MAX_SHARDS = 12;
 /** The smallest shard, in slots. */
 const BUCKET_SLOTS = 64;
 
@@ -26,7 +26,7 @@ const voters = ({ members }: ShardStatus): readonly number[] =>
 function choices(kind: ReshardKind, { nodes, shards }: ClusterStatus): readonly Reshard[] {
   switch (kind) {
     case 'split':
-      if (shards.length >= MOST_SHARDS) return [];
+      if (shards.length >= MAX_SHARDS) return [];
       return shards
         .filter(({ slots: [first, last] }) => last - first >= BUCKET_SLOTS)
         .map(({ id }) => ({ kind, shard: id, at: null, into: 2 }));

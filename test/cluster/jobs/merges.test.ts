@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { isOver, type JobPlan } from '../../../src/cluster/jobs/job.js';
-import { MOST_TRIES } from '../../../src/cluster/jobs/merges.js';
+import { MAX_TRIES } from '../../../src/cluster/jobs/merges.js';
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { applyMeta, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { BUCKETS } from '../../../src/common/shard/slot.js';
@@ -110,7 +110,7 @@ describe('the decision of an attempt', () => {
   it('that is no too often fails the job, with the reason', () => {
     let now = started(newMetadata(), merge(1, 2));
     const leaders = new ModelLeaders(now);
-    for (let attempt = 1; attempt <= MOST_TRIES; attempt++) {
+    for (let attempt = 1; attempt <= MAX_TRIES; attempt++) {
       now = taken(now, abort(attempt));
       for (const id of [1, 2]) {
         leaders.work(id, now);
@@ -119,7 +119,7 @@ describe('the decision of an attempt', () => {
     }
     expect(theJob(now)).toMatchObject({
       state: 'failed',
-      error: `${MOST_TRIES} attempts were given up, the last one because a test`,
+      error: `${MAX_TRIES} attempts were given up, the last one because a test`,
     });
     expect(now.merges).toEqual([]);
   });

@@ -19,24 +19,24 @@ function cancelledAfter(steps: number, plan: JobPlan) {
   const running = started(newMetadata(5), plan);
   const leaders = new ModelLeaders(running);
   for (let i = 0; i < steps; i++) expect(leaders.work(1, running)).toBe(true);
-  return { leaders, catalogue: cancelled(running) };
+  return { leaders, metadata: cancelled(running) };
 }
 
 it('one that was added before its leader heard of the cancel is taken back', () => {
-  const { leaders, catalogue: metadata } = cancelledAfter(1, { kind: 'drain', args: { node: 1 } });
+  const { leaders, metadata } = cancelledAfter(1, { kind: 'drain', args: { node: 1 } });
   expect(leaders.shards.get(1)?.members).toHaveLength(4);
   expect(placesOf(leaders.settle(metadata))).toEqual(placesOf(newMetadata(5)));
 });
 
 it('one that has left the voters already goes: the change was decided', () => {
-  const { leaders, catalogue: metadata } = cancelledAfter(2, move);
+  const { leaders, metadata } = cancelledAfter(2, move);
   const told = taken(metadata, leaders.report(1));
   expect(placesOf(told)[0]).toBe('1 voter,2 voter,3 learner,5 voter');
   expect(placesOf(leaders.settle(told))[0]).toBe('1 voter,2 voter,5 voter');
 });
 
 it('no child of a split keeps one that its parent had not told of', () => {
-  const { leaders, catalogue: metadata } = cancelledAfter(1, move);
+  const { leaders, metadata } = cancelledAfter(1, move);
   const cut = started(metadata, { kind: 'split', args: { shard: 1, at: null, into: 2 } });
   expect(leaders.work(1, cut)).toBe(true);
   expect(leaders.shards.get(5)?.members).toHaveLength(4);
@@ -46,7 +46,7 @@ it('no child of a split keeps one that its parent had not told of', () => {
 });
 
 it('a disk that is lost as soon as it votes leaves none behind', () => {
-  const { leaders, catalogue: metadata } = cancelledAfter(2, move);
+  const { leaders, metadata } = cancelledAfter(2, move);
   const lost = leaders.settle(started(metadata, { kind: 'replace', args: { node: 5 } }));
   expect(placesOf(lost)[0]).toBe('1 voter,2 voter');
   const back = leaders.settle(taken(lost, { op: 'join-node', id: 5, node: nodeFacts(5, 'new') }));

@@ -30,7 +30,7 @@ const SHARDS = 8;
 /** All values are views of it: sizes count here, no bytes are made. */
 const LARGEST = Buffer.alloc(MAX_VALUE_BYTES);
 
-const MOST_BYTES = Math.min(DEFAULT_GRPC_LIMITS.replyBytes, MAX_FORWARDED_REPLY_BYTES);
+const MAX_BYTES = Math.min(DEFAULT_GRPC_LIMITS.replyBytes, MAX_FORWARDED_REPLY_BYTES);
 
 const scanOf = (...words: readonly (string | Uint8Array)[]) => ({
   code: codeOf('scan'),
@@ -109,7 +109,7 @@ it('pages of any values fit every door, and all have each key once, in order', (
       (keys, scan) => {
         const pages = pagesOf(keys, scan);
         for (const page of pages) {
-          expect(sizeOfReply(page)).toBeLessThanOrEqual(MOST_BYTES);
+          expect(sizeOfReply(page)).toBeLessThanOrEqual(MAX_BYTES);
           expect(page.items.length).toBeLessThanOrEqual(scan.limit);
           if (page.next !== null) expect(page.items.length).toBeGreaterThan(0);
         }

@@ -58,7 +58,7 @@ describe('refusals', () => {
       bootId: `boot-${id}-x`,
       bootCount: 1,
       versions: { min: 1, max: 1 },
-      catalogueAt: 0,
+      metadataAt: 0,
       earlierBoots: [],
       ...over,
     },

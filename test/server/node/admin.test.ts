@@ -13,7 +13,7 @@ it('a node that is cut off says so by version 0, and counts on afterwards', () =
     clusterId: 'c',
     clock,
     host: { leaders: new Leaders(), beats },
-    meta: { catalogue: { nodes: [], shards: [] }, watch: (changed: () => void) => changed() },
+    meta: { metadata: { nodes: [], shards: [] }, watch: (changed: () => void) => changed() },
   } as unknown as AdminParts);
   const before = admin.topology().version;
   expect(before).toBeGreaterThan(0);
@@ -37,7 +37,7 @@ it.each([
       beats: { whenTimeIsKnown: () => undefined },
       duties: { takesAppends },
     },
-    meta: { catalogue: newMetadata(), watch: () => undefined },
+    meta: { metadata: newMetadata(), watch: () => undefined },
     router: { execute },
   } as unknown as AdminParts);
   await expect(admin.probe(1000)).rejects.toMatchObject({ code });

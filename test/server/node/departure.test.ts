@@ -45,11 +45,11 @@ function cluster(
       leaders: { of: () => 3 },
       beats: { alive: () => true },
     },
-    meta: { catalogue: metadataWith(shown) },
+    meta: { metadata: metadataWith(shown) },
     calls: {
       forward: (...[, , , done]: Parameters<PeerCalls['forward']>) =>
         done({ kind: 'reply', reply: { kind: 'integer', value: 0n } }),
-      catalogue: async () => metadataWith(duty),
+      metadata: async () => metadataWith(duty),
       // What node 2 knows of shard 5, look after look.
       async status() {
         const membersEpoch = epochs[Math.min(asked++, epochs.length - 1)];

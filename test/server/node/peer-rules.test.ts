@@ -122,7 +122,7 @@ describe('which peers are talked to', () => {
   });
 
   it('a later catalogue than its own is believed: new nodes, new disks, but no removed one', () => {
-    const later = { catalogueAt: 21 };
+    const later = { metadataAt: 21 };
     const { check } = rules(new Map(), 'other');
     for (const metadataAt of [0, 20]) {
       expect(check({ ...hello('x', 1), metadataAt })).toBe('wrong-disk');

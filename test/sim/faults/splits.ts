@@ -7,7 +7,7 @@ import type { Chance } from '../world/chance.js';
 import type { Fault } from './fault.js';
 
 /** More would leave each with too little to do. */
-const MOST_CHILDREN = 6;
+const MAX_CHILDREN = 6;
 
 interface Whole {
   readonly group: number;
@@ -50,7 +50,7 @@ export const SPLIT_FAULTS: readonly Fault[] = [
     begin(cluster, chance: Chance) {
       const { wishes, groups, timeline } = cluster;
       const whole = wholeShards(cluster).filter(({ range }) => range.last > range.first);
-      if (whole.length === 0 || wishes.children >= MOST_CHILDREN) return null;
+      if (whole.length === 0 || wishes.children >= MAX_CHILDREN) return null;
       const { group, range, attempt } = chance.pick(whole);
       const at = range.first + 1 + chance.below(range.last - range.first);
       if (cluster.plan.balanced) {

@@ -1,7 +1,7 @@
 /** What the keys of a range have in common, held against every key of a small alphabet. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { isCut, MOST_CUTS, sharedParts } from '../../../src/storage/store/key-parts.js';
+import { isCut, MAX_CUTS, sharedParts } from '../../../src/storage/store/key-parts.js';
 
 const ALPHABET = ['\0', '/', ':', ';', 'a'];
 const every = (length: number): string[] =>
@@ -38,7 +38,7 @@ describe('the parts that all keys of a range begin with', () => {
         const parts = sharedParts(from, to);
         if (parts === null) return;
         expect(isCut(parts.at(-1) as number)).toBe(true);
-        expect(parts.filter(isCut).length).toBeLessThanOrEqual(MOST_CUTS);
+        expect(parts.filter(isCut).length).toBeLessThanOrEqual(MAX_CUTS);
         const inside = KEYS.filter((key) => from.compare(key) <= 0 && key.compare(to) < 0);
         expect(inside.every((key) => key.subarray(0, parts.length).equals(parts))).toBe(true);
       }),

@@ -87,14 +87,14 @@ export function parseAnswer(value: unknown): JoinAnswer | null {
   if (!isRecord(body) || !isText(body.clusterId) || typeof body.clusterName !== 'string') {
     return null;
   }
-  const { clusterId, clusterName, node, hard, catalogue: metadata, former } = body;
+  const { clusterId, clusterName, node, hard, metadata, former } = body;
   if (value.kind === 'cluster') return { kind: 'cluster', cluster: { clusterId, clusterName } };
   if (!isCount(node) || !isRecord(hard) || !isRecord(metadata)) return null;
   if (!Array.isArray(metadata.nodes) || !Array.isArray(metadata.shards)) return null;
   if (!Number.isSafeInteger(former)) return null;
   const known = {
     hard: hard as HardOptions,
-    catalogue: metadata as unknown as ClusterMetadata,
+    metadata as unknown as ClusterMetadata,
     former: former as number,
   };
   return { kind: 'member', member: { clusterId, clusterName, node, ...known } };

@@ -7,13 +7,13 @@ import { fitsArity } from '../resolve.js';
 import { withHelp } from './help.js';
 import type { LocalCall } from './local-call.js';
 import { localRowsWith } from './local-rows.js';
-import { MOST_NAMES, optionWord, SYNTAX_ERROR, TOO_MANY_NAMES } from './parse.js';
+import { MAX_NAMES, optionWord, SYNTAX_ERROR, TOO_MANY_NAMES } from './parse.js';
 import type { ContainerRow, DoorRow, KeyFlag, KeyPositions, LocalRow, ReplyOut } from './row.js';
 import { tipsOf } from './tips.js';
 
 const LOCAL = { kind: 'local', group: 'server', acl: ['@slow', '@connection'] } as const;
 const FLAGS = ['loading', 'stale'] as const;
-const NAMES_LIMIT = `At most ${MOST_NAMES} names.`;
+const NAMES_LIMIT = `At most ${MAX_NAMES} names.`;
 const PER_NAME = 'O(N) with N names';
 
 const NO_KEYS: KeyPositions = { first: 0, last: 0, step: 0, flags: [] };
@@ -153,7 +153,7 @@ function info(call: LocalCall): void {
     all(call);
     return;
   }
-  if (args.length > MOST_NAMES) {
+  if (args.length > MAX_NAMES) {
     out.error(TOO_MANY_NAMES);
     return;
   }
@@ -168,7 +168,7 @@ function info(call: LocalCall): void {
 function docs(call: LocalCall): void {
   const { args, door, out } = call;
   if (args.length === 0) allDocs(call);
-  else if (args.length > MOST_NAMES) out.error(TOO_MANY_NAMES);
+  else if (args.length > MAX_NAMES) out.error(TOO_MANY_NAMES);
   else
     writeAllDocs(
       args.flatMap((name) => door.registry.findText(toByteKey(name)) ?? []),

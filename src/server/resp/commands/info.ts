@@ -6,7 +6,7 @@ import { ok } from './answers.js';
 import { withHelp } from './help.js';
 import type { LocalCall } from './local-call.js';
 import { localRowsWith } from './local-rows.js';
-import { MOST_NAMES, optionWord, SYNTAX_ERROR, TOO_MANY_NAMES } from './parse.js';
+import { MAX_NAMES, optionWord, SYNTAX_ERROR, TOO_MANY_NAMES } from './parse.js';
 import type { ContainerRow, DoorRow } from './row.js';
 
 const ACL = ['@admin', '@slow', '@dangerous'];
@@ -21,7 +21,7 @@ function info({ args, door, client, out }: LocalCall): void {
 }
 
 function configGet({ args, door, out }: LocalCall): void {
-  if (args.length > MOST_NAMES) {
+  if (args.length > MAX_NAMES) {
     out.error(TOO_MANY_NAMES);
     return;
   }
@@ -85,7 +85,7 @@ const CONFIG: ContainerRow = {
       since: '2.0.0',
       complexity: 'O(N) with N settings',
       summary: 'Returns settings by name or pattern.',
-      differs: `${HERE} At most ${MOST_NAMES} patterns.`,
+      differs: `${HERE} At most ${MAX_NAMES} patterns.`,
       handle: configGet,
     }),
     sub({

@@ -3,8 +3,8 @@ import { toByteKey } from '../../../common/bytes.js';
 import { formatInteger, INT64_MAX, parseInteger } from '../../../common/commands/integer.js';
 
 /** What a node tells of each name is much longer than the name. */
-export const MOST_NAMES = 512;
-export const TOO_MANY_NAMES = `ERR at most ${MOST_NAMES} names in one command`;
+export const MAX_NAMES = 512;
+export const TOO_MANY_NAMES = `ERR at most ${MAX_NAMES} names in one command`;
 
 export const SYNTAX_ERROR = 'ERR syntax error';
 export const NOT_AN_INTEGER = 'ERR value is not an integer or out of range';

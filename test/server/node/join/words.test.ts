@@ -40,7 +40,7 @@ describe('answers', () => {
     clusterName: 'x',
     node: 4,
     hard: {},
-    catalogue: metadata,
+    metadata,
     former: 3,
   };
 
@@ -58,7 +58,7 @@ describe('answers', () => {
     { kind: 'refused', code: 'NO_SUCH_CODE', message: 'no' },
     { kind: 'cluster', cluster: {} },
     { kind: 'member', member: { ...member, node: -1 } },
-    { kind: 'member', member: { ...member, catalogue: {} } },
+    { kind: 'member', member: { ...member, metadata: {} } },
     { kind: 'member', member: { ...member, hard: null } },
     { kind: 'member', member: { ...member, former: '3' } },
   ])('%j is none', (value) => {
