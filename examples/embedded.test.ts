@@ -1,7 +1,7 @@
 /**
- * A real node inside a test instead of a mock, gone when the test is over:
+ * Tests against a real in-process node instead of a mock.
  *
- *   npx tsx examples/embedded.test.ts
+ *     npx tsx examples/embedded.test.ts
  */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -16,7 +16,7 @@ let client: Client;
 
 before(async () => {
   dataDir = await mkdtemp(join(tmpdir(), 'example-'));
-  // Port 0: any that is free, so that tests can run side by side.
+  // Port 0 picks a free port, so tests can run in parallel.
   const any = '127.0.0.1:0';
   const listen = { listenGrpc: any, listenPeer: any, listenRedis: any, listenRedisCluster: 'off' };
   node = await startNode({ options: { dataDir, engine: 'memory', ...listen } });
@@ -29,7 +29,7 @@ after(async () => {
   await rm(dataDir, { recursive: true });
 });
 
-test('of two buyers one gets the last ticket', async () => {
+test('only one of two buyers gets the last ticket', async () => {
   await client.set('ticket', 'free');
   const buyers = ['ann', 'bob'];
   const sold = await Promise.all(buyers.map((name) => client.cas('ticket', 'free', name)));

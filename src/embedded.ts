@@ -1,24 +1,28 @@
 /**
- * A node inside somebody else's process: the same node as `rkv serve`, without its signals and
- * exit codes. Loaded only when it is asked for, so that a client pays nothing for it.
+ * Runs a node inside the application's process, without the signal handling of `rkv serve`. The
+ * server is imported lazily so that client-only users do not load it.
  */
 import type { NodeId } from './common/ids.js';
 import { programOptions } from './config/load.js';
 import type { Options } from './config/options.js';
 import type { RunningNode } from './server/node/types.js';
 
+/** Options for {@link startNode}. */
 export interface EmbeddedOptions {
-  /** Rows of the option table that differ from their defaults; undefined is the default, too. */
+  /** Configuration overrides (see configs/reference.yaml). `undefined` selects the default. */
   readonly options?: { readonly [Name in keyof Options]?: Options[Name] | undefined };
-  /** First start of a cluster of several: every node's peer address. Default: a cluster of one. */
+  /** The peer address of every initial member, by node ID. Default: a single-node cluster. */
   readonly bootstrap?: ReadonlyMap<NodeId, string>;
+  /** Placement labels, such as `{ zone: 'a' }`. */
   readonly labels?: Readonly<Record<string, string>>;
 }
 
 /**
- * Starts a node; `stop()` hands leadership away and closes everything. Rejects with an RkvError,
- * USAGE before anything is on disk. When `failed` resolves the node has ended by itself and must
- * not be used any more.
+ * Starts a node in this process. Call `stop()` to transfer leadership and shut down. If `failed`
+ * resolves, the node has stopped because of a fatal error.
+ *
+ * @throws {RkvError} `USAGE` for invalid options, before anything is written to disk; `PORT_TAKEN`,
+ *   `IN_USE` or `WRONG_IDENTITY` if a port or the data directory cannot be used.
  */
 export async function startNode(embedded: EmbeddedOptions = {}): Promise<RunningNode> {
   const options = programOptions(embedded.options ?? {});

@@ -1,6 +1,6 @@
 /**
- * The package's front door: `import { connect, startNode } from 'rkv'`. Whatever these mention has
- * its name here, so that a library built on them can emit declarations.
+ * The `rkv` package entry point. Every type that appears in a public signature is exported, so that
+ * dependent libraries can emit declarations.
  */
 
 export type { AdminClient, AdminOptions } from './client/admin.js';

@@ -1,16 +1,16 @@
-/**
- * Calls that end with a signal. One listener stands for all calls of a signal: Node takes more than
- * ten for a leak and says so on stderr.
- */
 interface Watched {
   readonly calls: Set<() => void>;
   readonly listener: () => void;
 }
 
+/**
+ * Shares one listener among all calls that use the same AbortSignal, because Node prints a leak
+ * warning above ten listeners.
+ */
 export class Aborts {
   readonly #watched = new Map<AbortSignal, Watched>();
 
-  /** Returns how to stop watching; the last one out takes the listener along. */
+  /** Returns an unsubscribe function. The listener is removed with its last subscriber. */
   watch(signal: AbortSignal, onAbort: () => void): () => void {
     const watched = this.#watched.get(signal) ?? this.#listen(signal);
     watched.calls.add(onAbort);

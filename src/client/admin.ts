@@ -1,4 +1,4 @@
-/** The administrative calls: unary, each on the endpoint that answers first. */
+/** Client for the gRPC Admin service. */
 import { randomUUID } from 'node:crypto';
 import {
   type ClientUnaryCall,
@@ -17,26 +17,28 @@ import { CHANNEL_OPTIONS } from './link.js';
 import { mustNumber, mustWaitMs } from './numbers.js';
 import type { Steering } from './steering.js';
 
+/** Options accepted by every admin call. */
 export interface AdminOptions {
+  /** Call timeout in milliseconds. Defaults to the client's timeout. */
   readonly timeoutMs?: number;
-  /** Ask this node and no other. */
+  /** Send the call only to the node with this ID, without failover. */
   readonly node?: number;
 }
 
-/** Where the cluster is, as the client's other half knows it. */
+/** The endpoints and topology discovered by the data client. */
 interface Nodes {
-  /** Those that answer first. */
+  /** Known node addresses, connected ones first. */
   readonly addresses: readonly string[];
   readonly steering: Steering;
 }
 
-/** The node gives up first, so that its reason arrives. */
+/** Added to the client's deadline so that the server times out first and can report why. */
 const MARGIN_MS = 200;
 
-/** An attempt that brought no response. */
+/** A failed attempt. */
 interface Failure {
   readonly error: RkvError;
-  /** The node may have got the request, and did not say what came of it. */
+  /** True if the request may have reached the node but no response arrived. */
   readonly isLost: boolean;
 }
 
@@ -49,16 +51,23 @@ function failureOf(error: ServiceError, address: string, wasSent: boolean): Fail
 function errorOf(error: ServiceError, address: string): RkvError {
   switch (error.code) {
     case status.UNAVAILABLE:
-    // The node has ended the call with its connection.
+    // gRPC reports CANCELLED when the node closes the connection mid-call.
     case status.CANCELLED:
-      return new RkvError('UNREACHABLE', `no node could be reached at ${address}`);
+      return new RkvError('UNREACHABLE', `cannot reach any node at ${address}`);
     case status.DEADLINE_EXCEEDED:
-      return new RkvError('TIMEOUT', `${address} did not answer inside the deadline`);
+      return new RkvError('TIMEOUT', `${address} did not respond before the deadline`);
     default:
       return new RkvError('INTERNAL', `${address}: ${error.details}`, { cause: error });
   }
 }
 
+/**
+ * Cluster administration, available as `client.admin`.
+ *
+ * Calls fail over to the next known node. All of them reject with an {@link RkvError}: `USAGE` for
+ * an invalid argument, `UNREACHABLE` or `TIMEOUT` if no node responds, and `OUTCOME_UNKNOWN` if a
+ * change was sent but its response was lost.
+ */
 export class AdminClient {
   readonly #nodes: Nodes;
   readonly #timeoutMs: number;
@@ -71,12 +80,23 @@ export class AdminClient {
     this.#timeoutMs = timeoutMs;
   }
 
-  /** Any node knows all; rejects UNREACHABLE, NOT_READY, TIMEOUT. */
+  /**
+   * Returns the status of every node and shard.
+   *
+   * @throws {RkvError} `NOT_READY` while the node is starting.
+   */
   async status(options: AdminOptions = {}): Promise<ClusterStatus> {
     const timeoutMs = this.#timeoutOf(options);
     return (await this.#call(ADMIN_CALLS.status, { timeoutMs }, options)) as ClusterStatus;
   }
 
+  /**
+   * Transfers leadership of a shard to its replica on `toNode`.
+   *
+   * @throws {RkvError} `NOT_FOUND` for an unknown shard; `CONFLICT` if the node has no voting
+   *   replica.
+   * @see Raft dissertation, section 3.10
+   */
   async transferLeader(shard: number, toNode: number, options: AdminOptions = {}): Promise<void> {
     const timeoutMs = this.#timeoutOf(options);
     mustNumber('shard', shard);
@@ -84,13 +104,13 @@ export class AdminClient {
     await this.#change(ADMIN_CALLS.transferLeader, { shard, toNode, timeoutMs }, options);
   }
 
-  /** A linearizable write and read through every shard. Resolves with the shards that answered. */
+  /** Performs a write and a linearizable read on every shard, and returns the shard IDs. */
   async probe(options: AdminOptions = {}): Promise<readonly number[]> {
     const timeoutMs = this.#timeoutOf(options);
     return this.#call(ADMIN_CALLS.probe, { timeoutMs }, options);
   }
 
-  /** Effective options of the node that answers. */
+  /** Returns the effective configuration of the responding node. */
   async options(
     options: AdminOptions = {},
   ): Promise<Readonly<Record<string, string | number | boolean | null>>> {
@@ -98,7 +118,11 @@ export class AdminClient {
     return found as Record<string, string | number | boolean | null>;
   }
 
-  /** A key from one node's own replica, at whatever index that has applied. */
+  /**
+   * Reads a key from one node's local replica, bypassing Raft. The result may be stale.
+   *
+   * @returns The value, or null if the replica does not have the key.
+   */
   async localRead(
     database: number,
     key: Uint8Array,
@@ -108,27 +132,28 @@ export class AdminClient {
     return (await this.#call(ADMIN_CALLS.localRead, { database, key }, options)).value;
   }
 
-  /** Starts a job and gives it back as it stands. */
+  /** Starts a job and returns its initial status. Use {@link watchJob} to wait for it. */
   async startJob(job: JobRequest, options: AdminOptions = {}): Promise<JobStatus> {
     const timeoutMs = this.#timeoutOf(options);
     const call: JobCall = { request: randomUUID(), job, timeoutMs, dryRun: false };
     return (await this.#change(ADMIN_CALLS.startJob, call, options)) as JobStatus;
   }
 
-  /** The job as it would be; nothing is begun. */
+  /** Validates and plans a job without starting it. */
   async previewJob(job: JobRequest, options: AdminOptions = {}): Promise<JobStatus> {
     const timeoutMs = this.#timeoutOf(options);
     const call: JobCall = { request: randomUUID(), job, timeoutMs, dryRun: true };
     return (await this.#call(ADMIN_CALLS.startJob, call, options)) as JobStatus;
   }
 
+  /** Requests cancellation of a job and returns its status. */
   async cancelJob(job: number, options: AdminOptions = {}): Promise<JobStatus> {
     const timeoutMs = this.#timeoutOf(options);
     mustNumber('job', job);
     return (await this.#change(ADMIN_CALLS.cancelJob, { job, timeoutMs }, options)) as JobStatus;
   }
 
-  /** Answers when the job is over, or after `waitMs` with how far it has come. */
+  /** Returns a job's status when it finishes, or after `waitMs` milliseconds if it has not. */
   async watchJob(job: number, waitMs: number, options: AdminOptions = {}): Promise<JobStatus> {
     mustNumber('job', job);
     const call = { job, timeoutMs: mustWaitMs('waitMs', waitMs) };
@@ -136,12 +161,12 @@ export class AdminClient {
     return (await this.#call(ADMIN_CALLS.watchJob, call, patient)) as JobStatus;
   }
 
-  /** Open jobs and the last that are over. */
+  /** Lists active and recently finished jobs. */
   async jobs(options: AdminOptions = {}): Promise<readonly JobStatus[]> {
     return (await this.#call(ADMIN_CALLS.listJobs, {}, options)) as readonly JobStatus[];
   }
 
-  /** What the balancer would do, has just begun, or that it pauses. */
+  /** Previews, runs, pauses or resumes the balancer. */
   async balance(verb: BalanceVerb, options: AdminOptions = {}): Promise<BalanceStatus> {
     const timeoutMs = this.#timeoutOf(options);
     const call = { verb, timeoutMs };
@@ -151,14 +176,14 @@ export class AdminClient {
     return status as BalanceStatus;
   }
 
-  /** A node that is being drained, or was, is given replicas again. */
+  /** Undoes a drain, making the node eligible for replicas again. */
   async serveNode(node: number, options: AdminOptions = {}): Promise<void> {
     const timeoutMs = this.#timeoutOf(options);
     mustNumber('node', node);
     await this.#change(ADMIN_CALLS.serveNode, { node, timeoutMs }, options);
   }
 
-  /** A drained node leaves the cluster for good; asked twice it is gone once. */
+  /** Permanently removes a drained node from the cluster. Idempotent. */
   async removeNode(node: number, options: AdminOptions = {}): Promise<void> {
     const timeoutMs = this.#timeoutOf(options);
     mustNumber('node', node);
@@ -175,11 +200,11 @@ export class AdminClient {
     if (address !== null) return [address];
     throw new RkvError(
       'NOT_FOUND',
-      `node ${options.node} is not in the cluster or its door is off`,
+      `node ${options.node} is not in the cluster or has gRPC disabled`,
     );
   }
 
-  /** What changes nothing: an answer that got lost is as good as a refusal. */
+  /** Makes a read-only call, for which a lost response is an ordinary failure. */
   async #call<Request, Response>(
     call: Call<Request, Response>,
     request: Request,
@@ -190,7 +215,7 @@ export class AdminClient {
     return result.response;
   }
 
-  /** What a node may have done although its answer got lost. */
+  /** Makes a call that changes state, for which a lost response means `OUTCOME_UNKNOWN`. */
   async #change<Request, Response>(
     call: Call<Request, Response>,
     request: Request,
@@ -199,14 +224,18 @@ export class AdminClient {
     const result = await this.#ask(call, request, options);
     if (!('error' in result)) return result.response;
     if (!result.isLost) throw result.error;
-    throw new RkvError('OUTCOME_UNKNOWN', 'no answer came; it may or may not be done', {
-      cause: result.error,
-    });
+    throw new RkvError(
+      'OUTCOME_UNKNOWN',
+      'no response received; check the cluster status to see whether the change was made',
+      {
+        cause: result.error,
+      },
+    );
   }
 
   /**
-   * One node after the other, until one answers: what is asked twice is done once (a job has the
-   * id of its request).
+   * Tries each node until one responds. This is safe because admin calls are idempotent (jobs are
+   * deduplicated by request ID).
    */
   async #ask<Request, Response>(
     call: Call<Request, Response>,
@@ -216,7 +245,7 @@ export class AdminClient {
     const addresses = this.#addresses(options);
     const deadline = Date.now() + this.#timeoutOf(options) + MARGIN_MS;
     const tried = addresses.join(', ');
-    let error = new RkvError('UNREACHABLE', `no node could be reached at ${tried}`);
+    let error = new RkvError('UNREACHABLE', `cannot reach any node at ${tried}`);
     let isLost = false;
     for (const address of addresses) {
       if (this.#closed) break;
@@ -246,7 +275,7 @@ export class AdminClient {
         { deadline },
         (error, response) => {
           this.#running.delete(running);
-          // Only a call that has got a connection has the context of one.
+          // A call has an auth context only after it was assigned a connection.
           const wasSent = running.getAuthContext() !== null;
           if (error !== null) resolve(failureOf(error, address, wasSent));
           else resolve({ response: response as Response });
@@ -265,7 +294,7 @@ export class AdminClient {
     return channel;
   }
 
-  /** Calls that still wait are rejected, as are later ones. */
+  /** Rejects pending and future calls. */
   close(): void {
     this.#closed = true;
     for (const call of this.#running) call.cancel();

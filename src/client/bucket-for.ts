@@ -1,4 +1,3 @@
-/** Where a command's keys are, as far as a client can tell. */
 import { unreachable } from '../common/assert.js';
 import { keysOf } from '../common/commands/route.js';
 import type { CommandRow } from '../common/commands/row.js';
@@ -6,7 +5,7 @@ import { decodePosition } from '../common/commands/walk.js';
 import type { Command } from '../common/request.js';
 import { bucketOf } from '../common/shard/slot.js';
 
-/** A bucket of the shard that has all the command's keys; -1: any node will do. */
+/** Returns the bucket to route a command by, or -1 if it can go to any node. */
 export function bucketFor(row: CommandRow, command: Command): number {
   switch (row.routing) {
     case 'one':

@@ -1,7 +1,4 @@
-/**
- * The client: typed calls over the catalogue's commands. Every call resolves with a result or
- * rejects with an RkvError whose code and kind (refused, unknown, fatal, usage) say what happened.
- */
+/** Typed key-value operations on top of the command table. */
 import type { Buckets } from '../common/commands/buckets.js';
 import { RkvError } from '../common/errors.js';
 import type { Reply } from '../common/reply.js';
@@ -46,7 +43,15 @@ import { unorderedPage } from './unordered.js';
 
 const DEFAULT_TIMEOUT_MS = 5000;
 
+/**
+ * A connection to an rkv cluster, created by `connect`.
+ *
+ * The client follows shard leaders and retries until each call's deadline. Retried writes are
+ * deduplicated, so they apply at most once. Calls reject with an {@link RkvError}, whose `kind`
+ * says whether a write may have been applied.
+ */
 export class Client {
+  /** Cluster administration: status, resharding jobs and membership. */
   readonly admin: AdminClient;
   readonly #dispatcher: Dispatcher;
   readonly #database: number;
@@ -58,12 +63,12 @@ export class Client {
     this.admin = new AdminClient(dispatcher, options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
   }
 
-  /** Nodes, shards and leaders as last told by a node. */
+  /** The latest nodes, shards and leaders pushed by the cluster. */
   get topology(): Topology | null {
     return this.#dispatcher.steering.topology;
   }
 
-  /** The shard a key belongs to by the newest topology; null: not known yet. */
+  /** Returns the ID of the shard that owns a key, or null if the topology is not known yet. */
   shardOf(key: Bytes): number | null {
     const bucket = bucketOf(toBytes(key));
     const shards = this.topology?.shards ?? [];
@@ -71,9 +76,10 @@ export class Client {
   }
 
   /**
-   * The way without promises, for load generators: `done` is called once, later, with a reply or an
-   * RkvError. Nothing is copied: the arguments must stay as they are until then, and the bytes of a
-   * reply are views of the message it came in.
+   * Callback form of {@link execute}, for load generators. Nothing is copied: do not modify the
+   * arguments until `done` runs, and copy any reply bytes you keep.
+   *
+   * @param done - Called exactly once, asynchronously, with the reply or an error.
    */
   submit(
     command: Command,
@@ -84,13 +90,16 @@ export class Client {
   }
 
   /**
-   * Any command of the catalogue; its arguments must stay as they are until the reply. One of kind
-   * `failed` is not thrown here.
+   * Sends a command and returns its raw reply, including replies of kind `failed`. The arguments
+   * are not copied, so do not modify them until the promise settles.
    */
   async execute(command: Command, options: ExecuteOptions = {}): Promise<Reply> {
-    // Ignored, it would have the command run in another database than its caller thinks.
+    // Ignoring the option would silently run the command in the wrong database.
     if (options.database !== undefined) {
-      throw new RkvError('USAGE', "the database of 'execute' is the command's own: set it there");
+      throw new RkvError(
+        'USAGE',
+        "execute() has no 'database' option; set command.database instead",
+      );
     }
     return this.#execute(command, options);
   }
@@ -99,7 +108,7 @@ export class Client {
     return new Promise((resolve, reject) => {
       const { signal, timeoutMs, read } = options;
       if (signal?.aborted) {
-        reject(new RkvError('CANCELLED', 'the caller gave up', { cause: signal.reason }));
+        reject(new RkvError('CANCELLED', 'the call was aborted', { cause: signal.reason }));
         return;
       }
       let unwatch: (() => void) | null = null;
@@ -121,8 +130,9 @@ export class Client {
   }
 
   /**
-   * A command by name, with arguments as the catalogue wants them: docs/api.md has its table.
-   * Rejects as the typed calls do; `execute` gives the reply as it came.
+   * Runs a command from the command table by name.
+   *
+   * @throws {RkvError} `UNKNOWN_COMMAND`, `SYNTAX`, or the command's own error.
    */
   async call(name: string, args: readonly Bytes[], options: CallOptions = {}): Promise<Reply> {
     const database = options.database ?? this.#database;
@@ -133,50 +143,67 @@ export class Client {
     return this.#execute({ code, database: options.database ?? this.#database, args }, options);
   }
 
-  /** Null: the key is not there. */
+  /**
+   * Returns a key's value, revision and expiry, or null if the key does not exist.
+   *
+   * @throws {RkvError} `WRONG_TYPE` if the key does not hold a string.
+   */
   async get(key: Bytes, options: CallOptions = {}): Promise<Value | null> {
     return itemOf(await this.#run(CODES.get, [toBytes(key)], options));
   }
 
-  /** Without `ttlMs` or `expiresAt` the key never expires. */
+  /**
+   * Sets the value of a key. Without `ttlMs` or `expiresAt`, any existing expiry is removed.
+   *
+   * @throws {RkvError} `LIMIT` for a key over 32 KiB or a value over 8 MiB; `SYNTAX` for
+   *   conflicting options.
+   */
   async set(key: Bytes, value: Bytes, options: SetOptions = {}): Promise<WriteResult> {
     return writtenOf(await this.#run(CODES.set, setArgs(key, value, options), options));
   }
 
-  /** True: it was there. */
+  /** Deletes a key and returns whether it existed. */
   async del(key: Bytes, options: CallOptions = {}): Promise<boolean> {
     return countOf(await this.#run(CODES.del, [toBytes(key)], options)) === 1;
   }
 
-  /** How many were there. Each shard's part is atomic, the whole is not. */
+  /** Deletes keys and returns how many existed. Atomic within a shard, but not across shards. */
   async mdel(keys: readonly Bytes[], options: CallOptions = {}): Promise<number> {
     if (keys.length === 0) return 0;
     return countOf(await this.#run(CODES.mdel, keys.map(toBytes), options));
   }
 
+  /** Returns how many of the keys exist. A repeated key is counted each time. */
   async exists(keys: Bytes | readonly Bytes[], options: CallOptions = {}): Promise<number> {
     const list = typeof keys === 'string' || keys instanceof Uint8Array ? [keys] : keys;
     if (list.length === 0) return 0;
     return countOf(await this.#run(CODES.exists, list.map(toBytes), options));
   }
 
-  /** The new value. Rejects NOT_INTEGER, OVERFLOW. */
+  /**
+   * Adds to a signed 64-bit integer (0 if the key is missing) and returns the new value.
+   *
+   * @throws {RkvError} `NOT_INTEGER` or `OVERFLOW`.
+   */
   async incr(key: Bytes, by: number | bigint = 1, options: CallOptions = {}): Promise<bigint> {
     return integerOf(await this.#run(CODES.incr, [toBytes(key), integerArg(by)], options));
   }
 
-  /** The new length in bytes. */
+  /** Appends to a value and returns its new length in bytes. */
   async append(key: Bytes, value: Bytes, options: CallOptions = {}): Promise<number> {
     return countOf(await this.#run(CODES.append, [toBytes(key), toBytes(value)], options));
   }
 
-  /** In the order of the keys; each value is linearizable, the whole is no snapshot. */
+  /**
+   * Returns the values in argument order, with null for missing keys. Each read is linearizable,
+   * but keys in different shards are not read at the same instant.
+   */
   async mget(keys: readonly Bytes[], options: CallOptions = {}): Promise<(Value | null)[]> {
     if (keys.length === 0) return [];
     return itemsOf(await this.#run(CODES.mget, keys.map(toBytes), options));
   }
 
-  /** How many pairs were written. Each shard's part is atomic, the whole is not. */
+  /** Sets keys and returns how many were written. Atomic within a shard, but not across shards. */
   async mset(pairs: Iterable<readonly [Bytes, Bytes]>, options: CallOptions = {}): Promise<number> {
     const args: Uint8Array[] = [];
     for (const [key, value] of pairs) args.push(toBytes(key), toBytes(value));
@@ -184,49 +211,49 @@ export class Client {
     return countOf(await this.#run(CODES.mset, args, options));
   }
 
-  /** False: the key is not there. */
+  /** Sets a key's time to live in milliseconds. Returns false if the key does not exist. */
   async expire(key: Bytes, ttlMs: number, options: CallOptions = {}): Promise<boolean> {
     const args = [toBytes(key), ...expiryArgs({ ttlMs })];
     return countOf(await this.#run(CODES.expire, args, options)) === 1;
   }
 
-  /** `at` in milliseconds since 1970. False: the key is not there. */
+  /** Sets a key's expiry in Unix milliseconds. Returns false if the key does not exist. */
   async expireAt(key: Bytes, at: number, options: CallOptions = {}): Promise<boolean> {
     const args = [toBytes(key), ...expiryArgs({ expiresAt: at })];
     return countOf(await this.#run(CODES.expire, args, options)) === 1;
   }
 
-  /** False: there was no expiry to take, or no key. */
+  /** Removes a key's expiry. Returns false if the key is missing or has no expiry. */
   async persist(key: Bytes, options: CallOptions = {}): Promise<boolean> {
     return countOf(await this.#run(CODES.persist, [toBytes(key)], options)) === 1;
   }
 
-  /** Milliseconds left; `none`: it never expires; `absent`: the key is not there. */
+  /** Returns the remaining milliseconds, `none` for no expiry, or `absent` for a missing key. */
   async ttl(key: Bytes, options: CallOptions = {}): Promise<number | 'none' | 'absent'> {
     const ms = countOf(await this.#run(CODES.ttl, [toBytes(key)], options));
     if (ms >= 0) return ms;
     return ms === -1 ? 'none' : 'absent';
   }
 
-  /** Compare and set: replaces the value if it is exactly `old`. */
+  /** Compare-and-set: replaces the value only if it equals `expected`. */
   async cas(key: Bytes, old: Bytes, value: Bytes, options: CallOptions = {}): Promise<WriteResult> {
     const args = [toBytes(key), toBytes(old), toBytes(value)];
     return writtenOf(await this.#run(CODES.cas, args, options));
   }
 
-  /** Compare and delete: deletes the key if its value is exactly `old`. */
+  /** Compare-and-delete: deletes the key only if its value equals `expected`. */
   async cad(key: Bytes, old: Bytes, options: CallOptions = {}): Promise<WriteResult> {
     return writtenOf(await this.#run(CODES.cad, [toBytes(key), toBytes(old)], options));
   }
 
-  /** One page of a range, in unsigned byte order unless the order is free. */
+  /** Returns one page of a key range, in byte order unless `unordered` is set. */
   scanPage(options: ScanOptions = {}): Promise<Page> {
     const ask = async (page: ScanOptions, part?: Buckets): Promise<Page> =>
       pageOf(await this.#run(CODES.scan, scanArgs(page, false, part), page));
     return options.unordered === true ? unorderedPage(keepRange(options), ask) : ask(options);
   }
 
-  /** All pages of a range; each is linearizable per shard, the whole is no snapshot. */
+  /** Iterates over a key range by page. Pages are linearizable per shard, but not a snapshot. */
   scan(options: ScanOptions = {}): AsyncGenerator<Page, void, void> {
     return this.#pages(keepRange(options));
   }
@@ -240,7 +267,7 @@ export class Client {
     } while (cursor !== null);
   }
 
-  /** Keys of a range, counted page by page where they are. */
+  /** Counts the keys in a range without transferring them. */
   async count(options: ScanOptions = {}): Promise<number> {
     const range = keepRange(options);
     let total = 0;
@@ -255,7 +282,8 @@ export class Client {
   }
 
   /**
-   * Calls that still wait are rejected: CANCELLED, or OUTCOME_UNKNOWN for a write that was sent.
+   * Closes all connections. Pending calls reject with `CANCELLED`, or with `OUTCOME_UNKNOWN` for
+   * writes that were already sent.
    */
   async close(): Promise<void> {
     this.admin.close();

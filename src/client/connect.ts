@@ -1,4 +1,3 @@
-/** The way in: `const client = await connect({ endpoints: ['127.0.0.1:7410'] })`. */
 import { RkvError } from '../common/errors.js';
 import { Client } from './client.js';
 import { Dispatcher } from './dispatcher.js';
@@ -12,10 +11,16 @@ function mustEndpoint(endpoint: string): void {
   }
 }
 
-/** Resolves when one node has answered. Rejects USAGE, or UNREACHABLE when none does. */
+/**
+ * Connects to a cluster, resolving as soon as one node responds.
+ *
+ * @example
+ * const client = await connect({ endpoints: ['127.0.0.1:7410'] });
+ * @throws {RkvError} `USAGE` for invalid options; `UNREACHABLE` if no endpoint responds in time.
+ */
 export async function connect(options: ConnectOptions): Promise<Client> {
   if (options.endpoints.length === 0)
-    throw new RkvError('USAGE', 'at least one endpoint is needed');
+    throw new RkvError('USAGE', 'at least one endpoint is required');
   for (const endpoint of options.endpoints) mustEndpoint(endpoint);
   const dispatcher = new Dispatcher(options);
   try {

@@ -1,13 +1,9 @@
-/**
- * One timer for many moments, deadlines or retries: it stands at the earliest of those that were
- * there when it was last set, so that a request costs no timer of its own and a busy client sets
- * one every few seconds.
- */
+/** A single timer armed for the earliest of many deadlines, which avoids one timer per request. */
 import type { Clock, Timer } from '../common/clock.js';
 
 export class Deadlines {
   readonly #clock: Clock;
-  /** Ends what is due at this time and returns the earliest deadline that is left, or infinity. */
+  /** Handles the deadlines that have passed and returns the next one, or Infinity. */
   readonly #expire: (now: number) => number;
   #next = Number.POSITIVE_INFINITY;
   #timer: Timer | null = null;
@@ -17,7 +13,7 @@ export class Deadlines {
     this.#expire = expire;
   }
 
-  /** `deadline` on the monotonic clock. */
+  /** Ensures that the timer fires by `deadline` (monotonic milliseconds). */
   watch(deadline: number): void {
     if (deadline >= this.#next) return;
     this.#next = deadline;

@@ -1,28 +1,26 @@
-/**
- * Replies as the typed calls give them: bytes copied, so that a value does not pin a whole frame.
- */
+/** Converts replies to typed results. Bytes are copied so that a value does not pin its frame. */
 import { unreachable } from '../common/assert.js';
 import { ownCopy } from '../common/bytes.js';
 import { ERRORS, RkvError } from '../common/errors.js';
 import type { PageItem, Reply } from '../common/reply.js';
 import type { KeyValue, Page, Value, WriteResult } from './types.js';
 
-/** A reply that answers, whatever the command. Throws what one that does not says went wrong. */
+/** Returns a successful reply unchanged, and throws an RkvError for any other. */
 export function answerOf(reply: Reply): Reply {
   if (reply.kind === 'failed') throw new RkvError(reply.code, ERRORS[reply.code].help);
   if (reply.kind === 'applied') {
     throw new RkvError(
       'OUTCOME_UNKNOWN',
-      'the write ran once, but its reply was too large to be kept for a retry',
+      'the write was applied, but its reply was lost and too large to cache for the retry',
     );
   }
   return reply;
 }
 
-/** Throws what the reply says went wrong, else gives the error that it is not of this command. */
+/** Throws the reply's own error if it has one; otherwise returns a type mismatch error. */
 function wrongReply(reply: Reply): RkvError {
   const { kind } = answerOf(reply);
-  return new RkvError('INTERNAL', `a reply of kind ${kind} does not fit the command`);
+  return new RkvError('INTERNAL', `unexpected reply of kind ${kind}`);
 }
 
 export function integerOf(reply: Reply): bigint {
@@ -65,7 +63,7 @@ export function pageOf(reply: Reply): Page {
   };
 }
 
-/** How many keys a page has, and where the next one goes on. */
+/** Decodes a count-only scan page. */
 export function countPageOf(reply: Reply): { count: number; cursor: Buffer | null } {
   if (reply.kind !== 'list' || reply.items.length !== 2) throw wrongReply(reply);
   const [count, cursor] = reply.items as [Reply, Reply];

@@ -1,7 +1,8 @@
 /**
- * From a request to its one answer: a deadline, a node to ask, and another attempt where that is
- * safe. A refusal means "surely not applied" and may always be tried again; a write whose attempt
- * got lost is asked again under the same sequence, so it is applied once however often it is sent.
+ * Routes requests to nodes, enforces their deadlines and retries them when that is safe.
+ *
+ * A rejected request was not applied and can always be retried. A write whose response was lost is
+ * resent with the same sequence number, so the shard deduplicates it.
  */
 import { randomInt } from 'node:crypto';
 import { type Clock, systemClock, type Timer } from '../common/clock.js';
@@ -30,17 +31,20 @@ import type { ConnectOptions } from './types.js';
 const DEFAULT_TIMEOUT_MS = 5000;
 const DEFAULT_MAX_PENDING = 100_000;
 const DEFAULT_MAX_PENDING_BYTES = 256 * 1024 * 1024;
-/** What a request costs besides its arguments. */
+/** Approximate size of a request without its arguments. */
 const OWN_BYTES = 64;
 const FIRST_RETRY_MS = 10;
 const MAX_RETRY_MS = 250;
-/** Less than this before the deadline a retry has no chance, not even to be refused in time. */
+/** No retry starts this close to the deadline, since even a rejection could arrive too late. */
 const LAST_RETRY_MS = 100;
-/** So long one address is waited for before the next is called as well. */
+/** How long to wait for one address before also dialing the next. */
 const STAGGER_MS = 300;
 
+/** Per-request overrides for `Client.submit`. */
 export interface SubmitOptions {
+  /** Timeout in milliseconds, including retries. */
   readonly timeoutMs?: number;
+  /** Read consistency. Ignored for writes. */
   readonly read?: ReadMode;
 }
 
@@ -57,7 +61,7 @@ export class Dispatcher implements LinkOwner {
   readonly #endpoints: readonly string[];
   readonly #active = new Set<Pending>();
   #activeBytes = 0;
-  /** Requests no link could be found for. */
+  /** Requests waiting for a connection. */
   #homeless: Pending[] = [];
   #seekTimer: Timer | null = null;
   readonly #retries: RetryQueue;
@@ -86,7 +90,7 @@ export class Dispatcher implements LinkOwner {
     return this.#sequences.session;
   }
 
-  /** Every address that is known, those that answer first. */
+  /** Known node addresses, connected ones first. */
   get addresses(): readonly string[] {
     return this.#pool.addresses;
   }
@@ -99,10 +103,7 @@ export class Dispatcher implements LinkOwner {
     return Math.floor(this.#clockOffset + this.clock.monotonic()) as EpochMs;
   }
 
-  /**
-   * Resolves with the first node that answers; rejects UNREACHABLE when all have refused it, or the
-   * time is over.
-   */
+  /** Resolves when any endpoint responds. Rejects with `UNREACHABLE` if all fail or time out. */
   connect(): Promise<void> {
     return new Promise((resolve, reject) => {
       let tried = 0;
@@ -136,13 +137,16 @@ export class Dispatcher implements LinkOwner {
     const tried = this.addresses.join(', ');
     return new RkvError(
       'UNREACHABLE',
-      `no node could be reached at ${tried}${reasons === '' ? '' : ` (${reasons})`}`,
+      `cannot reach any node at ${tried}${reasons === '' ? '' : ` (${reasons})`}`,
     );
   }
 
   /**
-   * `done` is called exactly once, never before this returns. Its bytes are views: copy what stays.
-   * Throws USAGE when a number of the options can be none.
+   * Queues a command.
+   *
+   * @param done - Called exactly once, asynchronously. Reply bytes are views of the received frame.
+   * @returns A handle for `cancel`, or null if the command was rejected locally.
+   * @throws {RkvError} `USAGE` for an invalid timeout or read mode.
    */
   submit(
     command: Command,
@@ -179,15 +183,18 @@ export class Dispatcher implements LinkOwner {
     if (this.#active.size < this.#maxPending && this.#activeBytes < this.#maxPendingBytes) {
       return null;
     }
-    return new RkvError('OVERLOADED', `${this.#active.size} requests wait in this client already`);
+    return new RkvError(
+      'OVERLOADED',
+      `this client has ${this.#active.size} pending requests; slow down or raise maxPending`,
+    );
   }
 
-  /** The caller no longer wants it: what was sent may still be applied. */
+  /** Abandons a request. A write that was already sent may still be applied. */
   cancel(pending: Pending, cause: unknown): void {
     if (pending.settled) return;
     this.#settle(
       pending,
-      pending.giveUp(new RkvError('CANCELLED', 'the caller gave up', { cause })),
+      pending.giveUp(new RkvError('CANCELLED', 'the call was aborted', { cause })),
     );
   }
 
@@ -201,7 +208,7 @@ export class Dispatcher implements LinkOwner {
     }
   }
 
-  /** Calls one address after the other while somebody waits: the first that answers gets all. */
+  /** Dials addresses one after another for as long as requests are waiting for a connection. */
   #seek(): void {
     if (this.#seekTimer !== null || this.#closed) return;
     const restMs = this.#pool.openNext();
@@ -228,15 +235,14 @@ export class Dispatcher implements LinkOwner {
     }
     if (mayRetry(pending, answer)) {
       pending.lastRefusal = answer;
-      // Nothing else must happen first: the node has told its time before this answer.
+      // The node sent the correct cluster time before this response, so retry immediately.
       if (answer.code === 'EXPIRED' && pending.attempts === 1) this.#route(pending);
       else this.#retryLater(pending);
     } else this.#settle(pending, pending.giveUp(answer));
   }
 
   /**
-   * Full jitter over a doubling cap (Brooker 2015), the first one soon: most refusals are
-   * elections.
+   * Exponential backoff with full jitter. Starts low, since most rejections are brief elections.
    */
   #retryLater(pending: Pending): void {
     const cap = Math.min(FIRST_RETRY_MS * 2 ** Math.min(pending.attempts, 6), MAX_RETRY_MS);
@@ -251,13 +257,14 @@ export class Dispatcher implements LinkOwner {
     const next = now + MAX_RETRY_MS;
     if (!this.#asksAround(pending)) this.#retries.push(pending, at);
     else if (next <= last) this.#retries.push(pending, next);
-    // Near the end only the one that was called can help: the others would refuse it too late.
+    // Close to the deadline, only the node being dialed can help, so wait for it.
     else this.#retries.push(pending, pending.deadline + MAX_RETRY_MS);
   }
 
   /**
-   * Who has been refused by every node there is a link to needs another: its node may be cut off
-   * from the rest. True: one has been called, and `onHello` sends the request there.
+   * Dials another node if all connected ones rejected the request, as they may be partitioned.
+   *
+   * @returns True if a connection is opening; `onReady` then retries the request.
    */
   #asksAround(pending: Pending): boolean {
     const code = pending.lastRefusal?.code;
@@ -268,8 +275,8 @@ export class Dispatcher implements LinkOwner {
   }
 
   /**
-   * Timers run before sockets are read: of a program that was busy answers may wait there. Who was
-   * asked has until they are read; what was not sent must not be sent meanwhile.
+   * Node runs timers before reading sockets, so after an event-loop stall a response may already be
+   * buffered. Sent requests therefore expire after the next poll; unsent ones expire immediately.
    */
   #onDeadline(now: number): number {
     let next = Number.POSITIVE_INFINITY;
@@ -287,9 +294,12 @@ export class Dispatcher implements LinkOwner {
 
   #reasonOf(pending: Pending): RkvError {
     if (pending.lastRefusal !== null && !pending.sent) return pending.lastRefusal;
-    if (pending.attempts > 0) return new RkvError('TIMEOUT', 'no answer inside the deadline');
+    if (pending.attempts > 0) return new RkvError('TIMEOUT', 'no response before the deadline');
     if (!this.#pool.anyReady) return this.#unreachable();
-    return new RkvError('OVERLOADED', 'the node took no more requests inside the deadline');
+    return new RkvError(
+      'OVERLOADED',
+      'the node was too busy to accept the request before the deadline',
+    );
   }
 
   #settle(pending: Pending, answer: Answer): void {
@@ -308,7 +318,7 @@ export class Dispatcher implements LinkOwner {
   onHello(link: Link): void {
     this.#pool.onReady(link);
     this.#onFirst?.(null);
-    // Nobody seeks any more: who does next begins at once.
+    // Clear the timer so that the next dial starts without delay.
     this.#seekTimer?.cancel();
     this.#seekTimer = null;
     const homeless = this.#homeless;
@@ -323,7 +333,7 @@ export class Dispatcher implements LinkOwner {
       link.close(`it belongs to another cluster (${topology.clusterId})`);
       return;
     }
-    // Who waits for a leader need not wait any longer once there is one.
+    // Skip the remaining backoff for requests whose shard now has a leader.
     if (this.steering.adopt(topology, link.address) && link.ready) {
       this.#retries.release((pending) => this.#mayHaveLeader(pending));
     }
@@ -342,7 +352,7 @@ export class Dispatcher implements LinkOwner {
     this.#pool.onBroken(link, reason);
     this.steering.onGone(link.address);
     if (this.#closed) return;
-    // They waited for this one among others: the next is called at once.
+    // Requests may have been waiting for this connection, so dial the next address now.
     if (this.#homeless.length > 0) this.#seekOn();
     for (const pending of sent) {
       pending.onAttemptLost();
@@ -351,12 +361,12 @@ export class Dispatcher implements LinkOwner {
     }
     for (const pending of unsent) this.#route(pending);
     if (this.#onFirst === null) return;
-    // Busy with thousands of others it may greet late: it is called again, and given more time.
+    // An overloaded node may be slow to respond. Redial it with a longer timeout.
     if (link.silent) this.#pool.open(link.address);
     else this.#onFirst(this.#unreachable());
   }
 
-  /** Everything that still waits is answered now: not sent, or unknown. */
+  /** Fails all pending requests and closes the connections. */
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
@@ -378,13 +388,13 @@ function mustTimeout(timeoutMs: number): void {
 }
 
 /**
- * A full disk is told at once: waiting does not free it. What is unknown is asked again; a write
- * keeps its sequence, and a read changes nothing.
+ * Writes with an unknown outcome are retried, relying on deduplication. `FULL` is reported
+ * immediately, because a short wait will not free disk space.
  */
 function mayRetry(pending: Pending, error: RkvError): boolean {
   if (error.code === 'OUTCOME_UNKNOWN') return pending.isWrite;
-  // Its time was wrong: this machine has slept, or nobody knew the cluster's time yet. What may be
-  // applied keeps its own, for the shard may have forgotten it.
+  // The request's timestamp was wrong (for example after a suspend). It can be replaced only if no
+  // attempt may have been applied, since the shard may have dropped the deduplication record.
   if (error.code === 'EXPIRED') return !pending.uncertain;
   return error.retryable && error.code !== 'FULL';
 }

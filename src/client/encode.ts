@@ -1,4 +1,4 @@
-/** Arguments of the catalogue's commands, as bytes. */
+/** Encodes the options of typed calls as command arguments. */
 import { types } from 'node:util';
 import { ownCopy } from '../common/bytes.js';
 import { type Buckets, namesOf } from '../common/commands/buckets.js';
@@ -8,14 +8,15 @@ import type { Command } from '../common/request.js';
 import type { Bytes, ScanOptions, SetOptions } from './types.js';
 
 /**
- * A copy: requests are written at the end of the turn, and again at every retry, when the caller's
- * buffer may hold something else. Throws USAGE: callers without types may hand over what has a
- * length but no bytes.
+ * Copies a key or value. Requests are serialized later and again on each retry, by which time the
+ * caller may have reused its buffer.
+ *
+ * @throws {RkvError} `USAGE` for any other type.
  */
 export function toBytes(value: Bytes): Uint8Array {
   if (typeof value === 'string') return Buffer.from(value, 'utf8');
   if (types.isUint8Array(value)) return ownCopy(value);
-  throw new RkvError('USAGE', 'keys and values are text or a Uint8Array');
+  throw new RkvError('USAGE', 'keys and values must be strings or Uint8Arrays');
 }
 
 const word = (text: string): Buffer => Buffer.from(text, 'latin1');
@@ -34,16 +35,16 @@ const PREFIX = word('PREFIX');
 const CURSOR = word('CURSOR');
 const OPEN = Buffer.alloc(0);
 
-/** A whole number as decimal text. Throws SYNTAX. */
+/** Encodes an integer in decimal. Throws `SYNTAX` for other numbers. */
 function numberWord(value: number | bigint, name: string): Buffer {
   if (typeof value === 'bigint' || Number.isSafeInteger(value)) return word(value.toString());
-  throw new RkvError('SYNTAX', `${name} must be a whole number, not ${value}`);
+  throw new RkvError('SYNTAX', `${name} must be an integer, got ${value}`);
 }
 
-/** A command by name. Throws UNKNOWN_COMMAND. */
+/** Looks up a command by name. Throws `UNKNOWN_COMMAND`. */
 export function commandOf(name: string, database: number, args: readonly Uint8Array[]): Command {
   const row = rowByName(name);
-  if (row === undefined) throw new RkvError('UNKNOWN_COMMAND', `there is no command '${name}'`);
+  if (row === undefined) throw new RkvError('UNKNOWN_COMMAND', `unknown command '${name}'`);
   return { code: row.code, database, args };
 }
 
@@ -65,7 +66,7 @@ export const CODES = {
   cad: codeOf('cad'),
 } as const;
 
-/** `PX 100` or `PXAT 1700000000000`; both, for the grammar to refuse, when both are given. */
+/** Encodes `PX` or `PXAT`. If both are set, both are emitted so that validation rejects them. */
 export function expiryArgs({
   ttlMs,
   expiresAt,
@@ -90,9 +91,7 @@ export function setArgs(key: Bytes, value: Bytes, options: SetOptions): Uint8Arr
 
 export const integerArg = (value: number | bigint): Uint8Array => numberWord(value, 'by');
 
-/**
- * The same range for all of its pages, whatever the caller's buffers hold when one is asked for.
- */
+/** Copies the range bounds, so that later pages are unaffected if the caller reuses a buffer. */
 export function keepRange(options: ScanOptions): ScanOptions {
   const kept: { -readonly [Name in keyof ScanOptions]: ScanOptions[Name] } = { ...options };
   for (const name of ['prefix', 'from', 'to', 'cursor'] as const) {
@@ -102,7 +101,7 @@ export function keepRange(options: ScanOptions): ScanOptions {
   return kept;
 }
 
-/** `part`: only keys of these buckets. */
+/** Encodes a scan, optionally restricted to a bucket range. */
 export function scanArgs(options: ScanOptions, countOnly: boolean, part?: Buckets): Uint8Array[] {
   const args: Uint8Array[] = [
     options.from === undefined ? OPEN : toBytes(options.from),

@@ -1,7 +1,7 @@
 /**
- * One bidirectional stream to one node. Requests of a turn leave in one message; when the node
- * reads more slowly than we write, they wait here. A link is used once: when it breaks it says so,
- * hands its requests back, and another is made.
+ * A bidirectional gRPC stream to one node. Requests from one event-loop iteration share a frame,
+ * and queue here under back-pressure. A broken connection returns its requests to the owner and is
+ * never reused.
  */
 import {
   type ChannelOptions,
@@ -26,33 +26,35 @@ import { WireError } from '../rpc/codec/wire-error.js';
 import type { Pending } from './pending.js';
 import { afterSilence } from './silence.js';
 
-/** What a link tells its owner. */
+/** Session state and event callbacks provided by the dispatcher. */
 export interface LinkOwner {
   readonly session: string;
   readonly clock: Clock;
-  /** The lowest sequence waited for, as far as it may be told with this time. */
+  /** The ack watermark that is safe to send with this timestamp. */
   markAt(time: EpochMs): number;
-  /** The cluster's time now, for sequences that surely were not applied yet. */
+  /** The estimated current cluster time, used to timestamp first attempts. */
   clusterTime(): EpochMs;
   onHello(link: Link): void;
   onTopology(link: Link, topology: Topology): void;
   onNow(nowMs: number): void;
   onAnswer(pending: Pending, answer: Answer): void;
-  /** Last call: `sent` may have reached the node, `unsent` surely have not. */
+  /**
+   * The final callback. Requests in `sent` may have reached the node; those in `unsent` did not.
+   */
   onBroken(link: Link, reason: string, sent: Pending[], unsent: Pending[]): void;
 }
 
 const MIB = 1024 * 1024;
 const FRAME_BYTES = MIB;
-/** A node that stops answering pings is given up after both. */
+/** An unresponsive node is detected after the ping interval plus the ping timeout. */
 const KEEPALIVE_MS = 1500;
 const KEEPALIVE_ANSWER_MS = 2000;
-/** So much earlier than we give up does the node: its reason is better than our "no answer". */
+/** The server's deadline is this much earlier than ours, so that it can report a specific error. */
 const MARGIN_MS = 50;
 
 /**
- * Of a short time the node gets all; but not after a refusal: the next one would come too late, and
- * a write that was surely not applied would be unknown.
+ * Very short timeouts skip the margin, except after a rejection: a second rejection would then
+ * arrive too late and turn a definite failure into an unknown outcome.
  */
 function timeoutFor({ lastRefusal }: Pending, left: number): number {
   const isWhole = lastRefusal === null && left <= 4 * MARGIN_MS;
@@ -71,12 +73,12 @@ export const CHANNEL_OPTIONS: ChannelOptions = {
   'grpc.service_config_disable_resolution': 1,
 };
 
-/** What people say for what sockets say. Shown to them, decided on by nobody. */
+/** Shortens a gRPC connection error for display. */
 export function plainReason(details: string): string {
   if (details.includes('ECONNREFUSED')) return 'connection refused';
   if (/ENOTFOUND|EAI_AGAIN|Name resolution failed/.test(details)) return 'no such host';
   if (/EHOSTUNREACH|ENETUNREACH/.test(details)) return 'no route';
-  // a Redis port, or that of the peers
+  // Typically the Redis port or the peer port.
   if (/Protocol error|does not implement/.test(details)) return "not a node's gRPC port";
   return details;
 }
@@ -87,7 +89,7 @@ export class Link implements ServerFrameReader {
   readonly address: string;
   ready = false;
   broken = false;
-  /** It broke because nothing was heard of the node in the time given for that. */
+  /** True if the connection failed because the node did not respond in time. */
   silent = false;
   readonly #owner: LinkOwner;
   readonly #channel: GrpcClient;
@@ -119,21 +121,18 @@ export class Link implements ServerFrameReader {
     this.#call.on('end', () => this.#break('the node ended the stream'));
     this.#connectTimer = afterSilence(owner.clock, connectMs, () => {
       this.silent = true;
-      this.#break('no answer to the connection');
+      this.#break('connection timed out');
     });
   }
 
-  /**
-   * Takes the request, once the link is ready; it comes back by `onAnswer` or `onBroken`, unless it
-   * is forgotten.
-   */
+  /** Queues a request on a ready connection. The owner gets its response, or `onBroken`. */
   send(pending: Pending): void {
     pending.link = this;
     this.#queue.push(pending);
     if (!this.#blocked) this.#schedule();
   }
 
-  /** Nobody waits for it any more. */
+  /** Stops tracking a request that has completed or was abandoned. */
   forget(pending: Pending): void {
     if (pending.sent) this.#inFlight.delete(pending.id);
     pending.link = null;
@@ -176,10 +175,11 @@ export class Link implements ServerFrameReader {
     for (const pending of frame) {
       pending.id = this.#nextId++;
       pending.timeoutMs = timeoutFor(pending, pending.deadline - now);
-      // A refused attempt has left no trace; once a shard may have done it, all copies are alike.
+      // A rejected attempt leaves no trace, so it gets a fresh timestamp. Once an attempt may have
+      // been applied, all retries must be identical.
       if (!pending.uncertain) {
         pending.firstAttempt = time;
-        // They belong together: a shard takes all below the mark as first tried no later than that.
+        // Set together: shards assume that sequences below the watermark are no newer than this.
         pending.mark = mark;
       }
       pending.sent = true;
@@ -199,9 +199,9 @@ export class Link implements ServerFrameReader {
       readServerFrame(frame, this);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
-      this.#break(`the node sent what is no frame: ${error.message}`);
+      this.#break(`the node sent a malformed frame: ${error.message}`);
     }
-    // Who was held back beside those that are answered now may go.
+    // Fewer requests are in flight now, so a delayed batch may be ready to send.
     if (this.#queue.length > 0) this.#schedule();
   }
 
@@ -225,7 +225,6 @@ export class Link implements ServerFrameReader {
     this.#owner.onNow(nowMs);
   }
 
-  /** Breaks it from this side. */
   close(reason: string): void {
     this.#break(reason);
   }

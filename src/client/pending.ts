@@ -1,6 +1,6 @@
 /**
- * A request on its way through the client. It has the shape of what goes on the wire, so that a
- * frame is written straight from the requests that wait for it.
+ * The state of one request across its attempts. It implements the wire shape so that frames can be
+ * encoded without an intermediate copy.
  */
 
 import { RkvError } from '../common/errors.js';
@@ -13,30 +13,30 @@ import type { Link } from './link.js';
 export class Pending implements WireRequest {
   readonly command: Command;
   readonly read: ReadMode;
-  /** -1: any node will do. */
+  /** The bucket to route by, or -1 for any node. */
   readonly bucket: number;
   readonly bytes: number;
   readonly sequence: number;
-  /** On the client's monotonic clock. */
+  /** Monotonic milliseconds. */
   readonly deadline: number;
   readonly done: (answer: Answer) => void;
 
   id = 0;
   mark = 0;
-  /** When the first attempt left that was not refused, as the cluster counts time. */
+  /** Cluster time of the first attempt that was not rejected. */
   firstAttempt = 0 as EpochMs;
   timeoutMs = 0;
 
-  /** Where it waits or was sent to last. */
+  /** The connection on which the request is queued or was last sent. */
   link: Link | null = null;
-  /** On the wire now, no answer yet. */
+  /** True while an attempt is in flight. */
   sent = false;
   settled = false;
   attempts = 0;
-  /** An attempt ended without an answer: it may be applied, now or later. */
+  /** True once an attempt ended without a definite result. */
   uncertain = false;
   lastRefusal: RkvError | null = null;
-  /** Address of the node that did not do it last: the next attempt asks another, if it can. */
+  /** Address of the node that last rejected the request. The next attempt avoids it. */
   refusedBy: string | null = null;
 
   constructor(fields: {
@@ -61,21 +61,19 @@ export class Pending implements WireRequest {
     return this.sequence !== 0;
   }
 
-  /**
-   * Its connection broke, or its node says it does not know: asking again needs the same sequence.
-   */
+  /** Records that the connection broke or that the node reported an unknown outcome. */
   onAttemptLost(): void {
     if (this.isWrite) this.uncertain = true;
     this.sent = false;
   }
 
-  /** What its caller hears when no more attempts are made. */
+  /** Returns the error to report when no further attempt will be made. */
   giveUp(reason: RkvError): RkvError {
     if (this.isWrite && (this.uncertain || this.sent)) {
       if (reason.code === 'OUTCOME_UNKNOWN') return reason;
       return new RkvError(
         'OUTCOME_UNKNOWN',
-        'no answer came; the write may or may not be applied',
+        'no response received; the write may or may not have been applied',
         {
           ...(reason.details.shard === undefined ? {} : { shard: reason.details.shard }),
           cause: reason,

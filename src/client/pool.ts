@@ -1,7 +1,4 @@
-/**
- * The links of one client, one per node at most: opened when they are wanted, chosen for a request,
- * left alone for a while after they broke.
- */
+/** Holds at most one connection per node, opened on demand and redialed with backoff. */
 import type { Prng } from '../common/prng.js';
 import { Link, type LinkOwner } from './link.js';
 import type { Pending } from './pending.js';
@@ -9,25 +6,22 @@ import type { Steering } from './steering.js';
 
 interface Place {
   link: Link | null;
-  /** In a row, since it was last ready. */
+  /** Consecutive connection failures. */
   failures: number;
-  /** How long the next connection is waited for. */
+  /** Timeout for the next connection attempt. */
   connectMs: number;
-  /** Not opened again before this, on the monotonic clock. */
+  /** Earliest time to redial, in monotonic milliseconds. */
   retryAt: number;
-  /** Requests that would have gone here, had it been open. */
+  /** Number of requests that would have used this endpoint if it had been connected. */
   wanted: number;
   reason: string;
 }
 
-/** One-shot callers go through the node they have; a connection is made for those who stay. */
+/** Short-lived clients rely on server-side forwarding instead of connecting to each leader. */
 const WANTED_BEFORE_OPENING = 8;
 const FIRST_BACKOFF_MS = 50;
 const MAX_BACKOFF_MS = 1000;
-/**
- * A node that thousands come back to at once answers late: who hangs up too early, and calls again,
- * makes it later still.
- */
+/** The connect timeout doubles after each expiry, to avoid worsening a reconnect storm. */
 const FIRST_CONNECT_MS = 2000;
 const MAX_CONNECT_MS = 16_000;
 
@@ -51,17 +45,17 @@ export class LinkPool {
     return this.#ready.length > 0;
   }
 
-  /** Somebody has been called who has not answered yet. */
+  /** True if a connection attempt is in progress. */
   get anyOpening(): boolean {
     return this.#candidates().some((address) => this.#placeOf(address).link?.ready === false);
   }
 
-  /** It has been refused as often as there are nodes to ask. */
+  /** True if the request has had at least as many attempts as there are connected nodes. */
   isExhaustedFor(pending: Pending): boolean {
     return pending.attempts >= this.#ready.length;
   }
 
-  /** Why the last attempts failed, each reason once. */
+  /** The distinct reasons for recent connection failures. */
   get reasons(): string {
     const reasons = [...this.#places.values()].map((place) => place.reason);
     return [...new Set(reasons)].filter((reason) => reason !== '').join('; ');
@@ -81,7 +75,7 @@ export class LinkPool {
     return [...new Set([...this.#endpoints, ...this.#steering.addresses])];
   }
 
-  /** Every address that is known, those that answer first. */
+  /** Known node addresses, connected ones first. */
   get addresses(): readonly string[] {
     const ready = this.#ready.map((link) => link.address);
     return [...new Set([...ready, ...this.#candidates()])];
@@ -93,14 +87,15 @@ export class LinkPool {
     return place.link;
   }
 
-  /** A link that is ready; null: there is none. */
+  /** Picks a ready connection, preferring the shard's leader. Returns null if there is none. */
   choose(pending: Pending): Link | null {
     return this.#wished(pending) ?? this.#anyReady(pending);
   }
 
   /**
-   * Calls one more node, that which was left alone for longest, so that none keeps another from its
-   * turn. Returns in how many milliseconds there will be one to call, if all have to rest.
+   * Dials the disconnected endpoint whose backoff ended first.
+   *
+   * @returns Milliseconds until an endpoint can be dialed, or 0 if one was.
    */
   openNext(): number {
     let next: string | null = null;
@@ -116,10 +111,7 @@ export class LinkPool {
     return Math.max(0, wait);
   }
 
-  /**
-   * The leader's link, if this request wants the leader and has not just been refused there: the
-   * hint may be what is wrong.
-   */
+  /** Skips a leader that has just rejected the request, since the routing table may be stale. */
   #wished(pending: Pending): Link | null {
     if (pending.bucket < 0) return null;
     const address = this.#steering.leaderOf(pending.bucket);
@@ -174,7 +166,7 @@ export class LinkPool {
   }
 }
 
-/** Reads that ask for another replica. */
+/** Follower and stale reads prefer a replica other than the leader. */
 function avoidsLeader(pending: Pending): boolean {
   return !pending.isWrite && (pending.read.kind === 'follower' || pending.read.kind === 'stale');
 }

@@ -1,10 +1,10 @@
-/** Requests that were refused and wait for their next attempt, behind one timer. */
+/** Holds rejected requests until their backoff ends, using a single timer. */
 import type { Clock } from '../common/clock.js';
 import { Deadlines } from './deadlines.js';
 import type { Pending } from './pending.js';
 
 interface Delayed {
-  /** On the monotonic clock. */
+  /** Retry time in monotonic milliseconds. */
   readonly at: number;
   readonly pending: Pending;
 }
@@ -24,7 +24,7 @@ export class RetryQueue {
     this.#moments.watch(at);
   }
 
-  /** Those for whom waiting has become pointless go now. */
+  /** Retries the matching requests immediately. */
   release(which: (pending: Pending) => boolean): void {
     if (this.#delayed.length > 0) this.#let(({ pending }) => which(pending));
   }

@@ -1,13 +1,11 @@
-/**
- * How long a node may say nothing while it is called. Node.js runs timers before it reads sockets,
- * so a program that was busy has heard nothing meanwhile, whatever there was to hear.
- */
 import type { Clock, Timer } from '../common/clock.js';
 
 /**
- * Calls `run` after `ms` milliseconds, and what waits in the sockets is read before. The time goes
- * in two halves: a program that is busy for longer than all of it loses one, and hears in the
- * other.
+ * A network timeout that tolerates event-loop stalls.
+ *
+ * Node runs timers before reading sockets, so a plain timer can fire while the response is already
+ * buffered. This one waits in two halves, so that one stall consumes at most half of the time, and
+ * polls sockets once more before calling `run`.
  */
 export function afterSilence(clock: Clock, ms: number, run: () => void): Timer {
   let isOver = false;

@@ -1,6 +1,6 @@
 /**
- * Bucket → address of the node that leads its shard, as the nodes push it. It is a hint: whoever is
- * asked finds the right node by itself.
+ * Maps buckets to leader addresses, using the topology pushed by the nodes. The table is only a
+ * hint: any node forwards requests to the right leader.
  */
 
 import { BUCKETS } from '../common/shard/slot.js';
@@ -10,14 +10,14 @@ export class Steering {
   #leaders = new Array<string | null>(BUCKETS).fill(null);
   #addresses: readonly string[] = [];
   #topology: Topology | null = null;
-  /** The last word of each node there is a link to, the newest at the end. */
+  /** The latest topology from each connected node, most recent last. */
   readonly #told = new Map<string, Topology>();
 
   get topology(): Topology | null {
     return this.#topology;
   }
 
-  /** Addresses of all nodes whose door is open. */
+  /** Addresses of all nodes that serve gRPC. */
   get addresses(): readonly string[] {
     return this.#addresses;
   }
@@ -31,9 +31,10 @@ export class Steering {
   }
 
   /**
-   * Each node counts its own versions, so the last word counts, whoever says it: all who are in
-   * touch with the cluster soon say the same. One that is not says so by version 0, and is believed
-   * only while there is nobody else. False: nothing is new.
+   * Records a node's topology. Versions are local to each node, so the most recent report wins. A
+   * partitioned node reports version 0, which is used only if there is no other report.
+   *
+   * @returns Whether the table changed.
    */
   adopt(topology: Topology, from: string): boolean {
     this.#told.delete(from);
@@ -41,7 +42,7 @@ export class Steering {
     return this.#follow();
   }
 
-  /** It knew no leader for a request: others may. */
+  /** Discards the report of a node that returned `NO_LEADER`, if there is another to use. */
   doubt(address: string): void {
     if (this.#told.size > 1) this.onGone(address);
   }

@@ -1,88 +1,110 @@
-/**
- * What callers of the client say and get. Keys and values go in as text or bytes, come out as
- * Buffers.
- */
+/** Option and result types of the client API. */
 import type { Clock } from '../common/clock.js';
 import type { ReadMode } from '../common/request.js';
 
+/** A key or value. Strings are encoded as UTF-8; results are always Buffers. */
 export type Bytes = string | Uint8Array;
 
+/** Options for `connect`. */
 export interface ConnectOptions {
-  /** host:port of any nodes; one is enough, the others are found through it. */
+  /** gRPC addresses as `host:port`. One is enough; the other nodes are discovered. */
   readonly endpoints: readonly string[];
-  /** For calls that name no deadline, and for connecting. Milliseconds, 1 to 10 minutes. */
+  /** Connect timeout and default call timeout in milliseconds, 1 to 600,000. Default: 5,000. */
   readonly timeoutMs?: number;
-  /** Databases are numbered 0 to 15. */
+  /** Default database, 0 to 15. Default: 0. */
   readonly database?: number;
+  /** Default read consistency. Default: linearizable. */
   readonly read?: ReadMode;
-  /** Requests that may wait in this client; one more is refused as OVERLOADED. */
+  /** Pending requests above which calls fail with `OVERLOADED`. Default: 100,000. */
   readonly maxPending?: number;
+  /** Pending request bytes above which calls fail with `OVERLOADED`. Default: 256 MiB. */
   readonly maxPendingBytes?: number;
+  /** Replaces the system clock, for tests. */
   readonly clock?: Clock;
 }
 
+/** Per-call overrides of the client's defaults. */
 export interface CallOptions {
+  /** Timeout in milliseconds, including retries. */
   readonly timeoutMs?: number;
+  /** Aborts the call. A write that was already sent rejects with `OUTCOME_UNKNOWN`. */
   readonly signal?: AbortSignal;
+  /** Database number, 0 to 15. */
   readonly database?: number;
-  /** Reads only. */
+  /** Read consistency. Ignored for writes. */
   readonly read?: ReadMode;
 }
 
-/** The command names its database itself. */
+/** Options for `Client.execute`, which takes the database from the command. */
 export interface ExecuteOptions extends Omit<CallOptions, 'database'> {
   readonly database?: never;
 }
 
+/** A stored value and its metadata. */
 export interface Value {
   readonly value: Buffer;
+  /** Increases whenever the key changes. Pass it as `ifRevision` for optimistic locking. */
   readonly revision: number;
-  /** Milliseconds since 1970; null: it never expires. */
+  /** Expiry in Unix milliseconds, or null if the key does not expire. */
   readonly expiresAt: number | null;
 }
 
+/** One item of a scan. */
 export interface KeyValue extends Value {
   readonly key: Buffer;
-  /** As Redis's TYPE names it. What is no `string` has no value here: `value` is empty. */
+  /** The type as reported by Redis's TYPE. `value` is empty for types other than `string`. */
   readonly type: string;
 }
 
+/** Options for `Client.set`. At most one of the three conditions may be given. */
 export interface SetOptions extends CallOptions {
+  /** Time to live in milliseconds. */
   readonly ttlMs?: number;
-  /** Milliseconds since 1970; not together with `ttlMs`. */
+  /** Expiry in Unix milliseconds. Cannot be combined with `ttlMs`. */
   readonly expiresAt?: number;
+  /** Write only if the key does not exist. */
   readonly ifAbsent?: boolean;
+  /** Write only if the key exists. */
   readonly ifPresent?: boolean;
-  /** 0: only if the key is not there. */
+  /** Write only if the key has this revision. 0 means that the key must not exist. */
   readonly ifRevision?: number;
+  /** Return the old value in `previous`. */
   readonly getOld?: boolean;
 }
 
+/** The result of a write that may be conditional. */
 export interface WriteResult {
-  /** False: the condition was false and nothing changed. */
+  /** False if the condition failed and nothing changed. */
   readonly applied: boolean;
+  /** The key's revision after the call. */
   readonly revision: number;
+  /** The old value, if `getOld` was set and the key existed. */
   readonly previous: Buffer | null;
 }
 
+/** A key range and how to page through it. `{}` selects all keys. */
 export interface ScanOptions extends CallOptions {
+  /** Only keys that start with this prefix. */
   readonly prefix?: Bytes;
-  /** First key, included. */
+  /** Inclusive lower bound. */
   readonly from?: Bytes;
-  /** First key no longer of the range. */
+  /** Exclusive upper bound. */
   readonly to?: Bytes;
+  /** Return keys in descending order. */
   readonly reverse?: boolean;
-  /** In whatever order is cheapest. A cursor goes on only in the same kind of scan. */
+  /** Allow any order, which is cheaper. Ordered and unordered cursors are not interchangeable. */
   readonly unordered?: boolean;
+  /** Return empty values. */
   readonly keysOnly?: boolean;
-  /** Keys of one page at most; the node may send fewer. */
+  /** Maximum keys per page. The server may return fewer. */
   readonly pageSize?: number;
-  /** `cursor` of an earlier page of the same range. */
+  /** Resumes after an earlier page of the same range. */
   readonly cursor?: Uint8Array;
 }
 
+/** One page of a scan. */
 export interface Page {
   readonly items: readonly KeyValue[];
-  /** Where the next page goes on; null at the end. */
+  /** The cursor for the next page, or null on the last page. */
   readonly cursor: Buffer | null;
 }

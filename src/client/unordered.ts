@@ -1,7 +1,9 @@
 /**
- * Scans whose order is free go through the buckets part by part: a page looks into the few of its
- * part, where one in byte order has to look into all. The cursor is the number of the part, and
- * that of its other half with the last key when some of the part have come.
+ * Unordered scans visit one partition of 16 buckets at a time, whereas each page of an ordered scan
+ * must merge all 256 buckets.
+ *
+ * The cursor is the byte `partition` at the start of a partition, or the byte `PARTITIONS +
+ * partition` followed by the last key returned.
  */
 import type { Buckets } from '../common/commands/buckets.js';
 import { RkvError } from '../common/errors.js';
@@ -11,18 +13,18 @@ import type { Page, ScanOptions } from './types.js';
 const PART_BUCKETS = 16;
 const PARTS = BUCKETS / PART_BUCKETS;
 
-/** Where a scan in any order goes on that has come to this key, which may be empty. */
+/** Returns the cursor that resumes an unordered scan after `key`. */
 export const cursorBehind = (key: Uint8Array): Buffer =>
   Buffer.concat([Buffer.of(PARTS + Math.floor(bucketOf(key) / PART_BUCKETS)), key]);
 
 type Ask = (options: ScanOptions, part: Buckets) => Promise<Page>;
 
-/** As many keys as asked for, of one part or more. Rejects SYNTAX when the cursor is another's. */
+/** Fills a page from one or more partitions. Rejects with `SYNTAX` for an invalid cursor. */
 export async function unorderedPage(options: ScanOptions, ask: Ask): Promise<Page> {
   const { cursor = Buffer.of(0), pageSize, ...rest } = options;
   const [place = 2 * PARTS] = cursor;
   const wrong = place >= 2 * PARTS || (place < PARTS && cursor.length > 1);
-  if (wrong) throw new RkvError('SYNTAX', 'this is no cursor of a scan in any order');
+  if (wrong) throw new RkvError('SYNTAX', 'the cursor does not come from an unordered scan');
   const items: Page['items'][number][] = [];
   let behind = place < PARTS ? {} : { cursor: cursor.subarray(1) };
   for (let part = place % PARTS; part < PARTS; part++) {

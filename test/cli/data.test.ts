@@ -356,7 +356,7 @@ describe('bad news', () => {
     expect(ran).toEqual({
       stdout: '',
       stderr:
-        'rkv: no node could be reached at 127.0.0.1:1 (connection refused) ' +
+        'rkv: cannot reach any node at 127.0.0.1:1 (connection refused) ' +
         '(try: other nodes of the cluster in --endpoints)\n',
       code: 3,
     });

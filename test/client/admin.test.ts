@@ -1,4 +1,4 @@
-/** Administrative calls whose answers get lost, and callers who leave. */
+/** Admin calls with lost responses and closed clients. */
 import { expect, it } from 'vitest';
 import type { JobRequest } from '../../src/common/jobs.js';
 import type { FakeNode } from './support/fake-node.js';
@@ -8,7 +8,6 @@ endAfterEach();
 
 const SPLIT: JobRequest = { kind: 'split', shard: 1, at: 8192, into: 2 };
 
-/** Takes jobs and never says so. */
 function takeSilently(node: FakeNode): void {
   node.jobs.start = (request) => {
     node.jobs.requests.add(request);
@@ -16,7 +15,7 @@ function takeSilently(node: FakeNode): void {
   };
 }
 
-it('a closed client ends its calls, asks nobody else and takes no more', async () => {
+it('close cancels pending calls without failover and rejects new ones', async () => {
   const [a, b] = [await fakeNode(), await fakeNode()];
   for (const node of [a, b]) {
     node.jobs.watch = () => {
@@ -34,7 +33,7 @@ it('a closed client ends its calls, asks nobody else and takes no more', async (
   await expect(made.admin.status()).rejects.toMatchObject({ code: 'CANCELLED' });
 });
 
-it('a job whose node dies with it is asked for again under the same id', async () => {
+it('retries a job with the same request ID when its node dies', async () => {
   const [a, b] = [await fakeNode(), await fakeNode()];
   for (const node of [a, b]) node.setTopology(twoNodes(a, b, 1));
   takeSilently(a);
@@ -46,7 +45,7 @@ it('a job whose node dies with it is asked for again under the same id', async (
   expect(b.jobs.requests).toEqual(a.jobs.requests);
 });
 
-it('a change without an answer is unknown, one that was not sent is refused', async () => {
+it('reports OUTCOME_UNKNOWN for a sent change and UNREACHABLE for an unsent one', async () => {
   const node = await fakeNode();
   takeSilently(node);
   const made = await client([node]);

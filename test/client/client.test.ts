@@ -1,4 +1,4 @@
-/** The typed calls against a real door: what goes in comes out, byte for byte. */
+/** Typed client calls against a real gRPC server. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
@@ -33,7 +33,7 @@ describe('typed calls', () => {
     expect(await client.get('k')).toBeNull();
   });
 
-  it('says whether a condition was false', async () => {
+  it('reports whether a condition held', async () => {
     await client.set('k', 'old');
     expect(await client.set('k', 'new', { ifAbsent: true, getOld: true })).toEqual({
       applied: false,
@@ -46,14 +46,14 @@ describe('typed calls', () => {
     expect((await client.cad('k', 'new')).applied).toBe(true);
   });
 
-  it('counts beyond 2^53 exactly', async () => {
+  it('increments exactly beyond 2^53', async () => {
     await client.set('n', '9223372036854775000');
     expect(await client.incr('n', 7n)).toBe(9223372036854775007n);
     expect(await client.incr('m', -5)).toBe(-5n);
     expect(await client.incr('m')).toBe(-4n);
   });
 
-  it('works on many keys at once', async () => {
+  it('supports multi-key operations', async () => {
     const pairs = [
       ['a', '1'],
       ['b', '2'],
@@ -66,7 +66,7 @@ describe('typed calls', () => {
     expect(await client.mget([])).toEqual([]);
   });
 
-  it('knows times to expire', async () => {
+  it('sets, reads and removes expiry', async () => {
     await client.set('k', 'v', { ttlMs: 60_000 });
     expect(await client.ttl('k')).toBeGreaterThan(50_000);
     expect(await client.persist('k')).toBe(true);
@@ -75,7 +75,7 @@ describe('typed calls', () => {
     expect(await client.expire('missing', 1000)).toBe(false);
   });
 
-  it('refuses options that exclude each other, and drops none in silence', async () => {
+  it('rejects mutually exclusive options', async () => {
     const both = [
       { ttlMs: 60_000, expiresAt: 4_000_000_000_000 },
       { ifAbsent: true, ifPresent: true },
@@ -87,7 +87,7 @@ describe('typed calls', () => {
     expect(await client.get('k')).toBeNull();
   });
 
-  it('scans page by page, counts, and goes backwards', async () => {
+  it('scans by page, counts and scans in reverse', async () => {
     await client.mset(['u:1', 'u:2', 'u:3', 'u:4', 'v:1'].map((key) => [key, 'x'] as const));
     const keys: string[] = [];
     let pages = 0;
@@ -101,7 +101,7 @@ describe('typed calls', () => {
     expect(last.items[0]).toMatchObject({ key: Buffer.from('v:1'), value: Buffer.alloc(0) });
   });
 
-  it('scans tell the type of each key: what is no string has no value here', async () => {
+  it('reports key types in scans, with empty values for non-strings', async () => {
     await client.mset(['t:1', 't:2'].map((key) => [key, ''] as const));
     node.store.data.set('t:2', {
       value: Buffer.alloc(0),
@@ -119,7 +119,7 @@ describe('typed calls', () => {
     }
   });
 
-  it('scans in any order: each key once, whatever the page, and goes on behind any key', async () => {
+  it('returns each key once in an unordered scan and resumes after any key', async () => {
     const keys = Array.from({ length: 300 }, (_, i) => (i === 0 ? 'o:' : `o:${i}`));
     await client.mset(keys.map((key) => [key, `v${key}`] as const));
     const scan = { prefix: 'o:', unordered: true } as const;
@@ -143,7 +143,7 @@ describe('typed calls', () => {
     }
   });
 
-  it('keeps keys apart that are equal only to the careless', async () => {
+  it('handles binary keys and keys named like Object properties', async () => {
     const keys = ['__proto__', 'constructor', Buffer.from([0, 255, 13, 10]), Buffer.from([0xc3])];
     for (const [i, key] of keys.entries()) await client.set(key, `${i}`);
     const found = await client.mget(keys);
@@ -151,7 +151,7 @@ describe('typed calls', () => {
     expect(await client.get(Buffer.from([0xc4]))).toBeNull();
   });
 
-  it('passes a key and a value of exactly the limit and refuses one byte more', async () => {
+  it('accepts keys and values at the size limit and rejects larger ones', async () => {
     const key = Buffer.alloc(MAX_KEY_BYTES, 'k');
     const value = Buffer.alloc(MAX_VALUE_BYTES, 'v');
     await client.set(key, value);
@@ -165,15 +165,15 @@ describe('typed calls', () => {
     await expect(client.mset(pairs)).rejects.toMatchObject({ code: 'LIMIT' });
   });
 
-  it('refuses more keys than a request may carry before they are sent', async () => {
-    // Their own bytes would do; as a message they are larger than a node takes.
+  it('rejects a request with too many keys before sending it', async () => {
+    // The keys alone fit the limit, but not with their framing overhead.
     const keys = Array.from({ length: 1_000_000 }, (_, i) => `${i}`.padStart(16, '0'));
     const sent = node.seen.length;
     await expect(client.mdel(keys)).rejects.toMatchObject({ code: 'LIMIT' });
     expect(node.seen.length).toBe(sent);
   });
 
-  it('takes bytes as they are at the call: a caller may fill its buffer again', async () => {
+  it('copies arguments so that the caller can reuse its buffer', async () => {
     const buffer = Buffer.alloc(1);
     const writes = [...'abc'].flatMap((letter) => {
       buffer.write(letter);
@@ -184,7 +184,7 @@ describe('typed calls', () => {
     expect(found.map((item) => item?.value.toString())).toEqual([...'abcabc']);
   });
 
-  it('scans the range that was asked for, whatever its buffer holds at a later page', async () => {
+  it('copies scan bounds so that the caller can reuse its buffer', async () => {
     await client.mset(Array.from({ length: 9 }, (_, i) => [`u:${i}`, 'x'] as const));
     for (const unordered of [false, true]) {
       const prefix = Buffer.from('u:');
@@ -203,7 +203,7 @@ describe('typed calls', () => {
     expect((await anyOrder).items.length).toBe(9);
   });
 
-  it('refuses what is neither text nor bytes', async () => {
+  it('rejects arguments that are not strings or bytes', async () => {
     for (const wrong of [[1, 2, 3], new Uint16Array(2), new ArrayBuffer(2), 5, null]) {
       const value = wrong as unknown as string;
       await expect(client.set('k', value)).rejects.toMatchObject({ code: 'USAGE' });
@@ -211,20 +211,20 @@ describe('typed calls', () => {
     }
   });
 
-  it('refuses commands and databases that are not there', async () => {
+  it('rejects unknown commands and databases', async () => {
     await expect(client.call('nope', [])).rejects.toMatchObject({ code: 'UNKNOWN_COMMAND' });
     await expect(client.get('k', { database: 255 })).rejects.toMatchObject({ code: 'NOT_ALLOWED' });
   });
 
-  it('refuses a database beside a command that names its own', async () => {
+  it('rejects the database option in execute', async () => {
     const command = { code: codeOf('get'), database: 0, args: [Buffer.from('k')] };
     expect(await client.execute(command)).toEqual({ kind: 'null' });
-    // @ts-expect-error: callers without types are told, too.
+    // @ts-expect-error: checks the runtime error for untyped callers.
     const wrong = client.execute(command, { database: 1 });
     await expect(wrong).rejects.toMatchObject({ code: 'USAGE' });
   });
 
-  it('turns a reply that failed into its error', async () => {
+  it('throws the error of a failed reply', async () => {
     node.behave((_request, answer) => answer({ kind: 'failed', code: 'OVERFLOW' }));
     const wanted = { code: 'OVERFLOW', kind: 'refused' };
     await expect(client.incr('k')).rejects.toMatchObject(wanted);
@@ -237,7 +237,7 @@ describe('typed calls', () => {
     expect(await client.execute(command)).toEqual({ kind: 'failed', code: 'OVERFLOW' });
   });
 
-  it('tells of a write whose reply was not kept that its outcome is unknown', async () => {
+  it('reports OUTCOME_UNKNOWN for a write whose reply was not cached', async () => {
     node.behave((_request, answer) => answer({ kind: 'applied' }));
     const wanted = { code: 'OUTCOME_UNKNOWN', kind: 'unknown' };
     await expect(client.set('k', 'v')).rejects.toMatchObject(wanted);
@@ -246,7 +246,7 @@ describe('typed calls', () => {
 });
 
 describe('administration', () => {
-  it('asks for leaders to move and hands errors through', async () => {
+  it('transfers leadership and propagates errors', async () => {
     await client.admin.transferLeader(1, 2);
     await expect(client.admin.transferLeader(7, 2)).rejects.toMatchObject({
       code: 'NOT_FOUND',
@@ -256,7 +256,7 @@ describe('administration', () => {
     await expect(client.admin.status()).rejects.toMatchObject({ code: 'NOT_READY' });
   });
 
-  it('probes, reads options and a node’s own replica', async () => {
+  it('probes shards, reads options and reads from a local replica', async () => {
     expect(await client.admin.probe()).toEqual([1, 2, 3, 4]);
     expect(await client.admin.options()).toEqual({ engine: 'level', sync: true, replicas: 3 });
     await client.set('k', 'v');

@@ -1,4 +1,4 @@
-/** How a client finds a node, and finds one again when a connection has broken. */
+/** Connecting and reconnecting. */
 import { type AddressInfo, createServer } from 'node:net';
 import { describe, expect, it } from 'vitest';
 import { connect } from '../../src/client/connect.js';
@@ -22,43 +22,43 @@ const clockOfTurns = () => ({
   endOfTurn: (run: () => void) => void setImmediate(run),
 });
 
-/** So long a node is left alone after a connection to it broke, at most. */
+/** Maximum backoff after the first connection failure. */
 const REST_MS = 50;
 
 describe('connecting', () => {
-  it('says which addresses were tried when nobody is there', async () => {
+  it('lists the addresses tried when no node is reachable', async () => {
     const address = await deadAddress();
     await expect(connect({ endpoints: [address] })).rejects.toMatchObject({
       code: 'UNREACHABLE',
-      message: `no node could be reached at ${address} (connection refused)`,
+      message: `cannot reach any node at ${address} (connection refused)`,
     });
   });
 
-  it('says that a port is another one', async () => {
+  it('reports a port that does not speak gRPC', async () => {
     const server = createServer((socket) => socket.end('-ERR Protocol error\r\n'));
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
     await expect(connect({ endpoints: [address] })).rejects.toMatchObject({
-      message: `no node could be reached at ${address} (not a node's gRPC port)`,
+      message: `cannot reach any node at ${address} (not a node's gRPC port)`,
     });
     server.close();
   });
 
-  it('goes on to the next endpoint', async () => {
+  it('fails over to the next endpoint', async () => {
     const node = await fakeNode();
     const made = await connect({ endpoints: [await deadAddress(), node.address] });
     ends.push(() => made.close());
     expect((await made.set('k', 'v')).applied).toBe(true);
   });
 
-  it('gives up a port that takes connections and never speaks', async () => {
+  it('times out on a port that accepts but never responds', async () => {
     const endpoints = [await silentAddress()];
     await expect(connect({ endpoints, timeoutMs: 200 })).rejects.toMatchObject({
       code: 'UNREACHABLE',
     });
   });
 
-  it('gives up when its time is over, however many endpoints are silent', async () => {
+  it('applies one timeout across all endpoints', async () => {
     const clock = clockOfTurns();
     const endpoints = [await silentAddress(), await silentAddress(), await silentAddress()];
     const given = connect({ endpoints, timeoutMs: 500, clock }).catch((error) => error.code);
@@ -66,7 +66,7 @@ describe('connecting', () => {
     expect(await Promise.race([given, turns(3)])).toBe('UNREACHABLE');
   });
 
-  it('waits for its whole time for one that is silent; named twice it is one', async () => {
+  it('deduplicates endpoints and waits for the full timeout', async () => {
     const clock = clockOfTurns();
     const address = await silentAddress();
     const endpoints = [address, address, address];
@@ -75,11 +75,11 @@ describe('connecting', () => {
     expect(await Promise.race([given, turns(3)])).toBe('nothing');
     clock.advance(1);
     expect(await Promise.race([given, turns(3)])).toBe(
-      `no node could be reached at ${address} (no answer to the connection)`,
+      `cannot reach any node at ${address} (connection timed out)`,
     );
   });
 
-  it('finds a node that has answered while the program was busy for longer than the time', async () => {
+  it('connects despite an event-loop stall longer than the timeout', async () => {
     const clock = clockOfTurns();
     const node = await fakeNode();
     for (const busyFrom of [0, 1, 4]) {
@@ -90,14 +90,14 @@ describe('connecting', () => {
     }
   });
 
-  it('refuses words that are no endpoint', async () => {
+  it('rejects malformed endpoints', async () => {
     for (const endpoint of ['', 'host', 'host:0', 'host:99999', 'a b:1']) {
       await expect(connect({ endpoints: [endpoint] })).rejects.toMatchObject({ code: 'USAGE' });
     }
     await expect(connect({ endpoints: [] })).rejects.toMatchObject({ code: 'USAGE' });
   });
 
-  it('closes a link to a node of another cluster', async () => {
+  it('disconnects from a node of another cluster', async () => {
     const [a, b] = [await fakeNode(), await fakeNode()];
     b.setTopology({ ...twoNodes(a, b, 1), clusterId: 'another' });
     const made = await client([a, b]);
@@ -109,8 +109,8 @@ describe('connecting', () => {
   });
 });
 
-describe('a connection that breaks', () => {
-  it('is made anew within its rest, also when the one before has just been', async () => {
+describe('a broken connection', () => {
+  it('is reopened within the backoff, repeatedly', async () => {
     const clock = clockOfTurns();
     let node = await fakeNode();
     const { address } = node;
@@ -127,7 +127,7 @@ describe('a connection that breaks', () => {
 });
 
 describe('administration', () => {
-  it('asks a node that answers, whatever stands first among the endpoints', async () => {
+  it('prefers a connected node over the first endpoint', async () => {
     const node = await fakeNode();
     const made = await connect({ endpoints: [await silentAddress(), node.address] });
     ends.push(() => made.close());

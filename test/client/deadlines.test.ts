@@ -1,7 +1,4 @@
-/**
- * Deadlines of a program that was busy: Node runs its timers before it reads its sockets. The hands
- * of the client's clock are turned where such a timer would run.
- */
+/** Deadlines after an event-loop stall, when Node runs timers before reading sockets. */
 import { expect, it } from 'vitest';
 import { connect } from '../../src/client/connect.js';
 import { manualClock } from '../support/manual-clock.js';
@@ -20,7 +17,7 @@ async function clientWithHands() {
   return { node, way, clock, made };
 }
 
-it('an answer that waits in the socket when the deadline is noticed counts', async () => {
+it('accepts a response that is already buffered when the deadline fires', async () => {
   const { way, clock, made } = await clientWithHands();
   await made.set('k', 'before');
   way.hold();
@@ -32,7 +29,7 @@ it('an answer that waits in the socket when the deadline is noticed counts', asy
   expect(await write).toMatchObject({ applied: true, previous: Buffer.from('before') });
 });
 
-it('without an answer the request ends in the same turn', async () => {
+it('expires a request promptly when no response is buffered', async () => {
   const { node, way, clock, made } = await clientWithHands();
   way.hold();
   const write = made.set('k', 'v').catch((error) => error.code);
@@ -41,7 +38,7 @@ it('without an answer the request ends in the same turn', async () => {
   expect(await Promise.race([write, turns(2)])).toBe('OUTCOME_UNKNOWN');
 });
 
-it('what had not been sent by then is not sent any more', async () => {
+it('does not send a request after its deadline', async () => {
   const { node, clock, made } = await clientWithHands();
   const write = made.set('k', 'v').catch((error) => error.kind);
   clock.advance(TIMEOUT_MS);

@@ -1,4 +1,4 @@
-/** A process that has closed its client ends by itself: nothing of it holds the event loop. */
+/** A closed client must not keep the event loop alive. */
 import { spawn } from 'node:child_process';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -29,7 +29,7 @@ const script = (address: string, body: string): string => `
   console.log('closed');
 `;
 
-it('after calls, administration and a call that still waited', async () => {
+it('exits after data calls, admin calls and a cancelled call', async () => {
   const node = await startFakeNode();
   try {
     const done = await end(

@@ -1,7 +1,4 @@
-/**
- * What goes wrong between a client and its nodes, and what the caller hears (scenarios 81, 83,
- * 101).
- */
+/** Failures between the client and the nodes, and the errors they produce. */
 import { getEventListeners } from 'node:events';
 import { describe, expect, it } from 'vitest';
 import { connect } from '../../src/client/connect.js';
@@ -12,7 +9,7 @@ import { client, endAfterEach, fakeNode, until } from './support/harness.js';
 endAfterEach();
 
 describe('retries', () => {
-  it('asks again under the same sequence when a refusal allows it', async () => {
+  it('retries a retryable rejection with the same sequence number', async () => {
     const node = await fakeNode();
     let refusals = 3;
     node.behave((request, answer, store) => {
@@ -26,7 +23,7 @@ describe('retries', () => {
     expect(new Set(stamps.map((stamp) => stamp?.sequence))).toEqual(new Set([1]));
   });
 
-  it('does not ask again what a retry cannot help, nor wait for a full disk', async () => {
+  it('does not retry permanent errors or a full disk', async () => {
     const node = await fakeNode();
     const made = await client([node]);
     for (const code of ['WRONG_TYPE', 'FULL', 'NOT_ALLOWED'] as const) {
@@ -37,7 +34,7 @@ describe('retries', () => {
     }
   });
 
-  it('tells the last refusal when the deadline comes: surely not applied', async () => {
+  it('reports the last rejection at the deadline', async () => {
     const node = await fakeNode();
     node.behave((_request, answer) => answer(new RkvError('NO_LEADER', 'none', { shard: 3 })));
     const made = await client([node], { timeoutMs: 150 });
@@ -49,10 +46,10 @@ describe('retries', () => {
 
   it.each([
     ['one node', 1],
-    ['one that is not there', 2],
-  ])('tells it when nodes take their time to refuse, too: %s', async (_what, given) => {
+    ['plus an unreachable node', 2],
+  ])('reports the last rejection when nodes reject slowly: %s', async (_what, given) => {
     const node = await fakeNode();
-    // As a node does that hears no others: after a while, or at the deadline it was given.
+    // Like a partitioned node, reject after a delay or at the request deadline.
     node.behave(({ deadline }, answer) => {
       const left = deadline - performance.now();
       setTimeout(() => answer(new RkvError('NO_LEADER', 'none')), Math.min(left, 90));
@@ -62,16 +59,16 @@ describe('retries', () => {
       made.set('k', 'v', { timeoutMs: 500 + 7 * i }).catch((error) => error.code),
     );
     const late = (await Promise.all(codes)).filter((code) => code !== 'NO_LEADER');
-    // Hardly any: beside other tests an answer may come late.
+    // Allow a few late responses on a loaded machine.
     expect(late.length).toBeLessThan(4);
     await made.close();
   });
 
-  it('a broken stream with writes in flight: asked again elsewhere, applied once', async () => {
+  it('retries in-flight writes on another node and applies them once', async () => {
     const store = new FakeStore();
     const [a, b] = [await fakeNode({ store }), await fakeNode({ store })];
     const made = await client([a, b]);
-    // The first node applies, but its answers never leave.
+    // The first node applies writes but never responds.
     a.behave((request) => void store.run(request));
     const counters = Array.from({ length: 20 }, () => made.incr('n'));
     await until(() => a.seen.length === 20);
@@ -82,7 +79,7 @@ describe('retries', () => {
     expect(b.seen.length).toBe(20);
   });
 
-  it('a lost attempt stays unknown even if a later one is refused', async () => {
+  it('keeps the outcome unknown when a retry of a lost attempt is rejected', async () => {
     const store = new FakeStore();
     const [a, b] = [await fakeNode({ store }), await fakeNode({ store })];
     const made = await client([a, b], { timeoutMs: 400 });
@@ -95,7 +92,7 @@ describe('retries', () => {
     await expect(write).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN', kind: 'unknown' });
   });
 
-  it('finds a node again that was away', async () => {
+  it('reconnects to a restarted node', async () => {
     const a = await fakeNode();
     const made = await client([a]);
     await made.set('k', '1');
@@ -105,7 +102,7 @@ describe('retries', () => {
     expect((await write).applied).toBe(true);
   });
 
-  it('says unreachable when nobody is left and nothing was sent', async () => {
+  it('reports UNREACHABLE when all nodes are down and nothing was sent', async () => {
     const a = await fakeNode();
     const made = await client([a], { timeoutMs: 200 });
     await a.close();
@@ -115,8 +112,8 @@ describe('retries', () => {
   });
 });
 
-describe('deadlines and callers who give up', () => {
-  it('a silent node: unknown for a write, a timeout for a read', async () => {
+describe('deadlines and cancellation', () => {
+  it('reports OUTCOME_UNKNOWN for a write and TIMEOUT for a read on an unresponsive node', async () => {
     const node = await fakeNode();
     node.behave(() => undefined);
     const made = await client([node]);
@@ -128,7 +125,7 @@ describe('deadlines and callers who give up', () => {
     expect(deadline - performance.now()).toBeLessThan(100);
   });
 
-  it('the earlier deadline counts whichever came first', async () => {
+  it('expires requests in deadline order', async () => {
     const node = await fakeNode();
     node.behave(() => undefined);
     const made = await client([node]);
@@ -140,7 +137,7 @@ describe('deadlines and callers who give up', () => {
     expect(ended).toEqual(['fast', 'slow']);
   });
 
-  it('refuses deadlines longer than sessions are kept', async () => {
+  it('rejects timeouts longer than the deduplication window', async () => {
     const made = await client([await fakeNode()]);
     expect(await made.get('k', { timeoutMs: 10 * 60_000 })).toBeNull();
     await expect(made.get('k', { timeoutMs: 10 * 60_000 + 1 })).rejects.toMatchObject({
@@ -148,7 +145,7 @@ describe('deadlines and callers who give up', () => {
     });
   });
 
-  it('abort: cancelled before it is sent and for reads, unknown for a write on its way', async () => {
+  it('aborts reads and unsent writes with CANCELLED, and sent writes with OUTCOME_UNKNOWN', async () => {
     const node = await fakeNode();
     node.behave(() => undefined);
     const made = await client([node]);
@@ -170,7 +167,7 @@ describe('deadlines and callers who give up', () => {
     expect(writeEnd).toMatchObject({ reason: { code: 'OUTCOME_UNKNOWN' } });
   });
 
-  it('one signal for many calls has one listener, and none when they are over', async () => {
+  it('shares one abort listener among calls and removes it afterwards', async () => {
     const node = await fakeNode();
     const made = await client([node]);
     const { signal } = new AbortController();
@@ -180,7 +177,7 @@ describe('deadlines and callers who give up', () => {
     expect(getEventListeners(signal, 'abort').length).toBe(0);
   });
 
-  it('close rejects what waits, and later calls', async () => {
+  it('close rejects pending and later calls', async () => {
     const node = await fakeNode();
     node.behave(() => undefined);
     const made = await client([node]);
@@ -196,7 +193,7 @@ describe('deadlines and callers who give up', () => {
 });
 
 describe('sessions', () => {
-  it('the mark is the lowest sequence still waited for', async () => {
+  it('sends the lowest pending sequence number as the ack watermark', async () => {
     const node = await fakeNode();
     const held: (() => void)[] = [];
     node.behave((request, answer, store) => {
@@ -223,8 +220,8 @@ describe('sessions', () => {
   });
 
   it.each([
-    ['may be applied keeps its mark with its time', 'OUTCOME_UNKNOWN', 1],
-    ['was refused has both anew', 'NO_LEADER', 2],
+    ['may have been applied keeps its watermark and timestamp', 'OUTCOME_UNKNOWN', 1],
+    ['was rejected gets a new watermark and timestamp', 'NO_LEADER', 2],
   ] as const)('a write that %s', async (_what, code, mark) => {
     const node = await fakeNode();
     const held: (() => void)[] = [];
@@ -254,7 +251,7 @@ describe('sessions', () => {
     expect(again! - once! > 50_000).toBe(mark === 2);
   });
 
-  it('a mark never covers a write of a later time, also when the time that is told goes back', async () => {
+  it('withholds the watermark while cluster time is behind an earlier write', async () => {
     const node = await fakeNode();
     const ahead = Date.now() + 300_000;
     node.setNow(ahead);
@@ -273,7 +270,7 @@ describe('sessions', () => {
     expect(marks).toEqual([1, 1, 3]);
   });
 
-  it('nor does a write that was refused hold it back', async () => {
+  it('does not withhold the watermark because of a rejected write', async () => {
     const node = await fakeNode();
     node.setNow(Date.now() + 3_600_000);
     const made = await client([node]);
@@ -287,7 +284,7 @@ describe('sessions', () => {
     expect(node.seen.at(-1)?.stamp?.mark).toBe(2);
   });
 
-  it('reads carry no stamp, and time comes from the cluster', async () => {
+  it('attaches request IDs to writes only, using cluster time', async () => {
     const node = await fakeNode();
     const made = await client([node]);
     await made.get('k');
@@ -297,8 +294,8 @@ describe('sessions', () => {
   });
 });
 
-describe('time', () => {
-  it('of a node that does not know it yet the client goes by its own clock', async () => {
+describe('cluster time', () => {
+  it('falls back to the local clock if the node has no cluster time yet', async () => {
     const node = await fakeNode();
     node.setNow(null);
     const made = await client([node]);
@@ -306,7 +303,7 @@ describe('time', () => {
     expect(Math.abs(node.seen[0]!.stamp!.firstAttempt - Date.now())).toBeLessThan(5000);
   });
 
-  it('writes after a long sleep are refused for their time, and sent again with a new one', async () => {
+  it('retries writes with a new timestamp after a suspend', async () => {
     const node = await fakeNode();
     const made = await client([node]);
     const later = Date.now() + 3_600_000;
@@ -323,7 +320,7 @@ describe('time', () => {
   it.each([
     ['ahead', 3_600_000],
     ['behind', -3_600_000],
-  ])('told by a node whose clock is an hour %s is asked for again', async (_what, wrong) => {
+  ])('recovers from a node clock that was an hour %s', async (_what, wrong) => {
     const node = await fakeNode();
     node.setNow(Date.now() + wrong);
     const made = await client([node]);
@@ -337,7 +334,7 @@ describe('time', () => {
     expect(await made.incr('n')).toBe(1n);
   });
 
-  it('a write that may have been applied and forgotten keeps its time, and is unknown', async () => {
+  it('keeps the timestamp of a write that may have been applied', async () => {
     const node = await fakeNode();
     const made = await client([node]);
     node.behave((_request, answer) => {

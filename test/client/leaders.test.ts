@@ -1,4 +1,4 @@
-/** A client that follows leaders, and its bounds. */
+/** Leader routing and client-side limits. */
 import { describe, expect, it } from 'vitest';
 import { systemClock } from '../../src/common/clock.js';
 import { RkvError } from '../../src/common/errors.js';
@@ -8,7 +8,7 @@ import { client, endAfterEach, fakeNode, twoNodes, until, writeMany } from './su
 endAfterEach();
 
 describe('following leaders', () => {
-  it('opens a stream to the leader of those who stay, and follows a change', async () => {
+  it('connects to a leader under sustained use and follows leader changes', async () => {
     const store = new FakeStore();
     const [a, b] = [await fakeNode({ store }), await fakeNode({ store })];
     a.setTopology(twoNodes(a, b, 1));
@@ -28,13 +28,13 @@ describe('following leaders', () => {
     expect(a.seen.length).toBe(5);
   });
 
-  it('a leader that is told ends the wait of those who were refused for want of one', async () => {
+  it('retries immediately when a new leader is announced', async () => {
     const node = await fakeNode();
     let refusals = 0;
     node.behave((request, answer, store) => {
       answer(refusals++ > 0 ? store.run(request) : new RkvError('NO_LEADER', 'election'));
     });
-    // Retries never come by themselves here.
+    // Disable backoff timers, so that only a topology update can trigger the retry.
     const clock = {
       ...systemClock,
       after: (ms: number, run: () => void) =>
@@ -51,7 +51,7 @@ describe('following leaders', () => {
     expect(node.seen.length).toBe(2);
   });
 
-  it('the last word counts, however many changes its node has counted', async () => {
+  it('uses the most recent topology regardless of its version', async () => {
     const store = new FakeStore();
     const [a, b] = [await fakeNode({ store }), await fakeNode({ store })];
     a.setTopology(twoNodes(a, b, 500));
@@ -63,7 +63,7 @@ describe('following leaders', () => {
     await until(() => made.topology?.version === 501);
   });
 
-  it('a node that is cut off is no guide while there is another', async () => {
+  it('ignores the topology of a partitioned node while another is connected', async () => {
     const store = new FakeStore();
     const [a, b] = [await fakeNode({ store }), await fakeNode({ store })];
     a.setTopology(twoNodes(a, b, 500));
@@ -80,8 +80,8 @@ describe('following leaders', () => {
   });
 });
 
-describe('bounds', () => {
-  it('one turn’s requests are one frame, and answers come back to their own', async () => {
+describe('limits', () => {
+  it('matches batched responses to their requests', async () => {
     const node = await fakeNode();
     const made = await client([node]);
     await Promise.all(Array.from({ length: 500 }, (_, i) => made.set(`k${i}`, `${i}`)));
@@ -91,7 +91,7 @@ describe('bounds', () => {
     );
   });
 
-  it('refuses what would wait without bound', async () => {
+  it('rejects requests above maxPending', async () => {
     const node = await fakeNode();
     node.behave(() => undefined);
     const made = await client([node], { maxPending: 2, timeoutMs: 200 });
@@ -102,7 +102,7 @@ describe('bounds', () => {
     expect(second).toMatchObject({ reason: { code: 'TIMEOUT' } });
   });
 
-  it('large values in bulk are cut into frames and all arrive', async () => {
+  it('splits large batches into several frames', async () => {
     const node = await fakeNode();
     const made = await client([node], { timeoutMs: 20_000 });
     const value = Buffer.alloc(700_000, 'x');

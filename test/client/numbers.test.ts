@@ -1,4 +1,4 @@
-/** Numbers of callers that no message can carry are refused or made to fit. */
+/** Numbers that do not fit a uint32 are rejected or clamped. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import type { ReadMode } from '../../src/common/request.js';
@@ -23,18 +23,18 @@ describe('the bound of a stale read', () => {
     [2 ** 40, 0xffff_ffff],
     [1500.9, 1500],
     [0, 0],
-  ])('%d goes as %d', async (asked, sent) => {
+  ])('%d is sent as %d', async (asked, sent) => {
     await made.get('k', { read: stale(asked) });
     expect(node.seen.map(({ read }) => read)).toEqual([stale(sent)]);
   });
 
-  it.each([-1, Number.NaN, Number.NEGATIVE_INFINITY])('%d is refused', async (asked) => {
+  it.each([-1, Number.NaN, Number.NEGATIVE_INFINITY])('%d is rejected', async (asked) => {
     await expect(made.get('k', { read: stale(asked) })).rejects.toMatchObject({ code: 'USAGE' });
     await expect(client([node], { read: stale(asked) })).rejects.toMatchObject({ code: 'USAGE' });
     expect(node.seen).toEqual([]);
   });
 
-  it('so is a mode that is none', async () => {
+  it('an unknown read mode is rejected', async () => {
     const read = 'lease' as unknown as ReadMode;
     await expect(made.get('k', { read })).rejects.toMatchObject({ code: 'USAGE' });
   });
@@ -42,7 +42,7 @@ describe('the bound of a stale read', () => {
 
 describe('administration', () => {
   it.each([-1, 1.5, Number.NaN, Number.POSITIVE_INFINITY, 2 ** 32])(
-    '%d is no number of anything',
+    '%d is rejected as an ID',
     async (id) => {
       const { admin } = made;
       const calls = [
@@ -58,7 +58,7 @@ describe('administration', () => {
     },
   );
 
-  it('a time is made to fit, or refused', async () => {
+  it('timeouts are clamped or rejected', async () => {
     const { admin } = made;
     for (const timeoutMs of [Number.POSITIVE_INFINITY, 2 ** 40, 1000.5]) {
       expect(await admin.probe({ timeoutMs })).toEqual([1, 2, 3, 4]);

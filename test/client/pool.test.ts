@@ -1,4 +1,4 @@
-/** Which nodes a client calls, when, and for how long. */
+/** Endpoint selection and connect timeouts. */
 import { describe, expect, it } from 'vitest';
 import type { LinkOwner } from '../../src/client/link.js';
 import { LinkPool } from '../../src/client/pool.js';
@@ -12,14 +12,14 @@ import { client, endAfterEach, ends, fakeNode, silentAddress } from './support/h
 
 endAfterEach();
 
-/** Nobody is given up for his silence here, and no request either. */
+/** Disables connect and request timeouts. */
 const patientClock = {
   ...systemClock,
   after: (ms: number, run: () => void) => systemClock.after(ms < 1000 ? ms : ms + 1_000_000, run),
 };
 
-describe('a node that does not help', () => {
-  it('is cut off from the others: another is called, and gets the request', async () => {
+describe('connection pool', () => {
+  it('dials another node when the connected one is partitioned', async () => {
     const store = new FakeStore();
     const [a, b] = [await fakeNode({ store }), await fakeNode({ store })];
     a.behave((_request, answer) => answer(new RkvError('NO_LEADER', 'cut off')));
@@ -29,7 +29,7 @@ describe('a node that does not help', () => {
     expect([a.seen.length, b.seen.length]).toEqual([1, 1]);
   });
 
-  it('is silent: the next is called meanwhile, and gets the requests', async () => {
+  it('dials the next node while one is unresponsive', async () => {
     const store = new FakeStore();
     const [a, c] = [await fakeNode({ store }), await fakeNode({ store })];
     const silent = { ...a, address: await silentAddress() };
@@ -40,7 +40,7 @@ describe('a node that does not help', () => {
     expect(values.map((found) => found?.value.toString())).toEqual(['v', 'v']);
   });
 
-  it('answers late: it is given twice the time at every call, within bounds', async () => {
+  it('doubles the connect timeout up to a limit', async () => {
     const clock = manualClock();
     const broken: string[] = [];
     const owner: LinkOwner = {

@@ -5,7 +5,7 @@ import { manualClock } from '../support/manual-clock.js';
 
 const pendingLike = (): Pending => ({ settled: false }) as unknown as Pending;
 
-it('a retry that is due soon does not wait for one that was there before and is due later', () => {
+it('releases retries in time order, not insertion order', () => {
   const clock = manualClock();
   const due: Pending[] = [];
   const queue = new RetryQueue(clock, (pending) => due.push(pending));

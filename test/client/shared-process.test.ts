@@ -1,4 +1,4 @@
-/** An application that embeds rkv has libraries of its own, and some are the same. */
+/** rkv must not change global settings of libraries it shares with the application. */
 import { createRequire } from 'node:module';
 import { logVerbosity, setLogger, setLogVerbosity } from '@grpc/grpc-js';
 import { expect, it } from 'vitest';
@@ -8,20 +8,20 @@ import { client, endAfterEach, fakeNode } from './support/harness.js';
 
 endAfterEach();
 
-/** How grpc-js writes its own lines; it has no other door. */
+/** grpc-js does not export its log function. */
 const { log } = createRequire(import.meta.url)('@grpc/grpc-js/build/src/logging.js') as {
   log(severity: logVerbosity, text: string): void;
 };
 
-it('the log of gRPC stays as the application has set it', async () => {
+it('leaves the gRPC logger unchanged', async () => {
   const said: string[] = [];
   setLogger({ ...console, error: (text: string) => void said.push(text) });
   setLogVerbosity(logVerbosity.ERROR);
   try {
     await client([await fakeNode()]);
     createPeerServer(DEFAULT_TRANSPORT_LIMITS).forceShutdown();
-    log(logVerbosity.ERROR, 'something of the application');
-    expect(said).toContain('something of the application');
+    log(logVerbosity.ERROR, 'application log line');
+    expect(said).toContain('application log line');
   } finally {
     setLogVerbosity(logVerbosity.NONE);
     setLogger(console);

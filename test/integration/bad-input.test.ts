@@ -34,7 +34,7 @@ describe('without a cluster', () => {
   it('nobody there: exit 3; the error is an object when asked for', async () => {
     expectRefusal(await sandbox.rkv(['get', 'k', '--cluster', 'none']), 3, /no local cluster/);
     const nobody = ['get', 'k', '--endpoints', '127.0.0.1:1', '--timeout', '1s'];
-    expectRefusal(await sandbox.rkv(nobody), 3, /no node could be reached at 127\.0\.0\.1:1/);
+    expectRefusal(await sandbox.rkv(nobody), 3, /cannot reach any node at 127\.0\.0\.1:1/);
     const ran = await sandbox.rkv([...nobody, '-o', 'json']);
     expectRefusal(ran, 3, /^\{"error":/);
     const { error } = JSON.parse(ran.stderr) as { error: Record<string, unknown> };

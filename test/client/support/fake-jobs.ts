@@ -1,4 +1,4 @@
-/** Jobs of a fake node: each goes through the states a test gives it, one with every look. */
+/** A fake job service that advances through scripted states, one per call. */
 
 import { RkvError } from '../../../src/common/errors.js';
 import type { JobRequest, JobStatus } from '../../../src/common/jobs.js';
@@ -22,9 +22,8 @@ export const jobLike = (change: Partial<JobStatus> = {}): JobStatus => ({
 export class FakeJobs implements JobsAdmin {
   readonly started: JobRequest[] = [];
   readonly requests = new Set<string>();
-  /** How often somebody watched. */
   looks = 0;
-  /** What the next looks show; the last one stays. */
+  /** The states to return, in order. The last one repeats. */
   states: (JobStatus | RkvError)[] = [jobLike({ state: 'done', progress: 1, step: 'done' })];
 
   #next(): JobStatus {

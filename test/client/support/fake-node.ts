@@ -1,7 +1,4 @@
-/**
- * A real gRPC door over a router that keeps everything in one Map, with switches for what goes
- * wrong.
- */
+/** A real gRPC server backed by an in-memory map, with hooks for injecting failures. */
 
 import type { RoutedAnswer, RoutedRequest, Router } from '../../../src/cluster/router/types.js';
 import { toByteKey } from '../../../src/common/bytes.js';
@@ -24,11 +21,11 @@ interface Stored {
   value: Buffer;
   revision: number;
   expiresAt: number | null;
-  /** Of what is no string. */
+  /** Set for types other than string. */
   type?: string;
 }
 
-/** What the nodes of one fake cluster share: data, and replies by session and sequence. */
+/** State shared by the nodes of a fake cluster: the data and the deduplication table. */
 export class FakeStore {
   readonly data = new Map<string, Stored>();
   readonly replies = new Map<string, Reply>();
@@ -191,15 +188,15 @@ export interface FakeNode {
   readonly door: GrpcDoor;
   readonly store: FakeStore;
   readonly jobs: FakeJobs;
-  /** Requests that came as far as the router. */
+  /** Requests that reached the router. */
   readonly seen: RoutedRequest[];
-  /** Replaces what the router does; null: serve. */
+  /** Overrides request handling. Null restores the default. */
   behave(behaviour: Behaviour | null): void;
   setTopology(topology: Topology): void;
-  /** The cluster clock that the door tells; null: it does not know it yet. */
+  /** Sets the cluster time reported to clients. Null means not yet known. */
   setNow(nowMs: number | null): void;
   setStatus(status: ClusterStatus): void;
-  /** What a probe fails with; null: it goes through every shard. */
+  /** Makes probes fail with this error. Null restores success. */
   failProbes(error: RkvError | null): void;
   readonly watchers: number;
   close(): Promise<void>;

@@ -1,4 +1,4 @@
-/** What the tests of the client share: nodes and clients that end with their test. */
+/** Fake nodes, clients and proxies that are cleaned up after each test. */
 import net from 'node:net';
 import { afterEach } from 'vitest';
 import type { Client } from '../../../src/client/client.js';
@@ -10,7 +10,7 @@ import { type FakeNode, oneNodeTopology, startFakeNode } from './fake-node.js';
 
 export const ends: (() => Promise<void>)[] = [];
 
-/** Call once in a test file: ends everything that its tests have opened. */
+/** Call once per test file to close everything that its tests open. */
 export const endAfterEach = (): void =>
   afterEach(async () => {
     for (const end of ends.splice(0).reverse()) await end();
@@ -34,13 +34,13 @@ export async function until(condition: () => boolean): Promise<void> {
   while (!condition()) await new Promise((resolve) => setImmediate(resolve));
 }
 
-/** Enough of them for a promise that is settled already to be heard. */
+/** Resolves after `count` event-loop iterations. Race it to check that a promise has settled. */
 export async function turns(count: number): Promise<'nothing'> {
   for (let i = 0; i < count; i++) await new Promise((resolve) => setImmediate(resolve));
   return 'nothing';
 }
 
-/** An address where nobody listens. */
+/** Returns an address that refuses connections. */
 export async function deadAddress(): Promise<string> {
   const server = net.createServer().listen(0, '127.0.0.1');
   await new Promise((resolve) => server.once('listening', resolve));
@@ -49,7 +49,7 @@ export async function deadAddress(): Promise<string> {
   return `127.0.0.1:${port}`;
 }
 
-/** A port that takes connections and never speaks. */
+/** Returns an address that accepts connections but never responds. */
 export async function silentAddress(): Promise<string> {
   const sockets: net.Socket[] = [];
   const server = net.createServer((socket) => sockets.push(socket)).listen(0, '127.0.0.1');
@@ -63,14 +63,14 @@ export async function silentAddress(): Promise<string> {
 
 export interface Way {
   readonly address: string;
-  /** From now on what the node says is kept here. */
+  /** Starts buffering the node's output. */
   hold(): void;
   readonly held: Buffer;
-  /** Everything held is in the client's socket when this returns. */
+  /** Writes the buffered output to the client's socket. */
   release(): void;
 }
 
-/** The only way to this node. */
+/** Starts a proxy and advertises it as the node's only address. */
 export async function wayTo(node: FakeNode): Promise<Way> {
   const sockets: net.Socket[] = [];
   let kept: Buffer[] | null = null;
@@ -116,7 +116,7 @@ export const twoNodes = (a: FakeNode, b: FakeNode, version: number, leader = 1):
   ],
 });
 
-/** A key whose bucket lies in this half of the buckets. */
+/** Returns a key in the lower or upper half of the bucket range. */
 export function keyIn(half: 0 | 1, salt: number): string {
   for (let i = 0; ; i++) {
     const key = `k${salt}.${i}`;
