@@ -1,5 +1,5 @@
-interface Watched {
-  readonly calls: Set<() => void>;
+interface Subscription {
+  readonly callbacks: Set<() => void>;
   readonly listener: () => void;
 }
 
@@ -7,28 +7,28 @@ interface Watched {
  * Shares one listener among all calls that use the same AbortSignal, because Node prints a leak
  * warning above ten listeners.
  */
-export class Aborts {
-  readonly #watched = new Map<AbortSignal, Watched>();
+export class AbortListeners {
+  readonly #subscriptions = new Map<AbortSignal, Subscription>();
 
   /** Returns an unsubscribe function. The listener is removed with its last subscriber. */
   watch(signal: AbortSignal, onAbort: () => void): () => void {
-    const watched = this.#watched.get(signal) ?? this.#listen(signal);
-    watched.calls.add(onAbort);
+    const subscription = this.#subscriptions.get(signal) ?? this.#listen(signal);
+    subscription.callbacks.add(onAbort);
     return () => {
-      if (!watched.calls.delete(onAbort) || watched.calls.size > 0) return;
-      signal.removeEventListener('abort', watched.listener);
-      this.#watched.delete(signal);
+      if (!subscription.callbacks.delete(onAbort) || subscription.callbacks.size > 0) return;
+      signal.removeEventListener('abort', subscription.listener);
+      this.#subscriptions.delete(signal);
     };
   }
 
-  #listen(signal: AbortSignal): Watched {
-    const calls = new Set<() => void>();
+  #listen(signal: AbortSignal): Subscription {
+    const callbacks = new Set<() => void>();
     const listener = (): void => {
-      for (const onAbort of [...calls]) onAbort();
+      for (const onAbort of [...callbacks]) onAbort();
     };
-    const watched = { calls, listener };
-    this.#watched.set(signal, watched);
+    const subscription = { calls: callbacks, listener };
+    this.#subscriptions.set(signal, subscription);
     signal.addEventListener('abort', listener);
-    return watched;
+    return subscription;
   }
 }

@@ -14,8 +14,8 @@ import type { ClusterStatus } from '../common/status.js';
 import { ADMIN_CALLS, type Call, ERROR_TRAILER } from '../rpc/codec/client-codec/admin.js';
 import { decodeError } from '../rpc/codec/client-codec/error.js';
 import { CHANNEL_OPTIONS } from './link.js';
-import { mustNumber, mustWaitMs } from './numbers.js';
-import type { Steering } from './steering.js';
+import { normalizeTimeoutMs, validateId } from './numbers.js';
+import type { RoutingTable } from './steering.js';
 
 /** Options accepted by every admin call. */
 export interface AdminOptions {
@@ -26,10 +26,10 @@ export interface AdminOptions {
 }
 
 /** The endpoints and topology discovered by the data client. */
-interface Nodes {
+interface ClusterEndpoints {
   /** Known node addresses, connected ones first. */
   readonly addresses: readonly string[];
-  readonly steering: Steering;
+  readonly routingTable: RoutingTable;
 }
 
 /** Added to the client's deadline so that the server times out first and can report why. */
@@ -39,16 +39,16 @@ const MARGIN_MS = 200;
 interface Failure {
   readonly error: RkvError;
   /** True if the request may have reached the node but no response arrived. */
-  readonly isLost: boolean;
+  readonly outcomeUnknown: boolean;
 }
 
-function failureOf(error: ServiceError, address: string, wasSent: boolean): Failure {
+function toFailure(error: ServiceError, address: string, wasSent: boolean): Failure {
   const [trailer] = error.metadata?.get(ERROR_TRAILER) ?? [];
-  if (Buffer.isBuffer(trailer)) return { error: decodeError(trailer), isLost: false };
-  return { error: errorOf(error, address), isLost: wasSent };
+  if (Buffer.isBuffer(trailer)) return { error: decodeError(trailer), outcomeUnknown: false };
+  return { error: toRkvError(error, address), outcomeUnknown: wasSent };
 }
 
-function errorOf(error: ServiceError, address: string): RkvError {
+function toRkvError(error: ServiceError, address: string): RkvError {
   switch (error.code) {
     case status.UNAVAILABLE:
     // gRPC reports CANCELLED when the node closes the connection mid-call.
@@ -69,13 +69,13 @@ function errorOf(error: ServiceError, address: string): RkvError {
  * change was sent but its response was lost.
  */
 export class AdminClient {
-  readonly #nodes: Nodes;
+  readonly #nodes: ClusterEndpoints;
   readonly #timeoutMs: number;
   readonly #channels = new Map<string, GrpcClient>();
-  readonly #running = new Set<ClientUnaryCall>();
+  readonly #activeCalls = new Set<ClientUnaryCall>();
   #closed = false;
 
-  constructor(nodes: Nodes, timeoutMs: number) {
+  constructor(nodes: ClusterEndpoints, timeoutMs: number) {
     this.#nodes = nodes;
     this.#timeoutMs = timeoutMs;
   }
@@ -86,8 +86,8 @@ export class AdminClient {
    * @throws {RkvError} `NOT_READY` while the node is starting.
    */
   async status(options: AdminOptions = {}): Promise<ClusterStatus> {
-    const timeoutMs = this.#timeoutOf(options);
-    return (await this.#call(ADMIN_CALLS.status, { timeoutMs }, options)) as ClusterStatus;
+    const timeoutMs = this.#resolveTimeout(options);
+    return (await this.#query(ADMIN_CALLS.status, { timeoutMs }, options)) as ClusterStatus;
   }
 
   /**
@@ -98,23 +98,23 @@ export class AdminClient {
    * @see Raft dissertation, section 3.10
    */
   async transferLeader(shard: number, toNode: number, options: AdminOptions = {}): Promise<void> {
-    const timeoutMs = this.#timeoutOf(options);
-    mustNumber('shard', shard);
-    mustNumber('toNode', toNode);
-    await this.#change(ADMIN_CALLS.transferLeader, { shard, toNode, timeoutMs }, options);
+    const timeoutMs = this.#resolveTimeout(options);
+    validateId('shard', shard);
+    validateId('toNode', toNode);
+    await this.#mutate(ADMIN_CALLS.transferLeader, { shard, toNode, timeoutMs }, options);
   }
 
   /** Performs a write and a linearizable read on every shard, and returns the shard IDs. */
   async probe(options: AdminOptions = {}): Promise<readonly number[]> {
-    const timeoutMs = this.#timeoutOf(options);
-    return this.#call(ADMIN_CALLS.probe, { timeoutMs }, options);
+    const timeoutMs = this.#resolveTimeout(options);
+    return this.#query(ADMIN_CALLS.probe, { timeoutMs }, options);
   }
 
   /** Returns the effective configuration of the responding node. */
   async options(
     options: AdminOptions = {},
   ): Promise<Readonly<Record<string, string | number | boolean | null>>> {
-    const found = await this.#call(ADMIN_CALLS.options, {}, options);
+    const found = await this.#query(ADMIN_CALLS.options, {}, options);
     return found as Record<string, string | number | boolean | null>;
   }
 
@@ -128,75 +128,78 @@ export class AdminClient {
     key: Uint8Array,
     options: AdminOptions & { readonly node: number },
   ): Promise<Uint8Array | null> {
-    mustNumber('database', database);
-    return (await this.#call(ADMIN_CALLS.localRead, { database, key }, options)).value;
+    validateId('database', database);
+    return (await this.#query(ADMIN_CALLS.localRead, { database, key }, options)).value;
   }
 
   /** Starts a job and returns its initial status. Use {@link watchJob} to wait for it. */
   async startJob(job: JobRequest, options: AdminOptions = {}): Promise<JobStatus> {
-    const timeoutMs = this.#timeoutOf(options);
+    const timeoutMs = this.#resolveTimeout(options);
     const call: JobCall = { request: randomUUID(), job, timeoutMs, dryRun: false };
-    return (await this.#change(ADMIN_CALLS.startJob, call, options)) as JobStatus;
+    return (await this.#mutate(ADMIN_CALLS.startJob, call, options)) as JobStatus;
   }
 
   /** Validates and plans a job without starting it. */
   async previewJob(job: JobRequest, options: AdminOptions = {}): Promise<JobStatus> {
-    const timeoutMs = this.#timeoutOf(options);
+    const timeoutMs = this.#resolveTimeout(options);
     const call: JobCall = { request: randomUUID(), job, timeoutMs, dryRun: true };
-    return (await this.#call(ADMIN_CALLS.startJob, call, options)) as JobStatus;
+    return (await this.#query(ADMIN_CALLS.startJob, call, options)) as JobStatus;
   }
 
   /** Requests cancellation of a job and returns its status. */
   async cancelJob(job: number, options: AdminOptions = {}): Promise<JobStatus> {
-    const timeoutMs = this.#timeoutOf(options);
-    mustNumber('job', job);
-    return (await this.#change(ADMIN_CALLS.cancelJob, { job, timeoutMs }, options)) as JobStatus;
+    const timeoutMs = this.#resolveTimeout(options);
+    validateId('job', job);
+    return (await this.#mutate(ADMIN_CALLS.cancelJob, { job, timeoutMs }, options)) as JobStatus;
   }
 
   /** Returns a job's status when it finishes, or after `waitMs` milliseconds if it has not. */
   async watchJob(job: number, waitMs: number, options: AdminOptions = {}): Promise<JobStatus> {
-    mustNumber('job', job);
-    const call = { job, timeoutMs: mustWaitMs('waitMs', waitMs) };
-    const patient = { ...options, timeoutMs: call.timeoutMs + this.#timeoutOf(options) };
-    return (await this.#call(ADMIN_CALLS.watchJob, call, patient)) as JobStatus;
+    validateId('job', job);
+    const call = { job, timeoutMs: normalizeTimeoutMs('waitMs', waitMs) };
+    const longPollOptions = {
+      ...options,
+      timeoutMs: call.timeoutMs + this.#resolveTimeout(options),
+    };
+    return (await this.#query(ADMIN_CALLS.watchJob, call, longPollOptions)) as JobStatus;
   }
 
   /** Lists active and recently finished jobs. */
   async jobs(options: AdminOptions = {}): Promise<readonly JobStatus[]> {
-    return (await this.#call(ADMIN_CALLS.listJobs, {}, options)) as readonly JobStatus[];
+    return (await this.#query(ADMIN_CALLS.listJobs, {}, options)) as readonly JobStatus[];
   }
 
   /** Previews, runs, pauses or resumes the balancer. */
   async balance(verb: BalanceVerb, options: AdminOptions = {}): Promise<BalanceStatus> {
-    const timeoutMs = this.#timeoutOf(options);
+    const timeoutMs = this.#resolveTimeout(options);
     const call = { verb, timeoutMs };
     const status = await (verb === 'plan'
-      ? this.#call(ADMIN_CALLS.balance, call, options)
-      : this.#change(ADMIN_CALLS.balance, call, options));
+      ? this.#query(ADMIN_CALLS.balance, call, options)
+      : this.#mutate(ADMIN_CALLS.balance, call, options));
     return status as BalanceStatus;
   }
 
   /** Undoes a drain, making the node eligible for replicas again. */
   async serveNode(node: number, options: AdminOptions = {}): Promise<void> {
-    const timeoutMs = this.#timeoutOf(options);
-    mustNumber('node', node);
-    await this.#change(ADMIN_CALLS.serveNode, { node, timeoutMs }, options);
+    const timeoutMs = this.#resolveTimeout(options);
+    validateId('node', node);
+    await this.#mutate(ADMIN_CALLS.serveNode, { node, timeoutMs }, options);
   }
 
   /** Permanently removes a drained node from the cluster. Idempotent. */
   async removeNode(node: number, options: AdminOptions = {}): Promise<void> {
-    const timeoutMs = this.#timeoutOf(options);
-    mustNumber('node', node);
-    await this.#change(ADMIN_CALLS.removeNode, { node, timeoutMs }, options);
+    const timeoutMs = this.#resolveTimeout(options);
+    validateId('node', node);
+    await this.#mutate(ADMIN_CALLS.removeNode, { node, timeoutMs }, options);
   }
 
-  #timeoutOf({ timeoutMs = this.#timeoutMs }: AdminOptions): number {
-    return mustWaitMs('timeoutMs', timeoutMs);
+  #resolveTimeout({ timeoutMs = this.#timeoutMs }: AdminOptions): number {
+    return normalizeTimeoutMs('timeoutMs', timeoutMs);
   }
 
   #addresses(options: AdminOptions): readonly string[] {
     if (options.node === undefined) return this.#nodes.addresses;
-    const address = this.#nodes.steering.addressOf(options.node);
+    const address = this.#nodes.routingTable.addressOf(options.node);
     if (address !== null) return [address];
     throw new RkvError(
       'NOT_FOUND',
@@ -205,25 +208,25 @@ export class AdminClient {
   }
 
   /** Makes a read-only call, for which a lost response is an ordinary failure. */
-  async #call<Request, Response>(
+  async #query<Request, Response>(
     call: Call<Request, Response>,
     request: Request,
     options: AdminOptions,
   ): Promise<Response> {
-    const result = await this.#ask(call, request, options);
+    const result = await this.#callWithFailover(call, request, options);
     if ('error' in result) throw result.error;
     return result.response;
   }
 
   /** Makes a call that changes state, for which a lost response means `OUTCOME_UNKNOWN`. */
-  async #change<Request, Response>(
+  async #mutate<Request, Response>(
     call: Call<Request, Response>,
     request: Request,
     options: AdminOptions,
   ): Promise<Response> {
-    const result = await this.#ask(call, request, options);
+    const result = await this.#callWithFailover(call, request, options);
     if (!('error' in result)) return result.response;
-    if (!result.isLost) throw result.error;
+    if (!result.outcomeUnknown) throw result.error;
     throw new RkvError(
       'OUTCOME_UNKNOWN',
       'no response received; check the cluster status to see whether the change was made',
@@ -237,27 +240,27 @@ export class AdminClient {
    * Tries each node until one responds. This is safe because admin calls are idempotent (jobs are
    * deduplicated by request ID).
    */
-  async #ask<Request, Response>(
+  async #callWithFailover<Request, Response>(
     call: Call<Request, Response>,
     request: Request,
     options: AdminOptions,
   ): Promise<{ readonly response: Response } | Failure> {
     const addresses = this.#addresses(options);
-    const deadline = Date.now() + this.#timeoutOf(options) + MARGIN_MS;
+    const deadline = Date.now() + this.#resolveTimeout(options) + MARGIN_MS;
     const tried = addresses.join(', ');
     let error = new RkvError('UNREACHABLE', `cannot reach any node at ${tried}`);
-    let isLost = false;
+    let outcomeUnknown = false;
     for (const address of addresses) {
       if (this.#closed) break;
       const result = await this.#unary(address, call, request, deadline);
       if ('response' in result) return result;
-      isLost ||= result.isLost;
+      outcomeUnknown ||= result.outcomeUnknown;
       if (result.error.code === 'UNREACHABLE') continue;
       error = result.error;
       break;
     }
     if (this.#closed) error = new RkvError('CANCELLED', 'this client is closed');
-    return { error, isLost };
+    return { error, outcomeUnknown };
   }
 
   #unary<Request, Response>(
@@ -267,21 +270,21 @@ export class AdminClient {
     deadline: number,
   ): Promise<{ readonly response: Response } | Failure> {
     return new Promise((resolve) => {
-      const running = this.#channel(address).makeUnaryRequest(
+      const activeCall = this.#channel(address).makeUnaryRequest(
         call.path,
         call.request.encode,
         (bytes: Buffer) => call.response.decode(bytes),
         request,
         { deadline },
         (error, response) => {
-          this.#running.delete(running);
+          this.#activeCalls.delete(activeCall);
           // A call has an auth context only after it was assigned a connection.
-          const wasSent = running.getAuthContext() !== null;
-          if (error !== null) resolve(failureOf(error, address, wasSent));
+          const wasSent = activeCall.getAuthContext() !== null;
+          if (error !== null) resolve(toFailure(error, address, wasSent));
           else resolve({ response: response as Response });
         },
       );
-      this.#running.add(running);
+      this.#activeCalls.add(activeCall);
     });
   }
 
@@ -297,7 +300,7 @@ export class AdminClient {
   /** Rejects pending and future calls. */
   close(): void {
     this.#closed = true;
-    for (const call of this.#running) call.cancel();
+    for (const call of this.#activeCalls) call.cancel();
     for (const channel of this.#channels.values()) channel.close();
     this.#channels.clear();
   }

@@ -6,15 +6,15 @@ import type { Command } from '../common/request.js';
 import { bucketOf } from '../common/shard/slot.js';
 
 /** Returns the bucket to route a command by, or -1 if it can go to any node. */
-export function bucketFor(row: CommandRow, command: Command): number {
-  switch (row.routing) {
+export function routingBucket(spec: CommandRow, command: Command): number {
+  switch (spec.routing) {
     case 'one':
       return bucketOf(command.args[0] as Uint8Array);
     case 'keys':
-      if (command.args.length > row.positionals.length) return -1;
+      if (command.args.length > spec.positionals.length) return -1;
       return bucketOf(command.args[0] as Uint8Array);
     case 'together': {
-      const [key] = keysOf(row, command.args);
+      const [key] = keysOf(spec, command.args);
       return key === undefined ? -1 : bucketOf(key);
     }
     case 'bucket':
@@ -22,6 +22,6 @@ export function bucketFor(row: CommandRow, command: Command): number {
     case 'shards':
       return -1;
     default:
-      return unreachable(row.routing);
+      return unreachable(spec.routing);
   }
 }

@@ -5,25 +5,25 @@ import type { Reply } from '../common/reply.js';
 import type { Command } from '../common/request.js';
 import { bucketOf } from '../common/shard/slot.js';
 import type { Topology } from '../common/status.js';
-import { Aborts } from './aborts.js';
+import { AbortListeners } from './aborts.js';
 import { AdminClient } from './admin.js';
 import {
-  answerOf,
-  countOf,
-  countPageOf,
-  integerOf,
-  itemOf,
-  itemsOf,
-  pageOf,
-  writtenOf,
+  throwIfFailed,
+  toCount,
+  toCountPage,
+  toInteger,
+  toPage,
+  toValue,
+  toValues,
+  toWriteResult,
 } from './decode.js';
 import type { Dispatcher, SubmitOptions } from './dispatcher.js';
 import {
+  buildCommand,
   CODES,
-  commandOf,
+  copyScanOptions,
   expiryArgs,
   integerArg,
-  keepRange,
   scanArgs,
   setArgs,
   toBytes,
@@ -55,7 +55,7 @@ export class Client {
   readonly admin: AdminClient;
   readonly #dispatcher: Dispatcher;
   readonly #database: number;
-  readonly #aborts = new Aborts();
+  readonly #abortListeners = new AbortListeners();
 
   constructor(dispatcher: Dispatcher, options: ConnectOptions) {
     this.#dispatcher = dispatcher;
@@ -65,14 +65,16 @@ export class Client {
 
   /** The latest nodes, shards and leaders pushed by the cluster. */
   get topology(): Topology | null {
-    return this.#dispatcher.steering.topology;
+    return this.#dispatcher.routingTable.topology;
   }
 
   /** Returns the ID of the shard that owns a key, or null if the topology is not known yet. */
   shardOf(key: Bytes): number | null {
     const bucket = bucketOf(toBytes(key));
     const shards = this.topology?.shards ?? [];
-    return shards.find((one) => one.firstBucket <= bucket && bucket <= one.lastBucket)?.id ?? null;
+    return (
+      shards.find((shard) => shard.firstBucket <= bucket && bucket <= shard.lastBucket)?.id ?? null
+    );
   }
 
   /**
@@ -83,7 +85,7 @@ export class Client {
    */
   submit(
     command: Command,
-    done: (answer: Reply | RkvError) => void,
+    done: (result: Reply | RkvError) => void,
     options?: SubmitOptions,
   ): void {
     this.#dispatcher.submit(command, done, options);
@@ -114,10 +116,10 @@ export class Client {
       let unwatch: (() => void) | null = null;
       const pending = this.#dispatcher.submit(
         command,
-        (answer) => {
+        (result) => {
           unwatch?.();
-          if (answer instanceof RkvError) reject(answer);
-          else resolve(answer);
+          if (result instanceof RkvError) reject(result);
+          else resolve(result);
         },
         {
           ...(timeoutMs === undefined ? {} : { timeoutMs }),
@@ -125,7 +127,9 @@ export class Client {
         },
       );
       if (signal === undefined || pending === null) return;
-      unwatch = this.#aborts.watch(signal, () => this.#dispatcher.cancel(pending, signal.reason));
+      unwatch = this.#abortListeners.watch(signal, () =>
+        this.#dispatcher.cancel(pending, signal.reason),
+      );
     });
   }
 
@@ -136,7 +140,9 @@ export class Client {
    */
   async call(name: string, args: readonly Bytes[], options: CallOptions = {}): Promise<Reply> {
     const database = options.database ?? this.#database;
-    return answerOf(await this.#execute(commandOf(name, database, args.map(toBytes)), options));
+    return throwIfFailed(
+      await this.#execute(buildCommand(name, database, args.map(toBytes)), options),
+    );
   }
 
   #run(code: number, args: readonly Uint8Array[], options: CallOptions): Promise<Reply> {
@@ -149,7 +155,7 @@ export class Client {
    * @throws {RkvError} `WRONG_TYPE` if the key does not hold a string.
    */
   async get(key: Bytes, options: CallOptions = {}): Promise<Value | null> {
-    return itemOf(await this.#run(CODES.get, [toBytes(key)], options));
+    return toValue(await this.#run(CODES.get, [toBytes(key)], options));
   }
 
   /**
@@ -159,25 +165,25 @@ export class Client {
    *   conflicting options.
    */
   async set(key: Bytes, value: Bytes, options: SetOptions = {}): Promise<WriteResult> {
-    return writtenOf(await this.#run(CODES.set, setArgs(key, value, options), options));
+    return toWriteResult(await this.#run(CODES.set, setArgs(key, value, options), options));
   }
 
   /** Deletes a key and returns whether it existed. */
   async del(key: Bytes, options: CallOptions = {}): Promise<boolean> {
-    return countOf(await this.#run(CODES.del, [toBytes(key)], options)) === 1;
+    return toCount(await this.#run(CODES.del, [toBytes(key)], options)) === 1;
   }
 
   /** Deletes keys and returns how many existed. Atomic within a shard, but not across shards. */
   async mdel(keys: readonly Bytes[], options: CallOptions = {}): Promise<number> {
     if (keys.length === 0) return 0;
-    return countOf(await this.#run(CODES.mdel, keys.map(toBytes), options));
+    return toCount(await this.#run(CODES.mdel, keys.map(toBytes), options));
   }
 
   /** Returns how many of the keys exist. A repeated key is counted each time. */
   async exists(keys: Bytes | readonly Bytes[], options: CallOptions = {}): Promise<number> {
     const list = typeof keys === 'string' || keys instanceof Uint8Array ? [keys] : keys;
     if (list.length === 0) return 0;
-    return countOf(await this.#run(CODES.exists, list.map(toBytes), options));
+    return toCount(await this.#run(CODES.exists, list.map(toBytes), options));
   }
 
   /**
@@ -186,12 +192,12 @@ export class Client {
    * @throws {RkvError} `NOT_INTEGER` or `OVERFLOW`.
    */
   async incr(key: Bytes, by: number | bigint = 1, options: CallOptions = {}): Promise<bigint> {
-    return integerOf(await this.#run(CODES.incr, [toBytes(key), integerArg(by)], options));
+    return toInteger(await this.#run(CODES.incr, [toBytes(key), integerArg(by)], options));
   }
 
   /** Appends to a value and returns its new length in bytes. */
   async append(key: Bytes, value: Bytes, options: CallOptions = {}): Promise<number> {
-    return countOf(await this.#run(CODES.append, [toBytes(key), toBytes(value)], options));
+    return toCount(await this.#run(CODES.append, [toBytes(key), toBytes(value)], options));
   }
 
   /**
@@ -200,7 +206,7 @@ export class Client {
    */
   async mget(keys: readonly Bytes[], options: CallOptions = {}): Promise<(Value | null)[]> {
     if (keys.length === 0) return [];
-    return itemsOf(await this.#run(CODES.mget, keys.map(toBytes), options));
+    return toValues(await this.#run(CODES.mget, keys.map(toBytes), options));
   }
 
   /** Sets keys and returns how many were written. Atomic within a shard, but not across shards. */
@@ -208,54 +214,61 @@ export class Client {
     const args: Uint8Array[] = [];
     for (const [key, value] of pairs) args.push(toBytes(key), toBytes(value));
     if (args.length === 0) return 0;
-    return countOf(await this.#run(CODES.mset, args, options));
+    return toCount(await this.#run(CODES.mset, args, options));
   }
 
   /** Sets a key's time to live in milliseconds. Returns false if the key does not exist. */
   async expire(key: Bytes, ttlMs: number, options: CallOptions = {}): Promise<boolean> {
     const args = [toBytes(key), ...expiryArgs({ ttlMs })];
-    return countOf(await this.#run(CODES.expire, args, options)) === 1;
+    return toCount(await this.#run(CODES.expire, args, options)) === 1;
   }
 
   /** Sets a key's expiry in Unix milliseconds. Returns false if the key does not exist. */
   async expireAt(key: Bytes, at: number, options: CallOptions = {}): Promise<boolean> {
     const args = [toBytes(key), ...expiryArgs({ expiresAt: at })];
-    return countOf(await this.#run(CODES.expire, args, options)) === 1;
+    return toCount(await this.#run(CODES.expire, args, options)) === 1;
   }
 
   /** Removes a key's expiry. Returns false if the key is missing or has no expiry. */
   async persist(key: Bytes, options: CallOptions = {}): Promise<boolean> {
-    return countOf(await this.#run(CODES.persist, [toBytes(key)], options)) === 1;
+    return toCount(await this.#run(CODES.persist, [toBytes(key)], options)) === 1;
   }
 
   /** Returns the remaining milliseconds, `none` for no expiry, or `absent` for a missing key. */
   async ttl(key: Bytes, options: CallOptions = {}): Promise<number | 'none' | 'absent'> {
-    const ms = countOf(await this.#run(CODES.ttl, [toBytes(key)], options));
+    const ms = toCount(await this.#run(CODES.ttl, [toBytes(key)], options));
     if (ms >= 0) return ms;
     return ms === -1 ? 'none' : 'absent';
   }
 
   /** Compare-and-set: replaces the value only if it equals `expected`. */
-  async cas(key: Bytes, old: Bytes, value: Bytes, options: CallOptions = {}): Promise<WriteResult> {
-    const args = [toBytes(key), toBytes(old), toBytes(value)];
-    return writtenOf(await this.#run(CODES.cas, args, options));
+  async cas(
+    key: Bytes,
+    expected: Bytes,
+    value: Bytes,
+    options: CallOptions = {},
+  ): Promise<WriteResult> {
+    const args = [toBytes(key), toBytes(expected), toBytes(value)];
+    return toWriteResult(await this.#run(CODES.cas, args, options));
   }
 
   /** Compare-and-delete: deletes the key only if its value equals `expected`. */
-  async cad(key: Bytes, old: Bytes, options: CallOptions = {}): Promise<WriteResult> {
-    return writtenOf(await this.#run(CODES.cad, [toBytes(key), toBytes(old)], options));
+  async cad(key: Bytes, expected: Bytes, options: CallOptions = {}): Promise<WriteResult> {
+    return toWriteResult(await this.#run(CODES.cad, [toBytes(key), toBytes(expected)], options));
   }
 
   /** Returns one page of a key range, in byte order unless `unordered` is set. */
   scanPage(options: ScanOptions = {}): Promise<Page> {
-    const ask = async (page: ScanOptions, part?: Buckets): Promise<Page> =>
-      pageOf(await this.#run(CODES.scan, scanArgs(page, false, part), page));
-    return options.unordered === true ? unorderedPage(keepRange(options), ask) : ask(options);
+    const fetchPage = async (page: ScanOptions, buckets?: Buckets): Promise<Page> =>
+      toPage(await this.#run(CODES.scan, scanArgs(page, false, buckets), page));
+    return options.unordered === true
+      ? unorderedPage(copyScanOptions(options), fetchPage)
+      : fetchPage(options);
   }
 
   /** Iterates over a key range by page. Pages are linearizable per shard, but not a snapshot. */
   scan(options: ScanOptions = {}): AsyncGenerator<Page, void, void> {
-    return this.#pages(keepRange(options));
+    return this.#pages(copyScanOptions(options));
   }
 
   async *#pages(options: ScanOptions): AsyncGenerator<Page, void, void> {
@@ -269,14 +282,14 @@ export class Client {
 
   /** Counts the keys in a range without transferring them. */
   async count(options: ScanOptions = {}): Promise<number> {
-    const range = keepRange(options);
+    const range = copyScanOptions(options);
     let total = 0;
     let cursor = range.cursor ?? null;
     do {
       const page = cursor === null ? range : { ...range, cursor };
-      const part = countPageOf(await this.#run(CODES.scan, scanArgs(page, true), page));
-      total += part.count;
-      cursor = part.cursor;
+      const counted = toCountPage(await this.#run(CODES.scan, scanArgs(page, true), page));
+      total += counted.count;
+      cursor = counted.cursor;
     } while (cursor !== null);
     return total;
   }

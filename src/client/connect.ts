@@ -3,7 +3,7 @@ import { Client } from './client.js';
 import { Dispatcher } from './dispatcher.js';
 import type { ConnectOptions } from './types.js';
 
-function mustEndpoint(endpoint: string): void {
+function validateEndpoint(endpoint: string): void {
   const match = /^(?:\[[0-9a-fA-F:]+\]|[^\s:]+):(\d{1,5})$/.exec(endpoint);
   const port = Number(match?.[1] ?? 0);
   if (port < 1 || port > 65_535) {
@@ -21,7 +21,7 @@ function mustEndpoint(endpoint: string): void {
 export async function connect(options: ConnectOptions): Promise<Client> {
   if (options.endpoints.length === 0)
     throw new RkvError('USAGE', 'at least one endpoint is required');
-  for (const endpoint of options.endpoints) mustEndpoint(endpoint);
+  for (const endpoint of options.endpoints) validateEndpoint(endpoint);
   const dispatcher = new Dispatcher(options);
   try {
     await dispatcher.connect();

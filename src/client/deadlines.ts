@@ -1,7 +1,7 @@
 /** A single timer armed for the earliest of many deadlines, which avoids one timer per request. */
 import type { Clock, Timer } from '../common/clock.js';
 
-export class Deadlines {
+export class DeadlineTimer {
   readonly #clock: Clock;
   /** Handles the deadlines that have passed and returns the next one, or Infinity. */
   readonly #expire: (now: number) => number;
@@ -14,15 +14,15 @@ export class Deadlines {
   }
 
   /** Ensures that the timer fires by `deadline` (monotonic milliseconds). */
-  watch(deadline: number): void {
+  schedule(deadline: number): void {
     if (deadline >= this.#next) return;
     this.#next = deadline;
     this.#timer?.cancel();
-    const wait = Math.max(1, Math.ceil(deadline - this.#clock.monotonic()));
-    this.#timer = this.#clock.after(wait, () => {
+    const delayMs = Math.max(1, Math.ceil(deadline - this.#clock.monotonic()));
+    this.#timer = this.#clock.after(delayMs, () => {
       this.#timer = null;
       this.#next = Number.POSITIVE_INFINITY;
-      this.watch(this.#expire(this.#clock.monotonic()));
+      this.schedule(this.#expire(this.#clock.monotonic()));
     });
   }
 

@@ -6,7 +6,7 @@ import type { PageItem, Reply } from '../common/reply.js';
 import type { KeyValue, Page, Value, WriteResult } from './types.js';
 
 /** Returns a successful reply unchanged, and throws an RkvError for any other. */
-export function answerOf(reply: Reply): Reply {
+export function throwIfFailed(reply: Reply): Reply {
   if (reply.kind === 'failed') throw new RkvError(reply.code, ERRORS[reply.code].help);
   if (reply.kind === 'applied') {
     throw new RkvError(
@@ -18,36 +18,36 @@ export function answerOf(reply: Reply): Reply {
 }
 
 /** Throws the reply's own error if it has one; otherwise returns a type mismatch error. */
-function wrongReply(reply: Reply): RkvError {
-  const { kind } = answerOf(reply);
+function unexpectedReply(reply: Reply): RkvError {
+  const { kind } = throwIfFailed(reply);
   return new RkvError('INTERNAL', `unexpected reply of kind ${kind}`);
 }
 
-export function integerOf(reply: Reply): bigint {
+export function toInteger(reply: Reply): bigint {
   if (reply.kind === 'integer') return reply.value;
-  throw wrongReply(reply);
+  throw unexpectedReply(reply);
 }
 
-export const countOf = (reply: Reply): number => Number(integerOf(reply));
+export const toCount = (reply: Reply): number => Number(toInteger(reply));
 
-export function itemOf(reply: Reply): Value | null {
+export function toValue(reply: Reply): Value | null {
   if (reply.kind === 'null') return null;
-  if (reply.kind !== 'item') throw wrongReply(reply);
+  if (reply.kind !== 'item') throw unexpectedReply(reply);
   return { value: ownCopy(reply.value), revision: reply.revision, expiresAt: reply.expiresAt };
 }
 
-export function itemsOf(reply: Reply): (Value | null)[] {
-  if (reply.kind === 'list') return reply.items.map(itemOf);
-  throw wrongReply(reply);
+export function toValues(reply: Reply): (Value | null)[] {
+  if (reply.kind === 'list') return reply.items.map(toValue);
+  throw unexpectedReply(reply);
 }
 
-export function writtenOf(reply: Reply): WriteResult {
-  if (reply.kind !== 'written') throw wrongReply(reply);
+export function toWriteResult(reply: Reply): WriteResult {
+  if (reply.kind !== 'written') throw unexpectedReply(reply);
   const { applied, revision, previous } = reply;
   return { applied, revision, previous: previous === null ? null : ownCopy(previous) };
 }
 
-const rowOf = (item: PageItem): KeyValue => ({
+const toKeyValue = (item: PageItem): KeyValue => ({
   key: ownCopy(item.key),
   value: ownCopy(item.value),
   revision: item.revision,
@@ -55,23 +55,23 @@ const rowOf = (item: PageItem): KeyValue => ({
   type: item.type ?? 'string',
 });
 
-export function pageOf(reply: Reply): Page {
-  if (reply.kind !== 'page') throw wrongReply(reply);
+export function toPage(reply: Reply): Page {
+  if (reply.kind !== 'page') throw unexpectedReply(reply);
   return {
-    items: reply.items.map(rowOf),
+    items: reply.items.map(toKeyValue),
     cursor: reply.next === null ? null : ownCopy(reply.next),
   };
 }
 
 /** Decodes a count-only scan page. */
-export function countPageOf(reply: Reply): { count: number; cursor: Buffer | null } {
-  if (reply.kind !== 'list' || reply.items.length !== 2) throw wrongReply(reply);
+export function toCountPage(reply: Reply): { count: number; cursor: Buffer | null } {
+  if (reply.kind !== 'list' || reply.items.length !== 2) throw unexpectedReply(reply);
   const [count, cursor] = reply.items as [Reply, Reply];
   switch (cursor.kind) {
     case 'null':
-      return { count: countOf(count), cursor: null };
+      return { count: toCount(count), cursor: null };
     case 'bytes':
-      return { count: countOf(count), cursor: ownCopy(cursor.bytes) };
+      return { count: toCount(count), cursor: ownCopy(cursor.bytes) };
     case 'integer':
     case 'item':
     case 'written':
@@ -79,7 +79,7 @@ export function countPageOf(reply: Reply): { count: number; cursor: Buffer | nul
     case 'page':
     case 'applied':
     case 'failed':
-      throw wrongReply(cursor);
+      throw unexpectedReply(cursor);
     default:
       return unreachable(cursor);
   }

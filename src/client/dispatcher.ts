@@ -16,27 +16,27 @@ import { createPrng, type Prng } from '../common/prng.js';
 import { type Command, LINEARIZABLE, type ReadMode } from '../common/request.js';
 import type { Topology } from '../common/status.js';
 import type { Answer } from '../rpc/codec/client-codec/response.js';
-import { bucketFor } from './bucket-for.js';
-import { Deadlines } from './deadlines.js';
-import type { Link, LinkOwner } from './link.js';
-import { mustReadMode } from './numbers.js';
-import { Pending } from './pending.js';
-import { LinkPool } from './pool.js';
+import { routingBucket } from './bucket-for.js';
+import { DeadlineTimer } from './deadlines.js';
+import type { Connection, ConnectionOwner } from './link.js';
+import { normalizeReadMode } from './numbers.js';
+import { PendingRequest } from './pending.js';
+import { ConnectionPool } from './pool.js';
 import { RetryQueue } from './retry-queue.js';
-import { Sequences } from './sequences.js';
-import { afterSilence } from './silence.js';
-import { Steering } from './steering.js';
+import { ClientSession } from './sequences.js';
+import { setIoTimeout } from './silence.js';
+import { RoutingTable } from './steering.js';
 import type { ConnectOptions } from './types.js';
 
 const DEFAULT_TIMEOUT_MS = 5000;
 const DEFAULT_MAX_PENDING = 100_000;
 const DEFAULT_MAX_PENDING_BYTES = 256 * 1024 * 1024;
 /** Approximate size of a request without its arguments. */
-const OWN_BYTES = 64;
+const REQUEST_OVERHEAD_BYTES = 64;
 const FIRST_RETRY_MS = 10;
 const MAX_RETRY_MS = 250;
 /** No retry starts this close to the deadline, since even a rejection could arrive too late. */
-const LAST_RETRY_MS = 100;
+const MIN_RETRY_WINDOW_MS = 100;
 /** How long to wait for one address before also dialing the next. */
 const STAGGER_MS = 300;
 
@@ -48,46 +48,46 @@ export interface SubmitOptions {
   readonly read?: ReadMode;
 }
 
-export class Dispatcher implements LinkOwner {
+export class Dispatcher implements ConnectionOwner {
   readonly clock: Clock;
-  readonly steering = new Steering();
-  readonly #sequences = new Sequences();
-  readonly #pool: LinkPool;
+  readonly routingTable = new RoutingTable();
+  readonly #clientSession = new ClientSession();
+  readonly #pool: ConnectionPool;
   readonly #random: Prng;
   readonly #timeoutMs: number;
   readonly #read: ReadMode;
   readonly #maxPending: number;
   readonly #maxPendingBytes: number;
   readonly #endpoints: readonly string[];
-  readonly #active = new Set<Pending>();
+  readonly #active = new Set<PendingRequest>();
   #activeBytes = 0;
   /** Requests waiting for a connection. */
-  #homeless: Pending[] = [];
-  #seekTimer: Timer | null = null;
+  #unrouted: PendingRequest[] = [];
+  #dialTimer: Timer | null = null;
   readonly #retries: RetryQueue;
-  readonly #deadlines: Deadlines;
+  readonly #deadlines: DeadlineTimer;
   /** Cluster time minus monotonic time. */
   #clockOffset: number;
   #closed = false;
-  #onFirst: ((error: RkvError | null) => void) | null = null;
+  #onInitialConnect: ((error: RkvError | null) => void) | null = null;
 
   constructor(options: ConnectOptions) {
     this.clock = options.clock ?? systemClock;
     this.#timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS;
-    this.#read = mustReadMode(options.read ?? LINEARIZABLE);
+    this.#read = normalizeReadMode(options.read ?? LINEARIZABLE);
     this.#maxPending = options.maxPending ?? DEFAULT_MAX_PENDING;
     this.#maxPendingBytes = options.maxPendingBytes ?? DEFAULT_MAX_PENDING_BYTES;
     this.#endpoints = [...new Set(options.endpoints)];
     this.#random = createPrng(randomInt(2 ** 32));
     this.#clockOffset = this.clock.wall() - this.clock.monotonic();
     this.#retries = new RetryQueue(this.clock, (pending) => this.#route(pending));
-    this.#deadlines = new Deadlines(this.clock, (now) => this.#onDeadline(now));
-    this.#pool = new LinkPool(this.#endpoints, this.steering, this, this.#random);
-    mustTimeout(this.#timeoutMs);
+    this.#deadlines = new DeadlineTimer(this.clock, (now) => this.#onDeadline(now));
+    this.#pool = new ConnectionPool(this.#endpoints, this.routingTable, this, this.#random);
+    validateTimeout(this.#timeoutMs);
   }
 
   get session(): string {
-    return this.#sequences.session;
+    return this.#clientSession.id;
   }
 
   /** Known node addresses, connected ones first. */
@@ -95,8 +95,8 @@ export class Dispatcher implements LinkOwner {
     return this.#pool.addresses;
   }
 
-  markAt(time: EpochMs): number {
-    return this.#sequences.markAt(time);
+  ackWatermarkAt(time: EpochMs): number {
+    return this.#clientSession.ackWatermarkAt(time);
   }
 
   clusterTime(): EpochMs {
@@ -109,14 +109,14 @@ export class Dispatcher implements LinkOwner {
       let tried = 0;
       let failed = 0;
       let stagger: Timer | null = null;
-      const end = (error: RkvError | null): void => {
-        this.#onFirst = null;
+      const finish = (error: RkvError | null): void => {
+        this.#onInitialConnect = null;
         stagger?.cancel();
-        giveUp.cancel();
+        timeout.cancel();
         if (error === null) resolve();
         else reject(error);
       };
-      const giveUp = afterSilence(this.clock, this.#timeoutMs, () => end(this.#unreachable()));
+      const timeout = setIoTimeout(this.clock, this.#timeoutMs, () => finish(this.#unreachable()));
       const next = (): void => {
         stagger?.cancel();
         const address = this.#endpoints[tried++];
@@ -124,9 +124,9 @@ export class Dispatcher implements LinkOwner {
         this.#pool.open(address);
         stagger = this.clock.after(STAGGER_MS, next);
       };
-      this.#onFirst = (error) => {
+      this.#onInitialConnect = (error) => {
         if (error?.code === 'UNREACHABLE' && ++failed < this.#endpoints.length) next();
-        else end(error);
+        else finish(error);
       };
       next();
     });
@@ -150,35 +150,35 @@ export class Dispatcher implements LinkOwner {
    */
   submit(
     command: Command,
-    done: (answer: Answer) => void,
+    done: (response: Answer) => void,
     options: SubmitOptions = {},
-  ): Pending | null {
-    const refused = checkCommand(command) ?? this.#checkRoom();
-    if (refused !== null) {
-      this.clock.endOfTurn(() => done(refused));
+  ): PendingRequest | null {
+    const rejection = checkCommand(command) ?? this.#checkCapacity();
+    if (rejection !== null) {
+      this.clock.endOfTurn(() => done(rejection));
       return null;
     }
-    const row = rowByCode(command.code) as CommandRow;
+    const spec = rowByCode(command.code) as CommandRow;
     const timeoutMs = options.timeoutMs ?? this.#timeoutMs;
-    mustTimeout(timeoutMs);
-    const read = options.read === undefined ? this.#read : mustReadMode(options.read);
-    const pending = new Pending({
+    validateTimeout(timeoutMs);
+    const read = options.read === undefined ? this.#read : normalizeReadMode(options.read);
+    const pending = new PendingRequest({
       command,
       read,
-      bucket: bucketFor(row, command),
-      bytes: OWN_BYTES + requestBytes(command),
-      sequence: row.access === 'write' ? this.#sequences.take() : 0,
+      bucket: routingBucket(spec, command),
+      bytes: REQUEST_OVERHEAD_BYTES + requestBytes(command),
+      sequence: spec.access === 'write' ? this.#clientSession.nextSequence() : 0,
       deadline: this.clock.monotonic() + timeoutMs,
       done,
     });
     this.#active.add(pending);
     this.#activeBytes += pending.bytes;
-    this.#deadlines.watch(pending.deadline);
+    this.#deadlines.schedule(pending.deadline);
     this.#route(pending);
     return pending;
   }
 
-  #checkRoom(): RkvError | null {
+  #checkCapacity(): RkvError | null {
     if (this.#closed) return new RkvError('CANCELLED', 'this client is closed');
     if (this.#active.size < this.#maxPending && this.#activeBytes < this.#maxPendingBytes) {
       return null;
@@ -190,73 +190,73 @@ export class Dispatcher implements LinkOwner {
   }
 
   /** Abandons a request. A write that was already sent may still be applied. */
-  cancel(pending: Pending, cause: unknown): void {
-    if (pending.settled) return;
-    this.#settle(
+  cancel(pending: PendingRequest, cause: unknown): void {
+    if (pending.completed) return;
+    this.#complete(
       pending,
-      pending.giveUp(new RkvError('CANCELLED', 'the call was aborted', { cause })),
+      pending.finalError(new RkvError('CANCELLED', 'the call was aborted', { cause })),
     );
   }
 
-  #route(pending: Pending): void {
-    const link = this.#pool.choose(pending);
-    if (link !== null) link.send(pending);
+  #route(pending: PendingRequest): void {
+    const connection = this.#pool.choose(pending);
+    if (connection !== null) connection.send(pending);
     else {
-      pending.link = null;
-      this.#homeless.push(pending);
-      this.#seek();
+      pending.connection = null;
+      this.#unrouted.push(pending);
+      this.#dialNext();
     }
   }
 
   /** Dials addresses one after another for as long as requests are waiting for a connection. */
-  #seek(): void {
-    if (this.#seekTimer !== null || this.#closed) return;
-    const restMs = this.#pool.openNext();
-    const wait = this.#pool.anyOpening ? STAGGER_MS : Math.min(restMs, STAGGER_MS);
-    this.#seekTimer = this.clock.after(wait, () => this.#seekOn());
+  #dialNext(): void {
+    if (this.#dialTimer !== null || this.#closed) return;
+    const backoffMs = this.#pool.openNext();
+    const wait = this.#pool.anyOpening ? STAGGER_MS : Math.min(backoffMs, STAGGER_MS);
+    this.#dialTimer = this.clock.after(wait, () => this.#continueDialing());
   }
 
-  #seekOn(): void {
-    this.#seekTimer?.cancel();
-    this.#seekTimer = null;
-    this.#homeless = this.#homeless.filter((pending) => !pending.settled);
-    if (this.#homeless.length > 0) this.#seek();
+  #continueDialing(): void {
+    this.#dialTimer?.cancel();
+    this.#dialTimer = null;
+    this.#unrouted = this.#unrouted.filter((pending) => !pending.completed);
+    if (this.#unrouted.length > 0) this.#dialNext();
   }
 
-  onAnswer(pending: Pending, answer: Answer): void {
-    if (!(answer instanceof RkvError)) {
-      this.#settle(pending, answer);
+  onResponse(pending: PendingRequest, response: Answer): void {
+    if (!(response instanceof RkvError)) {
+      this.#complete(pending, response);
       return;
     }
-    if (answer.code === 'OUTCOME_UNKNOWN') pending.onAttemptLost();
-    pending.refusedBy = pending.link?.address ?? null;
-    if (answer.code === 'NO_LEADER' && pending.refusedBy !== null) {
-      this.steering.doubt(pending.refusedBy);
+    if (response.code === 'OUTCOME_UNKNOWN') pending.onAttemptLost();
+    pending.rejectedBy = pending.connection?.address ?? null;
+    if (response.code === 'NO_LEADER' && pending.rejectedBy !== null) {
+      this.routingTable.markStale(pending.rejectedBy);
     }
-    if (mayRetry(pending, answer)) {
-      pending.lastRefusal = answer;
+    if (isRetryable(pending, response)) {
+      pending.lastRejection = response;
       // The node sent the correct cluster time before this response, so retry immediately.
-      if (answer.code === 'EXPIRED' && pending.attempts === 1) this.#route(pending);
+      if (response.code === 'EXPIRED' && pending.attempts === 1) this.#route(pending);
       else this.#retryLater(pending);
-    } else this.#settle(pending, pending.giveUp(answer));
+    } else this.#complete(pending, pending.finalError(response));
   }
 
   /**
    * Exponential backoff with full jitter. Starts low, since most rejections are brief elections.
    */
-  #retryLater(pending: Pending): void {
+  #retryLater(pending: PendingRequest): void {
     const cap = Math.min(FIRST_RETRY_MS * 2 ** Math.min(pending.attempts, 6), MAX_RETRY_MS);
     const now = this.clock.monotonic();
-    const at = now + 1 + this.#random.below(cap);
-    const last = pending.deadline - LAST_RETRY_MS;
-    if (at > last) {
+    const retryAt = now + 1 + this.#random.below(cap);
+    const latestRetryAt = pending.deadline - MIN_RETRY_WINDOW_MS;
+    if (retryAt > latestRetryAt) {
       this.#expire(pending);
       return;
     }
-    pending.link = null;
+    pending.connection = null;
     const next = now + MAX_RETRY_MS;
-    if (!this.#asksAround(pending)) this.#retries.push(pending, at);
-    else if (next <= last) this.#retries.push(pending, next);
+    if (!this.#tryNewNode(pending)) this.#retries.push(pending, retryAt);
+    else if (next <= latestRetryAt) this.#retries.push(pending, next);
     // Close to the deadline, only the node being dialed can help, so wait for it.
     else this.#retries.push(pending, pending.deadline + MAX_RETRY_MS);
   }
@@ -266,11 +266,11 @@ export class Dispatcher implements LinkOwner {
    *
    * @returns True if a connection is opening; `onReady` then retries the request.
    */
-  #asksAround(pending: Pending): boolean {
-    const code = pending.lastRefusal?.code;
+  #tryNewNode(pending: PendingRequest): boolean {
+    const code = pending.lastRejection?.code;
     if (code !== 'NO_LEADER' && code !== 'OUTCOME_UNKNOWN') return false;
     if (!this.#pool.isExhaustedFor(pending)) return false;
-    this.#seek();
+    this.#dialNext();
     return this.#pool.anyOpening;
   }
 
@@ -288,12 +288,12 @@ export class Dispatcher implements LinkOwner {
     return next;
   }
 
-  #expire(pending: Pending): void {
-    this.#settle(pending, pending.giveUp(this.#reasonOf(pending)));
+  #expire(pending: PendingRequest): void {
+    this.#complete(pending, pending.finalError(this.#timeoutError(pending)));
   }
 
-  #reasonOf(pending: Pending): RkvError {
-    if (pending.lastRefusal !== null && !pending.sent) return pending.lastRefusal;
+  #timeoutError(pending: PendingRequest): RkvError {
+    if (pending.lastRejection !== null && !pending.sent) return pending.lastRejection;
     if (pending.attempts > 0) return new RkvError('TIMEOUT', 'no response before the deadline');
     if (!this.#pool.anyReady) return this.#unreachable();
     return new RkvError(
@@ -302,87 +302,92 @@ export class Dispatcher implements LinkOwner {
     );
   }
 
-  #settle(pending: Pending, answer: Answer): void {
-    if (pending.settled) return;
-    pending.settled = true;
-    pending.link?.forget(pending);
+  #complete(pending: PendingRequest, response: Answer): void {
+    if (pending.completed) return;
+    pending.completed = true;
+    pending.connection?.forget(pending);
     this.#active.delete(pending);
     this.#activeBytes -= pending.bytes;
     if (pending.isWrite) {
-      const isRefused = answer instanceof RkvError && answer.kind === 'refused';
-      this.#sequences.settle(pending.sequence, isRefused ? null : pending.firstAttempt);
+      const wasRejected = response instanceof RkvError && response.kind === 'refused';
+      this.#clientSession.complete(pending.sequence, wasRejected ? null : pending.firstAttempt);
     }
-    pending.done(answer);
+    pending.done(response);
   }
 
-  onHello(link: Link): void {
-    this.#pool.onReady(link);
-    this.#onFirst?.(null);
+  onReady(connection: Connection): void {
+    this.#pool.onReady(connection);
+    this.#onInitialConnect?.(null);
     // Clear the timer so that the next dial starts without delay.
-    this.#seekTimer?.cancel();
-    this.#seekTimer = null;
-    const homeless = this.#homeless;
-    this.#homeless = [];
-    for (const pending of homeless) if (!pending.settled) this.#route(pending);
-    this.#retries.release((pending) => pending.lastRefusal?.code !== 'OVERLOADED');
+    this.#dialTimer?.cancel();
+    this.#dialTimer = null;
+    const unrouted = this.#unrouted;
+    this.#unrouted = [];
+    for (const pending of unrouted) if (!pending.completed) this.#route(pending);
+    this.#retries.release((pending) => pending.lastRejection?.code !== 'OVERLOADED');
   }
 
-  onTopology(link: Link, topology: Topology): void {
-    const present = this.steering.topology;
-    if (present !== null && present.clusterId !== topology.clusterId) {
-      link.close(`it belongs to another cluster (${topology.clusterId})`);
+  onTopology(connection: Connection, topology: Topology): void {
+    const current = this.routingTable.topology;
+    if (current !== null && current.clusterId !== topology.clusterId) {
+      connection.close(`it belongs to another cluster (${topology.clusterId})`);
       return;
     }
     // Skip the remaining backoff for requests whose shard now has a leader.
-    if (this.steering.adopt(topology, link.address) && link.ready) {
+    if (this.routingTable.update(topology, connection.address) && connection.ready) {
       this.#retries.release((pending) => this.#mayHaveLeader(pending));
     }
   }
 
-  #mayHaveLeader(pending: Pending): boolean {
-    if (pending.lastRefusal?.code === 'OVERLOADED') return false;
-    return pending.bucket < 0 || this.steering.leaderOf(pending.bucket) !== null;
+  #mayHaveLeader(pending: PendingRequest): boolean {
+    if (pending.lastRejection?.code === 'OVERLOADED') return false;
+    return pending.bucket < 0 || this.routingTable.leaderOf(pending.bucket) !== null;
   }
 
-  onNow(nowMs: number): void {
+  onClusterTime(nowMs: number): void {
     this.#clockOffset = nowMs - this.clock.monotonic();
   }
 
-  onBroken(link: Link, reason: string, sent: Pending[], unsent: Pending[]): void {
-    this.#pool.onBroken(link, reason);
-    this.steering.onGone(link.address);
+  onBroken(
+    connection: Connection,
+    reason: string,
+    sent: PendingRequest[],
+    unsent: PendingRequest[],
+  ): void {
+    this.#pool.onBroken(connection, reason);
+    this.routingTable.removeSource(connection.address);
     if (this.#closed) return;
     // Requests may have been waiting for this connection, so dial the next address now.
-    if (this.#homeless.length > 0) this.#seekOn();
+    if (this.#unrouted.length > 0) this.#continueDialing();
     for (const pending of sent) {
       pending.onAttemptLost();
       if (pending.attempts <= 2) this.#route(pending);
       else this.#retryLater(pending);
     }
     for (const pending of unsent) this.#route(pending);
-    if (this.#onFirst === null) return;
+    if (this.#onInitialConnect === null) return;
     // An overloaded node may be slow to respond. Redial it with a longer timeout.
-    if (link.silent) this.#pool.open(link.address);
-    else this.#onFirst(this.#unreachable());
+    if (connection.connectTimedOut) this.#pool.open(connection.address);
+    else this.#onInitialConnect(this.#unreachable());
   }
 
   /** Fails all pending requests and closes the connections. */
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
-    this.#onFirst?.(new RkvError('CANCELLED', 'this client is closed'));
-    this.#seekTimer?.cancel();
+    this.#onInitialConnect?.(new RkvError('CANCELLED', 'this client is closed'));
+    this.#dialTimer?.cancel();
     this.#retries.close();
     this.#deadlines.close();
     for (const pending of this.#active) {
       const reason = new RkvError('CANCELLED', 'this client is closed');
-      this.#settle(pending, pending.giveUp(reason));
+      this.#complete(pending, pending.finalError(reason));
     }
     this.#pool.closeAll('this client is closed');
   }
 }
 
-function mustTimeout(timeoutMs: number): void {
+function validateTimeout(timeoutMs: number): void {
   if (timeoutMs >= 1 && timeoutMs <= SESSION_WINDOW_MS) return;
   throw new RkvError('USAGE', `timeoutMs must be from 1 to ${SESSION_WINDOW_MS}`);
 }
@@ -391,10 +396,10 @@ function mustTimeout(timeoutMs: number): void {
  * Writes with an unknown outcome are retried, relying on deduplication. `FULL` is reported
  * immediately, because a short wait will not free disk space.
  */
-function mayRetry(pending: Pending, error: RkvError): boolean {
+function isRetryable(pending: PendingRequest, error: RkvError): boolean {
   if (error.code === 'OUTCOME_UNKNOWN') return pending.isWrite;
   // The request's timestamp was wrong (for example after a suspend). It can be replaced only if no
   // attempt may have been applied, since the shard may have dropped the deduplication record.
-  if (error.code === 'EXPIRED') return !pending.uncertain;
+  if (error.code === 'EXPIRED') return !pending.maybeApplied;
   return error.retryable && error.code !== 'FULL';
 }

@@ -19,33 +19,33 @@ export function toBytes(value: Bytes): Uint8Array {
   throw new RkvError('USAGE', 'keys and values must be strings or Uint8Arrays');
 }
 
-const word = (text: string): Buffer => Buffer.from(text, 'latin1');
+const token = (text: string): Buffer => Buffer.from(text, 'latin1');
 
-const NX = word('NX');
-const XX = word('XX');
-const IFREV = word('IFREV');
-const GET = word('GET');
-const PX = word('PX');
-const PXAT = word('PXAT');
-const REVERSE = word('REVERSE');
-const LIMIT = word('LIMIT');
-const KEYSONLY = word('KEYSONLY');
-const COUNTONLY = word('COUNTONLY');
-const PREFIX = word('PREFIX');
-const CURSOR = word('CURSOR');
-const OPEN = Buffer.alloc(0);
+const NX = token('NX');
+const XX = token('XX');
+const IFREV = token('IFREV');
+const GET = token('GET');
+const PX = token('PX');
+const PXAT = token('PXAT');
+const REVERSE = token('REVERSE');
+const LIMIT = token('LIMIT');
+const KEYSONLY = token('KEYSONLY');
+const COUNTONLY = token('COUNTONLY');
+const PREFIX = token('PREFIX');
+const CURSOR = token('CURSOR');
+const UNBOUNDED = Buffer.alloc(0);
 
 /** Encodes an integer in decimal. Throws `SYNTAX` for other numbers. */
-function numberWord(value: number | bigint, name: string): Buffer {
-  if (typeof value === 'bigint' || Number.isSafeInteger(value)) return word(value.toString());
+function integerToken(value: number | bigint, name: string): Buffer {
+  if (typeof value === 'bigint' || Number.isSafeInteger(value)) return token(value.toString());
   throw new RkvError('SYNTAX', `${name} must be an integer, got ${value}`);
 }
 
 /** Looks up a command by name. Throws `UNKNOWN_COMMAND`. */
-export function commandOf(name: string, database: number, args: readonly Uint8Array[]): Command {
-  const row = rowByName(name);
-  if (row === undefined) throw new RkvError('UNKNOWN_COMMAND', `unknown command '${name}'`);
-  return { code: row.code, database, args };
+export function buildCommand(name: string, database: number, args: readonly Uint8Array[]): Command {
+  const spec = rowByName(name);
+  if (spec === undefined) throw new RkvError('UNKNOWN_COMMAND', `unknown command '${name}'`);
+  return { code: spec.code, database, args };
 }
 
 export const CODES = {
@@ -72,8 +72,8 @@ export function expiryArgs({
   expiresAt,
 }: Pick<SetOptions, 'ttlMs' | 'expiresAt'>): Uint8Array[] {
   const args: Uint8Array[] = [];
-  if (ttlMs !== undefined) args.push(PX, numberWord(ttlMs, 'ttlMs'));
-  if (expiresAt !== undefined) args.push(PXAT, numberWord(expiresAt, 'expiresAt'));
+  if (ttlMs !== undefined) args.push(PX, integerToken(ttlMs, 'ttlMs'));
+  if (expiresAt !== undefined) args.push(PXAT, integerToken(expiresAt, 'expiresAt'));
   return args;
 }
 
@@ -82,39 +82,43 @@ export function setArgs(key: Bytes, value: Bytes, options: SetOptions): Uint8Arr
   if (options.ifAbsent) args.push(NX);
   if (options.ifPresent) args.push(XX);
   if (options.ifRevision !== undefined) {
-    args.push(IFREV, numberWord(options.ifRevision, 'ifRevision'));
+    args.push(IFREV, integerToken(options.ifRevision, 'ifRevision'));
   }
   if (options.getOld) args.push(GET);
   args.push(...expiryArgs(options));
   return args;
 }
 
-export const integerArg = (value: number | bigint): Uint8Array => numberWord(value, 'by');
+export const integerArg = (value: number | bigint): Uint8Array => integerToken(value, 'by');
 
 /** Copies the range bounds, so that later pages are unaffected if the caller reuses a buffer. */
-export function keepRange(options: ScanOptions): ScanOptions {
-  const kept: { -readonly [Name in keyof ScanOptions]: ScanOptions[Name] } = { ...options };
+export function copyScanOptions(options: ScanOptions): ScanOptions {
+  const copy: { -readonly [Name in keyof ScanOptions]: ScanOptions[Name] } = { ...options };
   for (const name of ['prefix', 'from', 'to', 'cursor'] as const) {
     const bytes = options[name];
-    if (types.isUint8Array(bytes)) kept[name] = ownCopy(bytes);
+    if (types.isUint8Array(bytes)) copy[name] = ownCopy(bytes);
   }
-  return kept;
+  return copy;
 }
 
 /** Encodes a scan, optionally restricted to a bucket range. */
-export function scanArgs(options: ScanOptions, countOnly: boolean, part?: Buckets): Uint8Array[] {
+export function scanArgs(
+  options: ScanOptions,
+  countOnly: boolean,
+  buckets?: Buckets,
+): Uint8Array[] {
   const args: Uint8Array[] = [
-    options.from === undefined ? OPEN : toBytes(options.from),
-    options.to === undefined ? OPEN : toBytes(options.to),
+    options.from === undefined ? UNBOUNDED : toBytes(options.from),
+    options.to === undefined ? UNBOUNDED : toBytes(options.to),
   ];
   if (options.reverse) args.push(REVERSE);
-  if (options.pageSize !== undefined) args.push(LIMIT, numberWord(options.pageSize, 'pageSize'));
+  if (options.pageSize !== undefined) args.push(LIMIT, integerToken(options.pageSize, 'pageSize'));
   if (countOnly) args.push(COUNTONLY);
   else if (options.keysOnly) args.push(KEYSONLY);
   if (options.prefix !== undefined && options.prefix.length > 0) {
     args.push(PREFIX, toBytes(options.prefix));
   }
   if (options.cursor !== undefined) args.push(CURSOR, toBytes(options.cursor));
-  if (part !== undefined) args.push(...namesOf(part));
+  if (buckets !== undefined) args.push(...namesOf(buckets));
   return args;
 }

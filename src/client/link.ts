@@ -23,32 +23,37 @@ import {
   type ServerFrameReader,
 } from '../rpc/codec/client-codec/response.js';
 import { WireError } from '../rpc/codec/wire-error.js';
-import type { Pending } from './pending.js';
-import { afterSilence } from './silence.js';
+import type { PendingRequest } from './pending.js';
+import { setIoTimeout } from './silence.js';
 
 /** Session state and event callbacks provided by the dispatcher. */
-export interface LinkOwner {
+export interface ConnectionOwner {
   readonly session: string;
   readonly clock: Clock;
   /** The ack watermark that is safe to send with this timestamp. */
-  markAt(time: EpochMs): number;
+  ackWatermarkAt(time: EpochMs): number;
   /** The estimated current cluster time, used to timestamp first attempts. */
   clusterTime(): EpochMs;
-  onHello(link: Link): void;
-  onTopology(link: Link, topology: Topology): void;
-  onNow(nowMs: number): void;
-  onAnswer(pending: Pending, answer: Answer): void;
+  onReady(connection: Connection): void;
+  onTopology(connection: Connection, topology: Topology): void;
+  onClusterTime(nowMs: number): void;
+  onResponse(pending: PendingRequest, response: Answer): void;
   /**
    * The final callback. Requests in `sent` may have reached the node; those in `unsent` did not.
    */
-  onBroken(link: Link, reason: string, sent: Pending[], unsent: Pending[]): void;
+  onBroken(
+    connection: Connection,
+    reason: string,
+    sent: PendingRequest[],
+    unsent: PendingRequest[],
+  ): void;
 }
 
 const MIB = 1024 * 1024;
 const FRAME_BYTES = MIB;
 /** An unresponsive node is detected after the ping interval plus the ping timeout. */
 const KEEPALIVE_MS = 1500;
-const KEEPALIVE_ANSWER_MS = 2000;
+const KEEPALIVE_TIMEOUT_MS = 2000;
 /** The server's deadline is this much earlier than ours, so that it can report a specific error. */
 const MARGIN_MS = 50;
 
@@ -56,16 +61,16 @@ const MARGIN_MS = 50;
  * Very short timeouts skip the margin, except after a rejection: a second rejection would then
  * arrive too late and turn a definite failure into an unknown outcome.
  */
-function timeoutFor({ lastRefusal }: Pending, left: number): number {
-  const isWhole = lastRefusal === null && left <= 4 * MARGIN_MS;
-  return Math.max(1, Math.ceil(isWhole ? left : left - MARGIN_MS));
+function serverTimeoutMs({ lastRejection }: PendingRequest, remainingMs: number): number {
+  const skipMargin = lastRejection === null && remainingMs <= 4 * MARGIN_MS;
+  return Math.max(1, Math.ceil(skipMargin ? remainingMs : remainingMs - MARGIN_MS));
 }
 
 export const CHANNEL_OPTIONS: ChannelOptions = {
   'grpc.max_receive_message_length': 64 * MIB,
   'grpc.max_send_message_length': 64 * MIB,
   'grpc.keepalive_time_ms': KEEPALIVE_MS,
-  'grpc.keepalive_timeout_ms': KEEPALIVE_ANSWER_MS,
+  'grpc.keepalive_timeout_ms': KEEPALIVE_TIMEOUT_MS,
   'grpc-node.flow_control_window': 4 * MIB,
   'grpc.use_local_subchannel_pool': 1,
   'grpc.enable_retries': 0,
@@ -74,7 +79,7 @@ export const CHANNEL_OPTIONS: ChannelOptions = {
 };
 
 /** Shortens a gRPC connection error for display. */
-export function plainReason(details: string): string {
+export function describeConnectionError(details: string): string {
   if (details.includes('ECONNREFUSED')) return 'connection refused';
   if (/ENOTFOUND|EAI_AGAIN|Name resolution failed/.test(details)) return 'no such host';
   if (/EHOSTUNREACH|ENETUNREACH/.test(details)) return 'no route';
@@ -83,78 +88,80 @@ export function plainReason(details: string): string {
   return details;
 }
 
-const asIs = (bytes: Buffer): Buffer => bytes;
+const identity = (bytes: Buffer): Buffer => bytes;
 
-export class Link implements ServerFrameReader {
+export class Connection implements ServerFrameReader {
   readonly address: string;
   ready = false;
   broken = false;
   /** True if the connection failed because the node did not respond in time. */
-  silent = false;
-  readonly #owner: LinkOwner;
+  connectTimedOut = false;
+  readonly #owner: ConnectionOwner;
   readonly #channel: GrpcClient;
   readonly #call: ClientDuplexStream<Buffer, Buffer>;
   readonly #connectTimer: Timer;
-  readonly #gathering: Gathering;
-  #queue: Pending[] = [];
-  readonly #inFlight = new Map<number, Pending>();
+  readonly #batcher: Gathering;
+  #queue: PendingRequest[] = [];
+  readonly #inFlight = new Map<number, PendingRequest>();
   #nextId = 1;
-  #flushing = false;
+  #flushScheduled = false;
   #blocked = false;
-  readonly #flush = (): void => this.#onEndOfTurn();
+  readonly #flush = (): void => this.#flushQueue();
 
-  constructor(address: string, owner: LinkOwner, connectMs: number) {
+  constructor(address: string, owner: ConnectionOwner, connectMs: number) {
     this.address = address;
     this.#owner = owner;
-    this.#gathering = new Gathering(owner.clock, this.#flush);
+    this.#batcher = new Gathering(owner.clock, this.#flush);
     this.#channel = new GrpcClient(address, credentials.createInsecure(), CHANNEL_OPTIONS);
     this.#call = this.#channel.makeBidiStreamRequest(
       KV_SESSION_PATH,
-      asIs,
-      asIs,
+      identity,
+      identity,
       new Metadata(),
       {},
     );
     this.#call.on('data', (frame: Buffer) => this.#onFrame(frame));
     this.#call.on('drain', () => this.#onDrain());
-    this.#call.on('error', (error: ServiceError) => this.#break(plainReason(error.details)));
-    this.#call.on('end', () => this.#break('the node ended the stream'));
-    this.#connectTimer = afterSilence(owner.clock, connectMs, () => {
-      this.silent = true;
-      this.#break('connection timed out');
+    this.#call.on('error', (error: ServiceError) =>
+      this.#fail(describeConnectionError(error.details)),
+    );
+    this.#call.on('end', () => this.#fail('the node ended the stream'));
+    this.#connectTimer = setIoTimeout(owner.clock, connectMs, () => {
+      this.connectTimedOut = true;
+      this.#fail('connection timed out');
     });
   }
 
   /** Queues a request on a ready connection. The owner gets its response, or `onBroken`. */
-  send(pending: Pending): void {
-    pending.link = this;
+  send(pending: PendingRequest): void {
+    pending.connection = this;
     this.#queue.push(pending);
     if (!this.#blocked) this.#schedule();
   }
 
   /** Stops tracking a request that has completed or was abandoned. */
-  forget(pending: Pending): void {
+  forget(pending: PendingRequest): void {
     if (pending.sent) this.#inFlight.delete(pending.id);
-    pending.link = null;
+    pending.connection = null;
   }
 
   #schedule(): void {
-    if (this.#flushing) return;
-    this.#flushing = true;
+    if (this.#flushScheduled) return;
+    this.#flushScheduled = true;
     this.#owner.clock.endOfTurn(this.#flush);
   }
 
-  #onEndOfTurn(): void {
-    this.#flushing = false;
+  #flushQueue(): void {
+    this.#flushScheduled = false;
     if (this.broken || this.#blocked || this.#queue.length === 0) return;
     const queue = this.#queue;
-    if (!this.#gathering.mayLeave(queue.length, this.#inFlight.size)) return;
-    let frame: Pending[] = [];
+    if (!this.#batcher.mayLeave(queue.length, this.#inFlight.size)) return;
+    let frame: PendingRequest[] = [];
     let bytes = 0;
-    let at = 0;
-    for (; at < queue.length && !this.#blocked; at++) {
-      const pending = queue[at] as Pending;
-      if (pending.settled || pending.link !== this) continue;
+    let index = 0;
+    for (; index < queue.length && !this.#blocked; index++) {
+      const pending = queue[index] as PendingRequest;
+      if (pending.completed || pending.connection !== this) continue;
       if (frame.length > 0 && bytes + pending.bytes > FRAME_BYTES) {
         this.#write(frame);
         frame = [];
@@ -164,23 +171,23 @@ export class Link implements ServerFrameReader {
       bytes += pending.bytes;
     }
     if (frame.length > 0) this.#write(frame);
-    this.#queue = at < queue.length ? queue.slice(at) : [];
+    this.#queue = index < queue.length ? queue.slice(index) : [];
   }
 
-  #write(frame: readonly Pending[]): void {
+  #write(frame: readonly PendingRequest[]): void {
     const owner = this.#owner;
     const now = owner.clock.monotonic();
     const time = owner.clusterTime();
-    const mark = owner.markAt(time);
+    const ackWatermark = owner.ackWatermarkAt(time);
     for (const pending of frame) {
       pending.id = this.#nextId++;
-      pending.timeoutMs = timeoutFor(pending, pending.deadline - now);
+      pending.timeoutMs = serverTimeoutMs(pending, pending.deadline - now);
       // A rejected attempt leaves no trace, so it gets a fresh timestamp. Once an attempt may have
       // been applied, all retries must be identical.
-      if (!pending.uncertain) {
+      if (!pending.maybeApplied) {
         pending.firstAttempt = time;
         // Set together: shards assume that sequences below the watermark are no newer than this.
-        pending.mark = mark;
+        pending.mark = ackWatermark;
       }
       pending.sent = true;
       pending.attempts++;
@@ -199,18 +206,18 @@ export class Link implements ServerFrameReader {
       readServerFrame(frame, this);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
-      this.#break(`the node sent a malformed frame: ${error.message}`);
+      this.#fail(`the node sent a malformed frame: ${error.message}`);
     }
     // Fewer requests are in flight now, so a delayed batch may be ready to send.
     if (this.#queue.length > 0) this.#schedule();
   }
 
-  onAnswer(id: number, answer: Answer): void {
+  onResponse(id: number, response: Answer): void {
     const pending = this.#inFlight.get(id);
     if (pending === undefined) return;
     this.#inFlight.delete(id);
     pending.sent = false;
-    this.#owner.onAnswer(pending, answer);
+    this.#owner.onResponse(pending, response);
   }
 
   onTopology(topology: Topology): void {
@@ -218,27 +225,29 @@ export class Link implements ServerFrameReader {
     if (this.ready || this.broken) return;
     this.ready = true;
     this.#connectTimer.cancel();
-    this.#owner.onHello(this);
+    this.#owner.onReady(this);
   }
 
-  onNow(nowMs: number): void {
-    this.#owner.onNow(nowMs);
+  onClusterTime(nowMs: number): void {
+    this.#owner.onClusterTime(nowMs);
   }
 
   close(reason: string): void {
-    this.#break(reason);
+    this.#fail(reason);
   }
 
-  #break(reason: string): void {
+  #fail(reason: string): void {
     if (this.broken) return;
     this.broken = true;
     this.ready = false;
     this.#connectTimer.cancel();
-    this.#gathering.stop();
+    this.#batcher.stop();
     this.#call.cancel();
     this.#channel.close();
     const sent = [...this.#inFlight.values()];
-    const unsent = this.#queue.filter((one) => !one.settled && one.link === this);
+    const unsent = this.#queue.filter(
+      (request) => !request.completed && request.connection === this,
+    );
     this.#inFlight.clear();
     this.#queue = [];
     this.#owner.onBroken(this, reason, sent, unsent);

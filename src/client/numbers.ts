@@ -5,13 +5,13 @@ import type { ReadMode } from '../common/request.js';
 const MAX_UINT32 = 0xffff_ffff;
 
 /** Validates a shard, node, job or database ID. Throws `USAGE`. */
-export function mustNumber(name: string, value: number): number {
+export function validateId(name: string, value: number): number {
   if (Number.isInteger(value) && value >= 0 && value <= MAX_UINT32) return value;
   throw new RkvError('USAGE', `${name} must be a non-negative integer, got ${value}`);
 }
 
 /** Caps a duration at the uint32 maximum (49 days). Throws `USAGE` if it is negative or NaN. */
-function mustMs(name: string, value: number): number {
+function clampMs(name: string, value: number): number {
   if (value >= 0) return Math.min(value, MAX_UINT32);
   throw new RkvError(
     'USAGE',
@@ -20,17 +20,18 @@ function mustMs(name: string, value: number): number {
 }
 
 /** Rounds up to whole milliseconds, because 0 selects the server's default. Throws `USAGE`. */
-export const mustWaitMs = (name: string, value: number): number => Math.ceil(mustMs(name, value));
+export const normalizeTimeoutMs = (name: string, value: number): number =>
+  Math.ceil(clampMs(name, value));
 
 /** Validates a read mode and rounds its staleness bound down. Throws `USAGE`. */
-export function mustReadMode(read: ReadMode): ReadMode {
+export function normalizeReadMode(read: ReadMode): ReadMode {
   switch (read.kind) {
     case 'linearizable':
     case 'follower':
     case 'lease':
       return read;
     case 'stale': {
-      const maxStalenessMs = Math.floor(mustMs('maxStalenessMs', read.maxStalenessMs));
+      const maxStalenessMs = Math.floor(clampMs('maxStalenessMs', read.maxStalenessMs));
       return maxStalenessMs === read.maxStalenessMs ? read : { kind: 'stale', maxStalenessMs };
     }
     default:

@@ -8,9 +8,9 @@ import type { EpochMs } from '../common/ids.js';
 import type { Command, ReadMode } from '../common/request.js';
 import type { WireRequest } from '../rpc/codec/client-codec/request.js';
 import type { Answer } from '../rpc/codec/client-codec/response.js';
-import type { Link } from './link.js';
+import type { Connection } from './link.js';
 
-export class Pending implements WireRequest {
+export class PendingRequest implements WireRequest {
   readonly command: Command;
   readonly read: ReadMode;
   /** The bucket to route by, or -1 for any node. */
@@ -19,7 +19,7 @@ export class Pending implements WireRequest {
   readonly sequence: number;
   /** Monotonic milliseconds. */
   readonly deadline: number;
-  readonly done: (answer: Answer) => void;
+  readonly done: (response: Answer) => void;
 
   id = 0;
   mark = 0;
@@ -28,16 +28,16 @@ export class Pending implements WireRequest {
   timeoutMs = 0;
 
   /** The connection on which the request is queued or was last sent. */
-  link: Link | null = null;
+  connection: Connection | null = null;
   /** True while an attempt is in flight. */
   sent = false;
-  settled = false;
+  completed = false;
   attempts = 0;
   /** True once an attempt ended without a definite result. */
-  uncertain = false;
-  lastRefusal: RkvError | null = null;
+  maybeApplied = false;
+  lastRejection: RkvError | null = null;
   /** Address of the node that last rejected the request. The next attempt avoids it. */
-  refusedBy: string | null = null;
+  rejectedBy: string | null = null;
 
   constructor(fields: {
     command: Command;
@@ -46,7 +46,7 @@ export class Pending implements WireRequest {
     bytes: number;
     sequence: number;
     deadline: number;
-    done: (answer: Answer) => void;
+    done: (response: Answer) => void;
   }) {
     this.command = fields.command;
     this.read = fields.read;
@@ -63,13 +63,13 @@ export class Pending implements WireRequest {
 
   /** Records that the connection broke or that the node reported an unknown outcome. */
   onAttemptLost(): void {
-    if (this.isWrite) this.uncertain = true;
+    if (this.isWrite) this.maybeApplied = true;
     this.sent = false;
   }
 
   /** Returns the error to report when no further attempt will be made. */
-  giveUp(reason: RkvError): RkvError {
-    if (this.isWrite && (this.uncertain || this.sent)) {
+  finalError(reason: RkvError): RkvError {
+    if (this.isWrite && (this.maybeApplied || this.sent)) {
       if (reason.code === 'OUTCOME_UNKNOWN') return reason;
       return new RkvError(
         'OUTCOME_UNKNOWN',

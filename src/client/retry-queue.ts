@@ -1,49 +1,49 @@
 /** Holds rejected requests until their backoff ends, using a single timer. */
 import type { Clock } from '../common/clock.js';
-import { Deadlines } from './deadlines.js';
-import type { Pending } from './pending.js';
+import { DeadlineTimer } from './deadlines.js';
+import type { PendingRequest } from './pending.js';
 
 interface Delayed {
   /** Retry time in monotonic milliseconds. */
   readonly at: number;
-  readonly pending: Pending;
+  readonly pending: PendingRequest;
 }
 
 export class RetryQueue {
-  readonly #onDue: (pending: Pending) => void;
-  readonly #moments: Deadlines;
+  readonly #retry: (pending: PendingRequest) => void;
+  readonly #timer: DeadlineTimer;
   #delayed: Delayed[] = [];
 
-  constructor(clock: Clock, onDue: (pending: Pending) => void) {
-    this.#onDue = onDue;
-    this.#moments = new Deadlines(clock, (now) => this.#onTime(now));
+  constructor(clock: Clock, retry: (pending: PendingRequest) => void) {
+    this.#retry = retry;
+    this.#timer = new DeadlineTimer(clock, (now) => this.#onTimer(now));
   }
 
-  push(pending: Pending, at: number): void {
+  push(pending: PendingRequest, at: number): void {
     this.#delayed.push({ at, pending });
-    this.#moments.watch(at);
+    this.#timer.schedule(at);
   }
 
   /** Retries the matching requests immediately. */
-  release(which: (pending: Pending) => boolean): void {
-    if (this.#delayed.length > 0) this.#let(({ pending }) => which(pending));
+  release(predicate: (pending: PendingRequest) => boolean): void {
+    if (this.#delayed.length > 0) this.#releaseMatching(({ pending }) => predicate(pending));
   }
 
   close(): void {
-    this.#moments.close();
+    this.#timer.close();
     this.#delayed = [];
   }
 
-  #let(go: (one: Delayed) => boolean): void {
-    const delayed = this.#delayed.filter((one) => !one.pending.settled);
-    const due = delayed.filter(go);
-    if (due.length > 0) this.#delayed = delayed.filter((one) => !go(one));
+  #releaseMatching(matches: (entry: Delayed) => boolean): void {
+    const delayed = this.#delayed.filter((entry) => !entry.pending.completed);
+    const ready = delayed.filter(matches);
+    if (ready.length > 0) this.#delayed = delayed.filter((entry) => !matches(entry));
     else this.#delayed = delayed;
-    for (const { pending } of due) if (!pending.settled) this.#onDue(pending);
+    for (const { pending } of ready) if (!pending.completed) this.#retry(pending);
   }
 
-  #onTime(now: number): number {
-    this.#let((one) => one.at <= now);
+  #onTimer(now: number): number {
+    this.#releaseMatching((entry) => entry.at <= now);
     return this.#delayed.reduce((next, { at }) => Math.min(next, at), Number.POSITIVE_INFINITY);
   }
 }

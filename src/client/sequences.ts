@@ -11,24 +11,24 @@ import { randomBytes } from 'node:crypto';
 import { assert } from '../common/assert.js';
 import type { EpochMs } from '../common/ids.js';
 
-export class Sequences {
+export class ClientSession {
   /** 16 random bytes as a latin1 string. */
-  readonly session: string = randomBytes(16).toString('latin1');
+  readonly id: string = randomBytes(16).toString('latin1');
   #next = 1;
-  #mark = 1;
+  #ackWatermark = 1;
   /** The newest timestamp of any completed write that may have been applied. */
-  #latest = 0;
-  readonly #settled = new Set<number>();
+  #latestTimestamp = 0;
+  readonly #completed = new Set<number>();
 
   /**
    * Returns the watermark to send with `time`. The client's estimate of cluster time can move
    * backwards; until it catches up, this returns 1, which acknowledges nothing.
    */
-  markAt(time: EpochMs): number {
-    return time < this.#latest ? 1 : this.#mark;
+  ackWatermarkAt(time: EpochMs): number {
+    return time < this.#latestTimestamp ? 1 : this.#ackWatermark;
   }
 
-  take(): number {
+  nextSequence(): number {
     return this.#next++;
   }
 
@@ -37,14 +37,19 @@ export class Sequences {
    *
    * @param firstAttempt - The write's timestamp, or null if it was definitely not applied.
    */
-  settle(sequence: number, firstAttempt: EpochMs | null): void {
-    assert(sequence >= this.#mark && sequence < this.#next, 'sequence number is not pending');
-    if (firstAttempt !== null && firstAttempt > this.#latest) this.#latest = firstAttempt;
-    if (sequence !== this.#mark) {
-      this.#settled.add(sequence);
+  complete(sequence: number, firstAttempt: EpochMs | null): void {
+    assert(
+      sequence >= this.#ackWatermark && sequence < this.#next,
+      'sequence number is not pending',
+    );
+    if (firstAttempt !== null && firstAttempt > this.#latestTimestamp)
+      this.#latestTimestamp = firstAttempt;
+    if (sequence !== this.#ackWatermark) {
+      this.#completed.add(sequence);
       return;
     }
-    this.#mark++;
-    while (this.#settled.size > 0 && this.#settled.delete(this.#mark)) this.#mark++;
+    this.#ackWatermark++;
+    while (this.#completed.size > 0 && this.#completed.delete(this.#ackWatermark))
+      this.#ackWatermark++;
   }
 }

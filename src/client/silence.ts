@@ -7,18 +7,18 @@ import type { Clock, Timer } from '../common/clock.js';
  * buffered. This one waits in two halves, so that one stall consumes at most half of the time, and
  * polls sockets once more before calling `run`.
  */
-export function afterSilence(clock: Clock, ms: number, run: () => void): Timer {
-  let isOver = false;
-  const atEnd = (): void => {
-    if (!isOver) run();
+export function setIoTimeout(clock: Clock, ms: number, run: () => void): Timer {
+  let cancelled = false;
+  const fire = (): void => {
+    if (!cancelled) run();
   };
   const half = Math.floor(ms / 2);
   let timer = clock.after(half, () => {
-    timer = clock.after(ms - half, () => clock.endOfTurn(atEnd));
+    timer = clock.after(ms - half, () => clock.endOfTurn(fire));
   });
   return {
     cancel() {
-      isOver = true;
+      cancelled = true;
       timer.cancel();
     },
   };

@@ -6,12 +6,12 @@
 import { BUCKETS } from '../common/shard/slot.js';
 import type { Topology } from '../common/status.js';
 
-export class Steering {
+export class RoutingTable {
   #leaders = new Array<string | null>(BUCKETS).fill(null);
   #addresses: readonly string[] = [];
   #topology: Topology | null = null;
   /** The latest topology from each connected node, most recent last. */
-  readonly #told = new Map<string, Topology>();
+  readonly #reports = new Map<string, Topology>();
 
   get topology(): Topology | null {
     return this.#topology;
@@ -27,7 +27,7 @@ export class Steering {
   }
 
   addressOf(node: number): string | null {
-    return this.#topology?.nodes.find((one) => one.id === node)?.grpc ?? null;
+    return this.#topology?.nodes.find((candidate) => candidate.id === node)?.grpc ?? null;
   }
 
   /**
@@ -36,23 +36,23 @@ export class Steering {
    *
    * @returns Whether the table changed.
    */
-  adopt(topology: Topology, from: string): boolean {
-    this.#told.delete(from);
-    if (topology.version > 0 || this.#told.size === 0) this.#told.set(from, topology);
-    return this.#follow();
+  update(topology: Topology, from: string): boolean {
+    this.#reports.delete(from);
+    if (topology.version > 0 || this.#reports.size === 0) this.#reports.set(from, topology);
+    return this.#rebuild();
   }
 
   /** Discards the report of a node that returned `NO_LEADER`, if there is another to use. */
-  doubt(address: string): void {
-    if (this.#told.size > 1) this.onGone(address);
+  markStale(address: string): void {
+    if (this.#reports.size > 1) this.removeSource(address);
   }
 
-  onGone(address: string): void {
-    if (this.#told.delete(address)) this.#follow();
+  removeSource(address: string): void {
+    if (this.#reports.delete(address)) this.#rebuild();
   }
 
-  #follow(): boolean {
-    const topology = [...this.#told.values()].at(-1);
+  #rebuild(): boolean {
+    const topology = [...this.#reports.values()].at(-1);
     if (topology === undefined || topology === this.#topology) return false;
     this.#topology = topology;
     this.#addresses = topology.nodes.flatMap((node) => (node.grpc === null ? [] : [node.grpc]));

@@ -10,33 +10,36 @@ import { RkvError } from '../common/errors.js';
 import { BUCKETS, bucketOf } from '../common/shard/slot.js';
 import type { Page, ScanOptions } from './types.js';
 
-const PART_BUCKETS = 16;
-const PARTS = BUCKETS / PART_BUCKETS;
+const BUCKETS_PER_PARTITION = 16;
+const PARTITIONS = BUCKETS / BUCKETS_PER_PARTITION;
 
 /** Returns the cursor that resumes an unordered scan after `key`. */
-export const cursorBehind = (key: Uint8Array): Buffer =>
-  Buffer.concat([Buffer.of(PARTS + Math.floor(bucketOf(key) / PART_BUCKETS)), key]);
+export const cursorAfter = (key: Uint8Array): Buffer =>
+  Buffer.concat([Buffer.of(PARTITIONS + Math.floor(bucketOf(key) / BUCKETS_PER_PARTITION)), key]);
 
-type Ask = (options: ScanOptions, part: Buckets) => Promise<Page>;
+type FetchPage = (options: ScanOptions, buckets: Buckets) => Promise<Page>;
 
 /** Fills a page from one or more partitions. Rejects with `SYNTAX` for an invalid cursor. */
-export async function unorderedPage(options: ScanOptions, ask: Ask): Promise<Page> {
+export async function unorderedPage(options: ScanOptions, fetchPage: FetchPage): Promise<Page> {
   const { cursor = Buffer.of(0), pageSize, ...rest } = options;
-  const [place = 2 * PARTS] = cursor;
-  const wrong = place >= 2 * PARTS || (place < PARTS && cursor.length > 1);
-  if (wrong) throw new RkvError('SYNTAX', 'the cursor does not come from an unordered scan');
+  const [tag = 2 * PARTITIONS] = cursor;
+  const invalid = tag >= 2 * PARTITIONS || (tag < PARTITIONS && cursor.length > 1);
+  if (invalid) throw new RkvError('SYNTAX', 'the cursor does not come from an unordered scan');
   const items: Page['items'][number][] = [];
-  let behind = place < PARTS ? {} : { cursor: cursor.subarray(1) };
-  for (let part = place % PARTS; part < PARTS; part++) {
-    const buckets = { first: part * PART_BUCKETS, last: (part + 1) * PART_BUCKETS - 1 };
+  let resume = tag < PARTITIONS ? {} : { cursor: cursor.subarray(1) };
+  for (let partition = tag % PARTITIONS; partition < PARTITIONS; partition++) {
+    const buckets = {
+      first: partition * BUCKETS_PER_PARTITION,
+      last: (partition + 1) * BUCKETS_PER_PARTITION - 1,
+    };
     const size = pageSize === undefined ? {} : { pageSize: pageSize - items.length };
-    const page = await ask({ ...rest, ...size, ...behind }, buckets);
+    const page = await fetchPage({ ...rest, ...size, ...resume }, buckets);
     items.push(...page.items);
-    if (page.cursor !== null) return { items, cursor: cursorBehind(page.cursor) };
-    if (items.length >= (pageSize ?? 1) && part + 1 < PARTS) {
-      return { items, cursor: Buffer.of(part + 1) };
+    if (page.cursor !== null) return { items, cursor: cursorAfter(page.cursor) };
+    if (items.length >= (pageSize ?? 1) && partition + 1 < PARTITIONS) {
+      return { items, cursor: Buffer.of(partition + 1) };
     }
-    behind = {};
+    resume = {};
   }
   return { items, cursor: null };
 }

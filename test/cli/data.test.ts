@@ -28,7 +28,7 @@ beforeAll(async () => {
 afterAll(() => node.close());
 
 beforeEach(() => {
-  node.behave(null);
+  node.setHandler(null);
   node.store.data.clear();
   node.store.revision = 0;
 });
@@ -303,14 +303,14 @@ describe('bad words: exit 2, one line, nothing done', () => {
     ['a flag that is neither true nor false', Get, ['k', '--hex=maybe']],
   ];
   it.each(cases)('%s', async (_what, command, argv) => {
-    const before = node.seen.length;
+    const before = node.requests.length;
     const plain = await run(command, ...argv);
     expect([plain.code, plain.stdout]).toEqual([2, '']);
     expect(plain.stderr).toMatch(/^rkv: [^\n]+\n$/);
     const structured = await run(command, ...argv, '--json');
     expect([structured.code, structured.stdout]).toEqual([2, '']);
     expect(JSON.parse(structured.stderr).error).toMatchObject({ kind: 'usage', exitCode: 2 });
-    expect(node.seen.length).toBe(before);
+    expect(node.requests.length).toBe(before);
   });
 
   it('an empty key is taken when it is meant', async () => {
@@ -324,7 +324,7 @@ describe('bad news', () => {
 
   it('the error object', async () => {
     const { RkvError } = await import('../../src/common/errors.js');
-    node.behave((_request, answer) => {
+    node.setHandler((_request, answer) => {
       answer(new RkvError('NO_LEADER', 'shard 3 has no leader', { shard: 3, leader: null }));
     });
     const ran = await json(SetCommand, 'k', 'v', '--timeout', '400ms');
@@ -346,7 +346,7 @@ describe('bad news', () => {
   });
 
   it('a write without an answer is unknown: exit 6; a read timed out: exit 5', async () => {
-    node.behave(() => undefined);
+    node.setHandler(() => undefined);
     expect((await run(SetCommand, 'k', 'v', '--timeout', '400ms')).code).toBe(6);
     expect((await run(Get, 'k', '--timeout', '400ms')).code).toBe(5);
   });
@@ -363,7 +363,7 @@ describe('bad news', () => {
   });
 
   it('a value of another kind: exit 1', async () => {
-    node.behave((_request, answer) => answer({ kind: 'failed', code: 'NOT_INTEGER' }));
+    node.setHandler((_request, answer) => answer({ kind: 'failed', code: 'NOT_INTEGER' }));
     expect((await run(Incr, 'k')).code).toBe(1);
   });
 });

@@ -11,7 +11,7 @@ import ShardMerge from '../../commands/shard/merge.js';
 import ShardMove from '../../commands/shard/move.js';
 import ShardSplit from '../../commands/shard/split.js';
 import { RkvError } from '../../src/common/errors.js';
-import { jobLike } from '../client/support/fake-jobs.js';
+import { fakeJob } from '../client/support/fake-jobs.js';
 import { type FakeNode, startFakeNode } from '../client/support/fake-node.js';
 import { until } from '../client/support/harness.js';
 import { runCommand } from './support/run.js';
@@ -25,10 +25,10 @@ beforeAll(async () => {
 afterAll(() => node.close());
 beforeEach(() => {
   node.jobs.started.length = 0;
-  node.jobs.states = [jobLike(), jobLike({ progress: 0.5 }), done];
+  node.jobs.states = [fakeJob(), fakeJob({ progress: 0.5 }), done];
 });
 
-const done = jobLike({ state: 'done', progress: 1, step: 'done' });
+const done = fakeJob({ state: 'done', progress: 1, step: 'done' });
 const run = (command: typeof Command, ...argv: string[]) =>
   runCommand(command, ['--endpoints', node.address, ...argv]);
 const usage = { stdout: '', code: 2 };
@@ -43,7 +43,7 @@ describe('shard split', () => {
     expect((await run(ShardSplit, '4', '-o', 'json')).stdout).toBe(
       `${JSON.stringify({ job: done })}\n`,
     );
-    node.jobs.states = [jobLike()];
+    node.jobs.states = [fakeJob()];
     expect((await run(ShardSplit, '4', '--no-wait')).stdout).toMatchInlineSnapshot(`
       "{"job":{"id":12,"kind":"split","state":"running","step":"splits shard 4 at slot 14336","progress":0,"etaMs":null,"bytesDone":0,"bytesTotal":0,"maxBytesPerSecond":null,"shards":[4,5],"error":null}}
       "
@@ -86,7 +86,7 @@ describe('shard split', () => {
 
 describe('a job that is only looked at', () => {
   it('is printed as it would begin, and not begun', async () => {
-    node.jobs.states = [jobLike()];
+    node.jobs.states = [fakeJob()];
     const shown = await run(ShardMove, '2', '--from', '1', '--to', '4', '--dry-run', '-o', 'json');
     expect(JSON.parse(shown.stdout)).toMatchObject({ job: { state: 'queued' } });
     expect(node.jobs.started).toEqual([]);
@@ -130,11 +130,11 @@ describe('shard move, merge and create', () => {
 describe('node remove', () => {
   it('that is interrupted or hears nothing says that the drain alone does not take it out', async () => {
     const silence = new RkvError('NO_LEADER', 'nobody leads');
-    node.jobs.states = [jobLike(), jobLike(), jobLike(), silence];
+    node.jobs.states = [fakeJob(), fakeJob(), fakeJob(), silence];
     const exit = vi.spyOn(process, 'exit').mockImplementation(() => undefined as never);
-    const looks = node.jobs.looks;
+    const looks = node.jobs.watchCalls;
     const ran = run(NodeRemove, '2', '--timeout', '300ms');
-    await until(() => node.jobs.looks > looks);
+    await until(() => node.jobs.watchCalls > looks);
     process.listeners('SIGINT').at(-1)?.('SIGINT');
     const { stderr, code } = await ran;
     expect(exit).toHaveBeenCalledWith(130);
@@ -148,7 +148,7 @@ describe('node remove', () => {
   });
 
   it('--no-wait begins the drain, and says what is left to do', async () => {
-    node.jobs.states = [jobLike({ kind: 'drain', shards: [] })];
+    node.jobs.states = [fakeJob({ kind: 'drain', shards: [] })];
     const ran = await run(NodeRemove, '2', '--no-wait');
     expect(JSON.parse(ran.stdout)).toMatchObject({ job: { kind: 'drain', state: 'running' } });
     expect(ran.stderr).toContain('when the job is done: rkv node remove 2');
@@ -159,12 +159,12 @@ describe('node remove', () => {
 describe('a job that is followed', () => {
   it('is not lost when a node is silent for a moment', async () => {
     const silence = new RkvError('NO_LEADER', 'no leader');
-    node.jobs.states = [silence, jobLike(), silence, jobLike(), done];
+    node.jobs.states = [silence, fakeJob(), silence, fakeJob(), done];
     expect(await run(JobWatch, '12')).toMatchObject({ code: 0, stderr: '' });
   });
 
   it('says how to go on when nobody answers any more', async () => {
-    node.jobs.states = [jobLike(), new RkvError('NO_LEADER', 'nobody leads')];
+    node.jobs.states = [fakeJob(), new RkvError('NO_LEADER', 'nobody leads')];
     expect(await run(ShardSplit, '4', '--timeout', '200ms')).toEqual({
       stdout: '',
       stderr: 'rkv: job 12 goes on, but nobody leads (try: rkv job watch 12)\n',
@@ -173,13 +173,13 @@ describe('a job that is followed', () => {
   });
 
   it('that fails or is cancelled ends with exit 7 and the reason', async () => {
-    node.jobs.states = [jobLike(), jobLike({ state: 'failed', error: 'shard 4 is gone' })];
+    node.jobs.states = [fakeJob(), fakeJob({ state: 'failed', error: 'shard 4 is gone' })];
     expect(await run(JobWatch, '12')).toEqual({
       stdout: '',
       stderr: 'rkv: job 12 failed: shard 4 is gone\n',
       code: 7,
     });
-    node.jobs.states = [jobLike({ state: 'cancelled' })];
+    node.jobs.states = [fakeJob({ state: 'cancelled' })];
     expect(await run(JobWatch, '12')).toMatchObject({
       stderr: 'rkv: job 12 was cancelled\n',
       code: 7,
@@ -191,7 +191,7 @@ describe('a job that is followed', () => {
 describe('job list and cancel', () => {
   it('are a table for eyes', async () => {
     const moving = { etaMs: 61_000, progress: 0.424, bytesDone: 2048, bytesTotal: 4096 } as const;
-    node.jobs.states = [jobLike({ ...moving, kind: 'move', shards: [2] })];
+    node.jobs.states = [fakeJob({ ...moving, kind: 'move', shards: [2] })];
     expect((await run(JobList, '-o', 'table')).stdout).toMatchInlineSnapshot(`
       "JOB  KIND  STATE    DONE  LEFT  SHARDS  STEP
       12   move  running  42 %  1m1s  2       splits shard 4 at slot 14336

@@ -119,11 +119,11 @@ class Pipe {
 async function runUnread(...argv: string[]): Promise<{ code: number; out: Buffer; err: string }> {
   const pipes = [new Pipe(), new Pipe()] as const;
   const before = pipes.map((pipe) => pipe.fill());
-  const asked = node.seen.length;
+  const asked = node.requests.length;
   const child = rkv(['ignore', ...pipes.map((pipe) => pipe.writer)], ...argv);
   const ended = once(child, 'exit');
   for (const pipe of pipes) closeSync(pipe.writer);
-  await until(() => node.seen.length > asked || child.exitCode !== null);
+  await until(() => node.requests.length > asked || child.exitCode !== null);
   await Promise.race([delay(TIME_TO_END_MS), ended]);
   const [out, err] = await Promise.all(pipes.map((pipe) => pipe.readSlowly()));
   for (const pipe of pipes) pipe.close();
@@ -143,9 +143,9 @@ it('a slow reader gets every byte of a scan', async () => {
 
 it('a slow reader gets a small result, and an error', async () => {
   expect(await runUnread('get', keyOf(1))).toMatchObject({ code: 0, out: Buffer.from('v\n') });
-  node.behave((_request, answer) => answer({ kind: 'failed', code: 'WRONG_TYPE' }));
+  node.setHandler((_request, answer) => answer({ kind: 'failed', code: 'WRONG_TYPE' }));
   const { code, err } = await runUnread('get', keyOf(1));
-  node.behave(null);
+  node.setHandler(null);
   expect([code, err]).toEqual([1, 'rkv: the key holds another kind of value\n']);
 });
 
@@ -171,11 +171,11 @@ it('help and version are asked for in any of the usual ways', () => {
 
 it('a folder behind stdin is no empty value', async () => {
   const stdin = openSync(folder, 'r');
-  const asked = node.seen.length;
+  const asked = node.requests.length;
   const child = rkv([stdin, 'ignore', 'ignore'], 'set', keyOf(1), '-');
   closeSync(stdin);
   expect(await once(child, 'exit')).toEqual([2, null]);
-  expect(node.seen.length).toBe(asked);
+  expect(node.requests.length).toBe(asked);
 });
 
 describe('a full disk behind stdout is one line on stderr, exit 5', () => {

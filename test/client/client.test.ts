@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
-import { cursorBehind } from '../../src/client/unordered.js';
+import { cursorAfter } from '../../src/client/unordered.js';
 import { codeOf } from '../../src/common/commands/catalog.js';
 import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../src/common/limits.js';
 import { type FakeNode, startFakeNode } from './support/fake-node.js';
@@ -133,7 +133,7 @@ describe('typed calls', () => {
       expect(found).not.toEqual([...keys].sort());
       expect([...found].sort()).toEqual([...keys].sort());
       const middle = found[150] as string;
-      const rest = await client.scanPage({ ...scan, cursor: cursorBehind(Buffer.from(middle)) });
+      const rest = await client.scanPage({ ...scan, cursor: cursorAfter(Buffer.from(middle)) });
       expect(rest.items[0]?.key.toString()).toBe(found[151]);
     }
     for (const cursor of ['o:1', '', '\x01o:1']) {
@@ -168,9 +168,9 @@ describe('typed calls', () => {
   it('rejects a request with too many keys before sending it', async () => {
     // The keys alone fit the limit, but not with their framing overhead.
     const keys = Array.from({ length: 1_000_000 }, (_, i) => `${i}`.padStart(16, '0'));
-    const sent = node.seen.length;
+    const sent = node.requests.length;
     await expect(client.mdel(keys)).rejects.toMatchObject({ code: 'LIMIT' });
-    expect(node.seen.length).toBe(sent);
+    expect(node.requests.length).toBe(sent);
   });
 
   it('copies arguments so that the caller can reuse its buffer', async () => {
@@ -196,10 +196,10 @@ describe('typed calls', () => {
       expect(keys).toBe(9);
     }
     const prefix = Buffer.from('u:');
-    const asked = [client.count({ prefix, pageSize: 2 }), client.scanPage({ prefix })];
+    const requested = [client.count({ prefix, pageSize: 2 }), client.scanPage({ prefix })];
     const anyOrder = client.scanPage({ prefix, unordered: true, pageSize: 9 });
     prefix.fill('x');
-    expect(await Promise.all(asked)).toMatchObject([9, { items: { length: 3 } }]);
+    expect(await Promise.all(requested)).toMatchObject([9, { items: { length: 3 } }]);
     expect((await anyOrder).items.length).toBe(9);
   });
 
@@ -225,10 +225,10 @@ describe('typed calls', () => {
   });
 
   it('throws the error of a failed reply', async () => {
-    node.behave((_request, answer) => answer({ kind: 'failed', code: 'OVERFLOW' }));
-    const wanted = { code: 'OVERFLOW', kind: 'refused' };
-    await expect(client.incr('k')).rejects.toMatchObject(wanted);
-    await expect(client.call('incr', ['k', '1'])).rejects.toMatchObject(wanted);
+    node.setHandler((_request, respond) => respond({ kind: 'failed', code: 'OVERFLOW' }));
+    const expected = { code: 'OVERFLOW', kind: 'refused' };
+    await expect(client.incr('k')).rejects.toMatchObject(expected);
+    await expect(client.call('incr', ['k', '1'])).rejects.toMatchObject(expected);
     const command = {
       code: codeOf('incr'),
       database: 0,
@@ -238,10 +238,10 @@ describe('typed calls', () => {
   });
 
   it('reports OUTCOME_UNKNOWN for a write whose reply was not cached', async () => {
-    node.behave((_request, answer) => answer({ kind: 'applied' }));
-    const wanted = { code: 'OUTCOME_UNKNOWN', kind: 'unknown' };
-    await expect(client.set('k', 'v')).rejects.toMatchObject(wanted);
-    await expect(client.call('getdel', ['k'])).rejects.toMatchObject(wanted);
+    node.setHandler((_request, respond) => respond({ kind: 'applied' }));
+    const expected = { code: 'OUTCOME_UNKNOWN', kind: 'unknown' };
+    await expect(client.set('k', 'v')).rejects.toMatchObject(expected);
+    await expect(client.call('getdel', ['k'])).rejects.toMatchObject(expected);
   });
 });
 

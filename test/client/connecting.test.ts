@@ -4,26 +4,26 @@ import { describe, expect, it } from 'vitest';
 import { connect } from '../../src/client/connect.js';
 import { manualClock } from '../support/manual-clock.js';
 import {
-  client,
+  cleanUpAfterEach,
+  cleanups,
+  connectTo,
   deadAddress,
-  endAfterEach,
-  ends,
   fakeNode,
+  loopIterations,
   silentAddress,
-  turns,
   twoNodes,
   until,
 } from './support/harness.js';
 
-endAfterEach();
+cleanUpAfterEach();
 
-const clockOfTurns = () => ({
+const manualTimerClock = () => ({
   ...manualClock(),
   endOfTurn: (run: () => void) => void setImmediate(run),
 });
 
 /** Maximum backoff after the first connection failure. */
-const REST_MS = 50;
+const BACKOFF_MS = 50;
 
 describe('connecting', () => {
   it('lists the addresses tried when no node is reachable', async () => {
@@ -46,9 +46,9 @@ describe('connecting', () => {
 
   it('fails over to the next endpoint', async () => {
     const node = await fakeNode();
-    const made = await connect({ endpoints: [await deadAddress(), node.address] });
-    ends.push(() => made.close());
-    expect((await made.set('k', 'v')).applied).toBe(true);
+    const client = await connect({ endpoints: [await deadAddress(), node.address] });
+    cleanups.push(() => client.close());
+    expect((await client.set('k', 'v')).applied).toBe(true);
   });
 
   it('times out on a port that accepts but never responds', async () => {
@@ -59,34 +59,34 @@ describe('connecting', () => {
   });
 
   it('applies one timeout across all endpoints', async () => {
-    const clock = clockOfTurns();
+    const clock = manualTimerClock();
     const endpoints = [await silentAddress(), await silentAddress(), await silentAddress()];
-    const given = connect({ endpoints, timeoutMs: 500, clock }).catch((error) => error.code);
+    const outcome = connect({ endpoints, timeoutMs: 500, clock }).catch((error) => error.code);
     clock.advance(500);
-    expect(await Promise.race([given, turns(3)])).toBe('UNREACHABLE');
+    expect(await Promise.race([outcome, loopIterations(3)])).toBe('UNREACHABLE');
   });
 
   it('deduplicates endpoints and waits for the full timeout', async () => {
-    const clock = clockOfTurns();
+    const clock = manualTimerClock();
     const address = await silentAddress();
     const endpoints = [address, address, address];
-    const given = connect({ endpoints, clock }).catch((error) => error.message);
+    const outcome = connect({ endpoints, clock }).catch((error) => error.message);
     clock.advance(4999);
-    expect(await Promise.race([given, turns(3)])).toBe('nothing');
+    expect(await Promise.race([outcome, loopIterations(3)])).toBe('nothing');
     clock.advance(1);
-    expect(await Promise.race([given, turns(3)])).toBe(
+    expect(await Promise.race([outcome, loopIterations(3)])).toBe(
       `cannot reach any node at ${address} (connection timed out)`,
     );
   });
 
   it('connects despite an event-loop stall longer than the timeout', async () => {
-    const clock = clockOfTurns();
+    const clock = manualTimerClock();
     const node = await fakeNode();
     for (const busyFrom of [0, 1, 4]) {
-      const made = connect({ endpoints: [node.address], clock });
-      await turns(busyFrom);
+      const client = connect({ endpoints: [node.address], clock });
+      await loopIterations(busyFrom);
       clock.stall(60_000);
-      await (await made).close();
+      await (await client).close();
     }
   });
 
@@ -100,28 +100,28 @@ describe('connecting', () => {
   it('disconnects from a node of another cluster', async () => {
     const [a, b] = [await fakeNode(), await fakeNode()];
     b.setTopology({ ...twoNodes(a, b, 1), clusterId: 'another' });
-    const made = await client([a, b]);
+    const client = await connectTo([a, b]);
     a.setTopology(twoNodes(a, b, 2, 2));
-    await until(() => made.topology?.version === 2);
-    for (let i = 0; i < 40; i++) await made.set(`key${i}`, 'v');
-    expect(a.seen.length).toBe(40);
-    expect(b.seen.length).toBe(0);
+    await until(() => client.topology?.version === 2);
+    for (let i = 0; i < 40; i++) await client.set(`key${i}`, 'v');
+    expect(a.requests.length).toBe(40);
+    expect(b.requests.length).toBe(0);
   });
 });
 
 describe('a broken connection', () => {
   it('is reopened within the backoff, repeatedly', async () => {
-    const clock = clockOfTurns();
+    const clock = manualTimerClock();
     let node = await fakeNode();
     const { address } = node;
-    const made = await client([node], { clock });
+    const client = await connectTo([node], { clock });
     for (const round of [1, 2, 3]) {
       await node.close();
       node = await fakeNode({ listen: address });
-      const write = made.set('k', `${round}`).then(() => 'answered');
-      await turns(20);
-      clock.advance(REST_MS);
-      expect(await Promise.race([write, turns(2000)])).toBe('answered');
+      const write = client.set('k', `${round}`).then(() => 'answered');
+      await loopIterations(20);
+      clock.advance(BACKOFF_MS);
+      expect(await Promise.race([write, loopIterations(2000)])).toBe('answered');
     }
   });
 });
@@ -129,8 +129,8 @@ describe('a broken connection', () => {
 describe('administration', () => {
   it('prefers a connected node over the first endpoint', async () => {
     const node = await fakeNode();
-    const made = await connect({ endpoints: [await silentAddress(), node.address] });
-    ends.push(() => made.close());
-    expect(await made.admin.probe({ timeoutMs: 2000 })).toEqual([1, 2, 3, 4]);
+    const client = await connect({ endpoints: [await silentAddress(), node.address] });
+    cleanups.push(() => client.close());
+    expect(await client.admin.probe({ timeoutMs: 2000 })).toEqual([1, 2, 3, 4]);
   });
 });

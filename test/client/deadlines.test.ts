@@ -2,47 +2,54 @@
 import { expect, it } from 'vitest';
 import { connect } from '../../src/client/connect.js';
 import { manualClock } from '../support/manual-clock.js';
-import { endAfterEach, ends, fakeNode, turns, until, wayTo } from './support/harness.js';
+import {
+  cleanUpAfterEach,
+  cleanups,
+  fakeNode,
+  loopIterations,
+  startProxy,
+  until,
+} from './support/harness.js';
 
-endAfterEach();
+cleanUpAfterEach();
 
 const TIMEOUT_MS = 5000;
 
-async function clientWithHands() {
+async function clientWithManualClock() {
   const node = await fakeNode();
-  const way = await wayTo(node);
+  const proxy = await startProxy(node);
   const clock = { ...manualClock(), endOfTurn: (run: () => void) => void setImmediate(run) };
-  const made = await connect({ endpoints: [way.address], timeoutMs: TIMEOUT_MS, clock });
-  ends.push(() => made.close());
-  return { node, way, clock, made };
+  const client = await connect({ endpoints: [proxy.address], timeoutMs: TIMEOUT_MS, clock });
+  cleanups.push(() => client.close());
+  return { node, way: proxy, clock, made: client };
 }
 
 it('accepts a response that is already buffered when the deadline fires', async () => {
-  const { way, clock, made } = await clientWithHands();
-  await made.set('k', 'before');
-  way.hold();
-  const write = made.set('k', 'after', { getOld: true });
-  await until(() => way.held.includes('before'));
-  await turns(1);
-  way.release();
+  const { way: proxy, clock, made: client } = await clientWithManualClock();
+  await client.set('k', 'before');
+  proxy.hold();
+  const write = client.set('k', 'after', { getOld: true });
+  await until(() => proxy.held.includes('before'));
+  await loopIterations(1);
+  proxy.release();
   clock.advance(TIMEOUT_MS);
   expect(await write).toMatchObject({ applied: true, previous: Buffer.from('before') });
 });
 
 it('expires a request promptly when no response is buffered', async () => {
-  const { node, way, clock, made } = await clientWithHands();
-  way.hold();
-  const write = made.set('k', 'v').catch((error) => error.code);
-  await until(() => node.seen.length === 1);
+  const { node, way: proxy, clock, made: client } = await clientWithManualClock();
+  proxy.hold();
+  const write = client.set('k', 'v').catch((error) => error.code);
+  await until(() => node.requests.length === 1);
   clock.advance(TIMEOUT_MS);
-  expect(await Promise.race([write, turns(2)])).toBe('OUTCOME_UNKNOWN');
+  expect(await Promise.race([write, loopIterations(2)])).toBe('OUTCOME_UNKNOWN');
 });
 
 it('does not send a request after its deadline', async () => {
-  const { node, clock, made } = await clientWithHands();
-  const write = made.set('k', 'v').catch((error) => error.kind);
+  const { node, clock, made: client } = await clientWithManualClock();
+  const write = client.set('k', 'v').catch((error) => error.kind);
   clock.advance(TIMEOUT_MS);
   expect(await write).toBe('refused');
-  await made.get('k');
-  expect(node.seen.length).toBe(1);
+  await client.get('k');
+  expect(node.requests.length).toBe(1);
 });

@@ -7,7 +7,7 @@ import { startFakeNode } from './support/fake-node.js';
 
 const ROOT = join(dirname(fileURLToPath(import.meta.url)), '..', '..');
 
-function end(script: string): Promise<{ code: number | null; output: string }> {
+function runScript(script: string): Promise<{ code: number | null; output: string }> {
   const child = spawn(process.execPath, ['--import', 'tsx', '--input-type=module', '-e', script], {
     cwd: ROOT,
     stdio: ['ignore', 'pipe', 'pipe'],
@@ -32,12 +32,12 @@ const script = (address: string, body: string): string => `
 it('exits after data calls, admin calls and a cancelled call', async () => {
   const node = await startFakeNode();
   try {
-    const done = await end(
+    const done = await runScript(
       script(node.address, "await client.set('k', 'v'); await client.admin.options();"),
     );
     expect(done).toEqual({ code: 0, output: 'closed\n' });
-    node.behave(() => undefined);
-    const waiting = await end(
+    node.setHandler(() => undefined);
+    const waiting = await runScript(
       script(node.address, "client.get('k').catch((error) => console.log(error.code));"),
     );
     expect(waiting.code).toBe(0);

@@ -3,9 +3,16 @@ import { describe, expect, it } from 'vitest';
 import { systemClock } from '../../src/common/clock.js';
 import { RkvError } from '../../src/common/errors.js';
 import { FakeStore, oneNodeTopology } from './support/fake-node.js';
-import { client, endAfterEach, fakeNode, twoNodes, until, writeMany } from './support/harness.js';
+import {
+  cleanUpAfterEach,
+  connectTo,
+  fakeNode,
+  twoNodes,
+  until,
+  writeMany,
+} from './support/harness.js';
 
-endAfterEach();
+cleanUpAfterEach();
 
 describe('following leaders', () => {
   it('connects to a leader under sustained use and follows leader changes', async () => {
@@ -13,26 +20,26 @@ describe('following leaders', () => {
     const [a, b] = [await fakeNode({ store }), await fakeNode({ store })];
     a.setTopology(twoNodes(a, b, 1));
     b.setTopology(twoNodes(a, b, 1));
-    const made = await client([a]);
-    await writeMany(made, 1, 7);
-    expect([a.seen.length, b.seen.length, b.watchers]).toEqual([7, 0, 0]);
-    await writeMany(made, 1, 3);
+    const client = await connectTo([a]);
+    await writeMany(client, 1, 7);
+    expect([a.requests.length, b.requests.length, b.watchers]).toEqual([7, 0, 0]);
+    await writeMany(client, 1, 3);
     await until(() => b.watchers === 1);
-    b.seen.length = 0;
-    await writeMany(made, 1, 5);
-    expect(b.seen.length).toBe(5);
+    b.requests.length = 0;
+    await writeMany(client, 1, 5);
+    expect(b.requests.length).toBe(5);
     for (const node of [a, b]) node.setTopology(twoNodes(a, b, 2, 2));
-    await until(() => made.topology?.version === 2);
-    a.seen.length = 0;
-    await writeMany(made, 1, 5);
-    expect(a.seen.length).toBe(5);
+    await until(() => client.topology?.version === 2);
+    a.requests.length = 0;
+    await writeMany(client, 1, 5);
+    expect(a.requests.length).toBe(5);
   });
 
   it('retries immediately when a new leader is announced', async () => {
     const node = await fakeNode();
-    let refusals = 0;
-    node.behave((request, answer, store) => {
-      answer(refusals++ > 0 ? store.run(request) : new RkvError('NO_LEADER', 'election'));
+    let rejections = 0;
+    node.setHandler((request, respond, store) => {
+      respond(rejections++ > 0 ? store.run(request) : new RkvError('NO_LEADER', 'election'));
     });
     // Disable backoff timers, so that only a topology update can trigger the retry.
     const clock = {
@@ -40,15 +47,15 @@ describe('following leaders', () => {
       after: (ms: number, run: () => void) =>
         systemClock.after(ms < 1000 ? ms + 1_000_000 : ms, run),
     };
-    const made = await client([node], { clock, timeoutMs: 20_000 });
-    const write = made.set('k', 'v');
-    await until(() => refusals === 1);
-    while (node.seen.length === 1) {
+    const client = await connectTo([node], { clock, timeoutMs: 20_000 });
+    const write = client.set('k', 'v');
+    await until(() => rejections === 1);
+    while (node.requests.length === 1) {
       node.setTopology({ ...oneNodeTopology(node.address), version: 2 });
       await new Promise((resolve) => setImmediate(resolve));
     }
     expect((await write).applied).toBe(true);
-    expect(node.seen.length).toBe(2);
+    expect(node.requests.length).toBe(2);
   });
 
   it('uses the most recent topology regardless of its version', async () => {
@@ -56,11 +63,11 @@ describe('following leaders', () => {
     const [a, b] = [await fakeNode({ store }), await fakeNode({ store })];
     a.setTopology(twoNodes(a, b, 500));
     b.setTopology(twoNodes(a, b, 3));
-    const made = await client([a]);
-    await writeMany(made, 1, 10);
-    await until(() => made.topology?.version === 3);
+    const client = await connectTo([a]);
+    await writeMany(client, 1, 10);
+    await until(() => client.topology?.version === 3);
     a.setTopology(twoNodes(a, b, 501));
-    await until(() => made.topology?.version === 501);
+    await until(() => client.topology?.version === 501);
   });
 
   it('ignores the topology of a partitioned node while another is connected', async () => {
@@ -68,24 +75,24 @@ describe('following leaders', () => {
     const [a, b] = [await fakeNode({ store }), await fakeNode({ store })];
     a.setTopology(twoNodes(a, b, 500));
     b.setTopology(twoNodes(a, b, 3));
-    const made = await client([a]);
-    await writeMany(made, 1, 10);
-    await until(() => made.topology?.version === 3);
+    const client = await connectTo([a]);
+    await writeMany(client, 1, 10);
+    await until(() => client.topology?.version === 3);
     a.setTopology(twoNodes(a, b, 501));
-    await until(() => made.topology?.version === 501);
+    await until(() => client.topology?.version === 501);
     const { shards, ...rest } = twoNodes(a, b, 0);
     a.setTopology({ ...rest, shards: shards.map((shard) => ({ ...shard, leader: null })) });
-    await until(() => made.topology?.version === 3);
-    expect(made.topology?.shards.map(({ leader }) => leader)).toEqual([1, 2]);
+    await until(() => client.topology?.version === 3);
+    expect(client.topology?.shards.map(({ leader }) => leader)).toEqual([1, 2]);
   });
 });
 
 describe('limits', () => {
   it('matches batched responses to their requests', async () => {
     const node = await fakeNode();
-    const made = await client([node]);
-    await Promise.all(Array.from({ length: 500 }, (_, i) => made.set(`k${i}`, `${i}`)));
-    const values = await Promise.all(Array.from({ length: 500 }, (_, i) => made.get(`k${i}`)));
+    const client = await connectTo([node]);
+    await Promise.all(Array.from({ length: 500 }, (_, i) => client.set(`k${i}`, `${i}`)));
+    const values = await Promise.all(Array.from({ length: 500 }, (_, i) => client.get(`k${i}`)));
     expect(values.map((value) => value?.value.toString())).toEqual(
       Array.from({ length: 500 }, (_, i) => `${i}`),
     );
@@ -93,9 +100,9 @@ describe('limits', () => {
 
   it('rejects requests above maxPending', async () => {
     const node = await fakeNode();
-    node.behave(() => undefined);
-    const made = await client([node], { maxPending: 2, timeoutMs: 200 });
-    const calls = [made.get('a'), made.get('b'), made.get('c')];
+    node.setHandler(() => undefined);
+    const client = await connectTo([node], { maxPending: 2, timeoutMs: 200 });
+    const calls = [client.get('a'), client.get('b'), client.get('c')];
     const [first, second, third] = await Promise.allSettled(calls);
     expect(third).toMatchObject({ reason: { code: 'OVERLOADED' } });
     expect(first).toMatchObject({ reason: { code: 'TIMEOUT' } });
@@ -104,10 +111,10 @@ describe('limits', () => {
 
   it('splits large batches into several frames', async () => {
     const node = await fakeNode();
-    const made = await client([node], { timeoutMs: 20_000 });
+    const client = await connectTo([node], { timeoutMs: 20_000 });
     const value = Buffer.alloc(700_000, 'x');
-    await Promise.all(Array.from({ length: 30 }, (_, i) => made.set(`k${i}`, value)));
-    const values = await Promise.all(Array.from({ length: 30 }, (_, i) => made.get(`k${i}`)));
+    await Promise.all(Array.from({ length: 30 }, (_, i) => client.set(`k${i}`, value)));
+    const values = await Promise.all(Array.from({ length: 30 }, (_, i) => client.get(`k${i}`)));
     expect(values.every((one) => one?.value.equals(value))).toBe(true);
   });
 });

@@ -3,16 +3,16 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import type { ReadMode } from '../../src/common/request.js';
 import type { FakeNode } from './support/fake-node.js';
-import { client, endAfterEach, fakeNode } from './support/harness.js';
+import { cleanUpAfterEach, connectTo, fakeNode } from './support/harness.js';
 
-endAfterEach();
+cleanUpAfterEach();
 
 let node: FakeNode;
-let made: Client;
+let client: Client;
 
 beforeEach(async () => {
   node = await fakeNode();
-  made = await client([node]);
+  client = await connectTo([node]);
 });
 
 const stale = (maxStalenessMs: number): ReadMode => ({ kind: 'stale', maxStalenessMs });
@@ -23,20 +23,24 @@ describe('the bound of a stale read', () => {
     [2 ** 40, 0xffff_ffff],
     [1500.9, 1500],
     [0, 0],
-  ])('%d is sent as %d', async (asked, sent) => {
-    await made.get('k', { read: stale(asked) });
-    expect(node.seen.map(({ read }) => read)).toEqual([stale(sent)]);
+  ])('%d is sent as %d', async (requested, sent) => {
+    await client.get('k', { read: stale(requested) });
+    expect(node.requests.map(({ read }) => read)).toEqual([stale(sent)]);
   });
 
-  it.each([-1, Number.NaN, Number.NEGATIVE_INFINITY])('%d is rejected', async (asked) => {
-    await expect(made.get('k', { read: stale(asked) })).rejects.toMatchObject({ code: 'USAGE' });
-    await expect(client([node], { read: stale(asked) })).rejects.toMatchObject({ code: 'USAGE' });
-    expect(node.seen).toEqual([]);
+  it.each([-1, Number.NaN, Number.NEGATIVE_INFINITY])('%d is rejected', async (requested) => {
+    await expect(client.get('k', { read: stale(requested) })).rejects.toMatchObject({
+      code: 'USAGE',
+    });
+    await expect(connectTo([node], { read: stale(requested) })).rejects.toMatchObject({
+      code: 'USAGE',
+    });
+    expect(node.requests).toEqual([]);
   });
 
   it('an unknown read mode is rejected', async () => {
     const read = 'lease' as unknown as ReadMode;
-    await expect(made.get('k', { read })).rejects.toMatchObject({ code: 'USAGE' });
+    await expect(client.get('k', { read })).rejects.toMatchObject({ code: 'USAGE' });
   });
 });
 
@@ -44,7 +48,7 @@ describe('administration', () => {
   it.each([-1, 1.5, Number.NaN, Number.POSITIVE_INFINITY, 2 ** 32])(
     '%d is rejected as an ID',
     async (id) => {
-      const { admin } = made;
+      const { admin } = client;
       const calls = [
         () => admin.transferLeader(id, 1),
         () => admin.transferLeader(1, id),
@@ -59,7 +63,7 @@ describe('administration', () => {
   );
 
   it('timeouts are clamped or rejected', async () => {
-    const { admin } = made;
+    const { admin } = client;
     for (const timeoutMs of [Number.POSITIVE_INFINITY, 2 ** 40, 1000.5]) {
       expect(await admin.probe({ timeoutMs })).toEqual([1, 2, 3, 4]);
       await admin.startJob({ kind: 'drain', node: 1 }, { timeoutMs });

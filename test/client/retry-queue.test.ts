@@ -1,15 +1,15 @@
 import { expect, it } from 'vitest';
-import type { Pending } from '../../src/client/pending.js';
+import type { PendingRequest } from '../../src/client/pending.js';
 import { RetryQueue } from '../../src/client/retry-queue.js';
 import { manualClock } from '../support/manual-clock.js';
 
-const pendingLike = (): Pending => ({ settled: false }) as unknown as Pending;
+const fakeRequest = (): PendingRequest => ({ settled: false }) as unknown as PendingRequest;
 
 it('releases retries in time order, not insertion order', () => {
   const clock = manualClock();
-  const due: Pending[] = [];
+  const due: PendingRequest[] = [];
   const queue = new RetryQueue(clock, (pending) => due.push(pending));
-  const [late, soon, later] = [pendingLike(), pendingLike(), pendingLike()];
+  const [late, soon, later] = [fakeRequest(), fakeRequest(), fakeRequest()];
   const begin = clock.monotonic();
   queue.push(late, begin + 250);
   queue.push(soon, begin + 10);

@@ -4,9 +4,9 @@ import { logVerbosity, setLogger, setLogVerbosity } from '@grpc/grpc-js';
 import { expect, it } from 'vitest';
 import { createPeerServer } from '../../src/rpc/transport/channel.js';
 import { DEFAULT_TRANSPORT_LIMITS } from '../../src/rpc/transport/limits.js';
-import { client, endAfterEach, fakeNode } from './support/harness.js';
+import { cleanUpAfterEach, connectTo, fakeNode } from './support/harness.js';
 
-endAfterEach();
+cleanUpAfterEach();
 
 /** grpc-js does not export its log function. */
 const { log } = createRequire(import.meta.url)('@grpc/grpc-js/build/src/logging.js') as {
@@ -14,14 +14,14 @@ const { log } = createRequire(import.meta.url)('@grpc/grpc-js/build/src/logging.
 };
 
 it('leaves the gRPC logger unchanged', async () => {
-  const said: string[] = [];
-  setLogger({ ...console, error: (text: string) => void said.push(text) });
+  const logged: string[] = [];
+  setLogger({ ...console, error: (text: string) => void logged.push(text) });
   setLogVerbosity(logVerbosity.ERROR);
   try {
-    await client([await fakeNode()]);
+    await connectTo([await fakeNode()]);
     createPeerServer(DEFAULT_TRANSPORT_LIMITS).forceShutdown();
     log(logVerbosity.ERROR, 'application log line');
-    expect(said).toContain('application log line');
+    expect(logged).toContain('application log line');
   } finally {
     setLogVerbosity(logVerbosity.NONE);
     setLogger(console);

@@ -7,7 +7,7 @@ import { RkvError } from '../../src/common/errors.js';
 import type { JobStatus } from '../../src/common/jobs.js';
 import { slotOf } from '../../src/common/shard/slot.js';
 import type { ShardStatus } from '../../src/common/status.js';
-import { jobLike } from '../client/support/fake-jobs.js';
+import { fakeJob } from '../client/support/fake-jobs.js';
 import { startFakeNode } from '../client/support/fake-node.js';
 import { kill, type LocalCluster, useSandbox, waitFor } from './support.js';
 import { clientOf, endpointsOf, lost, startWriters, whole } from './writers.js';
@@ -17,12 +17,12 @@ const sandbox = useSandbox('all');
 it('whoever stops waiting for a job is told that it goes on', async () => {
   const node = await startFakeNode();
   try {
-    node.jobs.states = [jobLike()];
+    node.jobs.states = [fakeJob()];
     const watch = sandbox.start(['job', 'watch', '12', '--endpoints', node.address]);
     const said: Buffer[] = [];
     watch.stderr?.on('data', (bytes: Buffer) => said.push(bytes));
     // The first look only finds the job; from the second on it is followed.
-    await waitFor('the job to be followed', () => node.jobs.looks > 1);
+    await waitFor('the job to be followed', () => node.jobs.watchCalls > 1);
     watch.kill('SIGINT');
     const [code] = await once(watch, 'close');
     expect([code, Buffer.concat(said).toString()]).toEqual([

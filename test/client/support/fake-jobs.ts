@@ -4,7 +4,7 @@ import { RkvError } from '../../../src/common/errors.js';
 import type { JobRequest, JobStatus } from '../../../src/common/jobs.js';
 import type { JobsAdmin } from '../../../src/server/ports.js';
 
-export const jobLike = (change: Partial<JobStatus> = {}): JobStatus => ({
+export const fakeJob = (overrides: Partial<JobStatus> = {}): JobStatus => ({
   id: 12,
   kind: 'split',
   state: 'running',
@@ -16,21 +16,21 @@ export const jobLike = (change: Partial<JobStatus> = {}): JobStatus => ({
   maxBytesPerSecond: null,
   shards: [4, 5],
   error: null,
-  ...change,
+  ...overrides,
 });
 
 export class FakeJobs implements JobsAdmin {
   readonly started: JobRequest[] = [];
   readonly requests = new Set<string>();
-  looks = 0;
+  watchCalls = 0;
   /** The states to return, in order. The last one repeats. */
-  states: (JobStatus | RkvError)[] = [jobLike({ state: 'done', progress: 1, step: 'done' })];
+  states: (JobStatus | RkvError)[] = [fakeJob({ state: 'done', progress: 1, step: 'done' })];
 
   #next(): JobStatus {
-    const [now, ...rest] = this.states;
+    const [current, ...rest] = this.states;
     if (rest.length > 0) this.states = rest;
-    if (now instanceof RkvError) throw now;
-    return now as JobStatus;
+    if (current instanceof RkvError) throw current;
+    return current as JobStatus;
   }
 
   async start(request: string, job: JobRequest): Promise<JobStatus> {
@@ -48,7 +48,7 @@ export class FakeJobs implements JobsAdmin {
   }
 
   async watch(job: number): Promise<JobStatus> {
-    this.looks++;
+    this.watchCalls++;
     if (job === 99) throw new RkvError('NOT_FOUND', 'there is no job 99');
     return this.#next();
   }

@@ -33,10 +33,10 @@ export class FakeStore {
   applied = 0;
 
   run(request: RoutedRequest): Reply {
-    const { stamp, command } = request;
-    const key = stamp === null ? null : `${stamp.session}/${stamp.sequence}`;
-    const kept = key === null ? undefined : this.replies.get(key);
-    if (kept !== undefined) return kept;
+    const { stamp: requestId, command } = request;
+    const key = requestId === null ? null : `${requestId.session}/${requestId.sequence}`;
+    const cached = key === null ? undefined : this.replies.get(key);
+    if (cached !== undefined) return cached;
     const reply = this.#apply(command, request.buckets);
     if (key !== null) this.replies.set(key, reply);
     return reply;
@@ -73,18 +73,18 @@ export class FakeStore {
   #apply({ code, args }: Command, buckets?: Buckets): Reply {
     const [key, second, third] = args as [Uint8Array, Uint8Array, Uint8Array];
     const old = key === undefined ? undefined : this.data.get(toByteKey(key));
-    const words = args.slice(2).map((word) => toByteKey(word));
+    const tokens = args.slice(2).map((token) => toByteKey(token));
     switch (rowByCode(code)?.name) {
       case 'get':
         return this.#item(key);
       case 'set': {
-        const previous = words.includes('GET') ? (old?.value ?? null) : null;
-        if (words.includes('NX') && old !== undefined) {
+        const previous = tokens.includes('GET') ? (old?.value ?? null) : null;
+        if (tokens.includes('NX') && old !== undefined) {
           return this.#written(false, old.revision, previous);
         }
         const stored = this.#put(key, second);
-        const px = words.indexOf('PX');
-        if (px >= 0) stored.expiresAt = Date.now() + Number(words[px + 1]);
+        const px = tokens.indexOf('PX');
+        if (px >= 0) stored.expiresAt = Date.now() + Number(tokens[px + 1]);
         return this.#written(true, stored.revision, previous);
       }
       case 'del':
@@ -109,7 +109,7 @@ export class FakeStore {
         for (let i = 0; i < args.length; i += 2) this.#put(args[i]!, args[i + 1]!);
         return this.#integer(args.length / 2);
       case 'expire':
-        if (old !== undefined) old.expiresAt = Date.now() + Number(words[0] ?? toByteKey(third));
+        if (old !== undefined) old.expiresAt = Date.now() + Number(tokens[0] ?? toByteKey(third));
         return this.#integer(old === undefined ? 0 : 1);
       case 'persist': {
         const had = old !== undefined && old.expiresAt !== null;
@@ -129,28 +129,28 @@ export class FakeStore {
         return this.#written(true, ++this.revision, null);
       }
       case 'scan':
-        return this.#scan(args, words, buckets);
+        return this.#scan(args, tokens, buckets);
       default:
         throw new Error(`the fake has no command ${code}`);
     }
   }
 
-  #scan(args: readonly Uint8Array[], words: readonly string[], buckets?: Buckets): Reply {
-    const option = (word: string): string | undefined => {
-      const at = words.indexOf(word);
-      return at < 0 ? undefined : words[at + 1];
+  #scan(args: readonly Uint8Array[], tokens: readonly string[], buckets?: Buckets): Reply {
+    const option = (token: string): string | undefined => {
+      const at = tokens.indexOf(token);
+      return at < 0 ? undefined : tokens[at + 1];
     };
     const from = toByteKey(args[0]!);
     const to = toByteKey(args[1]!);
     const prefix = option('PREFIX') ?? '';
     const cursor = option('CURSOR');
-    const reverse = words.includes('REVERSE');
-    const isAsked = (key: string): boolean => {
+    const reverse = tokens.includes('REVERSE');
+    const inBuckets = (key: string): boolean => {
       const bucket = bucketOf(Buffer.from(key, 'latin1'));
       return buckets === undefined || (buckets.first <= bucket && bucket <= buckets.last);
     };
     const keys = [...this.data.keys()]
-      .filter(isAsked)
+      .filter(inBuckets)
       .filter((key) => key >= from && (to === '' || key < to) && key.startsWith(prefix))
       .sort();
     if (reverse) keys.reverse();
@@ -159,7 +159,7 @@ export class FakeStore {
     );
     const page = rest.slice(0, Number(option('LIMIT') ?? 3));
     const next = page.length < rest.length ? Buffer.from(page.at(-1)!, 'latin1') : null;
-    if (words.includes('COUNTONLY')) {
+    if (tokens.includes('COUNTONLY')) {
       const cursorReply: Reply = next === null ? { kind: 'null' } : { kind: 'bytes', bytes: next };
       return { kind: 'list', items: [this.#integer(page.length), cursorReply] };
     }
@@ -167,7 +167,7 @@ export class FakeStore {
       const stored = this.data.get(key)!;
       return {
         key: Buffer.from(key, 'latin1'),
-        value: words.includes('KEYSONLY') ? Buffer.alloc(0) : stored.value,
+        value: tokens.includes('KEYSONLY') ? Buffer.alloc(0) : stored.value,
         revision: stored.revision as Revision,
         expiresAt: stored.expiresAt as EpochMs | null,
         ...(stored.type === undefined ? {} : { type: stored.type }),
@@ -177,21 +177,21 @@ export class FakeStore {
   }
 }
 
-type Behaviour = (
+type Handler = (
   request: RoutedRequest,
-  answer: (answer: RoutedAnswer) => void,
+  respond: (respond: RoutedAnswer) => void,
   store: FakeStore,
 ) => void;
 
 export interface FakeNode {
   readonly address: string;
-  readonly door: GrpcDoor;
+  readonly server: GrpcDoor;
   readonly store: FakeStore;
   readonly jobs: FakeJobs;
   /** Requests that reached the router. */
-  readonly seen: RoutedRequest[];
+  readonly requests: RoutedRequest[];
   /** Overrides request handling. Null restores the default. */
-  behave(behaviour: Behaviour | null): void;
+  setHandler(handler: Handler | null): void;
   setTopology(topology: Topology): void;
   /** Sets the cluster time reported to clients. Null means not yet known. */
   setNow(nowMs: number | null): void;
@@ -218,9 +218,9 @@ export async function startFakeNode(
   } = {},
 ): Promise<FakeNode> {
   const store = options.store ?? new FakeStore();
-  const seen: RoutedRequest[] = [];
+  const requests: RoutedRequest[] = [];
   const watchers = new Set<(topology: Topology) => void>();
-  let behaviour: Behaviour | null = null;
+  let handler: Handler | null = null;
   let topology = oneNodeTopology('127.0.0.1:1');
   let status: ClusterStatus | null = null;
   let probeError: RkvError | null = null;
@@ -228,10 +228,10 @@ export async function startFakeNode(
 
   const router: Router = {
     execute(request, done) {
-      seen.push(request);
+      requests.push(request);
       setImmediate(() => {
-        if (behaviour === null) done(store.run(request));
-        else behaviour(request, done, store);
+        if (handler === null) done(store.run(request));
+        else handler(request, done, store);
       });
     },
   };
@@ -262,7 +262,7 @@ export async function startFakeNode(
     removeNode: async () => undefined,
     localRead: async (_database, key) => store.data.get(toByteKey(key))?.value ?? null,
   };
-  const door = await startGrpcDoor({
+  const server = await startGrpcDoor({
     listen: options.listen ?? '127.0.0.1:0',
     router,
     admin,
@@ -272,15 +272,15 @@ export async function startFakeNode(
     now: () => now(),
     ...(options.limits === undefined ? {} : { limits: options.limits }),
   });
-  topology = oneNodeTopology(door.address);
+  topology = oneNodeTopology(server.address);
   return {
-    address: door.address,
-    door,
+    address: server.address,
+    server,
     store,
     jobs,
-    seen,
-    behave(next) {
-      behaviour = next;
+    requests,
+    setHandler(next) {
+      handler = next;
     },
     setTopology(next) {
       topology = next;
@@ -298,6 +298,6 @@ export async function startFakeNode(
     get watchers() {
       return watchers.size;
     },
-    close: () => door.close(100),
+    close: () => server.close(100),
   };
 }

@@ -8,26 +8,26 @@ import { bucketOf } from '../../../src/common/shard/slot.js';
 import type { Topology } from '../../../src/common/status.js';
 import { type FakeNode, oneNodeTopology, startFakeNode } from './fake-node.js';
 
-export const ends: (() => Promise<void>)[] = [];
+export const cleanups: (() => Promise<void>)[] = [];
 
 /** Call once per test file to close everything that its tests open. */
-export const endAfterEach = (): void =>
+export const cleanUpAfterEach = (): void =>
   afterEach(async () => {
-    for (const end of ends.splice(0).reverse()) await end();
+    for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
   });
 
 export async function fakeNode(
   options: Parameters<typeof startFakeNode>[0] = {},
 ): Promise<FakeNode> {
   const node = await startFakeNode(options);
-  ends.push(() => node.close());
+  cleanups.push(() => node.close());
   return node;
 }
 
-export async function client(nodes: readonly FakeNode[], options: Partial<ConnectOptions> = {}) {
-  const made = await connect({ endpoints: nodes.map((node) => node.address), ...options });
-  ends.push(() => made.close());
-  return made;
+export async function connectTo(nodes: readonly FakeNode[], options: Partial<ConnectOptions> = {}) {
+  const client = await connect({ endpoints: nodes.map((node) => node.address), ...options });
+  cleanups.push(() => client.close());
+  return client;
 }
 
 export async function until(condition: () => boolean): Promise<void> {
@@ -35,7 +35,7 @@ export async function until(condition: () => boolean): Promise<void> {
 }
 
 /** Resolves after `count` event-loop iterations. Race it to check that a promise has settled. */
-export async function turns(count: number): Promise<'nothing'> {
+export async function loopIterations(count: number): Promise<'nothing'> {
   for (let i = 0; i < count; i++) await new Promise((resolve) => setImmediate(resolve));
   return 'nothing';
 }
@@ -54,14 +54,14 @@ export async function silentAddress(): Promise<string> {
   const sockets: net.Socket[] = [];
   const server = net.createServer((socket) => sockets.push(socket)).listen(0, '127.0.0.1');
   await new Promise((resolve) => server.once('listening', resolve));
-  ends.push(async () => {
+  cleanups.push(async () => {
     server.close();
     for (const socket of sockets) socket.destroy();
   });
   return `127.0.0.1:${(server.address() as net.AddressInfo).port}`;
 }
 
-export interface Way {
+export interface TcpProxy {
   readonly address: string;
   /** Starts buffering the node's output. */
   hold(): void;
@@ -71,18 +71,20 @@ export interface Way {
 }
 
 /** Starts a proxy and advertises it as the node's only address. */
-export async function wayTo(node: FakeNode): Promise<Way> {
+export async function startProxy(node: FakeNode): Promise<TcpProxy> {
   const sockets: net.Socket[] = [];
-  let kept: Buffer[] | null = null;
-  const server = net.createServer((near) => {
-    const far = net.connect(Number(node.address.split(':')[1]), '127.0.0.1');
-    near.on('data', (bytes) => far.write(bytes)).on('error', () => far.destroy());
-    far.on('data', (bytes) => (kept === null ? near.write(bytes) : kept.push(bytes)));
-    far.on('error', () => near.destroy());
-    sockets.push(near, far);
+  let buffered: Buffer[] | null = null;
+  const server = net.createServer((downstream) => {
+    const upstream = net.connect(Number(node.address.split(':')[1]), '127.0.0.1');
+    downstream.on('data', (bytes) => upstream.write(bytes)).on('error', () => upstream.destroy());
+    upstream.on('data', (bytes) =>
+      buffered === null ? downstream.write(bytes) : buffered.push(bytes),
+    );
+    upstream.on('error', () => downstream.destroy());
+    sockets.push(downstream, upstream);
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  ends.push(async () => {
+  cleanups.push(async () => {
     server.close();
     for (const socket of sockets) socket.destroy();
   });
@@ -91,14 +93,14 @@ export async function wayTo(node: FakeNode): Promise<Way> {
   return {
     address,
     hold() {
-      kept = [];
+      buffered = [];
     },
     get held() {
-      return Buffer.concat(kept ?? []);
+      return Buffer.concat(buffered ?? []);
     },
     release() {
-      sockets[0]?.write(Buffer.concat(kept ?? []));
-      kept = null;
+      sockets[0]?.write(Buffer.concat(buffered ?? []));
+      buffered = null;
     },
   };
 }
@@ -124,6 +126,6 @@ export function keyIn(half: 0 | 1, salt: number): string {
   }
 }
 
-export async function writeMany(made: Client, half: 0 | 1, count: number): Promise<void> {
-  for (let i = 0; i < count; i++) await made.set(keyIn(half, i), 'v');
+export async function writeMany(client: Client, half: 0 | 1, count: number): Promise<void> {
+  for (let i = 0; i < count; i++) await client.set(keyIn(half, i), 'v');
 }

@@ -56,9 +56,9 @@ function open(node: FakeNode): Raw {
   const raw: Raw = { call, answers, ended, topologies: 0 };
   call.on('data', (frame: Buffer) => {
     readServerFrame(frame, {
-      onAnswer: (id, answer) => void answers.set(id, answer),
+      onResponse: (id, answer) => void answers.set(id, answer),
       onTopology: () => void raw.topologies++,
-      onNow: () => undefined,
+      onClusterTime: () => undefined,
     });
   });
   ends.push(() => {
@@ -126,7 +126,7 @@ describe('the gRPC door', () => {
       raw.call.write(frame);
       expect((await raw.ended)?.code).toBe(status.INVALID_ARGUMENT);
     }
-    expect(node.seen).toEqual([]);
+    expect(node.requests).toEqual([]);
     await until(() => node.watchers === 0);
     expect(lines).toHaveLength(1);
     await node.close();
@@ -160,7 +160,7 @@ describe('the gRPC door', () => {
     const raw = open(node);
     raw.call.write(Buffer.concat([encodeClientFrame('', gets), Buffer.from([0x12, 1, 0x08])]));
     expect((await raw.ended)?.code).toBe(status.INVALID_ARGUMENT);
-    expect(node.seen).toHaveLength(10);
+    expect(node.requests).toHaveLength(10);
     await until(() => node.watchers === 0);
   });
 
@@ -171,7 +171,7 @@ describe('the gRPC door', () => {
       encodeClientFrame('', [request(1, 'mset', [Buffer.from('k'), Buffer.alloc(18 * 2 ** 20)])]),
     );
     expect((await raw.ended)?.code).toBe(status.RESOURCE_EXHAUSTED);
-    expect(node.seen).toEqual([]);
+    expect(node.requests).toEqual([]);
   });
 
   it('takes a request of exactly the limit', async () => {
@@ -223,7 +223,7 @@ describe('the gRPC door', () => {
   it('a client that vanishes mid-reply leaves nothing behind', async () => {
     const node = await fakeNode();
     const held: (() => void)[] = [];
-    node.behave((one, answer, store) => void held.push(() => answer(store.run(one))));
+    node.setHandler((one, answer, store) => void held.push(() => answer(store.run(one))));
     const raw = open(node);
     raw.call.write(encodeClientFrame('', [get(1), get(2)]));
     await until(() => held.length === 2);
@@ -241,7 +241,7 @@ describe('the gRPC door', () => {
   it('half-closing is no hanging up: what was asked is answered', async () => {
     const node = await fakeNode();
     const held: (() => void)[] = [];
-    node.behave((one, answer, store) => void held.push(() => answer(store.run(one))));
+    node.setHandler((one, answer, store) => void held.push(() => answer(store.run(one))));
     const raw = open(node);
     raw.call.write(encodeClientFrame('', [get(1)]));
     await until(() => held.length === 1);
@@ -255,7 +255,7 @@ describe('the gRPC door', () => {
   it('is not read from beyond the requests that may wait', async () => {
     const node = await fakeNode({ limits: { inFlight: 10 } });
     const held: (() => void)[] = [];
-    node.behave((one, answer, store) => void held.push(() => answer(store.run(one))));
+    node.setHandler((one, answer, store) => void held.push(() => answer(store.run(one))));
     const raw = open(node);
     const frames = 200;
     for (let i = 0; i < frames; i++) raw.call.write(encodeClientFrame('', [get(i + 1)]));
@@ -271,7 +271,7 @@ describe('the gRPC door', () => {
 
   it('a client that does not read is not read from, and what it asks is not piled up', async () => {
     const node = await fakeNode({ limits: { unsentBytes: 4 * 2 ** 20 } });
-    node.behave((_one, answer) => answer({ kind: 'bytes', bytes: Buffer.alloc(2 ** 20) }));
+    node.setHandler((_one, answer) => answer({ kind: 'bytes', bytes: Buffer.alloc(2 ** 20) }));
     const raw = open(node);
     await until(() => raw.topologies === 1);
     raw.call.pause();
@@ -280,8 +280,8 @@ describe('the gRPC door', () => {
       raw.call.write(encodeClientFrame('', [get(i + 1)]));
       for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve));
     }
-    expect(node.seen.length).toBeGreaterThan(0);
-    expect(node.seen.length).toBeLessThan(frames / 2);
+    expect(node.requests.length).toBeGreaterThan(0);
+    expect(node.requests.length).toBeLessThan(frames / 2);
     raw.call.resume();
     await until(() => raw.answers.size === frames);
     const refused = [...raw.answers.values()].filter((one) => one instanceof RkvError);
@@ -290,7 +290,7 @@ describe('the gRPC door', () => {
 
   it('a reply over the limit becomes an error that says what to do', async () => {
     const node = await fakeNode({ limits: { replyBytes: 1000 } });
-    node.behave((_one, answer) => answer({ kind: 'bytes', bytes: Buffer.alloc(2000) }));
+    node.setHandler((_one, answer) => answer({ kind: 'bytes', bytes: Buffer.alloc(2000) }));
     const raw = open(node);
     raw.call.write(encodeClientFrame('', [get(1)]));
     await until(() => raw.answers.size === 1);
@@ -299,7 +299,7 @@ describe('the gRPC door', () => {
 
   it('of a write it becomes the news that it was applied', async () => {
     const node = await fakeNode({ limits: { replyBytes: 1000 } });
-    node.behave((_one, answer) => answer({ kind: 'bytes', bytes: Buffer.alloc(2000) }));
+    node.setHandler((_one, answer) => answer({ kind: 'bytes', bytes: Buffer.alloc(2000) }));
     const raw = open(node);
     raw.call.write(
       encodeClientFrame('', [request(1, 'incr', [Buffer.from('k'), Buffer.from('1')])]),
@@ -344,11 +344,11 @@ describe('the gRPC door', () => {
   it('closing answers what is in flight and refuses the rest', async () => {
     const node = await fakeNode();
     const held: (() => void)[] = [];
-    node.behave((one, answer, store) => void held.push(() => answer(store.run(one))));
+    node.setHandler((one, answer, store) => void held.push(() => answer(store.run(one))));
     const raw = open(node);
     raw.call.write(encodeClientFrame('', [get(1)]));
     await until(() => held.length === 1);
-    const closed = node.door.close(2000);
+    const closed = node.server.close(2000);
     raw.call.write(encodeClientFrame('', [get(2)]));
     await until(() => raw.answers.has(2));
     expect((raw.answers.get(2) as RkvError).code).toBe('NOT_READY');
@@ -361,11 +361,11 @@ describe('the gRPC door', () => {
   it('closing lets no new client in', async () => {
     const node = await fakeNode();
     const held: (() => void)[] = [];
-    node.behave((one, answer, store) => void held.push(() => answer(store.run(one))));
+    node.setHandler((one, answer, store) => void held.push(() => answer(store.run(one))));
     const raw = open(node);
     raw.call.write(encodeClientFrame('', [get(1)]));
     await until(() => held.length === 1);
-    const closed = node.door.close(2000);
+    const closed = node.server.close(2000);
     const late = open(node);
     late.call.write(encodeClientFrame('', [get(2)]));
     expect(await late.ended).toMatchObject({
@@ -375,6 +375,6 @@ describe('the gRPC door', () => {
     expect(late.topologies).toBe(0);
     held[0]!();
     await closed;
-    expect(node.seen).toHaveLength(1);
+    expect(node.requests).toHaveLength(1);
   });
 });

@@ -45,9 +45,9 @@ function open(limits: Partial<GrpcDoorLimits> = {}, costMs = 0) {
   const call = {
     write(frame: Buffer, sent: () => void) {
       readServerFrame(frame, {
-        onAnswer: (id) => void answered.push(id),
+        onResponse: (id) => void answered.push(id),
         onTopology: () => undefined,
-        onNow: () => undefined,
+        onClusterTime: () => undefined,
       });
       sent();
     },

@@ -6,7 +6,7 @@
  * one that got lost is not asked again.
  */
 
-import { Sequences } from '../../../src/client/sequences.js';
+import { ClientSession } from '../../../src/client/sequences.js';
 import type { RoutedAnswer } from '../../../src/cluster/router/types.js';
 import { RkvError } from '../../../src/common/errors.js';
 import type { EpochMs, MonoMs } from '../../../src/common/ids.js';
@@ -84,7 +84,7 @@ export class Client {
   readonly #load: Load;
   readonly #session: string;
   readonly #plain: boolean;
-  readonly #sequences = new Sequences();
+  readonly #sequences = new ClientSession();
   readonly #underWay = new Set<Pending>();
   #target: SimNode;
   /** Cluster time as a node told it, minus the time of the simulation. */
@@ -200,7 +200,7 @@ export class Client {
       // Leaders may still change in the end, and nothing may stay unknown for it.
       stamp:
         operation.write && (!this.#plain || this.#stopped)
-          ? this.#stamp(this.#sequences.take(), now)
+          ? this.#stamp(this.#sequences.nextSequence(), now)
           : null,
       call: now,
       deadline: now + DEADLINE_MS,
@@ -231,7 +231,7 @@ export class Client {
     return {
       session: this.#session,
       sequence,
-      mark: this.#sequences.markAt(firstAttempt),
+      mark: this.#sequences.ackWatermarkAt(firstAttempt),
       firstAttempt,
     };
   }
@@ -352,7 +352,7 @@ export class Client {
     const { coverage, onDone, timeline, id } = this.#parts;
     const { operation, call, stamp } = pending;
     this.#underWay.delete(pending);
-    if (stamp !== null) this.#sequences.settle(stamp.sequence, stamp.firstAttempt);
+    if (stamp !== null) this.#sequences.complete(stamp.sequence, stamp.firstAttempt);
     const failed = reply?.kind === 'failed';
     const judged = failed ? 'refused' : result;
     coverage.hitKind('outcome', judged);

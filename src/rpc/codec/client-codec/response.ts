@@ -68,10 +68,10 @@ export function encodeTopologyFrame(topology: Topology, nowMs: number): Buffer {
 }
 
 export interface ServerFrameReader {
-  onAnswer(id: number, answer: Answer): void;
+  onResponse(id: number, answer: Answer): void;
   onTopology(topology: Topology): void;
   /** The node's clock, milliseconds since 1970. */
-  onNow(nowMs: number): void;
+  onClusterTime(nowMs: number): void;
 }
 
 function readResponse(reader: ProtoReader, to: ServerFrameReader): void {
@@ -86,7 +86,7 @@ function readResponse(reader: ProtoReader, to: ServerFrameReader): void {
     } else reader.skip(tag);
   }
   if (answer === null) throw new WireError('response without a result');
-  to.onAnswer(id, answer);
+  to.onResponse(id, answer);
 }
 
 /** Hands out what a frame holds as it reads; bytes are views of it. Throws WireError. */
@@ -102,7 +102,7 @@ export function readServerFrame(bytes: Uint8Array, to: ServerFrameReader): void 
       const topology = readTopology(reader);
       reader.leave(outer);
       to.onTopology(topology);
-    } else if (tag === NOW) to.onNow(reader.varint());
+    } else if (tag === NOW) to.onClusterTime(reader.varint());
     else reader.skip(tag);
   }
 }

@@ -130,9 +130,9 @@ function decodeClientFrame(bytes: Uint8Array, slice = 3) {
 function readAnswers(frame: Uint8Array): [number, Answer][] {
   const found: [number, Answer][] = [];
   readServerFrame(frame, {
-    onAnswer: (id, one) => void found.push([id, one]),
+    onResponse: (id, one) => void found.push([id, one]),
     onTopology: () => undefined,
-    onNow: () => undefined,
+    onClusterTime: () => undefined,
   });
   return found;
 }
@@ -268,9 +268,9 @@ describe('server frames', () => {
     const frame = encodeTopologyFrame(topology, 1_700_000_000_000);
     const found: unknown[] = [];
     readServerFrame(frame, {
-      onAnswer: () => undefined,
+      onResponse: () => undefined,
       onTopology: (one) => void found.push(one),
-      onNow: (now) => void found.push(now),
+      onClusterTime: (now) => void found.push(now),
     });
     expect(found).toEqual([topology, 1_700_000_000_000]);
     const theirs = type('ServerFrame').toObject(type('ServerFrame').decode(frame), {
