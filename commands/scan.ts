@@ -48,7 +48,7 @@ export default class Scan extends DataCommand<typeof Scan> {
         return;
       }
       const behind = options.unordered
-        ? (await import('../src/client/unordered.js')).cursorAfter
+        ? (await import('../src/client/unordered-scan.js')).cursorAfter
         : undefined;
       const pages = limited(client.scan(options), limit ?? null, behind);
       const keysOnly = this.flags['keys-only'];

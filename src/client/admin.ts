@@ -13,9 +13,9 @@ import type { JobCall, JobRequest, JobStatus } from '../common/jobs.js';
 import type { ClusterStatus } from '../common/status.js';
 import { ADMIN_CALLS, type Call, ERROR_TRAILER } from '../rpc/codec/client-codec/admin.js';
 import { decodeError } from '../rpc/codec/client-codec/error.js';
-import { CHANNEL_OPTIONS } from './link.js';
-import { normalizeTimeoutMs, validateId } from './numbers.js';
-import type { RoutingTable } from './steering.js';
+import { CHANNEL_OPTIONS } from './connection.js';
+import type { RoutingTable } from './routing-table.js';
+import { normalizeTimeoutMs, validateId } from './validation.js';
 
 /** Options accepted by every admin call. */
 export interface AdminOptions {

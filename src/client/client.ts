@@ -5,7 +5,7 @@ import type { Reply } from '../common/reply.js';
 import type { Command } from '../common/request.js';
 import { bucketOf } from '../common/shard/slot.js';
 import type { Topology } from '../common/status.js';
-import { AbortListeners } from './aborts.js';
+import { AbortListeners } from './abort-listeners.js';
 import { AdminClient } from './admin.js';
 import {
   throwIfFailed,
@@ -39,7 +39,7 @@ import type {
   Value,
   WriteResult,
 } from './types.js';
-import { unorderedPage } from './unordered.js';
+import { unorderedPage } from './unordered-scan.js';
 
 const DEFAULT_TIMEOUT_MS = 5000;
 

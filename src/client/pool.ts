@@ -1,8 +1,8 @@
 /** Holds at most one connection per node, opened on demand and redialed with backoff. */
 import type { Prng } from '../common/prng.js';
-import { Connection, type ConnectionOwner } from './link.js';
-import type { PendingRequest } from './pending.js';
-import type { RoutingTable } from './steering.js';
+import { Connection, type ConnectionOwner } from './connection.js';
+import type { PendingRequest } from './pending-request.js';
+import type { RoutingTable } from './routing-table.js';
 
 interface EndpointState {
   connection: Connection | null;

@@ -1,7 +1,7 @@
 /** Holds rejected requests until their backoff ends, using a single timer. */
 import type { Clock } from '../common/clock.js';
-import { DeadlineTimer } from './deadlines.js';
-import type { PendingRequest } from './pending.js';
+import { DeadlineTimer } from './deadline-timer.js';
+import type { PendingRequest } from './pending-request.js';
 
 interface Delayed {
   /** Retry time in monotonic milliseconds. */

@@ -1,8 +1,8 @@
 /** Endpoint selection and connect timeouts. */
 import { describe, expect, it } from 'vitest';
-import type { ConnectionOwner } from '../../src/client/link.js';
+import type { ConnectionOwner } from '../../src/client/connection.js';
 import { ConnectionPool } from '../../src/client/pool.js';
-import { RoutingTable } from '../../src/client/steering.js';
+import { RoutingTable } from '../../src/client/routing-table.js';
 import { systemClock } from '../../src/common/clock.js';
 import { RkvError } from '../../src/common/errors.js';
 import { createPrng } from '../../src/common/prng.js';

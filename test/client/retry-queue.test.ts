@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { PendingRequest } from '../../src/client/pending.js';
+import type { PendingRequest } from '../../src/client/pending-request.js';
 import { RetryQueue } from '../../src/client/retry-queue.js';
 import { manualClock } from '../support/manual-clock.js';
 

@@ -6,7 +6,7 @@
  * one that got lost is not asked again.
  */
 
-import { ClientSession } from '../../../src/client/sequences.js';
+import { ClientSession } from '../../../src/client/session.js';
 import type { RoutedAnswer } from '../../../src/cluster/router/types.js';
 import { RkvError } from '../../../src/common/errors.js';
 import type { EpochMs, MonoMs } from '../../../src/common/ids.js';

@@ -8,7 +8,7 @@ import type { EpochMs } from '../common/ids.js';
 import type { Command, ReadMode } from '../common/request.js';
 import type { WireRequest } from '../rpc/codec/client-codec/request.js';
 import type { Answer } from '../rpc/codec/client-codec/response.js';
-import type { Connection } from './link.js';
+import type { Connection } from './connection.js';
 
 export class PendingRequest implements WireRequest {
   readonly command: Command;

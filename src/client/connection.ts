@@ -23,8 +23,8 @@ import {
   type ServerFrameReader,
 } from '../rpc/codec/client-codec/response.js';
 import { WireError } from '../rpc/codec/wire-error.js';
-import type { PendingRequest } from './pending.js';
-import { setIoTimeout } from './silence.js';
+import { setIoTimeout } from './io-timeout.js';
+import type { PendingRequest } from './pending-request.js';
 
 /** Session state and event callbacks provided by the dispatcher. */
 export interface ConnectionOwner {
