@@ -20,7 +20,7 @@ export interface StoreStats {
 export function memoryStats(
   { overlay, table }: StoreContext,
   shards: Iterable<ShardRows>,
-): Omit<StoreStats, 'flushes' | 'batches' | 'buried'> {
+): Omit<StoreStats, 'flushes' | 'batches' | 'pendingGcMarkers'> {
   let rowsInMemory = 0;
   let syncElementReads = 0;
   for (const shard of shards) {
