@@ -7,8 +7,8 @@ import { must } from '../common/assert.js';
 import { MAX_REPLY_BYTES, MAX_REPLY_ELEMENTS } from '../common/limits.js';
 import type { Prng } from '../common/prng.js';
 import type { Reply } from '../common/reply.js';
-import type { ElementRange, Head, Place, ShardState } from '../storage/store/types.js';
-import { fitsWhole } from '../storage/store/whole.js';
+import type { ElementRange, KeyRecord, KeyRef, ShardState } from '../storage/store/types.js';
+import { fitsInMemory } from '../storage/store/whole.js';
 import type { Call } from './apply/call.js';
 import { decodeHashHead } from './collections/field-codec.js';
 import { hashOf, MEMBERS_FROM, MEMBERS_TO, memberPosition } from './collections/names.js';
@@ -57,10 +57,10 @@ class HeadGone extends Error {}
 export async function readHash(
   state: ShardState,
   call: Call,
-  head: Head,
+  head: KeyRecord,
   time: ReadTime,
 ): Promise<ReadResult | null> {
-  const reading = new HashReading(state, call.wants[0] as Place, head, time);
+  const reading = new HashReading(state, call.wants[0] as KeyRef, head, time);
   try {
     return { kind: 'reply', reply: await reading.answer(call) };
   } catch (error) {
@@ -72,11 +72,11 @@ export async function readHash(
 
 class HashReading {
   readonly #state: ShardState;
-  readonly #place: Place;
-  readonly #head: Head;
+  readonly #place: KeyRef;
+  readonly #head: KeyRecord;
   readonly #time: ReadTime;
 
-  constructor(state: ShardState, place: Place, head: Head, time: ReadTime) {
+  constructor(state: ShardState, place: KeyRef, head: KeyRecord, time: ReadTime) {
     this.#state = state;
     this.#place = place;
     this.#head = head;
@@ -97,7 +97,7 @@ class HashReading {
 
   /** What RESTORE would not take back is not given: it would be too much for one entry. */
   async #dump(): Promise<Reply> {
-    if (this.#head.facts === null || !fitsWhole(this.#head.facts)) return TOO_LARGE;
+    if (this.#head.stats === null || !fitsInMemory(this.#head.stats)) return TOO_LARGE;
     const fields = await this.#whole();
     return fields === null ? TOO_LARGE : answerDump(fields);
   }
@@ -179,9 +179,9 @@ class HashReading {
  * Known from the head alone, before as much is read as an answer may have. Its bytes count the rows
  * of deadlines, too: one at most for each field, and never longer than the field's own.
  */
-function isSurelyTooLarge({ value, facts }: Head): boolean {
+function isSurelyTooLarge({ value, stats }: KeyRecord): boolean {
   const { count } = decodeHashHead(value);
-  const { rows, bytes } = must(facts, 'the facts of a hash');
-  const least = rows === count ? bytes : bytes / 2;
+  const { records, bytes } = must(stats, 'the facts of a hash');
+  const least = records === count ? bytes : bytes / 2;
   return count > MAX_REPLY_ELEMENTS || least > MAX_REPLY_BYTES;
 }

@@ -5,7 +5,7 @@
 import { fromByteKey } from '../common/bytes.js';
 import type { EpochMs } from '../common/ids.js';
 import type { DueFields } from '../rpc/codec/entry/types.js';
-import type { Head, Place, ShardState } from '../storage/store/types.js';
+import type { KeyRecord, KeyRef, ShardState } from '../storage/store/types.js';
 import { decodeHashHead } from './collections/field-codec.js';
 import { DUE_FROM, DUE_TO, dueDeadline, dueMember } from './collections/names.js';
 import { HASH } from './value-type.js';
@@ -16,7 +16,7 @@ const ENTRY_BYTES = 256 * 1024;
 /** What is due of these hashes, at most `count` fields together and about 256 KiB. */
 export async function dueHashes(
   state: ShardState,
-  places: readonly Place[],
+  places: readonly KeyRef[],
   now: EpochMs,
   count: number,
 ): Promise<DueFields[]> {
@@ -26,7 +26,7 @@ export async function dueHashes(
   for (const place of places) {
     if (left <= 0 || bytes <= 0) break;
     await state.load([{ ...place, need: 'head' }]);
-    const head = state.head(place);
+    const head = state.keyRecord(place);
     const found = head ? await dueFieldsOf(state, place, head, now, left, bytes) : null;
     if (found === null) continue;
     hashes.push(found);
@@ -40,8 +40,8 @@ export async function dueHashes(
 /** Null: nothing can be said of it now. */
 async function dueFieldsOf(
   state: ShardState,
-  place: Place,
-  head: Head,
+  place: KeyRef,
+  head: KeyRecord,
   now: EpochMs,
   count: number,
   bytes: number,

@@ -11,7 +11,7 @@ import type { Command } from '../common/request.js';
 import { isDue, planMerge, planPact, type TakeoverOrder } from '../common/shard/merge.js';
 import { planSplit, type SplitOrder } from '../common/shard/split.js';
 import type { Due, EntryPayload } from '../rpc/codec/entry/types.js';
-import type { Place, ShardState } from '../storage/store/types.js';
+import type { KeyRef, ShardState } from '../storage/store/types.js';
 import { MAX_MADE_BYTES, MAX_SEEN_BYTES } from './apply/effort.js';
 import { applyEffects, applyExpire } from './apply/evaluated.js';
 import { applyExpireFields } from './apply/expire-fields.js';
@@ -136,24 +136,24 @@ export class ShardMachine implements Machine {
 
   async due(now: EpochMs, count: number): Promise<EntryPayload | null> {
     if (this.state.descriptor.pact.kind === 'frozen') return null;
-    const next = this.state.nextDeadline();
+    const next = this.state.nextExpiry();
     if (next === null || next > now) return null;
-    const rows = await this.state.due(now, count);
+    const rows = await this.state.findExpired(now, count);
     if (rows.length === 0) return null;
     // Headers tell what is due, the key or fields of it; apply wants them next.
-    await this.state.load(rows.map(({ place }) => ({ ...place, need: 'header' })));
+    await this.state.load(rows.map(({ ref }) => ({ ...ref, need: 'header' })));
     const due: Due[] = [];
-    const wakes: Place[] = [];
+    const wakes: KeyRef[] = [];
     let keysFirst = false;
-    for (const { place } of rows) {
-      const header = this.state.header(place);
+    for (const { ref } of rows) {
+      const header = this.state.meta(ref);
       if (!header) continue;
-      const { deadline } = header;
+      const { expiresAt } = header;
       // Also where a field had been due before: apply finds no fields in a hash that is dead.
-      if (deadline !== null && deadline <= now) {
+      if (expiresAt !== null && expiresAt <= now) {
         keysFirst ||= wakes.length === 0;
-        due.push({ database: place.database, key: fromByteKey(place.key), deadline });
-      } else wakes.push(place);
+        due.push({ database: ref.database, key: fromByteKey(ref.key), deadline: expiresAt });
+      } else wakes.push(ref);
     }
     this.#maybeEndRun('read');
     // What has waited longest goes first, or keys could keep fields waiting for ever.
@@ -249,6 +249,6 @@ export class ShardMachine implements Machine {
 
   /** Rows stay pinned for entries that were prefetched and wait. */
   #maybeEndRun(after?: 'read'): void {
-    if (this.#prepared.size === 0) this.state.endRun(after);
+    if (this.#prepared.size === 0) this.state.advancePinEpoch(after);
   }
 }

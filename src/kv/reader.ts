@@ -9,7 +9,7 @@ import { RkvError } from '../common/errors.js';
 import type { EpochMs, MonoMs } from '../common/ids.js';
 import type { Command } from '../common/request.js';
 import { contains } from '../common/shard/descriptor.js';
-import type { Header, ShardState, Want } from '../storage/store/types.js';
+import type { KeyMeta, PrefetchRequest, ShardState } from '../storage/store/types.js';
 import { type Call, prepareCall } from './apply/call.js';
 import type { VisibleRows } from './apply/visible-rows.js';
 import { readHash } from './collection-reader.js';
@@ -102,13 +102,13 @@ export class Reader {
 
   /** Many elements of one collection: its head, then pages of the store. */
   async #readMany(call: Call, time: ReadTime): Promise<ReadResult> {
-    const want = call.wants[0] as Want;
+    const want = call.wants[0] as PrefetchRequest;
     for (let i = 0; i < MAX_LOADS; i++) {
       if (!contains(this.#state.descriptor.range, want.bucket)) return MOVED;
-      let head = this.#state.head(want);
+      let head = this.#state.keyRecord(want);
       if (head === undefined) {
         await this.#state.load(call.wants);
-        head = this.#state.head(want);
+        head = this.#state.keyRecord(want);
         if (head === undefined) continue;
       }
       if (head !== null && !time.settled && this.#needsTime(head, time.now)) return NEEDS_TIME;
@@ -146,16 +146,16 @@ export class Reader {
   }
 
   /** `alone`: no other key is asked for, so that its row need not stay in memory meanwhile. */
-  #peek(want: Want, alone: boolean): Header | null | undefined {
-    if (want.need === 'header') return this.#state.header(want);
+  #peek(want: PrefetchRequest, alone: boolean): KeyMeta | null | undefined {
+    if (want.need === 'header') return this.#state.meta(want);
     const through = alone && want.elements === undefined;
-    const head = through ? this.#state.readHead(want) : this.#state.head(want);
+    const head = through ? this.#state.readKeyRecord(want) : this.#state.keyRecord(want);
     if (head !== undefined) this.#rows.offer(want, head);
     return head;
   }
 
   /** Whether a field that is asked for is due unknown to the log; undefined: not in memory. */
-  #lateElement(want: Want, header: Header, now: EpochMs | null): boolean | undefined {
+  #lateElement(want: PrefetchRequest, header: KeyMeta, now: EpochMs | null): boolean | undefined {
     if (want.elements === undefined || header.type !== HASH) return false;
     let isLate = false;
     for (const name of want.elements) {
@@ -168,7 +168,7 @@ export class Reader {
     return isLate;
   }
 
-  #needsTime(header: Header, now: EpochMs): boolean {
-    return header.deadline !== null && header.deadline <= now && !this.#rows.isDead(header);
+  #needsTime(header: KeyMeta, now: EpochMs): boolean {
+    return header.expiresAt !== null && header.expiresAt <= now && !this.#rows.isDead(header);
   }
 }

@@ -94,12 +94,12 @@ export async function scan(
   if (range === null) return { kind: 'reply', reply: { kind: 'page', items: [], next: null } };
   const page = await state.scan(range);
   const items: PageItem[] = [];
-  for (const { key, header, value } of page.items) {
-    if (rows.isDead(header)) continue;
-    const { deadline, revision, type } = header;
-    if (!time.settled && deadline !== null && deadline <= time.now) return { kind: 'needs-time' };
+  for (const { key, meta, value } of page.items) {
+    if (rows.isDead(meta)) continue;
+    const { expiresAt, revision, type } = meta;
+    if (!time.settled && expiresAt !== null && expiresAt <= time.now) return { kind: 'needs-time' };
     const found = (type === STRING ? value : null) ?? EMPTY_BYTES;
-    const item = { key, value: found, revision, expiresAt: deadline };
+    const item = { key, value: found, revision, expiresAt };
     items.push(type === STRING ? item : { ...item, type: typeName(type) });
   }
   return { kind: 'reply', reply: { kind: 'page', items, next: nextOf(page) } };

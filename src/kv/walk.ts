@@ -109,7 +109,7 @@ const lastOf = (page: ScanPage): Uint8Array =>
 async function behindHash(state: ShardState, walk: Walk, time: ReadTime): Promise<WalkPosition> {
   const { bucket } = walk.position;
   let at = walk.position;
-  while (owns(state, bucket) && state.keysIn(bucket, walk.database) > 0) {
+  while (owns(state, bucket) && state.keyCount(bucket, walk.database) > 0) {
     const page = await pageOf(state, walk, at, SEARCH_PAGE, time.deadline);
     const found = page.items.find(({ key }) => keyHash(key) === walk.hash);
     if (found !== undefined) return { bucket, after: found.key };
@@ -139,16 +139,16 @@ export async function walk(
       if (bucket === position.bucket) return MOVED;
       break;
     }
-    if (state.keysIn(bucket, wanted.database) > 0) {
+    if (state.keyCount(bucket, wanted.database) > 0) {
       const page = await pageOf(state, wanted, at, left, time.deadline, prefix);
       left -= page.items.length;
-      for (const { key, header } of page.items) {
-        const { deadline, revision } = header;
-        if (rows.isDead(header)) continue;
-        if (!time.settled && deadline !== null && deadline <= time.now) return NEEDS_TIME;
-        if (type !== null && header.type !== type) continue;
+      for (const { key, meta } of page.items) {
+        const { expiresAt, revision } = meta;
+        if (rows.isDead(meta)) continue;
+        if (!time.settled && expiresAt !== null && expiresAt <= time.now) return NEEDS_TIME;
+        if (type !== null && meta.type !== type) continue;
         if (slot !== null && slotOf(key) !== slot) continue;
-        items.push({ key, value: EMPTY_BYTES, revision, expiresAt: deadline });
+        items.push({ key, value: EMPTY_BYTES, revision, expiresAt });
       }
       if (!page.done) {
         at = { bucket, after: lastOf(page) };
@@ -181,7 +181,7 @@ function pick(
   const { keys } = state.counts(database, { first, last });
   let at = Number((BigInt.asUintN(64, seed * GOLDEN) >> 11n) % BigInt(keys));
   for (let bucket = first; bucket <= last; bucket++) {
-    const here = state.keysIn(bucket, database);
+    const here = state.keyCount(bucket, database);
     if (at < here) return { bucket, skip: at % RANDOM_REACH };
     at -= here;
   }
@@ -221,12 +221,12 @@ export async function randomKey(
   const count = last - first + 1;
   for (let i = 0; i <= count; i++) {
     let pageKeys = FIRST_PAGE;
-    while (state.keysIn(at.bucket, database) > 0) {
+    while (state.keyCount(at.bucket, database) > 0) {
       const page = await pageOf(state, wanted, at, pageKeys, time.deadline);
-      for (const { key, header } of page.items) {
-        const { deadline } = header;
-        if (rows.isDead(header)) continue;
-        if (!time.settled && deadline !== null && deadline <= time.now) return NEEDS_TIME;
+      for (const { key, meta } of page.items) {
+        const { expiresAt } = meta;
+        if (rows.isDead(meta)) continue;
+        if (!time.settled && expiresAt !== null && expiresAt <= time.now) return NEEDS_TIME;
         return answer({ kind: 'bytes', bytes: key });
       }
       if (page.done) break;

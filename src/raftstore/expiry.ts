@@ -43,7 +43,7 @@ export class Expiry {
     const { machine, group } = replica;
     if (machine === null || this.#expiring.has(group)) return;
     const now = this.#host.clusterClock.now();
-    const next = machine.state.nextDeadline();
+    const next = machine.state.nextExpiry();
     if (next === null || next > now) return;
     this.#expiring.add(group);
     machine.due(now, EXPIRY_BATCH).then(

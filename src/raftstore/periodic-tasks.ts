@@ -36,7 +36,7 @@ export class PeriodicTasks {
   setSpace(level: SpaceLevel): void {
     this.#space = level;
     const low = this.spaceLow;
-    this.#parts.state.setSpaceLow(low);
+    this.#parts.state.setDiskLow(low);
     this.#parts.log.setSpaceLow(low);
   }
 

@@ -193,7 +193,7 @@ export class Snapshots {
           replica: replica.self,
           index,
           term: indexTerm,
-          space: incoming.space,
+          space: incoming.storagePrefix,
           keepsAbove: false,
           descriptor: encoded,
         },

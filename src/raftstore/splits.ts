@@ -139,7 +139,7 @@ export class Splits {
     const commit = promised.commit > index ? promised.commit : index;
     records.push({ kind: 'hard-state', ...own, state: { ...promised, commit } });
     await new Promise<void>((resolve) => this.#host.write(records, true, resolve));
-    if (!state.descriptors.has(group)) state.expect(group);
+    if (!state.descriptors.has(group)) state.expectSplitChild(group);
     // Not applied by then: a snapshot has taken the parent past the split, or it was removed.
     this.#parts.clock.endOfTurn(() => {
       if (this.#births.get(group)?.opens === false) this.#bornAlone(group);

@@ -13,16 +13,16 @@ const { open, coverage } = noting();
 function plantOther(driver: Driver, key: string): void {
   const place = wantOf(0, bytes(key), 'head');
   expect(driver.state.load([place])).toBeUndefined();
-  driver.state.putHead(place, {
+  driver.state.putKey(place, {
     type: 77,
     flags: 0,
     revision: 9 as Revision,
     created: 9 as Revision,
-    deadline: null,
+    expiresAt: null,
     generation: 1,
     value: bytes('element count'),
   });
-  driver.state.endRun();
+  driver.state.advancePinEpoch();
 }
 
 describe.each([false, true])('commands, rows read slowly: %s', (slow) => {
@@ -149,7 +149,7 @@ describe('commands', () => {
     expect(await one.write('expire', 'h', 'PXAT', one.time + 5)).toBe('1');
     expect(await one.read('ttl', 'h')).toBe('5');
     expect(await one.write('persist', 'h')).toBe('1');
-    expect(one.state.head(wantOf(0, bytes('h'), 'head'))).toBeUndefined();
+    expect(one.state.keyRecord(wantOf(0, bytes('h'), 'head'))).toBeUndefined();
     expect(await one.read('exists', 'h')).toBe('1');
     expect(await one.write('del', 'h')).toBe('1');
   });

@@ -78,7 +78,7 @@ describe('determinism', () => {
           const store = await openMemoryStore();
           let node: NodeState = (await openState({ store })).state;
           let shard: ShardState = node.create({
-            ...descriptorOf(node.allocateSpace()),
+            ...descriptorOf(node.allocatePrefix()),
             applied: descriptorWith().applied,
           });
           await node.flush();

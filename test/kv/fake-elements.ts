@@ -3,12 +3,12 @@ import { assert } from '../../src/common/assert.js';
 import type { ByteKey } from '../../src/common/bytes.js';
 import { crc32 } from '../../src/common/checksum.js';
 import type { EpochMs } from '../../src/common/ids.js';
-import type { Facts } from '../../src/storage/store/collection-stats.js';
-import type { ElementPage, ElementRange, Place } from '../../src/storage/store/types.js';
+import type { CollectionStats } from '../../src/storage/store/collection-stats.js';
+import type { ElementPage, ElementRange, KeyRef } from '../../src/storage/store/types.js';
 
 type Generations = Map<string, Map<ByteKey, Uint8Array>>;
 
-const nameOf = ({ bucket, database, key }: Place, generation: number): string =>
+const nameOf = ({ bucket, database, key }: KeyRef, generation: number): string =>
   `${bucket}/${database}/${generation}/${key}`;
 
 export class FakeElements {
@@ -25,18 +25,18 @@ export class FakeElements {
     return new FakeElements(this.#all).#all;
   }
 
-  rowsOf(place: Place, generation: number): Map<ByteKey, Uint8Array> {
+  rowsOf(place: KeyRef, generation: number): Map<ByteKey, Uint8Array> {
     const name = nameOf(place, generation);
     const rows = this.#all.get(name) ?? new Map<ByteKey, Uint8Array>();
     this.#all.set(name, rows);
     return rows;
   }
 
-  pin(place: Place, generation: number, name: ByteKey): void {
+  pin(place: KeyRef, generation: number, name: ByteKey): void {
     this.#pinned.add(`${nameOf(place, generation)}/${name}`);
   }
 
-  pinned(place: Place, generation: number, name: ByteKey): boolean {
+  pinned(place: KeyRef, generation: number, name: ByteKey): boolean {
     return this.#pinned.has(`${nameOf(place, generation)}/${name}`);
   }
 
@@ -44,12 +44,12 @@ export class FakeElements {
     this.#pinned.clear();
   }
 
-  bury(place: Place, generation: number): void {
+  bury(place: KeyRef, generation: number): void {
     this.#all.delete(nameOf(place, generation));
   }
 
   /** Elements in memory stay there under their new name. */
-  move(from: Place, to: Place, generation: number): void {
+  move(from: KeyRef, to: KeyRef, generation: number): void {
     this.#all.set(nameOf(to, generation), this.rowsOf(from, generation));
     this.#all.delete(nameOf(from, generation));
     const before = `${nameOf(from, generation)}/`;
@@ -58,7 +58,11 @@ export class FakeElements {
     }
   }
 
-  facts(place: Place, generation: number, wake: Facts['wake']): Facts {
+  facts(
+    place: KeyRef,
+    generation: number,
+    nextElementExpiry: CollectionStats['nextElementExpiry'],
+  ): CollectionStats {
     let bytes = 0;
     let digest = 0;
     const rows = this.rowsOf(place, generation);
@@ -66,15 +70,15 @@ export class FakeElements {
       bytes += name.length + value.length;
       digest += crc32(value, crc32(Buffer.from(name, 'latin1')));
     }
-    return { rows: rows.size, bytes, digest, wake };
+    return { records: rows.size, bytes, digest, nextElementExpiry };
   }
 
-  whole(place: Place, generation: number): ElementPage['items'] {
+  whole(place: KeyRef, generation: number): ElementPage['items'] {
     const names = [...this.rowsOf(place, generation)].map(([name, value]) => ({ name, value }));
     return names.sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
-  page(place: Place, generation: number, range: ElementRange, time: EpochMs): ElementPage {
+  page(place: KeyRef, generation: number, range: ElementRange, time: EpochMs): ElementPage {
     const { from, to, count } = range;
     const all = this.whole(place, generation).filter(
       ({ name }) => name >= from && (to === null || name < to),

@@ -8,35 +8,35 @@ import { asBuffer, type ByteKey, fromByteKey } from '../../src/common/bytes.js';
 import { crc32 } from '../../src/common/checksum.js';
 import type { EpochMs, Revision } from '../../src/common/ids.js';
 import type { BucketRange, Descriptor } from '../../src/common/shard/descriptor.js';
-import { FACTS_BYTES } from '../../src/storage/store/row-codec.js';
+import { STATS_BYTES } from '../../src/storage/store/row-codec.js';
 import type {
-  DueRow,
   ElementPage,
   ElementRange,
-  Head,
-  Header,
-  NewHead,
-  Place,
+  ExpiredKey,
+  KeyMeta,
+  KeyRecord,
+  KeyRef,
+  NewKeyRecord,
+  PrefetchRequest,
   ScanPage,
   ScanRange,
   ShardState,
   Table,
-  Want,
 } from '../../src/storage/store/types.js';
 import { FakeElements } from './fake-elements.js';
 
 const isIn = (bucket: number, of?: BucketRange): boolean =>
   of === undefined || (of.first <= bucket && bucket <= of.last);
-const name = (place: Place): string => `${place.bucket}/${place.database}/${place.key}`;
+const name = (place: KeyRef): string => `${place.bucket}/${place.database}/${place.key}`;
 
-function crcOf(place: Place, head: NewHead): number {
+function crcOf(place: KeyRef, head: NewKeyRecord): number {
   const { value, ...rest } = head;
   return crc32(value, crc32(Buffer.from(name(place) + JSON.stringify(rest), 'latin1')));
 }
 
 interface Stored {
-  readonly place: Place;
-  readonly head: Head;
+  readonly place: KeyRef;
+  readonly head: KeyRecord;
 }
 
 interface Row {
@@ -54,10 +54,10 @@ interface Durable {
   readonly elements: ReadonlyMap<string, ReadonlyMap<ByteKey, Uint8Array>>;
 }
 
-const dueOf = ({ deadline, facts }: Head): EpochMs | null => {
-  const wake = facts?.wake ?? null;
-  if (wake === null || deadline === null) return wake ?? deadline;
-  return wake < deadline ? wake : deadline;
+const dueOf = ({ expiresAt, stats }: KeyRecord): EpochMs | null => {
+  const wake = stats?.nextElementExpiry ?? null;
+  if (wake === null || expiresAt === null) return wake ?? expiresAt;
+  return wake < expiresAt ? wake : expiresAt;
 };
 
 export class FakeState implements ShardState {
@@ -67,7 +67,7 @@ export class FakeState implements ShardState {
   readonly #rows: Map<string, Row>;
   readonly #elements: FakeElements;
   readonly #cold: boolean;
-  readonly #pinned = new Map<string, Want['need']>();
+  readonly #pinned = new Map<string, PrefetchRequest['need']>();
   #collect: () => void = () => {};
   #durable: Durable;
   /** Rows other than heads that were ever put. */
@@ -144,7 +144,7 @@ export class FakeState implements ShardState {
     throw new Error('merges are tested on the real store');
   }
 
-  header(place: Place): Header | null | undefined {
+  meta(place: KeyRef): KeyMeta | null | undefined {
     if (this.#cold && !this.#pinned.has(name(place))) return undefined;
     const stored = this.#heads.get(name(place));
     if (stored === undefined) return null;
@@ -152,18 +152,18 @@ export class FakeState implements ShardState {
     return header;
   }
 
-  head(place: Place): Head | null | undefined {
+  keyRecord(place: KeyRef): KeyRecord | null | undefined {
     if (this.#cold && this.#pinned.get(name(place)) !== 'head') return undefined;
     return this.#heads.get(name(place))?.head ?? null;
   }
 
-  readHead(place: Place): Head | null | undefined {
-    return this.slow ? this.head(place) : (this.#heads.get(name(place))?.head ?? null);
+  readKeyRecord(place: KeyRef): KeyRecord | null | undefined {
+    return this.slow ? this.keyRecord(place) : (this.#heads.get(name(place))?.head ?? null);
   }
 
   readValue(): undefined {}
 
-  load(wants: readonly Want[]): Promise<void> | undefined {
+  load(wants: readonly PrefetchRequest[]): Promise<void> | undefined {
     const pin = (): void => {
       for (const want of wants) {
         if (this.#pinned.get(name(want)) !== 'head') this.#pinned.set(name(want), want.need);
@@ -180,42 +180,42 @@ export class FakeState implements ShardState {
     return this.#pinned.size;
   }
 
-  endRun(): void {
+  advancePinEpoch(): void {
     this.#pinned.clear();
     this.#elements.endRun();
   }
 
-  element(place: Place, generation: number, element: ByteKey): Uint8Array | null | undefined {
+  element(place: KeyRef, generation: number, element: ByteKey): Uint8Array | null | undefined {
     if (this.#cold && !this.#elements.pinned(place, generation, element)) return undefined;
     return this.#elements.rowsOf(place, generation).get(element) ?? null;
   }
 
-  readElement(place: Place, generation: number, element: ByteKey): Uint8Array | null {
+  readElement(place: KeyRef, generation: number, element: ByteKey): Uint8Array | null {
     this.#elements.pin(place, generation, element);
     return this.#elements.rowsOf(place, generation).get(element) ?? null;
   }
 
-  knowElement(place: Place, generation: number, element: ByteKey, payload: Uint8Array | null) {
+  cacheElement(place: KeyRef, generation: number, element: ByteKey, payload: Uint8Array | null) {
     const known = this.#elements.rowsOf(place, generation).get(element) ?? null;
     const same =
       known === null || payload === null ? known === payload : asBuffer(known).equals(payload);
     assert(same, 'what is said of an element is so');
   }
 
-  putElement(place: Place, generation: number, element: ByteKey, payload: Uint8Array): void {
+  putElement(place: KeyRef, generation: number, element: ByteKey, payload: Uint8Array): void {
     this.#elements.rowsOf(place, generation).set(element, Buffer.from(payload));
   }
 
-  deleteElement(place: Place, generation: number, element: ByteKey): void {
+  deleteElement(place: KeyRef, generation: number, element: ByteKey): void {
     this.#elements.rowsOf(place, generation).delete(element);
   }
 
-  wholeElements(place: Place, generation: number): ElementPage['items'] | null {
+  allElements(place: KeyRef, generation: number): ElementPage['items'] | null {
     return this.#elements.whole(place, generation);
   }
 
   async elements(
-    place: Place,
+    place: KeyRef,
     generation: number,
     range: ElementRange,
   ): Promise<ElementPage | null> {
@@ -226,60 +226,65 @@ export class FakeState implements ShardState {
     this.#collect = collect;
   }
 
-  putHead(place: Place, head: NewHead): Header {
-    assert(this.header(place) !== undefined, 'the old header is in memory');
-    const { wake, elementsOf, ...plain } = head;
-    if (elementsOf !== undefined) this.#elements.move(elementsOf, place, head.generation);
+  putKey(place: KeyRef, head: NewKeyRecord): KeyMeta {
+    assert(this.meta(place) !== undefined, 'the old header is in memory');
+    const { nextElementExpiry, moveElementsFrom, ...plain } = head;
+    if (moveElementsFrom !== undefined)
+      this.#elements.move(moveElementsFrom, place, head.generation);
     const old = this.#heads.get(name(place))?.head ?? null;
     const same = old !== null && old.generation === head.generation;
     if (old !== null && !same) this.#elements.bury(place, old.generation);
-    const before = same ? (old.facts?.wake ?? null) : null;
-    const facts =
+    const before = same ? (old.stats?.nextElementExpiry ?? null) : null;
+    const stats =
       head.generation === 0
         ? null
-        : this.#elements.facts(place, head.generation, wake === undefined ? before : wake);
-    const whole: Head = {
+        : this.#elements.facts(
+            place,
+            head.generation,
+            nextElementExpiry === undefined ? before : nextElementExpiry,
+          );
+    const whole: KeyRecord = {
       ...plain,
       value: Buffer.from(head.value),
-      size: head.value.length + (facts === null ? 0 : FACTS_BYTES),
-      crc: crcOf(place, { ...plain, ...facts }),
-      facts,
+      size: head.value.length + (stats === null ? 0 : STATS_BYTES),
+      crc: crcOf(place, { ...plain, ...stats }),
+      stats,
     };
     const { bucket, database, key } = place;
     this.#heads.set(name(place), { place: { bucket, database, key }, head: whole });
     return whole;
   }
 
-  wipe(database: number | null, revision: Revision, buckets?: BucketRange): void {
+  clearDatabase(database: number | null, revision: Revision, buckets?: BucketRange): void {
     for (const [name, { place }] of [...this.#heads]) {
       const isWanted = database === null ? place.database !== 255 : place.database === database;
       if (!isWanted || !isIn(place.bucket, buckets)) continue;
       this.#pinned.set(name, 'head');
-      this.deleteHead(place, revision);
+      this.deleteKey(place, revision);
     }
   }
 
-  removedAt({ bucket, database }: Pick<Place, 'bucket' | 'database'>): number {
+  lastRemovalRevision({ bucket, database }: Pick<KeyRef, 'bucket' | 'database'>): number {
     return this.#removed.get(`${bucket}/${database}`) ?? 0;
   }
 
-  deleteHead(place: Place, revision: Revision): void {
+  deleteKey(place: KeyRef, revision: Revision): void {
     this.#removed.set(`${place.bucket}/${place.database}`, revision);
-    assert(this.header(place) !== undefined, 'the old header is in memory');
+    assert(this.meta(place) !== undefined, 'the old header is in memory');
     this.#elements.bury(place, this.#heads.get(name(place))?.head.generation ?? 0);
     assert(this.#heads.delete(name(place)), 'only what is there is deleted');
   }
 
-  putRow(table: Table, bucket: number, key: ByteKey, value: Uint8Array): void {
+  putRecord(table: Table, bucket: number, key: ByteKey, value: Uint8Array): void {
     this.rowPuts++;
     this.#rows.set(`${table}${bucket}/${key}`, { table, bucket, key, value: Buffer.from(value) });
   }
 
-  deleteRow(table: Table, bucket: number, key: ByteKey): void {
+  deleteRecord(table: Table, bucket: number, key: ByteKey): void {
     this.#rows.delete(`${table}${bucket}/${key}`);
   }
 
-  async *rows(table: Table): AsyncGenerator<Row> {
+  async *records(table: Table): AsyncGenerator<Row> {
     const rows = [...this.#rows.values()].filter((row) => row.table === table);
     yield* rows.sort((a, b) => a.bucket - b.bucket || (a.key < b.key ? -1 : 1));
   }
@@ -297,22 +302,22 @@ export class FakeState implements ShardState {
     const seen = matches.slice(0, Math.min(range.count, stop));
     const items = seen.map(({ key, head }) => ({
       key,
-      header: head as Header,
+      header: head as KeyMeta,
       value: range.keysOnly ? null : head.value,
     }));
     return { items, done: seen.length === matches.length };
   }
 
-  async due(until: EpochMs, count: number) {
+  async findExpired(until: EpochMs, count: number) {
     return [...this.#heads.values()]
       .map(({ place, head }) => ({ place, deadline: dueOf(head) }))
-      .filter((one): one is DueRow => one.deadline !== null)
-      .filter(({ deadline }) => deadline <= until)
-      .sort((a, b) => a.deadline - b.deadline)
+      .filter((one): one is ExpiredKey => one.deadline !== null)
+      .filter(({ expiresAt }) => expiresAt <= until)
+      .sort((a, b) => a.expiresAt - b.expiresAt)
       .slice(0, count);
   }
 
-  nextDeadline(): EpochMs | null {
+  nextExpiry(): EpochMs | null {
     let next: EpochMs | null = null;
     for (const { head } of this.#heads.values()) {
       const due = dueOf(head);
@@ -321,15 +326,15 @@ export class FakeState implements ShardState {
     return next;
   }
 
-  keysIn(bucket: number, database: number): number {
+  keyCount(bucket: number, database: number): number {
     const heads = [...this.#heads.values()];
     return heads.filter(({ place }) => place.bucket === bucket && place.database === database)
       .length;
   }
 
-  expiring(database: number): number {
+  expiringKeyCount(database: number): number {
     const heads = [...this.#heads.values()].filter(({ place }) => place.database === database);
-    return heads.filter(({ head }) => head.deadline !== null).length;
+    return heads.filter(({ head }) => head.expiresAt !== null).length;
   }
 
   counts(database?: number, buckets?: BucketRange): { keys: number; bytes: number } {

@@ -9,7 +9,7 @@ import { createMachine } from '../../src/kv/machine.js';
 import { encodeEntry } from '../../src/rpc/codec/entry/codec.js';
 import { openMemoryStore } from '../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../src/storage/engine/ordered-store.js';
-import { spaceOfKey } from '../../src/storage/store/keys.js';
+import { prefixOfKey } from '../../src/storage/store/keys.js';
 import { descriptorOf, openState } from '../storage/store/helpers.js';
 import { descriptorWith } from '../support/descriptor.js';
 import { command, outcome, session, show } from './driver.js';
@@ -47,11 +47,11 @@ function counted(store: OrderedStore): { store: OrderedStore; cost: Cost } {
       const isFlush = cost.batches++ === 0;
       return {
         put: (key, value) => {
-          if (isFlush && spaceOfKey(key) > 0) cost.puts++;
+          if (isFlush && prefixOfKey(key) > 0) cost.puts++;
           batch.put(key, value);
         },
         del: (key) => {
-          if (isFlush && spaceOfKey(key) > 0) cost.dels++;
+          if (isFlush && prefixOfKey(key) > 0) cost.dels++;
           batch.del(key);
         },
         get length() {
@@ -70,7 +70,7 @@ async function costsOf(size: number): Promise<Record<string, Partial<Cost>>> {
   const { store, cost } = counted(await openMemoryStore());
   const { state } = await openState({ store });
   const { applied } = descriptorWith();
-  const shard = state.create({ ...descriptorOf(state.allocateSpace()), applied });
+  const shard = state.create({ ...descriptorOf(state.allocatePrefix()), applied });
   const machine = await createMachine({ state: shard });
   let sequence = 0;
   const write = async (one: Command): Promise<string> => {
@@ -82,7 +82,7 @@ async function costsOf(size: number): Promise<Record<string, Partial<Cost>>> {
       index: (shard.descriptor.applied.index + 1) as LogIndex,
       term: 1 as Term,
       kind: 'normal' as const,
-      bytes: encodeEntry({ kind: 'commands', stamp: time, commands, rules: 2 }),
+      bytes: encodeEntry({ kind: 'commands', stamp: time, commands }),
     };
     await machine.prefetch(entry);
     return outcome(machine.apply(entry).outcomes[0]);
@@ -92,14 +92,14 @@ async function costsOf(size: number): Promise<Record<string, Partial<Cost>>> {
     await write(command('hset', 'h', ...names.flatMap((name) => [name, 'v'])));
   }
   await state.flush();
-  for (let i = 0; i < 4; i++) shard.endRun();
+  for (let i = 0; i < 4; i++) shard.advancePinEpoch();
   const found: Record<string, Partial<Cost>> = {};
   const measure = async (name: string, run: () => Promise<string>, answer: string) => {
     // Sessions flush rows of their own, in every case the same.
     Object.assign(cost, NOTHING);
     expect(await run(), name).toBe(answer);
     await state.flush();
-    for (let i = 0; i < 4; i++) shard.endRun();
+    for (let i = 0; i < 4; i++) shard.advancePinEpoch();
     const { lookups, iterators, puts, dels } = cost;
     found[name] = { lookups, iterators, puts, dels };
   };

@@ -59,9 +59,6 @@ const one: fc.Arbitrary<Command> = fc.oneof(
 type Event = 'nothing' | 'flush' | 'settle' | 'crash' | 'snapshot';
 const event = fc.constantFrom<Event>('nothing', 'nothing', 'flush', 'settle', 'crash', 'snapshot');
 
-/** Those of an older build copy what they rename. */
-const rules = fc.constantFrom(1, 2, 2);
-
 /** What the second command asks for lies under the first key. */
 const FIELD_OF_A_RENAMED: [Command[], Event, number][] = [
   [[command('hset', 'a', 'f', '1')], 'nothing', 1],
@@ -114,7 +111,7 @@ class Node {
     const { store, kill } = mortal(base);
     const { state } = await openState({ store });
     const { applied } = descriptorWith();
-    const shard = state.create({ ...descriptorOf(state.allocateSpace()), applied });
+    const shard = state.create({ ...descriptorOf(state.allocatePrefix()), applied });
     await state.flush();
     return new Node(base, kill, state, await createMachine({ state: shard }));
   }
@@ -189,7 +186,7 @@ describe('hashes on two stores', () => {
     let runs = 0;
     await fc.assert(
       fc.asyncProperty(
-        fc.array(fc.tuple(fc.array(one, { minLength: 1, maxLength: 3 }), event, rules), {
+        fc.array(fc.tuple(fc.array(one, { minLength: 1, maxLength: 3 }), event), {
           maxLength: 20,
         }),
         fc.nat(3).map((n) => n === 0),
@@ -202,7 +199,7 @@ describe('hashes on two stores', () => {
           const model: Model = new Map();
           const entries: CommittedEntry[] = [];
           let sequence = 0;
-          for (const [commands, what, rules] of story) {
+          for (const [commands, what] of story) {
             if (what === 'flush') void second.state.flush();
             if (what === 'settle') await second.state.flush();
             if (what === 'crash') await second.crash(entries);
@@ -221,7 +218,6 @@ describe('hashes on two stores', () => {
                 kind: 'commands',
                 stamp: TIME as EpochMs,
                 commands: writes,
-                rules,
               }),
             };
             entries.push(entry);
@@ -233,7 +229,7 @@ describe('hashes on two stores', () => {
           expect(second.state.stats().syncElementReads).toBe(0);
           await second.crash(entries);
           await expectModel(second, model);
-          expect((await second.state.scrub(GROUP, { bytesPerSecond: 1e9 })).wrong).toBeNull();
+          expect((await second.state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
           await first.state.close();
           await second.state.close();
           await store.close();

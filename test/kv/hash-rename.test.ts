@@ -34,7 +34,7 @@ class Node {
     const node = new Node();
     await node.#open((state) => {
       const { applied } = descriptorWith();
-      state.create({ ...descriptorOf(state.allocateSpace()), applied });
+      state.create({ ...descriptorOf(state.allocatePrefix()), applied });
     });
     await node.state.flush();
     return node;
@@ -95,7 +95,7 @@ class Node {
     await this.state.flush();
     const store = await this.store;
     await until(async () => (await rowsOf(store, TABLE_CODES.b)) === 0);
-    expect((await this.state.scrub(GROUP, { bytesPerSecond: 1e9 })).wrong).toBeNull();
+    expect((await this.state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
     return rowsOf(store, TABLE_CODES.c);
   }
 }

@@ -42,7 +42,7 @@ it('fields with deadlines, flushes at any moment: scrub and counts agree', async
     const store = slow(await openMemoryStore(), () => random.below(4));
     const { state } = await openState({ store, syncReadBudgetMs: random.below(2) });
     const { applied } = descriptorWith();
-    const shard = state.create({ ...descriptorOf(state.allocateSpace()), applied });
+    const shard = state.create({ ...descriptorOf(state.allocatePrefix()), applied });
     const machine = await createMachine({ state: shard });
     let time = 1_000_000;
     let sequence = 0;
@@ -65,7 +65,7 @@ it('fields with deadlines, flushes at any moment: scrub and counts agree', async
         firstAttempt: time as EpochMs,
       };
       const commands = [{ command: command(name, ...args), stamp, rangeEpoch: 1 as Epoch }];
-      return apply({ kind: 'commands', stamp: time as EpochMs, commands, rules: 2 });
+      return apply({ kind: 'commands', stamp: time as EpochMs, commands });
     };
     for (let step = 0; step < 80; step++) {
       const key = `{h}${random.below(2)}`;
@@ -99,10 +99,10 @@ it('fields with deadlines, flushes at any moment: scrub and counts agree', async
       }
       if (random.below(6) === 0) {
         const result = await state.scrub(GROUP, { bytesPerSecond: 1e9 });
-        expect([seed, step, result.wrong]).toEqual([seed, step, null]);
+        expect([seed, step, result.problem]).toEqual([seed, step, null]);
       }
     }
-    expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).wrong).toBeNull();
+    expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
     await state.close();
   }
 });

@@ -107,7 +107,7 @@ describe('apply', () => {
 describe('the meta group', () => {
   const runner: MetaRunner = {
     apply(one, { time, index, state }) {
-      state.putRow('m', 0, 'last', one, false);
+      state.putRecord('m', 0, 'last', one, false);
       return bytes(`${Buffer.from(one).toString('latin1')} at ${time} #${index}`);
     },
   };
@@ -124,7 +124,7 @@ describe('the meta group', () => {
       'b at 7 #1',
     ]);
     const rows = [];
-    for await (const row of one.state.rows('m')) rows.push(row.key);
+    for await (const row of one.state.records('m')) rows.push(row.key);
     expect(rows).toEqual(['last']);
   });
 

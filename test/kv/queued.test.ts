@@ -9,7 +9,6 @@ import type { Epoch, EpochMs, LogIndex, Term } from '../../src/common/ids.js';
 import type { Command } from '../../src/common/request.js';
 import { createMachine } from '../../src/kv/machine.js';
 import { encodeEntry } from '../../src/rpc/codec/entry/codec.js';
-import { ENTRY_VERSION } from '../../src/rpc/codec/entry/types.js';
 import { descriptorOf, openState } from '../storage/store/helpers.js';
 import { descriptorWith } from '../support/descriptor.js';
 import { command, outcome, session } from './driver.js';
@@ -19,17 +18,17 @@ const NOW = 1_000_000 as EpochMs;
 const exec = (commands: readonly Command[]): Command => encodeExec({ watched: [], commands }, 0);
 
 /** A machine over an empty store; each command is an entry, and what it changed is flushed. */
-async function open(rules = ENTRY_VERSION) {
+async function open() {
   const { state } = await openState();
   const { applied } = descriptorWith();
-  const shard = state.create({ ...descriptorOf(state.allocateSpace()), applied });
+  const shard = state.create({ ...descriptorOf(state.allocatePrefix()), applied });
   const machine = await createMachine({ state: shard });
   let sequence = 0;
   const send = async (one: Command): Promise<string> => {
     sequence++;
     const stamp = { session: session('s'), sequence, mark: sequence, firstAttempt: NOW };
     const commands = [{ command: one, stamp, rangeEpoch: 1 as Epoch }];
-    const bytes = encodeEntry({ kind: 'commands', stamp: NOW, commands, rules });
+    const bytes = encodeEntry({ kind: 'commands', stamp: NOW, commands });
     const index = (shard.descriptor.applied.index + 1) as LogIndex;
     const entry = { index, term: 1 as Term, kind: 'normal' as const, bytes };
     await machine.prefetch(entry);
@@ -73,11 +72,10 @@ const one: fc.Arbitrary<Command> = fc.oneof(
 
 it('comes to the same as one by one', async () => {
   const lists = fc.array(fc.array(one, { minLength: 1, maxLength: 12 }), { maxLength: 4 });
-  const anyRules = fc.constantFrom(1, ENTRY_VERSION);
   await fc.assert(
-    fc.asyncProperty(lists, anyRules, async (transactions, rules) => {
-      const alone = await open(rules);
-      const together = await open(rules);
+    fc.asyncProperty(lists, async (transactions) => {
+      const alone = await open();
+      const together = await open();
       for (const commands of transactions) {
         const answers: string[] = [];
         // Each alone in its transaction, where reads are entries, too.

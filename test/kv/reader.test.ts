@@ -14,7 +14,7 @@ async function machineWith(name: string, ...args: string[]) {
   // No look-up is synchronous, so all loads end together.
   const { state } = await openState({ syncReadBudgetMs: 0 });
   const { applied } = descriptorWith();
-  const shard = state.create({ ...descriptorOf(state.allocateSpace()), applied });
+  const shard = state.create({ ...descriptorOf(state.allocatePrefix()), applied });
   const machine = await createMachine({ state: shard });
   const commands = Array.from({ length: KEYS }, (_, i) => ({
     command: command(name, `k${i}`, ...args),
@@ -26,8 +26,8 @@ async function machineWith(name: string, ...args: string[]) {
   await machine.prefetch(entry);
   machine.apply(entry);
   await state.flush();
-  for (let i = 0; i < 4; i++) shard.endRun();
-  expect(state.stats().rowsInMemory).toBe(0);
+  for (let i = 0; i < 4; i++) shard.advancePinEpoch();
+  expect(state.stats().recordsInMemory).toBe(0);
   return { state, machine };
 }
 

@@ -58,7 +58,7 @@ describe('scan', () => {
 
   it('names the type of what is no string, with values and without', async () => {
     const { state: node } = await openState();
-    const descriptor = descriptorOf(node.allocateSpace());
+    const descriptor = descriptorOf(node.allocatePrefix());
     const state = node.create({ ...descriptor, applied: descriptorWith().applied });
     const machine = await createMachine({ state });
     await set(machine, [bytes('a'), bytes('c')]);
@@ -88,7 +88,7 @@ describe('scan', () => {
         scanOptions,
         async (flushed, fresh, { from, to, prefix, reverse, limit }) => {
           const { state: node } = await openState();
-          const descriptor = descriptorOf(node.allocateSpace());
+          const descriptor = descriptorOf(node.allocatePrefix());
           const state = node.create({ ...descriptor, applied: descriptorWith().applied });
           const machine = await createMachine({ state });
           await set(machine, flushed);

@@ -256,8 +256,8 @@ describe('sessions and buckets', () => {
     ) as string;
     await other.send(command('set', key, 1), stamp(4, 2));
     other.state.flush();
-    for await (const row of other.state.rows('s')) {
-      one.state.putRow('s', row.bucket, row.key, row.value);
+    for await (const row of other.state.records('s')) {
+      one.state.putRecord('s', row.bucket, row.key, row.value);
     }
     one.state.update({ range: { first: 0, last: 255 } });
     const merged = await one.restart();

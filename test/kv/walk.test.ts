@@ -187,7 +187,7 @@ describe('a walk', () => {
   it('reads the real store: flushed rows, dirty ones, and pages inside one bucket', async () => {
     const { state } = await openState();
     const shard = state.create({
-      ...descriptorOf(state.allocateSpace()),
+      ...descriptorOf(state.allocatePrefix()),
       applied: { index: 0, term: 0 } as never,
     });
     const machine = await createMachine({ state: shard });
@@ -198,7 +198,7 @@ describe('a walk', () => {
       await put(shard, name, 'v');
       if (i === 200) await state.flush();
     }
-    expect(shard.keysIn(placeOf('{one}').bucket, 0)).toBeGreaterThanOrEqual(150);
+    expect(shard.keyCount(placeOf('{one}').bucket, 0)).toBeGreaterThanOrEqual(150);
     const seen: string[] = [];
     let next: Uint8Array | null = place(0);
     while (next !== null) {

@@ -10,7 +10,7 @@ import { membersOf } from '../../src/common/shard/members.js';
 import type { Received } from '../../src/raftstore/replica/installation.js';
 import type { Replica } from '../../src/raftstore/replica/replica.js';
 import { encodeDescriptor } from '../../src/storage/store/descriptor-codec.js';
-import { spaceOfKey, tableOfKey } from '../../src/storage/store/keys.js';
+import { prefixOfKey, tableOfKey } from '../../src/storage/store/keys.js';
 import { Cluster } from './cluster.js';
 import { drawPlan } from './plan.js';
 
@@ -53,7 +53,7 @@ it('a row that rots while its snapshot is installed fences the replica, which is
   const rot = (): void => {
     const key = away?.store.rotAny((one) => {
       const bytes = Buffer.from(one, 'latin1');
-      return spaceOfKey(bytes) > own && tableOfKey(bytes) === SESSIONS;
+      return prefixOfKey(bytes) > own && tableOfKey(bytes) === SESSIONS;
     });
     if (key != null) rotten++;
     else if (rotten === 0) cluster.timeline.in(0.01, null, 'rot', rot);

@@ -42,12 +42,12 @@ export class MetaState {
   /** The rows at birth of the group: what the first snapshot of it must carry. */
   writeInitial(state: ShardState): void {
     this.#isOwn = true;
-    state.putRow('m', 0, ROW_KEY, encodeMetadata(this.#metadata), true);
+    state.putRecord('m', 0, ROW_KEY, encodeMetadata(this.#metadata), true);
   }
 
   /** Takes the stored catalogue (at start, or after a snapshot was installed). */
   async restore(state: ShardState): Promise<void> {
-    for await (const row of state.rows('m')) {
+    for await (const row of state.records('m')) {
       if (row.key !== ROW_KEY) continue;
       this.#isOwn = true;
       this.#become(decodeMetadata(row.value));
@@ -58,7 +58,7 @@ export class MetaState {
     const homes = state.descriptor.members.map(({ node }) => node);
     const { metadata, reply } = applyMeta(this.#metadata, decodeMetaCommand(command), homes);
     if (metadata !== this.#metadata) {
-      state.putRow('m', 0, ROW_KEY, encodeMetadata(metadata), false);
+      state.putRecord('m', 0, ROW_KEY, encodeMetadata(metadata), false);
       this.#become(metadata);
     }
     return encodeMetaReply(reply);

@@ -19,7 +19,7 @@ import { relativeTimeAt } from '../../common/commands/times.js';
 import type { Command } from '../../common/request.js';
 import { bucketOf } from '../../common/shard/slot.js';
 import { UnknownEntry } from '../../rpc/codec/entry/unknown.js';
-import type { Want } from '../../storage/store/types.js';
+import type { PrefetchRequest } from '../../storage/store/types.js';
 import { memberName } from '../collections/names.js';
 
 /** The keys of one bucket, or all of them. */
@@ -28,7 +28,7 @@ export interface Call {
   readonly command: Command;
   readonly options: Options;
   /** One per key, in order; none for a range. Of a transaction: all that it watches and meets. */
-  readonly wants: readonly Want[];
+  readonly wants: readonly PrefetchRequest[];
   /** The commands of a transaction, in order, and what must not have changed for them to run. */
   readonly inner?: readonly Call[];
   readonly watched?: readonly Watched[];
@@ -43,14 +43,18 @@ export interface CallPart extends Call {
 
 const NO_OPTIONS: Options = new Map();
 
-export const wantOf = (database: number, key: Uint8Array, need: Want['need']): Want => ({
+export const wantOf = (
+  database: number,
+  key: Uint8Array,
+  need: PrefetchRequest['need'],
+): PrefetchRequest => ({
   bucket: bucketOf(key),
   database,
   key: toByteKey(key),
   need,
 });
 
-function needOf(row: CommandRow, options: Options): Want['need'] {
+function needOf(row: CommandRow, options: Options): PrefetchRequest['need'] {
   if (row.reads === 'value' || row.reads === 'elements') return 'head';
   if (options.size === 0) return 'header';
   return row.options?.some((one) => one.reads === 'value' && options.has(one.word))
@@ -58,15 +62,12 @@ function needOf(row: CommandRow, options: Options): Want['need'] {
     : 'header';
 }
 
-/** From these rules on a collection goes to another key of its bucket without a copy. */
-const TAKING_RULES = 2;
-
 /**
  * `rules`: those of the entry. Null: the arguments do not fit the row, or name a relative time,
  * which only a leader's mistake can bring here. A command this build does not know stops the
  * replica, as an unknown entry does.
  */
-export function prepareCall(command: Command, rules = 1): Call | null {
+export function prepareCall(command: Command): Call | null {
   const { args, database } = command;
   const row = rowByCode(command.code);
   if (row === undefined) throw new UnknownEntry(`command ${command.code}`);
@@ -74,20 +75,24 @@ export function prepareCall(command: Command, rules = 1): Call | null {
   const options = parseOptions(row, args);
   if (isProblem(options) || options.has('PX')) return null;
   if (row.tail !== undefined && relativeTimeAt(command) >= 0) return null;
-  if (row.nests) return prepareTransaction(row, command, rules);
+  if (row.nests) return prepareTransaction(row, command);
   const need = needOf(row, options);
-  if (row.routing === 'together') return prepareTogether(row, command, options, need, rules);
+  if (row.routing === 'together') return prepareTogether(row, command, options, need);
   const count = keyCount(row, args);
   if (count === 1) {
     const want = wantOf(database, args[0] as Uint8Array, need);
     return { row, command, options, wants: [withElements(want, row, args)] };
   }
-  const wants: Want[] = [];
+  const wants: PrefetchRequest[] = [];
   for (let i = 0; i < count; i++) wants.push(wantOf(database, keyAt(row, args, i), need));
   return { row, command, options, wants };
 }
 
-function withElements(want: Want, row: CommandRow, args: readonly Uint8Array[]): Want {
+function withElements(
+  want: PrefetchRequest,
+  row: CommandRow,
+  args: readonly Uint8Array[],
+): PrefetchRequest {
   const elements = elementsOf(row, args);
   if (elements.length === 0) return want;
   // Written out: a transaction may have many thousands, and a spread costs as much as all the rest.
@@ -100,32 +105,31 @@ function prepareTogether(
   row: CommandRow,
   command: Command,
   options: Options,
-  need: Want['need'],
-  rules: number,
+  need: PrefetchRequest['need'],
 ): Call {
   const { args, database } = command;
   const second = secondDatabase(row, command);
   const wants = keysOf(row, args).map((key, i) => wantOf(i === 1 ? second : database, key, need));
   if (row.copies !== true) return { row, command, options, wants };
-  const [from, to] = wants as [Want, Want];
-  const takes = row.moves === true && rules >= TAKING_RULES && from.bucket === to.bucket;
+  const [from, to] = wants as [PrefetchRequest, PrefetchRequest];
+  const takes = row.moves === true && from.bucket === to.bucket;
   if (takes) return { row, command, options, wants, takes };
-  return { row, command, options, wants: [{ ...from, whole: true }, to] };
+  return { row, command, options, wants: [{ ...from, allElements: true }, to] };
 }
 
 /** Null: a command inside it could never run here; the others then do not run either. */
-function prepareTransaction(row: CommandRow, command: Command, rules: number): Call | null {
+function prepareTransaction(row: CommandRow, command: Command): Call | null {
   const transaction = decodeExec(command.args);
   if (transaction === null) return null;
   const { watched } = transaction;
   const wants = watched.map((one) => wantOf(one.database, one.key, 'header'));
   const inner: Call[] = [];
   for (const one of transaction.commands) {
-    const call = prepareCall(one, rules);
+    const call = prepareCall(one);
     if (call === null || call.wants.length === 0 || call.row.nests) return null;
     inner.push(call);
-    const whole = call.row.reads === 'elements';
-    for (const want of call.wants) wants.push(whole ? { ...want, whole } : want);
+    const allElements = call.row.reads === 'elements';
+    for (const want of call.wants) wants.push(allElements ? { ...want, allElements } : want);
   }
   return { row, command, options: NO_OPTIONS, wants, inner, watched };
 }
@@ -134,14 +138,15 @@ function prepareTransaction(row: CommandRow, command: Command, rules: number): C
 export function splitByBucket(call: Call): readonly CallPart[] | null {
   const { wants, row, options } = call;
   if (row.routing === 'together') return null;
-  const bucket = (wants[0] as Want).bucket;
+  const bucket = (wants[0] as PrefetchRequest).bucket;
   if (wants.length === 1 || wants.every((want) => want.bucket === bucket)) return null;
-  const bucketAt = (_key: Uint8Array, position: number): number => (wants[position] as Want).bucket;
+  const bucketAt = (_key: Uint8Array, position: number): number =>
+    (wants[position] as PrefetchRequest).bucket;
   return splitCommand(row, call.command, bucketAt).map(({ command, positions }) => ({
     row,
     command,
     options,
     positions,
-    wants: (positions ?? []).map((position) => wants[position] as Want),
+    wants: (positions ?? []).map((position) => wants[position] as PrefetchRequest),
   }));
 }

@@ -6,7 +6,7 @@
 import { MAX_REPLY_BYTES } from '../../common/limits.js';
 import type { Reply } from '../../common/reply.js';
 import { ITEM_BYTES, replyBytes } from '../../common/reply-size.js';
-import type { Header } from '../../storage/store/types.js';
+import type { KeyMeta } from '../../storage/store/types.js';
 
 /** Of a command, or of a transaction in all: about two tenths of a second. */
 const MAX_STEPS = 17 * 1024 * 1024;
@@ -85,7 +85,7 @@ export class Effort {
    * For a value of `bytes` that the command does not bring along, in the place of `old`. False: the
    * command shall fail, and do nothing.
    */
-  mayMake(old: Header | null, bytes: number): boolean {
+  mayMake(old: KeyMeta | null, bytes: number): boolean {
     // What this very entry has made is given up for the new.
     const freed = old !== null && old.revision > this.#before ? old.size : 0;
     return this.#take(bytes / ROW_BYTES_OF_A_STEP, Math.max(0, bytes - freed));

@@ -3,7 +3,7 @@ import { assert } from '../../common/assert.js';
 import type { Term } from '../../common/ids.js';
 import { contains } from '../../common/shard/descriptor.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
-import type { Want } from '../../storage/store/types.js';
+import type { PrefetchRequest } from '../../storage/store/types.js';
 import type { Outcome } from '../types.js';
 import { admit, CONFLICT, MOVED, type Shard } from './write.js';
 
@@ -17,7 +17,7 @@ export type PayloadOf<K extends EntryPayload['kind']> = Extract<EntryPayload, { 
 export function applyEffects(
   shard: Shard,
   payload: PayloadOf<'effects'>,
-  places: readonly Want[],
+  places: readonly PrefetchRequest[],
   term: Term,
 ): Outcome {
   const { rows, sessions, range } = shard;
@@ -30,7 +30,7 @@ export function applyEffects(
   const known = session.get(stamp.sequence);
   if (known !== undefined) return { kind: 'reply', reply: known.reply };
   if (payload.proposer !== term) return CONFLICT;
-  const place = (i: number): Want => places[i] as Want;
+  const place = (i: number): PrefetchRequest => places[i] as PrefetchRequest;
   const stale = reads.some((read, i) => (rows.header(place(i))?.revision ?? 0) !== read.revision);
   if (stale) return CONFLICT;
   effects.forEach(({ value, deadline }, i) => {
@@ -53,10 +53,10 @@ export function applyEffects(
 export function applyExpire(
   { rows, range }: Shard,
   payload: PayloadOf<'expire'>,
-  places: readonly Want[],
+  places: readonly PrefetchRequest[],
 ): void {
   payload.due.forEach(({ deadline }, i) => {
-    const place = places[i] as Want;
+    const place = places[i] as PrefetchRequest;
     if (deadline > rows.time || !contains(range, place.bucket)) return;
     if (rows.deadlineOf(place) === deadline) rows.remove(place);
   });

@@ -1,7 +1,7 @@
 /** Expiry of fields that a leader has found (`machine/due-hashes`): apply looks at each again. */
 import { assert } from '../../common/assert.js';
 import { contains } from '../../common/shard/descriptor.js';
-import type { Want } from '../../storage/store/types.js';
+import type { PrefetchRequest } from '../../storage/store/types.js';
 import { Hash } from '../collections/hash.js';
 import type { PayloadOf } from './evaluated.js';
 import type { Shard } from './write.js';
@@ -13,11 +13,11 @@ import type { Shard } from './write.js';
 export function applyExpireFields(
   { rows, range }: Shard,
   payload: PayloadOf<'expireFields'>,
-  places: readonly Want[],
+  places: readonly PrefetchRequest[],
 ): void {
   assert(places.length === payload.hashes.length, 'a place for each hash');
   payload.hashes.forEach(({ generation, seen, next, fields }, i) => {
-    const place = places[i] as Want;
+    const place = places[i] as PrefetchRequest;
     if (!contains(range, place.bucket)) return;
     const header = rows.header(place);
     if (header?.generation !== generation) return;

@@ -5,7 +5,7 @@
 import { type BucketRange, contains } from '../../common/shard/descriptor.js';
 import { decodeConfig, decodeEntry } from '../../rpc/codec/entry/codec.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
-import type { Want } from '../../storage/store/types.js';
+import type { PrefetchRequest } from '../../storage/store/types.js';
 import { memberName } from '../collections/names.js';
 import type { CommittedEntry } from '../types.js';
 import { type Call, prepareCall, wantOf } from './call.js';
@@ -19,9 +19,9 @@ export interface Prepared {
    * Of `expire`, `expireFields`: one per due key. Of `effects`: of its reads, then of its effects.
    * Of `commands`: see `takenOf`, `elementsTaken`.
    */
-  readonly places: readonly Want[];
+  readonly places: readonly PrefetchRequest[];
   /** Those of the wants that ask for a whole collection. */
-  readonly wholes: readonly Want[];
+  readonly wholes: readonly PrefetchRequest[];
 }
 
 const NOTHING: readonly never[] = [];
@@ -38,11 +38,11 @@ function payloadOf(entry: CommittedEntry): EntryPayload | null {
   }
 }
 
-function wholesOf(calls: readonly (Call | null)[]): readonly Want[] {
-  let wholes: Want[] | null = null;
+function wholesOf(calls: readonly (Call | null)[]): readonly PrefetchRequest[] {
+  let wholes: PrefetchRequest[] | null = null;
   for (const call of calls) {
     for (const want of call?.wants ?? NOTHING) {
-      if (want.whole !== true) continue;
+      if (want.allElements !== true) continue;
       wholes ??= [];
       wholes.push(want);
     }
@@ -51,19 +51,22 @@ function wholesOf(calls: readonly (Call | null)[]): readonly Want[] {
 }
 
 /** Collections that go to another key without a copy, under the name that they have before. */
-function takenOf(calls: readonly (Call | null)[], found: Want[] | null = null): Want[] | null {
+function takenOf(
+  calls: readonly (Call | null)[],
+  found: PrefetchRequest[] | null = null,
+): PrefetchRequest[] | null {
   let taken = found;
   for (const call of calls) {
     if (call?.takes) {
       taken ??= [];
-      taken.push(call.wants[0] as Want);
+      taken.push(call.wants[0] as PrefetchRequest);
     }
     if (call?.inner) taken = takenOf(call.inner, taken);
   }
   return taken;
 }
 
-const nameOf = ({ database, key }: Want): string => `${database}:${key}`;
+const nameOf = ({ database, key }: PrefetchRequest): string => `${database}:${key}`;
 
 /**
  * Elements that a later command asks of a collection which has another key by then: they are to be
@@ -71,12 +74,12 @@ const nameOf = ({ database, key }: Want): string => `${database}:${key}`;
  */
 function elementsTaken(
   calls: readonly (Call | null)[],
-  keys = new Map<string, Want>(),
-  found: Want[] = [],
-): Want[] {
+  keys = new Map<string, PrefetchRequest>(),
+  found: PrefetchRequest[] = [],
+): PrefetchRequest[] {
   for (const call of calls) {
     if (call?.takes) {
-      const [from, to] = call.wants as [Want, Want];
+      const [from, to] = call.wants as [PrefetchRequest, PrefetchRequest];
       keys.set(nameOf(to), keys.get(nameOf(from)) ?? from);
     } else if (call?.inner !== undefined) {
       elementsTaken(call.inner, keys, found);
@@ -94,8 +97,7 @@ export function prepareEntry(entry: CommittedEntry): Prepared {
   const payload = payloadOf(entry);
   switch (payload?.kind) {
     case 'commands': {
-      const { rules } = payload;
-      const calls = payload.commands.map(({ command }) => prepareCall(command, rules));
+      const calls = payload.commands.map(({ command }) => prepareCall(command));
       const wholes = wholesOf(calls);
       const taken = takenOf(calls);
       if (taken === null) return { payload, calls, places: NOTHING, wholes };
@@ -127,8 +129,11 @@ export function prepareEntry(entry: CommittedEntry): Prepared {
 }
 
 /** What apply will look at: keys that have left the range are answered `moved` unseen. */
-export function wantsOf({ calls, places }: Prepared, range: BucketRange): readonly Want[] {
-  const wants: Want[] = [];
+export function wantsOf(
+  { calls, places }: Prepared,
+  range: BucketRange,
+): readonly PrefetchRequest[] {
+  const wants: PrefetchRequest[] = [];
   for (const call of calls) {
     if (call === null) continue;
     for (const want of call.wants) if (contains(range, want.bucket)) wants.push(want);

@@ -9,19 +9,19 @@ import type { EpochMs, Revision } from '../../common/ids.js';
 import type { BucketRange, Descriptor } from '../../common/shard/descriptor.js';
 import type {
   ElementPage,
-  Head,
-  Header,
-  NewHead,
-  Place,
+  KeyMeta,
+  KeyRecord,
+  KeyRef,
+  NewKeyRecord,
+  PrefetchRequest,
   ShardState,
-  Want,
 } from '../../storage/store/types.js';
-import { fitsWhole } from '../../storage/store/whole.js';
+import { fitsInMemory } from '../../storage/store/whole.js';
 import { STRING } from '../value-type.js';
 import { Effort, MAX_SEEN_BYTES } from './effort.js';
 
 /** Whatever key it has by now: no two collections of a bucket have begun at one revision. */
-const wholeName = ({ bucket }: Place, generation: number): string => `${bucket}:${generation}`;
+const wholeName = ({ bucket }: KeyRef, generation: number): string => `${bucket}:${generation}`;
 
 /** What a string's new row says besides what follows from the old one. */
 export interface NewString {
@@ -31,8 +31,8 @@ export interface NewString {
 
 /** A collection whose elements have changed, and its head with them. */
 export interface Changed {
-  readonly place: Place;
-  headAt(revision: Revision): NewHead;
+  readonly place: KeyRef;
+  headAt(revision: Revision): NewKeyRecord;
 }
 
 /** A smaller value is not worth being counted: there are not so many of them in an entry. */
@@ -49,8 +49,8 @@ export class VisibleRows {
   #now: EpochMs;
   #revision: number;
   readonly #tooLarge = new Set<string>();
-  #foundAt: Place | null = null;
-  #found: Head | null = null;
+  #foundAt: KeyRef | null = null;
+  #found: KeyRecord | null = null;
   /** A transaction runs. */
   #isTogether = false;
   /** What its last command has changed: the next one mostly goes on there. */
@@ -101,14 +101,14 @@ export class VisibleRows {
     this.#now = this.#time;
   }
 
-  isDead(header: Header): boolean {
-    return header.deadline !== null && header.deadline <= this.#time;
+  isDead(header: KeyMeta): boolean {
+    return header.expiresAt !== null && header.expiresAt <= this.#time;
   }
 
   /** Null: absent, or expired by applied cluster time. */
-  header(place: Place): Header | null {
+  header(place: KeyRef): KeyMeta | null {
     this.#putOpen();
-    const header = place === this.#foundAt ? this.#found : this.#state.header(place);
+    const header = place === this.#foundAt ? this.#found : this.#state.meta(place);
     assert(header !== undefined, 'a header was not brought into memory');
     return header === null || this.isDead(header) ? null : header;
   }
@@ -118,11 +118,11 @@ export class VisibleRows {
    * gone again: its revision, or that of the last removal around it (0: never any). One whose
    * deadline has passed has a number of its own, until it is removed.
    */
-  mark(place: Place): number {
+  mark(place: KeyRef): number {
     this.#putOpen();
-    const header = this.#state.header(place);
+    const header = this.#state.meta(place);
     assert(header !== undefined, 'a header was not brought into memory');
-    if (header === null) return this.#state.removedAt(place);
+    if (header === null) return this.#state.lastRemovalRevision(place);
     return this.isDead(header) ? Number.MAX_SAFE_INTEGER - header.revision : header.revision;
   }
 
@@ -130,14 +130,14 @@ export class VisibleRows {
    * A read has looked this up already; `head` and `header` of the same place object give it until
    * the next offer. Null: nothing is offered any more.
    */
-  offer(place: Place | null, head: Head | null): void {
+  offer(place: KeyRef | null, head: KeyRecord | null): void {
     this.#foundAt = place;
     this.#found = head;
   }
 
-  head(place: Place): Head | null {
+  head(place: KeyRef): KeyRecord | null {
     this.#putOpen();
-    let head = place === this.#foundAt ? this.#found : this.#state.head(place);
+    let head = place === this.#foundAt ? this.#found : this.#state.keyRecord(place);
     // The entry asks for more than is read ahead.
     if (head === undefined) head = this.#state.readValue(place);
     assert(head !== undefined, 'a value was not brought into memory');
@@ -148,32 +148,36 @@ export class VisibleRows {
    * Before a command of an entry: what it looks at lies in memory until the entry ends, and beyond
    * what was read ahead the whole node waits for it. False: it is too much, the command shall fail.
    */
-  mayLook(wants: readonly Want[]): boolean {
+  mayLook(wants: readonly PrefetchRequest[]): boolean {
     const before = this.effort.seenBytes;
     for (const want of wants) {
       if (want.need !== 'head') continue;
-      const size = this.#state.header(want)?.size ?? 0;
+      const size = this.#state.meta(want)?.size ?? 0;
       if (size >= SEEN_FROM_BYTES) this.effort.see(`${want.database}:${want.key}`, size);
     }
     return this.effort.seenBytes - before <= MAX_SEEN_BYTES;
   }
 
   /** Of a row dead or alive; null when it has none or is not there. */
-  deadlineOf(place: Place): EpochMs | null {
-    const header = this.#state.header(place);
+  deadlineOf(place: KeyRef): EpochMs | null {
+    const header = this.#state.meta(place);
     assert(header !== undefined, 'a header was not brought into memory');
-    return header === null ? null : header.deadline;
+    return header === null ? null : header.expiresAt;
   }
 
   /** `old` is what `header` or `head` gave: a key that was absent is created now. */
-  putString(place: Place, old: Header | null, { value, deadline }: NewString): Revision {
+  putString(
+    place: KeyRef,
+    old: KeyMeta | null,
+    { value, deadline: expiresAt }: NewString,
+  ): Revision {
     const revision = this.#next();
-    this.#state.putHead(place, {
+    this.#state.putKey(place, {
       type: STRING,
       flags: 0,
       revision,
       created: old === null ? revision : old.created,
-      deadline,
+      expiresAt,
       generation: 0,
       value,
     });
@@ -181,10 +185,10 @@ export class VisibleRows {
   }
 
   /** Any type of key keeps all but its deadline. */
-  putDeadline(place: Place, old: Head, deadline: EpochMs | null): Revision {
+  putDeadline(place: KeyRef, old: KeyRecord, expiresAt: EpochMs | null): Revision {
     const revision = this.#next();
     const { type, flags, created, generation, value } = old;
-    this.#state.putHead(place, { type, flags, revision, created, deadline, generation, value });
+    this.#state.putKey(place, { type, flags, revision, created, expiresAt, generation, value });
     return revision;
   }
 
@@ -192,20 +196,20 @@ export class VisibleRows {
    * The value, type and deadline of another key, and its elements; `old` is what lay at this place
    * before. Null: nothing was done, it is too much.
    */
-  putCopy(place: Place, old: Header | null, from: Head, at: Place): Revision | null {
+  putCopy(place: KeyRef, old: KeyMeta | null, from: KeyRecord, at: KeyRef): Revision | null {
     const elements = from.generation === 0 ? [] : this.whole(at, from.generation);
     if (elements === null) return null;
-    const bytes = from.size + (from.facts?.bytes ?? 0);
+    const bytes = from.size + (from.stats?.bytes ?? 0);
     if (!this.effort.mayTake(elements.length * STEPS_OF_AN_ELEMENT)) return null;
     if (!this.effort.mayMake(old, bytes)) return null;
     const revision = this.#next();
-    const { type, flags, deadline, value } = from;
+    const { type, flags, expiresAt, value } = from;
     const created = old === null ? revision : old.created;
     const generation = from.generation === 0 ? 0 : revision;
-    const wake = from.facts?.wake ?? null;
+    const wake = from.stats?.nextElementExpiry ?? null;
     for (const one of elements) this.#state.putElement(place, generation, one.name, one.value);
-    const head = { type, flags, revision, created, deadline, generation, value, wake };
-    this.#state.putHead(place, head);
+    const head = { type, flags, revision, created, deadline: expiresAt, generation, value, wake };
+    this.#state.putKey(place, head);
     return revision;
   }
 
@@ -213,14 +217,14 @@ export class VisibleRows {
    * As `putCopy`, but in O(1): the elements come along as they are. Both keys lie in one bucket,
    * and the other one must be removed next.
    */
-  putTaken(place: Place, old: Header | null, from: Head, at: Place): Revision | null {
+  putTaken(place: KeyRef, old: KeyMeta | null, from: KeyRecord, at: KeyRef): Revision | null {
     if (!this.effort.mayMake(old, from.size)) return null;
     const revision = this.#next();
-    const { type, flags, deadline, generation, value } = from;
+    const { type, flags, expiresAt, generation, value } = from;
     const created = old === null ? revision : old.created;
-    const wake = from.facts?.wake ?? null;
-    const head = { type, flags, revision, created, deadline, generation, value, wake };
-    this.#state.putHead(place, generation === 0 ? head : { ...head, elementsOf: at });
+    const wake = from.stats?.nextElementExpiry ?? null;
+    const head = { type, flags, revision, created, deadline: expiresAt, generation, value, wake };
+    this.#state.putKey(place, generation === 0 ? head : { ...head, moveElementsFrom: at });
     return revision;
   }
 
@@ -228,7 +232,7 @@ export class VisibleRows {
    * Rows of the collection's generation; `Hash` and its like keep them and its head together. With
    * 'start' the value may be cut off.
    */
-  element(place: Place, generation: number, name: ByteKey, part?: 'start'): Uint8Array | null {
+  element(place: KeyRef, generation: number, name: ByteKey, part?: 'start'): Uint8Array | null {
     const known = this.#state.element(place, generation, name, part);
     const value = known === undefined ? this.#state.readElement(place, generation, name) : known;
     const bytes = value?.length ?? 0;
@@ -255,7 +259,7 @@ export class VisibleRows {
   }
 
   /** The collection of this place, if its head is still to be put. */
-  openAt({ database, key }: Place): Changed | null {
+  openAt({ database, key }: KeyRef): Changed | null {
     const changed = this.#open?.changed ?? null;
     return changed?.place.key === key && changed.place.database === database ? changed : null;
   }
@@ -271,27 +275,27 @@ export class VisibleRows {
     if (this.#open === null) return;
     const { changed, revision } = this.#open;
     this.#open = null;
-    this.#state.putHead(changed.place, changed.headAt(revision));
+    this.#state.putKey(changed.place, changed.headAt(revision));
   }
 
   /**
    * Before the commands of an entry. What is too large to be handled as a whole is so for all of
    * them, because nobody could load it between two of them.
    */
-  beginEntry(wants: readonly Want[]): void {
+  beginEntry(wants: readonly PrefetchRequest[]): void {
     this.effort.beginEntry(this.#revision);
     if (this.#tooLarge.size > 0) this.#tooLarge.clear();
     for (const want of wants) {
-      const header = want.whole === true ? this.#state.header(want) : null;
-      if (!header?.facts || fitsWhole(header.facts)) continue;
+      const header = want.allElements === true ? this.#state.meta(want) : null;
+      if (!header?.stats || fitsInMemory(header.stats)) continue;
       this.#tooLarge.add(wholeName(want, header.generation));
     }
   }
 
   /** All elements in order; null: too large. The entry's wants have asked for it as a whole. */
-  whole(place: Place, generation: number): ElementPage['items'] | null {
+  whole(place: KeyRef, generation: number): ElementPage['items'] | null {
     if (this.#tooLarge.has(wholeName(place, generation))) return null;
-    const items = this.#state.wholeElements(place, generation);
+    const items = this.#state.allElements(place, generation);
     assert(items !== null, 'a whole collection was not brought into memory');
     return items;
   }
@@ -307,15 +311,15 @@ export class VisibleRows {
    */
   wipe(database: number | null, buckets: BucketRange): number {
     const { keys } = this.#state.counts(database ?? undefined, buckets);
-    this.#state.wipe(database, this.#next(), buckets);
+    this.#state.clearDatabase(database, this.#next(), buckets);
     return keys;
   }
 
   /** The row is there, dead or alive. */
-  remove(place: Place): Revision {
+  remove(place: KeyRef): Revision {
     this.#putOpen();
     const revision = this.#next();
-    this.#state.deleteHead(place, revision);
+    this.#state.deleteKey(place, revision);
     return revision;
   }
 

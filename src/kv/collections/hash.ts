@@ -8,7 +8,7 @@
  */
 import { EMPTY_BYTES, toByteKey } from '../../common/bytes.js';
 import type { EpochMs, Revision } from '../../common/ids.js';
-import type { Head, Header, NewHead, Place } from '../../storage/store/types.js';
+import type { KeyMeta, KeyRecord, KeyRef, NewKeyRecord } from '../../storage/store/types.js';
 import type { Changed, VisibleRows } from '../apply/visible-rows.js';
 import { HASH } from '../value-type.js';
 import {
@@ -30,7 +30,7 @@ interface Kept {
 }
 
 export class Hash implements Changed {
-  readonly place: Place;
+  readonly place: KeyRef;
   readonly #rows: VisibleRows;
   readonly #generation: number;
   readonly #created: Revision;
@@ -40,7 +40,7 @@ export class Hash implements Changed {
   #dueRevision: Revision;
   #changed = false;
 
-  private constructor(rows: VisibleRows, place: Place, head: Head | null, kept: Kept) {
+  private constructor(rows: VisibleRows, place: KeyRef, head: KeyRecord | null, kept: Kept) {
     this.place = place;
     this.#rows = rows;
     const next = (rows.revision + 1) as Revision;
@@ -50,24 +50,24 @@ export class Hash implements Changed {
     this.#generation = head === null ? next : head.generation;
     this.#count = own.count;
     this.#dueRevision = own.dueRevision;
-    this.#wake = head?.facts?.wake ?? null;
+    this.#wake = head?.stats?.nextElementExpiry ?? null;
   }
 
   /** Null: the key holds something else. */
-  static open(rows: VisibleRows, place: Place): Hash | null {
+  static open(rows: VisibleRows, place: KeyRef): Hash | null {
     const left = rows.openAt(place);
     if (left instanceof Hash && !left.isDue({ deadline: left.#deadline })) return left;
     const head = rows.head(place);
     if (head !== null && head.type !== HASH) return null;
-    const { created = null, deadline = null } = head ?? {};
-    return new Hash(rows, place, head, { created, deadline });
+    const { created = null, expiresAt = null } = head ?? {};
+    return new Hash(rows, place, head, { created, deadline: expiresAt });
   }
 
   /** An empty one that, once it is put, replaces whatever is there (`old`). */
   static begin(
     rows: VisibleRows,
-    place: Place,
-    old: Header | null,
+    place: KeyRef,
+    old: KeyMeta | null,
     deadline: EpochMs | null,
   ): Hash {
     const hash = new Hash(rows, place, null, { created: old?.created ?? null, deadline });
@@ -158,16 +158,16 @@ export class Hash implements Changed {
     else this.#rows.putCollection(this);
   }
 
-  headAt(revision: Revision): NewHead {
+  headAt(revision: Revision): NewKeyRecord {
     return {
       type: HASH,
       flags: 0,
       revision,
       created: this.#created,
-      deadline: this.#deadline,
+      expiresAt: this.#deadline,
       generation: this.#generation,
       value: encodeHashHead({ count: this.#count, dueRevision: this.#dueRevision }),
-      wake: this.#wake,
+      nextElementExpiry: this.#wake,
     };
   }
 
@@ -178,7 +178,7 @@ export class Hash implements Changed {
 
   #putDue(deadline: EpochMs, field: Uint8Array): void {
     const name = dueName(deadline, toByteKey(field));
-    this.#rows.elements.knowElement(this.place, this.#generation, name, null);
+    this.#rows.elements.cacheElement(this.place, this.#generation, name, null);
     this.#rows.elements.putElement(this.place, this.#generation, name, EMPTY_BYTES);
     if (this.#wake === null || deadline < this.#wake) this.#wake = deadline;
     this.#dueRevision = (this.#rows.revision + 1) as Revision;
@@ -186,7 +186,7 @@ export class Hash implements Changed {
 
   #deleteDue(deadline: EpochMs, field: Uint8Array): void {
     const name = dueName(deadline, toByteKey(field));
-    this.#rows.elements.knowElement(this.place, this.#generation, name, EMPTY_BYTES);
+    this.#rows.elements.cacheElement(this.place, this.#generation, name, EMPTY_BYTES);
     this.#rows.elements.deleteElement(this.place, this.#generation, name);
   }
 }

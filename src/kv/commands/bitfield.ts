@@ -7,7 +7,7 @@ import {
 } from '../../common/commands/bitfield.js';
 import { MAX_VALUE_BYTES } from '../../common/limits.js';
 import type { Reply } from '../../common/reply.js';
-import type { Place } from '../../storage/store/types.js';
+import type { KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
 import type { VisibleRows } from '../apply/visible-rows.js';
 import { grown, stringOf } from './bits.js';
@@ -76,14 +76,14 @@ export function bitfieldro(rows: VisibleRows, call: Call): Reply {
   if (!mayRun(rows, call)) return failed('TOO_LARGE');
   const ops = parseBitfield(call.command.args.slice(1));
   if (typeof ops === 'string' || ops.some((op) => op.kind !== 'get')) return failed('SYNTAX');
-  const value = stringOf(rows.head(call.wants[0] as Place));
+  const value = stringOf(rows.head(call.wants[0] as KeyRef));
   return value === null ? failed('WRONG_TYPE') : read(value, ops);
 }
 
 /** The value grows to the end of the furthest field that is written, even if that write fails. */
 export function bitfield(rows: VisibleRows, call: Call): Reply {
   if (!mayRun(rows, call)) return failed('TOO_LARGE');
-  const place = call.wants[0] as Place;
+  const place = call.wants[0] as KeyRef;
   const ops = parseBitfield(call.command.args.slice(1));
   if (typeof ops === 'string') return failed('SYNTAX');
   const old = rows.head(place);
@@ -99,6 +99,6 @@ export function bitfield(rows: VisibleRows, call: Call): Reply {
   const items = ops.map((op) =>
     op.kind === 'get' ? integer(readField(value, op.type, op.offset)) : write(value, op),
   );
-  rows.putString(place, old, { value, deadline: old?.deadline ?? null });
+  rows.putString(place, old, { value, deadline: old?.expiresAt ?? null });
   return { kind: 'list', items };
 }

@@ -2,7 +2,7 @@
 import { toByteKey } from '../../common/bytes.js';
 import { BIT_OPERATIONS } from '../../common/commands/bits.js';
 import type { Reply } from '../../common/reply.js';
-import type { Place } from '../../storage/store/types.js';
+import type { KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
 import type { VisibleRows } from '../apply/visible-rows.js';
 import { stringOf } from './bits.js';
@@ -105,7 +105,7 @@ const fits = (operation: string, sources: number): operation is Operation => {
 };
 
 export function bitop(rows: VisibleRows, call: Call): Reply {
-  const [target, ...places] = call.wants as readonly Place[];
+  const [target, ...places] = call.wants as readonly KeyRef[];
   const operation = toByteKey(call.command.args[1] as Uint8Array).toUpperCase();
   if (target === undefined || !fits(operation, places.length)) return failed('SYNTAX');
   const sources: Uint8Array[] = [];

@@ -5,7 +5,7 @@ import { integerOption } from '../../common/commands/grammar.js';
 import { parseInteger } from '../../common/commands/integer.js';
 import { MAX_VALUE_BYTES } from '../../common/limits.js';
 import type { Reply } from '../../common/reply.js';
-import type { Head, Place } from '../../storage/store/types.js';
+import type { KeyRecord, KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
 import type { VisibleRows } from '../apply/visible-rows.js';
 import { STRING } from '../value-type.js';
@@ -20,7 +20,7 @@ const ONES = Uint8Array.from({ length: 256 }, (_, byte) => {
   return count;
 });
 
-const keyOf = (call: Call): Place => call.wants[0] as Place;
+const keyOf = (call: Call): KeyRef => call.wants[0] as KeyRef;
 
 /** A bit by its words, 0 or 1; null for anything else. */
 function bitArg(call: Call, at: number): 0 | 1 | null {
@@ -29,7 +29,7 @@ function bitArg(call: Call, at: number): 0 | 1 | null {
 }
 
 /** The string, empty when the key is not there; null for another type. */
-export function stringOf(head: Head | null): Uint8Array | null {
+export function stringOf(head: KeyRecord | null): Uint8Array | null {
   if (head === null) return EMPTY_BYTES;
   return head.type === STRING ? head.value : null;
 }
@@ -56,7 +56,7 @@ export function setbit(rows: VisibleRows, call: Call): Reply {
   const value = grown(before, at + 1);
   const was = ((value[at] as number) & mask) !== 0;
   value[at] = bit === 1 ? (value[at] as number) | mask : (value[at] as number) & ~mask;
-  rows.putString(place, old, { value, deadline: old?.deadline ?? null });
+  rows.putString(place, old, { value, deadline: old?.expiresAt ?? null });
   return was ? ONE : ZERO;
 }
 

@@ -7,7 +7,7 @@ import { integerOption } from '../../common/commands/grammar.js';
 import { parseInteger } from '../../common/commands/integer.js';
 import { MAX_REPLY_ELEMENTS } from '../../common/limits.js';
 import type { Reply } from '../../common/reply.js';
-import type { ElementPage, Place } from '../../storage/store/types.js';
+import type { ElementPage, KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
 import type { VisibleRows } from '../apply/visible-rows.js';
 import { decodeField, type Field } from '../collections/field-codec.js';
@@ -140,7 +140,7 @@ export function answerAbsent(call: Call): Reply {
 /** Runs on the whole hash, inside an entry. */
 function inMemory(answer: (call: Call, fields: readonly NamedField[]) => Reply): Handler {
   return (rows: VisibleRows, call: Call): Reply => {
-    const place = call.wants[0] as Place;
+    const place = call.wants[0] as KeyRef;
     const header = rows.header(place);
     if (header === null) return answerAbsent(call);
     if (header.type !== HASH) return failed('WRONG_TYPE');

@@ -3,7 +3,7 @@
 import { elementsOf } from '../../common/commands/elements.js';
 import type { EpochMs } from '../../common/ids.js';
 import type { Reply } from '../../common/reply.js';
-import type { Place } from '../../storage/store/types.js';
+import type { KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
 import type { VisibleRows } from '../apply/visible-rows.js';
 import type { Field } from '../collections/field-codec.js';
@@ -21,7 +21,7 @@ function eachField(
   call: Call,
   answer: (field: Uint8Array, found: Field, hash: Hash) => Reply,
 ): Reply {
-  const hash = Hash.open(rows, call.wants[0] as Place);
+  const hash = Hash.open(rows, call.wants[0] as KeyRef);
   if (hash === null) return failed('WRONG_TYPE');
   const fields = elementsOf(call.row, call.command.args);
   // A new deadline is a new row of the whole field.

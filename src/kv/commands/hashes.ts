@@ -15,7 +15,7 @@ import {
 } from '../../common/commands/long-double.js';
 import type { EpochMs } from '../../common/ids.js';
 import type { Reply } from '../../common/reply.js';
-import type { Place } from '../../storage/store/types.js';
+import type { KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
 import type { VisibleRows } from '../apply/visible-rows.js';
 import type { Field } from '../collections/field-codec.js';
@@ -24,7 +24,7 @@ import { failed, integer, NULL, ONE, ZERO } from './replies.js';
 
 const WRONG_TYPE = failed('WRONG_TYPE');
 
-const keyOf = (call: Call): Place => call.wants[0] as Place;
+const keyOf = (call: Call): KeyRef => call.wants[0] as KeyRef;
 const arg = (call: Call, at: number): Uint8Array => call.command.args[at] as Uint8Array;
 const fieldsOf = (call: Call): readonly Uint8Array[] => elementsOf(call.row, call.command.args);
 /** Of the rows of these fields, as they were read ahead. */

@@ -1,6 +1,6 @@
 /** What PFADD, PFCOUNT and PFMERGE do to strings that are HyperLogLogs. */
 import type { FailureCode, Reply } from '../../common/reply.js';
-import type { Head, Place } from '../../storage/store/types.js';
+import type { KeyRecord, KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
 import type { VisibleRows } from '../apply/visible-rows.js';
 import { STRING } from '../value-type.js';
@@ -25,17 +25,17 @@ const STEPS_OF_A_SOURCE = REGISTERS;
 const STEPS_OF_A_MERGE = 4 * REGISTERS;
 
 /** What is wrong with what a key holds; null: it is a HyperLogLog. */
-function problemOf(head: Head): FailureCode | null {
+function problemOf(head: KeyRecord): FailureCode | null {
   if (head.type !== STRING) return 'WRONG_TYPE';
   return isHyperLogLog(head.value) ? null : 'NOT_HLL';
 }
 
 /** A copy that may be changed in place. */
-const own = (head: Head | null): Buffer =>
+const own = (head: KeyRecord | null): Buffer =>
   head === null ? emptyHyperLogLog() : Buffer.from(head.value);
 
 export function pfadd(rows: VisibleRows, call: Call): Reply {
-  const place = call.wants[0] as Place;
+  const place = call.wants[0] as KeyRef;
   const old = rows.head(place);
   const problem = old === null ? null : problemOf(old);
   if (problem !== null) return failed(problem);
@@ -53,12 +53,12 @@ export function pfadd(rows: VisibleRows, call: Call): Reply {
   }
   if (!changed) return ZERO;
   forgetCount(value);
-  rows.putString(place, old, { value, deadline: old?.deadline ?? null });
+  rows.putString(place, old, { value, deadline: old?.expiresAt ?? null });
   return ONE;
 }
 
 /** The largest of each register over all that are there, or what is wrong with one of them. */
-function union(rows: VisibleRows, places: readonly Place[]): Uint8Array | FailureCode {
+function union(rows: VisibleRows, places: readonly KeyRef[]): Uint8Array | FailureCode {
   const largest = new Uint8Array(REGISTERS);
   for (const place of places) {
     const head = rows.head(place);
@@ -82,7 +82,7 @@ export function pfcount(rows: VisibleRows, call: Call): Reply {
 }
 
 export function pfmerge(rows: VisibleRows, call: Call): Reply {
-  const target = call.wants[0] as Place;
+  const target = call.wants[0] as KeyRef;
   const steps = call.wants.length * STEPS_OF_A_SOURCE + STEPS_OF_A_MERGE;
   if (!rows.effort.mayTake(steps)) return failed('TOO_LARGE');
   if (!rows.effort.mayMake(rows.header(target), REGISTERS)) return failed('TOO_LARGE');
@@ -98,6 +98,6 @@ export function pfmerge(rows: VisibleRows, call: Call): Reply {
     if (count > 0) value = raiseRegister(value, register, count) ?? value;
   }
   forgetCount(value);
-  rows.putString(target, old, { value, deadline: old?.deadline ?? null });
+  rows.putString(target, old, { value, deadline: old?.expiresAt ?? null });
   return ONE;
 }

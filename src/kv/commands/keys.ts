@@ -3,7 +3,7 @@
 import { integerOption } from '../../common/commands/grammar.js';
 import type { EpochMs } from '../../common/ids.js';
 import type { Reply } from '../../common/reply.js';
-import type { Head, Header, Place } from '../../storage/store/types.js';
+import type { KeyMeta, KeyRecord, KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
 import type { VisibleRows } from '../apply/visible-rows.js';
 import { typeName } from '../value-type.js';
@@ -12,7 +12,7 @@ import { failed, integer, ONE, ZERO } from './replies.js';
 const NEVER = integer(-1);
 const ABSENT = integer(-2);
 
-const keyOf = (call: Call): Place => call.wants[0] as Place;
+const keyOf = (call: Call): KeyRef => call.wants[0] as KeyRef;
 
 /** An expired key counts as not there; its row is left to the `expire` entry that names it. */
 export function del(rows: VisibleRows, call: Call): Reply {
@@ -52,7 +52,7 @@ export function expire(rows: VisibleRows, call: Call): Reply {
   const old = rows.head(place);
   if (old === null) return ZERO;
   const wanted = integerOption(call.options, 'PXAT') as EpochMs;
-  if (!mayExpire(call, old.deadline, wanted)) return ZERO;
+  if (!mayExpire(call, old.expiresAt, wanted)) return ZERO;
   if (!rows.effort.mayMake(old, old.size)) return failed('TOO_LARGE');
   rows.putDeadline(place, old, wanted);
   return ONE;
@@ -61,7 +61,7 @@ export function expire(rows: VisibleRows, call: Call): Reply {
 export function persist(rows: VisibleRows, call: Call): Reply {
   const place = keyOf(call);
   const old = rows.head(place);
-  if (old === null || old.deadline === null) return ZERO;
+  if (old === null || old.expiresAt === null) return ZERO;
   if (!rows.effort.mayMake(old, old.size)) return failed('TOO_LARGE');
   rows.putDeadline(place, old, null);
   return ONE;
@@ -71,13 +71,13 @@ export function persist(rows: VisibleRows, call: Call): Reply {
 export function ttl(rows: VisibleRows, call: Call): Reply {
   const header = rows.header(keyOf(call));
   if (header === null) return ABSENT;
-  return header.deadline === null ? NEVER : integer(Math.max(header.deadline - rows.now, 1));
+  return header.expiresAt === null ? NEVER : integer(Math.max(header.expiresAt - rows.now, 1));
 }
 
 export function expiretime(rows: VisibleRows, call: Call): Reply {
   const header = rows.header(keyOf(call));
   if (header === null) return ABSENT;
-  return header.deadline === null ? NEVER : integer(header.deadline);
+  return header.expiresAt === null ? NEVER : integer(header.expiresAt);
 }
 
 export function type(rows: VisibleRows, call: Call): Reply {
@@ -89,10 +89,10 @@ export function rev(rows: VisibleRows, call: Call): Reply {
   return { kind: 'list', items: call.wants.map((one) => integer(rows.mark(one))) };
 }
 
-const twoKeys = ({ wants }: Call): [Place, Place] => [wants[0] as Place, wants[1] as Place];
+const twoKeys = ({ wants }: Call): [KeyRef, KeyRef] => [wants[0] as KeyRef, wants[1] as KeyRef];
 
 /** The value of `from` goes to `to`. False: it is too much, and nothing was done. */
-function moveValue(rows: VisibleRows, call: Call, head: Head, old: Header | null): boolean {
+function moveValue(rows: VisibleRows, call: Call, head: KeyRecord, old: KeyMeta | null): boolean {
   const [from, to] = twoKeys(call);
   const revision = call.takes
     ? rows.putTaken(to, old, head, from)

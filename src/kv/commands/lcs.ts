@@ -5,7 +5,7 @@
  */
 import { integerOption } from '../../common/commands/grammar.js';
 import type { Reply } from '../../common/reply.js';
-import type { Place } from '../../storage/store/types.js';
+import type { KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
 import type { VisibleRows } from '../apply/visible-rows.js';
 import { STRING } from '../value-type.js';
@@ -78,7 +78,7 @@ function shapeOf({ a, b }: Match): Reply {
  * of its place in both and its length, and of the length of the whole.
  */
 export function lcs(rows: VisibleRows, call: Call): Reply {
-  const heads = call.wants.map((place: Place) => rows.head(place));
+  const heads = call.wants.map((place: KeyRef) => rows.head(place));
   if (heads.some((head) => head !== null && head.type !== STRING)) return failed('WRONG_TYPE');
   const [a, b] = heads.map((head) => head?.value ?? new Uint8Array(0)) as [Uint8Array, Uint8Array];
   // Pairs of places that are looked at; each also takes four bytes.

@@ -1,7 +1,7 @@
 /** Replies that many commands give; those that never differ are one object each. */
 import type { Revision } from '../../common/ids.js';
 import { FAILURE_CODES, type FailureCode, type Reply } from '../../common/reply.js';
-import type { Head } from '../../storage/store/types.js';
+import type { KeyRecord } from '../../storage/store/types.js';
 
 export const NULL: Reply = { kind: 'null' };
 export const ZERO: Reply = { kind: 'integer', value: 0n };
@@ -34,9 +34,9 @@ export const unchanged = (revision: Revision, previous: Uint8Array | null = null
   previous,
 });
 
-export const item = (head: Head): Reply => ({
+export const item = (head: KeyRecord): Reply => ({
   kind: 'item',
   value: head.value,
   revision: head.revision,
-  expiresAt: head.deadline,
+  expiresAt: head.expiresAt,
 });

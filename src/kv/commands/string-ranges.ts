@@ -3,7 +3,7 @@ import { asBuffer, EMPTY_BYTES } from '../../common/bytes.js';
 import { parseInteger } from '../../common/commands/integer.js';
 import { MAX_VALUE_BYTES } from '../../common/limits.js';
 import type { Reply } from '../../common/reply.js';
-import type { Place } from '../../storage/store/types.js';
+import type { KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
 import type { VisibleRows } from '../apply/visible-rows.js';
 import { STRING } from '../value-type.js';
@@ -14,7 +14,7 @@ const integerArg = (call: Call, at: number): number =>
   Number(parseInteger(call.command.args[at] as Uint8Array) ?? 0n);
 
 export function getrange(rows: VisibleRows, call: Call): Reply {
-  const head = rows.head(call.wants[0] as Place);
+  const head = rows.head(call.wants[0] as KeyRef);
   if (head !== null && head.type !== STRING) return failed('WRONG_TYPE');
   const value = head?.value ?? EMPTY_BYTES;
   const { length } = value;
@@ -31,7 +31,7 @@ export function getrange(rows: VisibleRows, call: Call): Reply {
 
 /** An empty text makes no key; a hole is filled with zeros. */
 export function setrange(rows: VisibleRows, call: Call): Reply {
-  const place = call.wants[0] as Place;
+  const place = call.wants[0] as KeyRef;
   const offset = integerArg(call, 1);
   const text = call.command.args[2] as Uint8Array;
   if (offset < 0) return failed('OUT_OF_RANGE');
@@ -45,6 +45,6 @@ export function setrange(rows: VisibleRows, call: Call): Reply {
   const value = Buffer.alloc(Math.max(before.length, end));
   asBuffer(before).copy(value);
   asBuffer(text).copy(value, offset);
-  rows.putString(place, old, { value, deadline: old?.deadline ?? null });
+  rows.putString(place, old, { value, deadline: old?.expiresAt ?? null });
   return integer(value.length);
 }

@@ -17,7 +17,7 @@ import type { EpochMs, Revision } from '../../common/ids.js';
 import { MAX_VALUE_BYTES } from '../../common/limits.js';
 import type { Reply } from '../../common/reply.js';
 import { xxh3 } from '../../common/xxh3.js';
-import type { Head, Header, Place } from '../../storage/store/types.js';
+import type { KeyMeta, KeyRecord, KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
 import type { VisibleRows } from '../apply/visible-rows.js';
 import { STRING } from '../value-type.js';
@@ -25,9 +25,9 @@ import { failed, integer, item, NULL, ONE, unchanged, written, ZERO } from './re
 
 const ABSENT = 0 as Revision;
 
-const keyOf = (call: Call): Place => call.wants[0] as Place;
+const keyOf = (call: Call): KeyRef => call.wants[0] as KeyRef;
 const arg = (call: Call, at: number): Uint8Array => call.command.args[at] as Uint8Array;
-const isOther = (head: Header | null): boolean => head !== null && head.type !== STRING;
+const isOther = (head: KeyMeta | null): boolean => head !== null && head.type !== STRING;
 
 export function get(rows: VisibleRows, call: Call): Reply {
   const head = rows.head(keyOf(call));
@@ -46,7 +46,7 @@ export function mget(rows: VisibleRows, call: Call): Reply {
 
 interface Comparison {
   /** What the value must be, or must not be. */
-  readonly holds: (head: Head, wanted: Uint8Array) => boolean;
+  readonly holds: (head: KeyRecord, wanted: Uint8Array) => boolean;
   readonly wants: boolean;
 }
 
@@ -61,7 +61,7 @@ const COMPARISONS: readonly (readonly [string, Comparison])[] = [
  * One of the comparisons; true without any. `old` is a string with its value, or absent: then it
  * is not what is wanted.
  */
-function compares({ options }: Call, old: Head | null): boolean {
+function compares({ options }: Call, old: KeyRecord | null): boolean {
   for (const [word, comparison] of COMPARISONS) {
     const wanted = bytesOption(options, word);
     if (wanted === undefined) continue;
@@ -70,7 +70,7 @@ function compares({ options }: Call, old: Head | null): boolean {
   return true;
 }
 
-function mayWrite(call: Call, old: Header | null): boolean {
+function mayWrite(call: Call, old: KeyMeta | null): boolean {
   const { options } = call;
   if (options.has('NX')) return old === null;
   if (options.has('XX')) return old !== null;
@@ -87,7 +87,7 @@ export function set(rows: VisibleRows, call: Call): Reply {
     return written(rows.putString(place, rows.header(place), { value, deadline: null }));
   }
   const needsValue = options.has('GET') || COMPARISONS.some(([word]) => options.has(word));
-  const head: Head | null = needsValue ? rows.head(place) : null;
+  const head: KeyRecord | null = needsValue ? rows.head(place) : null;
   if (isOther(head)) return failed('WRONG_TYPE');
   const old = head ?? rows.header(place);
   const previous = head === null || !options.has('GET') ? null : head.value;
@@ -96,7 +96,7 @@ export function set(rows: VisibleRows, call: Call): Reply {
   if (!mayWrite(call, old) || !compares(call, head)) {
     return unchanged(old?.revision ?? ABSENT, previous);
   }
-  const kept = options.has('KEEPTTL') && old !== null ? old.deadline : null;
+  const kept = options.has('KEEPTTL') && old !== null ? old.expiresAt : null;
   const deadline = (integerOption(options, 'PXAT') ?? kept) as EpochMs | null;
   return written(rows.putString(place, old, { value: arg(call, 1), deadline }), previous);
 }
@@ -117,7 +117,7 @@ export function incr(rows: VisibleRows, call: Call): Reply {
   if (by === null || before === null) return failed('NOT_INTEGER');
   const value = before + by;
   if (value < INT64_MIN || value > INT64_MAX) return failed('OVERFLOW');
-  rows.putString(place, old, { value: formatInteger(value), deadline: old?.deadline ?? null });
+  rows.putString(place, old, { value: formatInteger(value), deadline: old?.expiresAt ?? null });
   return integer(value);
 }
 
@@ -130,11 +130,11 @@ export function append(rows: VisibleRows, call: Call): Reply {
   if (length > MAX_VALUE_BYTES) return failed('TOO_LARGE');
   if (old !== null && !rows.effort.mayMake(old, length)) return failed('TOO_LARGE');
   const value = old === null ? tail : Buffer.concat([old.value, tail], length);
-  rows.putString(place, old, { value, deadline: old?.deadline ?? null });
+  rows.putString(place, old, { value, deadline: old?.expiresAt ?? null });
   return integer(length);
 }
 
-function holds(head: Head, value: Uint8Array): boolean {
+function holds(head: KeyRecord, value: Uint8Array): boolean {
   return asBuffer(head.value).equals(value);
 }
 
@@ -145,15 +145,15 @@ const HASHED_BYTES_OF_A_STEP = 4;
 const digestOf = (value: Uint8Array): string =>
   xxh3(value).toString(16).padStart(DIGEST_DIGITS, '0');
 
-const mayHash = (rows: VisibleRows, head: Head): boolean =>
+const mayHash = (rows: VisibleRows, head: KeyRecord): boolean =>
   rows.effort.mayTake(head.value.length / HASHED_BYTES_OF_A_STEP);
 
 /** Whether there is time for the comparison, if it is one by digest. */
-const mayCompare = (rows: VisibleRows, { options }: Call, old: Head | null): boolean =>
+const mayCompare = (rows: VisibleRows, { options }: Call, old: KeyRecord | null): boolean =>
   old === null || !(options.has('IFDEQ') || options.has('IFDNE')) || mayHash(rows, old);
 
 /** In either case; what has another length is nobody's digest. */
-function hasDigest(head: Head, digest: Uint8Array): boolean {
+function hasDigest(head: KeyRecord, digest: Uint8Array): boolean {
   if (digest.length !== DIGEST_DIGITS) return false;
   return digestOf(head.value) === toByteKey(digest).toLowerCase();
 }
@@ -163,7 +163,7 @@ export function cas(rows: VisibleRows, call: Call): Reply {
   const old = rows.head(place);
   if (isOther(old)) return failed('WRONG_TYPE');
   if (old === null || !holds(old, arg(call, 1))) return unchanged(old?.revision ?? ABSENT);
-  return written(rows.putString(place, old, { value: arg(call, 2), deadline: old.deadline }));
+  return written(rows.putString(place, old, { value: arg(call, 2), deadline: old.expiresAt }));
 }
 
 export function cad(rows: VisibleRows, call: Call): Reply {
@@ -190,12 +190,12 @@ export function getex(rows: VisibleRows, call: Call): Reply {
   const old = rows.head(place);
   if (old === null) return NULL;
   if (isOther(old)) return failed('WRONG_TYPE');
-  const deadline = (integerOption(call.options, 'PXAT') ?? null) as EpochMs | null;
+  const expiresAt = (integerOption(call.options, 'PXAT') ?? null) as EpochMs | null;
   if (!rows.effort.mayTell(old.value.length)) return failed('REPLY_TOO_LARGE');
-  if (deadline === old.deadline) return item(old);
+  if (expiresAt === old.expiresAt) return item(old);
   if (!rows.effort.mayMake(old, old.size)) return failed('TOO_LARGE');
-  const revision = rows.putDeadline(place, old, deadline);
-  return item({ ...old, revision, deadline });
+  const revision = rows.putDeadline(place, old, expiresAt);
+  return item({ ...old, revision, expiresAt });
 }
 
 export function strlen(rows: VisibleRows, call: Call): Reply {
@@ -214,7 +214,7 @@ export function incrfloat(rows: VisibleRows, call: Call): Reply {
   const sum = addLongDoubles(before, by);
   if (sum === null) return failed('NAN_OR_INFINITY');
   const value = Buffer.from(formatLongDouble(sum), 'latin1');
-  rows.putString(place, old, { value, deadline: old?.deadline ?? null });
+  rows.putString(place, old, { value, deadline: old?.expiresAt ?? null });
   return { kind: 'bytes', bytes: value };
 }
 

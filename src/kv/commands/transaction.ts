@@ -3,7 +3,7 @@
  * order and sees what the ones before it did. One that fails does not stop the others, as in Redis.
  */
 import type { Reply } from '../../common/reply.js';
-import type { Place } from '../../storage/store/types.js';
+import type { KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
 import { MAX_SEEN_BYTES } from '../apply/effort.js';
 import type { VisibleRows } from '../apply/visible-rows.js';
@@ -18,7 +18,7 @@ export function execWith(handlerOf: (call: Call) => Handler): Handler {
     const { inner, watched } = call;
     if (inner === undefined || watched === undefined) return failed('SYNTAX');
     const changed = watched.some(({ revision }, i) => {
-      return rows.mark(call.wants[i] as Place) !== revision;
+      return rows.mark(call.wants[i] as KeyRef) !== revision;
     });
     if (changed) return NULL;
     rows.readAtApply();

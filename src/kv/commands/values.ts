@@ -5,7 +5,7 @@ import { parseInteger } from '../../common/commands/integer.js';
 import type { EpochMs } from '../../common/ids.js';
 import type { Reply } from '../../common/reply.js';
 import { storedBytes } from '../../storage/store/stored-bytes.js';
-import type { Head, Place } from '../../storage/store/types.js';
+import type { KeyRecord, KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
 import type { VisibleRows } from '../apply/visible-rows.js';
 import { decodeHashHead } from '../collections/field-codec.js';
@@ -25,7 +25,7 @@ const PACKED_ENTRIES = 512;
 /** So many are summed up in the time of a step of `Effort.mayTake`. */
 const DUMPED_BYTES_OF_A_STEP = 4;
 
-const keyOf = (call: Call): Place => call.wants[0] as Place;
+const keyOf = (call: Call): KeyRef => call.wants[0] as KeyRef;
 const text = (value: string): Reply => ({ kind: 'bytes', bytes: Buffer.from(value, 'latin1') });
 
 export function dump(rows: VisibleRows, call: Call): Reply {
@@ -67,7 +67,7 @@ function putHash(rows: VisibleRows, hash: Hash, fields: readonly DumpedField[]):
 }
 
 /** As Redis would keep such a value when it is set as a whole. */
-function encodingOf(head: Head): string {
+function encodingOf(head: KeyRecord): string {
   if (head.type === HASH) {
     return decodeHashHead(head.value).count <= PACKED_ENTRIES ? 'listpack' : 'hashtable';
   }
@@ -81,7 +81,7 @@ export function object(rows: VisibleRows, call: Call): Reply {
   const place = keyOf(call);
   const head = rows.head(place);
   if (head === null) return NULL;
-  const bytes = head.size + (head.facts?.bytes ?? 0);
+  const bytes = head.size + (head.stats?.bytes ?? 0);
   const kinds = [text(typeName(head.type)), text(encodingOf(head))];
   return { kind: 'list', items: [...kinds, integer(bytes), integer(storedBytes(place, head))] };
 }
@@ -94,7 +94,7 @@ export function sort(rows: VisibleRows, call: Call): Reply {
 /** Nothing sorted is stored: the target goes. */
 export function sortstore(rows: VisibleRows, call: Call): Reply {
   if (rows.header(keyOf(call)) !== null) return failed('WRONG_TYPE');
-  const target = call.wants[1] as Place;
+  const target = call.wants[1] as KeyRef;
   if (rows.header(target) !== null) rows.remove(target);
   return ZERO;
 }

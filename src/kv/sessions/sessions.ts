@@ -75,7 +75,7 @@ export class Sessions {
   static async open(state: ShardState, limits: SessionLimits): Promise<Sessions> {
     const table = new SessionTable(state);
     const { sessionHorizon } = state.descriptor;
-    for await (const row of state.rows('s')) loadRow(table, row);
+    for await (const row of state.records('s')) loadRow(table, row);
     return Sessions.#loaded(state, table, limits, sessionHorizon);
   }
 

@@ -68,7 +68,7 @@ function storeRecords(state: ShardState, session: Session): void {
       if (part.saved) continue;
       part.saved = true;
       const value = encodeRecord(part.firstAttempt, part.reply);
-      state.putRow('s', part.bucket, recordKey(session.name, sequence), value, false);
+      state.putRecord('s', part.bucket, recordKey(session.name, sequence), value, false);
     }
   }
   session.young.clear();
@@ -77,7 +77,7 @@ function storeRecords(state: ShardState, session: Session): void {
 /** A second row of every mark, for the shard that begins at `bucket`; its records are there. */
 export function copyMarks(state: ShardState, table: SessionTable, bucket: number): void {
   for (const { name, mark, markTime, markBuckets } of table.values()) {
-    state.putRow('s', bucket, markKey(name), encodeMark(mark, markTime), false);
+    state.putRecord('s', bucket, markKey(name), encodeMark(mark, markTime), false);
     if (!markBuckets.includes(bucket)) markBuckets.push(bucket);
   }
 }
@@ -87,9 +87,9 @@ function storeMark(state: ShardState, session: Session): void {
   const bucket = state.descriptor.range.first;
   const key = markKey(session.name);
   for (const old of session.markBuckets) {
-    if (old !== bucket) state.deleteRow('s', old, key);
+    if (old !== bucket) state.deleteRecord('s', old, key);
   }
-  state.putRow('s', bucket, key, encodeMark(session.mark, session.markTime), false);
+  state.putRecord('s', bucket, key, encodeMark(session.mark, session.markTime), false);
   session.markBuckets = [bucket];
   session.markSaved = true;
 }

@@ -195,7 +195,7 @@ export class SessionTable {
     if (session.listedSlot < Infinity) return;
     this.#sessions.delete(session.name);
     for (const bucket of session.markBuckets) {
-      this.#state.deleteRow('s', bucket, markKey(session.name));
+      this.#state.deleteRecord('s', bucket, markKey(session.name));
     }
   }
 
@@ -222,6 +222,6 @@ export class SessionTable {
 
   #forget(session: Session, sequence: number, part: RecordPart): void {
     this.#uncount(part);
-    if (part.saved) this.#state.deleteRow('s', part.bucket, recordKey(session.name, sequence));
+    if (part.saved) this.#state.deleteRecord('s', part.bucket, recordKey(session.name, sequence));
   }
 }

@@ -7,7 +7,7 @@ import { toByteKey } from '../../common/bytes.js';
 import { parseInteger } from '../../common/commands/integer.js';
 import type { EpochMs } from '../../common/ids.js';
 import { MAX_ELEMENT_BYTES } from '../../common/limits.js';
-import { fitsWhole } from '../../storage/store/whole.js';
+import { fitsInMemory } from '../../storage/store/whole.js';
 import { decodeListpack } from './listpack.js';
 import { encodeLength, encodeString, type RdbReader } from './rdb-strings.js';
 
@@ -68,7 +68,7 @@ class Gathering {
   get tooLarge(): boolean {
     const last = this.fields.at(-1);
     if (last !== undefined && last.field.length > MAX_ELEMENT_BYTES) return true;
-    return !fitsWhole({ rows: this.fields.length, bytes: this.#bytes });
+    return !fitsInMemory({ records: this.fields.length, bytes: this.#bytes });
   }
 }
 

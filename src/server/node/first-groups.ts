@@ -87,7 +87,7 @@ function descriptorOf(plan: GroupPlan, node: NodeId, state: NodeState): Descript
     replica: self.replica,
     nextReplica: replicaId(plan.members.length + 1),
     range: plan.range,
-    pieces: [{ range: plan.range, space: spaceId(state.allocateSpace()) }],
+    pieces: [{ range: plan.range, space: spaceId(state.allocatePrefix()) }],
     rangeEpoch: plan.rangeEpoch ?? FIRST_EPOCH,
     membersEpoch: FIRST_EPOCH,
     members: plan.members,

@@ -86,7 +86,9 @@ function doorNode(parts: RedisDoorParts): DoorNode {
           applied: replica.applied,
           bytes: replica.machine?.state.counts().bytes ?? 0,
           keys: DATABASES.map((database) => replica.machine?.state.counts(database).keys ?? 0),
-          expires: DATABASES.map((database) => replica.machine?.state.expiring(database) ?? 0),
+          expires: DATABASES.map(
+            (database) => replica.machine?.state.expiringKeyCount(database) ?? 0,
+          ),
           members: replica.descriptor.members.length,
         })),
       forwarded: calls.forwarded,

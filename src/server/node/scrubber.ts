@@ -44,7 +44,7 @@ async function scrub(parts: ScrubberParts, group: GroupId, stopped: () => boolea
   try {
     const result = await state.scrub(group, { bytesPerSecond, stopped });
     logger.debug(
-      { group, rows: result.rows, bytes: result.bytes, wrong: result.wrong },
+      { group, rows: result.records, bytes: result.bytes, wrong: result.problem },
       'scrubbed',
     );
   } catch (error) {

@@ -112,7 +112,7 @@ async function openState(store: OrderedStore, request: StorageRequest): Promise<
     saturateBytes: options.saturateBytes,
     headerCacheBytes: options.headerCacheBytes,
     hashSeed: environment.random(MAX_SEED),
-    ...(environment.cleanUpRows === undefined ? {} : { cleanUpRows: environment.cleanUpRows }),
+    ...(environment.cleanUpRows === undefined ? {} : { gcSliceRecords: environment.cleanUpRows }),
   });
   if (!state.lostBatch) return state;
   await state.close();

@@ -7,9 +7,9 @@
 import { assert } from '../../common/assert.js';
 import { getUint56, putUint56 } from '../../common/integers.js';
 import type { OrderedStore, StoreBatch } from '../engine/ordered-store.js';
-import { NODE_ROWS, nodeKey } from './keys.js';
-import { decodeRow, encodeRow } from './row-codec.js';
-import type { StoredKeys } from './stored-keys.js';
+import { NODE_RECORDS, nodeKey } from './keys.js';
+import { decodeRecord, encodeRecord } from './row-codec.js';
+import type { KeyFilter } from './stored-keys.js';
 
 /** More than LevelDB's two logs can hold: what is older lies in tables. */
 export const NUMBERED_BYTES = 64 * 1024 * 1024;
@@ -21,11 +21,11 @@ export interface BatchNumber {
 
 export interface BatchNumbers {
   /** In order; the last one is the newest. */
-  readonly kept: readonly BatchNumber[];
+  readonly retained: readonly BatchNumber[];
   readonly next: number;
 }
 
-export interface SpaceCounter {
+export interface PrefixCounter {
   /** The next space to give out, and what the store knows of it. */
   next: number;
   durable: number;
@@ -41,9 +41,9 @@ type Fill = (batch: CountingBatch) => Promise<void> | void;
 export interface BatchWriterOptions {
   readonly store: OrderedStore;
   readonly numbers: BatchNumbers;
-  readonly spaces: SpaceCounter;
+  readonly prefixes: PrefixCounter;
   /** Hears of every row before the store has it. */
-  readonly keys: StoredKeys;
+  readonly keyFilter: KeyFilter;
   readonly onFatal: (error: unknown) => void;
   /** For tests; see NUMBERED_BYTES. */
   readonly numberedBytes?: number;
@@ -51,8 +51,8 @@ export interface BatchWriterOptions {
 
 export class BatchWriter {
   private readonly options: BatchWriterOptions;
-  private readonly kept: BatchNumber[];
-  private keptBytes: number;
+  private readonly retained: BatchNumber[];
+  private retainedBytes: number;
   private nextNumber: number;
   private tail: Promise<void> = Promise.resolve();
   private failed: { readonly error: unknown } | null = null;
@@ -61,8 +61,8 @@ export class BatchWriter {
 
   constructor(options: BatchWriterOptions) {
     this.options = options;
-    this.kept = [...options.numbers.kept];
-    this.keptBytes = this.kept.reduce((sum, { bytes }) => sum + bytes, 0);
+    this.retained = [...options.numbers.retained];
+    this.retainedBytes = this.retained.reduce((sum, { bytes }) => sum + bytes, 0);
     this.nextNumber = options.numbers.next;
   }
 
@@ -79,7 +79,7 @@ export class BatchWriter {
   }
 
   /** Nothing that was written so far can be lost any more. Others may write meanwhile. */
-  async settle(): Promise<void> {
+  async makeDurable(): Promise<void> {
     if (this.failed) throw this.failed.error;
     await this.options.store.settle().catch((error: unknown) => this.fail(error));
   }
@@ -104,7 +104,7 @@ export class BatchWriter {
 
   private async run(fill: Fill, sync: boolean): Promise<void> {
     if (this.failed) throw this.failed.error;
-    const batch = new Counting(this.options.store.batch(), this.options.keys);
+    const batch = new TrackedBatch(this.options.store.batch(), this.options.keyFilter);
     try {
       await fill(batch);
     } catch (error) {
@@ -117,38 +117,41 @@ export class BatchWriter {
     }
     if (sync) this.seal(batch);
     await batch.write({ sync }).catch((error: unknown) => this.fail(error));
-    this.options.spaces.durable = Math.max(this.options.spaces.durable, batch.spaces);
+    this.options.prefixes.durable = Math.max(this.options.prefixes.durable, batch.nextPrefix);
     this.written++;
   }
 
   /** Adds the batch's number, drops numbers that are old enough, and writes the space counter. */
-  private seal(batch: Counting): void {
-    const { spaces, numberedBytes = NUMBERED_BYTES } = this.options;
+  private seal(batch: TrackedBatch): void {
+    const { prefixes, numberedBytes = NUMBERED_BYTES } = this.options;
     const number = this.nextNumber++;
     const { bytes } = batch;
-    this.kept.push({ number, bytes });
-    this.keptBytes += bytes;
+    this.retained.push({ number, bytes });
+    this.retainedBytes += bytes;
     for (;;) {
-      const oldest = this.kept[0] as BatchNumber;
-      if (this.kept.length === 1 || this.keptBytes - oldest.bytes < numberedBytes) break;
-      this.kept.shift();
-      this.keptBytes -= oldest.bytes;
-      batch.del(nodeKey(NODE_ROWS.batch, oldest.number));
+      const oldest = this.retained[0] as BatchNumber;
+      if (this.retained.length === 1 || this.retainedBytes - oldest.bytes < numberedBytes) break;
+      this.retained.shift();
+      this.retainedBytes -= oldest.bytes;
+      batch.del(nodeKey(NODE_RECORDS.batch, oldest.number));
     }
-    const key = nodeKey(NODE_ROWS.batch, number);
-    batch.put(key, encodeRow(key, encodeNumber(bytes, (this.kept[0] as BatchNumber).number)));
-    batch.spaces = spaces.next;
-    if (spaces.next > spaces.durable) {
-      const counter = nodeKey(NODE_ROWS.nextSpace, 0);
+    const key = nodeKey(NODE_RECORDS.batch, number);
+    batch.put(
+      key,
+      encodeRecord(key, encodeBatchNumber(bytes, (this.retained[0] as BatchNumber).number)),
+    );
+    batch.nextPrefix = prefixes.next;
+    if (prefixes.next > prefixes.durable) {
+      const counter = nodeKey(NODE_RECORDS.nextPrefix, 0);
       const value = Buffer.alloc(7);
-      putUint56(value, 0, spaces.next);
-      batch.put(counter, encodeRow(counter, value));
+      putUint56(value, 0, prefixes.next);
+      batch.put(counter, encodeRecord(counter, value));
     }
   }
 }
 
 /** Seven bytes of size, seven of the oldest number that is kept beside this one. */
-function encodeNumber(bytes: number, oldest: number): Buffer {
+function encodeBatchNumber(bytes: number, oldest: number): Buffer {
   const value = Buffer.alloc(14);
   putUint56(value, 0, bytes);
   putUint56(value, 7, oldest);
@@ -156,49 +159,52 @@ function encodeNumber(bytes: number, oldest: number): Buffer {
 }
 
 /** Rows of batch numbers, as found, and what is wrong with them (null: nothing is). */
-export function readNumbers(
-  rows: readonly {
+export function decodeBatchNumbers(
+  records: readonly {
     readonly key: Uint8Array;
     readonly number: number;
     readonly stored: Uint8Array;
   }[],
-): { readonly numbers: BatchNumbers; readonly lost: string | null } {
-  const kept: BatchNumber[] = [];
+): { readonly numbers: BatchNumbers; readonly damage: string | null } {
+  const retained: BatchNumber[] = [];
   let oldest = 0;
-  for (const { key, number, stored } of rows) {
-    const value = decodeRow(key, stored);
+  for (const { key, number, stored } of records) {
+    const value = decodeRecord(key, stored);
     if (value === null || value.length !== 14) {
-      return { numbers: { kept, next: number + 1 }, lost: `batch number ${number} is damaged` };
+      return {
+        numbers: { retained, next: number + 1 },
+        damage: `batch number ${number} is damaged`,
+      };
     }
-    kept.push({ number, bytes: getUint56(value, 0) });
+    retained.push({ number, bytes: getUint56(value, 0) });
     oldest = getUint56(value, 7);
   }
-  const last = kept.at(-1);
-  if (last === undefined) return { numbers: { kept, next: 1 }, lost: null };
-  const numbers = { kept, next: last.number + 1 };
-  const missing = firstMissing(kept, oldest, last.number);
-  return { numbers, lost: missing === null ? null : `batch ${missing} of the store is missing` };
+  const last = retained.at(-1);
+  if (last === undefined) return { numbers: { retained, next: 1 }, damage: null };
+  const numbers = { kept: retained, next: last.number + 1 };
+  const missing = firstMissing(retained, oldest, last.number);
+  return { numbers, damage: missing === null ? null : `batch ${missing} of the store is missing` };
 }
 
-function firstMissing(kept: readonly BatchNumber[], from: number, to: number): number | null {
-  const there = new Set(kept.map(({ number }) => number));
-  for (let number = from; number <= to; number++) if (!there.has(number)) return number;
+function firstMissing(retained: readonly BatchNumber[], from: number, to: number): number | null {
+  const present = new Set(retained.map(({ number }) => number));
+  for (let number = from; number <= to; number++) if (!present.has(number)) return number;
   return null;
 }
 
 /**
  * A class, and not closures over each batch: code compiled for one flush then serves the next.
  */
-class Counting implements CountingBatch {
+class TrackedBatch implements CountingBatch {
   bytes = 0;
   /** The space counter as this batch writes it. */
-  spaces = 0;
+  nextPrefix = 0;
   private readonly batch: StoreBatch;
-  private readonly keys: StoredKeys;
+  private readonly keyFilter: KeyFilter;
 
-  constructor(batch: StoreBatch, keys: StoredKeys) {
+  constructor(batch: StoreBatch, keyFilter: KeyFilter) {
     this.batch = batch;
-    this.keys = keys;
+    this.keyFilter = keyFilter;
   }
 
   get length(): number {
@@ -207,7 +213,7 @@ class Counting implements CountingBatch {
 
   put(key: Uint8Array, value: Uint8Array): void {
     this.bytes += key.length + value.length;
-    this.keys.add(key);
+    this.keyFilter.add(key);
     this.batch.put(key, value);
   }
 
@@ -216,9 +222,9 @@ class Counting implements CountingBatch {
     this.batch.del(key);
   }
 
-  write(how: { readonly sync: boolean }): Promise<void> {
+  write(options: { readonly sync: boolean }): Promise<void> {
     assert(this.batch.length > 0, 'an empty batch is not written');
-    return this.batch.write(how);
+    return this.batch.write(options);
   }
 
   abandon(): Promise<void> {

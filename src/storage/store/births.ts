@@ -6,23 +6,23 @@
 import type { GroupId } from '../../common/ids.js';
 import type { Descriptor, Piece } from '../../common/shard/descriptor.js';
 import type { StoreContext } from './context.js';
-import { Counts } from './counts.js';
-import { ShardRows } from './shard-rows.js';
+import { BucketCounters } from './counts.js';
+import { ShardStore } from './shard-rows.js';
 
-export interface BirthsWiring {
+export interface SplitChildrenDeps {
   readonly context: () => StoreContext;
-  readonly isHere: (group: GroupId) => boolean;
-  readonly show: (shard: ShardRows) => void;
-  readonly remove: (pieces: readonly Piece[]) => Promise<void>;
-  readonly inBackground: (work: () => Promise<void>) => void;
+  readonly hasReplica: (group: GroupId) => boolean;
+  readonly register: (shard: ShardStore) => void;
+  readonly remove: (spans: readonly Piece[]) => Promise<void>;
+  readonly runInBackground: (work: () => Promise<void>) => void;
 }
 
-export class Births {
-  private readonly wiring: BirthsWiring;
+export class SplitChildren {
+  private readonly deps: SplitChildrenDeps;
   private readonly expected = new Set<GroupId>();
 
-  constructor(wiring: BirthsWiring) {
-    this.wiring = wiring;
+  constructor(deps: SplitChildrenDeps) {
+    this.deps = deps;
   }
 
   expect(group: GroupId): void {
@@ -30,23 +30,23 @@ export class Births {
   }
 
   /** The rows of a child, empty still; null: none are to be made. */
-  bear(child: Descriptor, salt: number): ShardRows | null {
-    const { context, isHere, show } = this.wiring;
-    if (!this.expected.delete(child.shard) || isHere(child.shard)) return null;
-    const shard = new ShardRows(context(), child, new Counts(), true, salt);
-    show(shard);
+  createSplitChild(child: Descriptor, salt: number): ShardStore | null {
+    const { context, hasReplica, register } = this.deps;
+    if (!this.expected.delete(child.shard) || hasReplica(child.shard)) return null;
+    const shard = new ShardStore(context(), child, new BucketCounters(), true, salt);
+    register(shard);
     return shard;
   }
 
   /** All rows have changed hands; `heir` null: nobody has taken these pieces over. */
-  onSplit(heir: ShardRows | null, pieces: readonly Piece[]): void {
-    const { context, remove, inBackground } = this.wiring;
-    if (heir === null) {
-      inBackground(() => remove(pieces));
+  onSplit(child: ShardStore | null, spans: readonly Piece[]): void {
+    const { context, remove, runInBackground } = this.deps;
+    if (child === null) {
+      runInBackground(() => remove(spans));
       return;
     }
-    heir.markChanged(0);
-    context().onPieces(heir);
-    context().onWiped(heir);
+    child.markChanged(0);
+    context().onSpansChanged(child);
+    context().onCleared(child);
   }
 }

@@ -5,115 +5,115 @@
 import { asBuffer, type ByteKey } from '../../common/bytes.js';
 import type { SpaceId } from '../../common/ids.js';
 import type { StoreIterator } from '../engine/ordered-store.js';
-import { corrupt } from './context.js';
+import { reportCorruption } from './context.js';
 import { countIndex } from './counts.js';
-import { HEAD_KEY_BYTES, headKey, TABLE_CODES, tableStart } from './keys.js';
-import { decodeHead, headValue } from './row-codec.js';
-import type { ShardRows } from './shard-rows.js';
-import type { Header, ScanRange } from './types.js';
+import { DATA_KEY_HEADER_BYTES, dataKey, TABLE_CODES, tableStart } from './keys.js';
+import { decodeKeyMeta, keyRecordValue } from './row-codec.js';
+import type { ShardStore } from './shard-rows.js';
+import type { KeyMeta, ScanRange } from './types.js';
 
-export interface StoredHead {
+export interface StoredKey {
   readonly key: ByteKey;
-  readonly header: Header;
+  readonly meta: KeyMeta;
   /** Null: not wanted, or too large to wait in memory for its turn. */
   readonly value: Buffer | null;
   readonly bucket: number;
-  readonly space: SpaceId;
+  readonly storagePrefix: SpaceId;
 }
 
 /** Sixty-four buckets may each hold a page at once; larger values are read again when emitted. */
-const HELD_VALUE_BYTES = 64 * 1024;
+const MAX_BUFFERED_VALUE_BYTES = 64 * 1024;
 
-export class BucketHeads {
+export class BucketCursor {
   readonly bucket: number;
-  private readonly shard: ShardRows;
+  private readonly shard: ShardStore;
   private readonly range: ScanRange;
   /** As of the instant this was made: the bucket may leave the shard while it is read. */
-  readonly space: SpaceId;
-  private readonly prefix: Buffer;
+  readonly storagePrefix: SpaceId;
+  private readonly keyPrefix: Buffer;
   private readonly from: ByteKey;
   private readonly to: ByteKey | null;
-  private page: StoredHead[] = [];
-  private at = 0;
+  private page: StoredKey[] = [];
+  private index = 0;
   private last: ByteKey | null = null;
   private ended = false;
   /** Up to this revision rows are wiped, as of the instant this was made. */
-  private readonly wipedUpTo: number;
+  private readonly clearedUpTo: number;
 
-  constructor(shard: ShardRows, bucket: number, range: ScanRange) {
+  constructor(shard: ShardStore, bucket: number, range: ScanRange) {
     this.shard = shard;
     this.bucket = bucket;
     this.range = range;
     this.from = asBuffer(range.from).toString('latin1');
     this.to = range.to === null ? null : asBuffer(range.to).toString('latin1');
-    this.space = shard.spaceOf(bucket);
-    this.prefix = headKey(this.space, bucket, range.database, '');
-    this.wipedUpTo = shard.counted.wiped.get(countIndex(bucket, range.database)) ?? -1;
+    this.storagePrefix = shard.prefixForBucket(bucket);
+    this.keyPrefix = dataKey(this.storagePrefix, bucket, range.database, '');
+    this.clearedUpTo = shard.counters.cleared.get(countIndex(bucket, range.database)) ?? -1;
   }
 
   /** The next row; undefined: ask `refill`, or it is the end. */
-  get current(): StoredHead | undefined {
-    return this.page[this.at];
+  get current(): StoredKey | undefined {
+    return this.page[this.index];
   }
 
   get done(): boolean {
-    return this.ended && this.at >= this.page.length;
+    return this.ended && this.index >= this.page.length;
   }
 
   advance(): void {
-    this.at++;
+    this.index++;
   }
 
   /** Reads about `count` further rows; at least one unless there are none. */
   async refill(iterator: StoreIterator, count: number): Promise<void> {
-    iterator.seek(this.position());
+    iterator.seek(this.seekTarget());
     this.page = [];
-    this.at = 0;
+    this.index = 0;
     // Backwards the seek stops at a row that is out of the range: read one more, and go on when
     // that one came alone.
-    const wanted = this.range.reverse ? count + 1 : count;
-    while (this.page.length === 0 && !this.ended) this.takePage(await iterator.next(wanted));
+    const pageSize = this.range.reverse ? count + 1 : count;
+    while (this.page.length === 0 && !this.ended) this.addPage(await iterator.next(pageSize));
   }
 
-  private takePage(pairs: readonly (readonly [Uint8Array, Uint8Array])[]): void {
+  private addPage(pairs: readonly (readonly [Uint8Array, Uint8Array])[]): void {
     if (pairs.length === 0) this.ended = true;
     for (const [raw, stored] of pairs) {
       const key = asBuffer(raw);
-      const other = this.prefix.compare(key, 0, this.prefix.length);
-      if (other !== 0) {
+      const prefixOrder = this.keyPrefix.compare(key, 0, this.keyPrefix.length);
+      if (prefixOrder !== 0) {
         // Backwards the seek may stop at the next database's empty key, which lies before all here.
-        if (this.range.reverse && other < 0) continue;
+        if (this.range.reverse && prefixOrder < 0) continue;
         this.ended = true;
         break;
       }
-      const name = key.toString('latin1', HEAD_KEY_BYTES);
-      const side = this.side(name);
-      if (side === 'before') continue;
-      if (side === 'behind') {
+      const name = key.toString('latin1', DATA_KEY_HEADER_BYTES);
+      const location = this.locate(name);
+      if (location === 'before') continue;
+      if (location === 'behind') {
         this.ended = true;
         break;
       }
       this.last = name;
-      const head = this.decode(key, name, asBuffer(stored));
+      const record = this.decode(key, name, asBuffer(stored));
       // Wiped, and not cleaned up yet.
-      if (head.header.revision > this.wipedUpTo) this.page.push(head);
+      if (record.meta.revision > this.clearedUpTo) this.page.push(record);
     }
   }
 
-  private position(): Buffer {
-    const { range, space, bucket, last } = this;
-    const at = (key: ByteKey) => headKey(space, bucket, range.database, key);
+  private seekTarget(): Buffer {
+    const { range, storagePrefix, bucket, last } = this;
+    const encode = (key: ByteKey) => dataKey(storagePrefix, bucket, range.database, key);
     if (!range.reverse) {
-      return at(last === null ? this.from : `${last}\0`);
+      return encode(last === null ? this.from : `${last}\0`);
     }
-    if (last !== null) return at(last);
-    if (this.to !== null) return at(this.to);
-    if (range.database < 255) return headKey(space, bucket, range.database + 1, '');
-    return tableStart(space, bucket, TABLE_CODES.d + 1);
+    if (last !== null) return encode(last);
+    if (this.to !== null) return encode(this.to);
+    if (range.database < 255) return dataKey(storagePrefix, bucket, range.database + 1, '');
+    return tableStart(storagePrefix, bucket, TABLE_CODES.d + 1);
   }
 
   /** A row of this bucket's database may lie outside the range, or be the one read last. */
-  private side(name: ByteKey): 'before' | 'inside' | 'behind' {
+  private locate(name: ByteKey): 'before' | 'inside' | 'behind' {
     const { last } = this;
     const below = name < this.from;
     const above = this.to !== null && name >= this.to;
@@ -125,20 +125,20 @@ export class BucketHeads {
     return above ? 'behind' : 'inside';
   }
 
-  private decode(key: Buffer, name: ByteKey, stored: Buffer): StoredHead {
-    const header = decodeHead(key, stored);
-    if (header === null) {
+  private decode(key: Buffer, name: ByteKey, stored: Buffer): StoredKey {
+    const meta = decodeKeyMeta(key, stored);
+    if (meta === null) {
       const { shard } = this;
-      const what = `key ${JSON.stringify(name)} of bucket ${this.bucket} fails its check`;
-      throw corrupt(shard.context, shard.descriptor.shard, what);
+      const reason = `key ${JSON.stringify(name)} of bucket ${this.bucket} fails its check`;
+      throw reportCorruption(shard.context, shard.descriptor.shard, reason);
     }
-    const keep = !this.range.keysOnly && header.size <= HELD_VALUE_BYTES;
+    const keep = !this.range.keysOnly && meta.size <= MAX_BUFFERED_VALUE_BYTES;
     return {
       key: name,
-      header,
-      value: keep ? headValue(stored) : null,
+      meta,
+      value: keep ? keyRecordValue(stored) : null,
       bucket: this.bucket,
-      space: this.space,
+      storagePrefix: this.storagePrefix,
     };
   }
 }

@@ -14,40 +14,40 @@ export const CHUNK_VERSION = 1;
 /** crc u32 over what follows, version u8, number u32 */
 const CHUNK_HEADER_BYTES = 4 + 1 + 4;
 /** key length u32, value length u32 */
-const ROW_HEADER_BYTES = 8;
+const RECORD_HEADER_BYTES = 8;
 /**
  * An element's key has the user's key, at worst twice as long for its zeros, and the element's
  * name; then there are prefix, deadline or generation. Header and CRC stand beside the user's
  * value.
  */
-const MAX_ROW_KEY = 3 * MAX_KEY_BYTES + 1024;
-const MAX_ROW_VALUE = MAX_VALUE_BYTES + 64 * 1024;
+const MAX_RECORD_KEY = 3 * MAX_KEY_BYTES + 1024;
+const MAX_RECORD_VALUE = MAX_VALUE_BYTES + 64 * 1024;
 
 export class ChunkWriter {
-  private parts: Buffer[] = [];
-  private gathered = 0;
-  private number = 0;
+  private buffers: Buffer[] = [];
+  private bufferedBytes = 0;
+  private sequence = 0;
 
   /** Adds a row (key from the bucket on); returns the chunks that are full now. */
   add(key: Buffer, value: Buffer): Buffer[] {
-    const header = Buffer.allocUnsafe(ROW_HEADER_BYTES);
-    putUint32(header, 0, key.length);
-    putUint32(header, 4, value.length);
-    this.parts.push(header, key, value);
-    this.gathered += ROW_HEADER_BYTES + key.length + value.length;
+    const meta = Buffer.allocUnsafe(RECORD_HEADER_BYTES);
+    putUint32(meta, 0, key.length);
+    putUint32(meta, 4, value.length);
+    this.buffers.push(meta, key, value);
+    this.bufferedBytes += RECORD_HEADER_BYTES + key.length + value.length;
     const full: Buffer[] = [];
-    const room = CHUNK_BYTES - CHUNK_HEADER_BYTES;
-    while (this.gathered >= room) full.push(this.chunk(room));
+    const capacity = CHUNK_BYTES - CHUNK_HEADER_BYTES;
+    while (this.bufferedBytes >= capacity) full.push(this.chunk(capacity));
     return full;
   }
 
   /** The last chunk; null when nothing is left. */
   end(): Buffer | null {
-    return this.gathered === 0 ? null : this.chunk(this.gathered);
+    return this.bufferedBytes === 0 ? null : this.chunk(this.bufferedBytes);
   }
 
   get chunks(): number {
-    return this.number;
+    return this.sequence;
   }
 
   /**
@@ -57,72 +57,73 @@ export class ChunkWriter {
   private chunk(length: number): Buffer {
     const bytes = Buffer.allocUnsafe(CHUNK_HEADER_BYTES + length);
     bytes[4] = CHUNK_VERSION;
-    putUint32(bytes, 5, this.number++);
-    let at = CHUNK_HEADER_BYTES;
+    putUint32(bytes, 5, this.sequence++);
+    let offset = CHUNK_HEADER_BYTES;
     let taken = 0;
-    for (const part of this.parts) {
-      const fits = part.subarray(0, bytes.length - at);
-      bytes.set(fits, at);
-      at += fits.length;
-      if (fits.length < part.length) {
-        this.parts[taken] = part.subarray(fits.length);
+    for (const buffer of this.buffers) {
+      const fits = buffer.subarray(0, bytes.length - offset);
+      bytes.set(fits, offset);
+      offset += fits.length;
+      if (fits.length < buffer.length) {
+        this.buffers[taken] = buffer.subarray(fits.length);
         break;
       }
       taken++;
     }
-    this.parts.splice(0, taken);
-    this.gathered -= length;
+    this.buffers.splice(0, taken);
+    this.bufferedBytes -= length;
     putUint32(bytes, 0, crc32(bytes.subarray(4)));
     return bytes;
   }
 }
 
-export interface ChunkRow {
+export interface ChunkRecord {
   /** From the bucket on. */
   readonly key: Buffer;
   readonly value: Buffer;
 }
 
 export class ChunkReader {
-  private rest: Buffer = Buffer.alloc(0);
-  private number = 0;
+  private remainder: Buffer = Buffer.alloc(0);
+  private sequence = 0;
 
   /** The rows that are whole with this chunk (own copies); a string says why it is refused. */
-  add(bytes: Uint8Array): readonly ChunkRow[] | string {
+  add(bytes: Uint8Array): readonly ChunkRecord[] | string {
     if (bytes.length <= CHUNK_HEADER_BYTES || bytes.length > CHUNK_BYTES) {
       return `a chunk of ${bytes.length} bytes`;
     }
     if (getUint32(bytes, 0) !== crc32(bytes.subarray(4))) return 'a chunk fails its check';
     if (bytes[4] !== CHUNK_VERSION) return `a chunk of unknown version ${bytes[4]}`;
-    if (getUint32(bytes, 5) !== this.number) return `a chunk out of order: ${getUint32(bytes, 5)}`;
-    this.number++;
-    const all = Buffer.concat([this.rest, bytes.subarray(CHUNK_HEADER_BYTES)]);
-    const rows: ChunkRow[] = [];
-    let at = 0;
-    while (all.length - at >= ROW_HEADER_BYTES) {
-      const keyBytes = getUint32(all, at);
-      const valueBytes = getUint32(all, at + 4);
-      if (keyBytes < 3 || keyBytes > MAX_ROW_KEY || valueBytes > MAX_ROW_VALUE) {
+    if (getUint32(bytes, 5) !== this.sequence)
+      return `a chunk out of order: ${getUint32(bytes, 5)}`;
+    this.sequence++;
+    const all = Buffer.concat([this.remainder, bytes.subarray(CHUNK_HEADER_BYTES)]);
+    const records: ChunkRecord[] = [];
+    let offset = 0;
+    while (all.length - offset >= RECORD_HEADER_BYTES) {
+      const keyBytes = getUint32(all, offset);
+      const valueBytes = getUint32(all, offset + 4);
+      if (keyBytes < 3 || keyBytes > MAX_RECORD_KEY || valueBytes > MAX_RECORD_VALUE) {
         return `a row of ${keyBytes} and ${valueBytes} bytes`;
       }
-      const valueAt = at + ROW_HEADER_BYTES + keyBytes;
+      const valueAt = offset + RECORD_HEADER_BYTES + keyBytes;
       if (all.length < valueAt + valueBytes) break;
-      rows.push({
-        key: all.subarray(at + ROW_HEADER_BYTES, valueAt),
+      records.push({
+        key: all.subarray(offset + RECORD_HEADER_BYTES, valueAt),
         value: all.subarray(valueAt, valueAt + valueBytes),
       });
-      at = valueAt + valueBytes;
+      offset = valueAt + valueBytes;
     }
-    this.rest = all.subarray(at);
-    return rows;
+    this.remainder = all.subarray(offset);
+    return records;
   }
 
   get chunks(): number {
-    return this.number;
+    return this.sequence;
   }
 
   /** A row was begun and not ended. */
-  get unfinished(): boolean {
-    return this.rest.length > 0;
+  get hasPartialRecord(): boolean {
+    return this.remainder.length > 0;
   }
 }

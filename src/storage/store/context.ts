@@ -4,11 +4,11 @@ import { RkvError } from '../../common/errors.js';
 import type { GroupId, SpaceId } from '../../common/ids.js';
 import type { Descriptor, Piece } from '../../common/shard/descriptor.js';
 import type { OrderedStore } from '../engine/ordered-store.js';
-import type { HeaderTable } from './header-table.js';
+import type { KeyMetaCache } from './header-table.js';
 import type { ReadBudget } from './read-budget.js';
-import type { ScanSlots } from './scan-slots.js';
-import type { ShardRows } from './shard-rows.js';
-import type { StoredKeys } from './stored-keys.js';
+import type { ScanLimiter } from './scan-slots.js';
+import type { ShardStore } from './shard-rows.js';
+import type { KeyFilter } from './stored-keys.js';
 import type { NodeStateHooks } from './types.js';
 
 /** What memory has to write, over all shards. */
@@ -26,30 +26,30 @@ export interface StoreContext {
   readonly clock: Clock;
   readonly hooks: NodeStateHooks;
   /** Headers of clean keys that are no rows in memory. */
-  readonly table: HeaderTable;
+  readonly metaCache: KeyMetaCache;
   /** Says of many keys that the store has not got them, without asking it. */
-  readonly keys: StoredKeys;
+  readonly keyFilter: KeyFilter;
   readonly budget: ReadBudget;
-  readonly scans: ScanSlots;
+  readonly scans: ScanLimiter;
   readonly overlay: Overlay;
   /** There is more for the next flush: bytes, or a shard that had nothing for it. */
   readonly onDirty: () => void;
   /** A replica has other buckets than before. */
-  readonly onPieces: (shard: ShardRows) => void;
+  readonly onSpansChanged: (shard: ShardStore) => void;
   /** Makes the rows of a split's child; null: its state is here already, or must not be. */
-  readonly bear: (child: Descriptor, salt: number) => ShardRows | null;
+  readonly createSplitChild: (child: Descriptor, salt: number) => ShardStore | null;
   /** It has them all by now; `heir` null: nobody has taken these pieces over. */
-  readonly onSplit: (heir: ShardRows | null, pieces: readonly Piece[]) => void;
+  readonly onSplit: (child: ShardStore | null, spans: readonly Piece[]) => void;
   /** Takes a replica away from this node, for another one that goes on with its rows. */
-  readonly take: (group: GroupId) => ShardRows | undefined;
+  readonly detachReplica: (group: GroupId) => ShardStore | undefined;
   /** Whose rows those of a bucket of a space are by now. */
-  readonly ownerOf: (space: SpaceId, bucket: number) => ShardRows | undefined;
+  readonly findOwner: (storagePrefix: SpaceId, bucket: number) => ShardStore | undefined;
   /** Keys of a database are gone; what the store has of them is to be cleaned up. */
-  readonly onWiped: (shard: ShardRows) => void;
+  readonly onCleared: (shard: ShardStore) => void;
 }
 
 /** Fences the group through the hook and gives the error to throw. */
-export function corrupt(context: StoreContext, group: GroupId, what: string): RkvError {
-  context.hooks.onCorrupt(group, what);
-  return new RkvError('CORRUPT', what, { shard: group });
+export function reportCorruption(context: StoreContext, group: GroupId, reason: string): RkvError {
+  context.hooks.onCorrupt(group, reason);
+  return new RkvError('CORRUPT', reason, { shard: group });
 }

@@ -9,36 +9,36 @@ import { contains, type Piece } from '../../common/shard/descriptor.js';
 import type { OrderedStore, StoreRange } from '../engine/ordered-store.js';
 import type { BatchWriter } from './batch-writer.js';
 import {
-  ALL_SPACES,
+  ALL_PREFIXES,
   bucketOfKey,
   bucketStart,
   decodeNodeKey,
-  NODE_ROWS,
+  NODE_RECORDS,
   nodeKey,
-  spaceOfKey,
+  prefixOfKey,
 } from './keys.js';
 
-const SLICE_ROWS = 1000;
+const SLICE_RECORDS = 1000;
 const READ_AHEAD_BYTES = 256 * 1024;
 
-export interface DeadPiecesWiring {
+export interface SpanGcDeps {
   readonly store: OrderedStore;
   readonly writer: BatchWriter;
   /** What must not be deleted, as of now. */
-  readonly listed: () => readonly Piece[];
+  readonly liveSpans: () => readonly Piece[];
   /** Descriptors are on the disk as they are now when it resolves. */
   readonly flush: () => Promise<void>;
   /** The node closes: what is left is found by the next sweep. */
   readonly stopped: () => boolean;
   /** So many bytes of this space were deleted. */
-  readonly onRemoved: (space: SpaceId, bytes: number) => void;
+  readonly onRemoved: (storagePrefix: SpaceId, bytes: number) => void;
 }
 
-export class DeadPieces {
-  private readonly wiring: DeadPiecesWiring;
+export class SpanGc {
+  private readonly deps: SpanGcDeps;
 
-  constructor(wiring: DeadPiecesWiring) {
-    this.wiring = wiring;
+  constructor(deps: SpanGcDeps) {
+    this.deps = deps;
   }
 
   /**
@@ -46,22 +46,22 @@ export class DeadPieces {
    * the disk that still lists them: a parent that has not written its split yet applies it again
    * after a crash, and the entries before it, on these rows.
    */
-  async remove(pieces: readonly Piece[]): Promise<void> {
-    await this.wiring.flush();
-    for (const { space, range } of pieces) {
-      const from = bucketStart(space, range.first);
-      await this.removeBetween(from, bucketStart(space, range.last + 1));
+  async remove(spans: readonly Piece[]): Promise<void> {
+    await this.deps.flush();
+    for (const { space: storagePrefix, range } of spans) {
+      const from = bucketStart(storagePrefix, range.first);
+      await this.removeBetween(from, bucketStart(storagePrefix, range.last + 1));
     }
   }
 
   /** Looks through the whole store; once after the start. */
   async sweep(): Promise<void> {
     // What is listed now and given up later goes by `remove`.
-    const spared = this.wiring.listed();
-    await this.wiring.flush();
+    const excluded = this.deps.liveSpans();
+    await this.deps.flush();
     await this.removeIncoming();
-    if (this.wiring.stopped()) return;
-    await this.removeBetween(ALL_SPACES.gte, ALL_SPACES.lt, spared);
+    if (this.deps.stopped()) return;
+    await this.removeBetween(ALL_PREFIXES.gte, ALL_PREFIXES.lt, excluded);
   }
 
   /**
@@ -69,18 +69,23 @@ export class DeadPieces {
    * more. This row goes before those of the space, which are not whole from then on.
    */
   private removeIncoming(): Promise<void> {
-    const { store, writer, listed } = this.wiring;
-    const range = { gte: nodeKey(NODE_ROWS.incoming, 0), lt: nodeKey(NODE_ROWS.incoming + 1, 0) };
+    const { store, writer, liveSpans } = this.deps;
+    const range = {
+      gte: nodeKey(NODE_RECORDS.incoming, 0),
+      lt: nodeKey(NODE_RECORDS.incoming + 1, 0),
+    };
     return writer.write(async (batch) => {
       const iterator = store.iterate(range);
       try {
         for (;;) {
-          const pairs = await iterator.next(SLICE_ROWS);
+          const pairs = await iterator.next(SLICE_RECORDS);
           if (pairs.length === 0) return;
-          const spaces = new Set<number>(listed().map(({ space }) => space));
+          const prefixes = new Set<number>(
+            liveSpans().map(({ space: storagePrefix }) => storagePrefix),
+          );
           for (const [key] of pairs) {
             const found = decodeNodeKey(key);
-            if (found !== null && !spaces.has(found.number)) batch.del(key);
+            if (found !== null && !prefixes.has(found.number)) batch.del(key);
           }
         }
       } finally {
@@ -92,33 +97,37 @@ export class DeadPieces {
   private async removeBetween(
     from: Buffer,
     to: Buffer,
-    spared: readonly Piece[] = [],
+    excluded: readonly Piece[] = [],
   ): Promise<void> {
     const removed = new Map<SpaceId, number>();
-    let at = from;
+    let cursor = from;
     for (;;) {
-      const found = await this.firstAt(at, to);
-      if (this.wiring.stopped()) return;
+      const found = await this.firstNonEmptyBucket(cursor, to);
+      if (this.deps.stopped()) return;
       if (found === null) break;
-      const bytes = await this.removeBucket(found.space, found.bucket, spared);
+      const bytes = await this.removeBucket(found.space, found.bucket, excluded);
       removed.set(found.space, (removed.get(found.space) ?? 0) + bytes);
-      at = bucketStart(found.space, found.bucket + 1);
+      cursor = bucketStart(found.space, found.bucket + 1);
     }
-    for (const [space, bytes] of removed) this.wiring.onRemoved(space, bytes);
+    for (const [storagePrefix, bytes] of removed) this.deps.onRemoved(storagePrefix, bytes);
   }
 
   /** Tells how many bytes went. */
   private async removeBucket(
-    space: SpaceId,
+    storagePrefix: SpaceId,
     bucket: number,
-    spared: readonly Piece[],
+    excluded: readonly Piece[],
   ): Promise<number> {
-    const range = { gte: bucketStart(space, bucket), lt: bucketStart(space, bucket + 1) };
-    const lists = (piece: Piece): boolean => piece.space === space && contains(piece.range, bucket);
+    const range = {
+      gte: bucketStart(storagePrefix, bucket),
+      lt: bucketStart(storagePrefix, bucket + 1),
+    };
+    const coversBucket = (span: Piece): boolean =>
+      span.space === storagePrefix && contains(span.range, bucket);
     let removed = 0;
     for (;;) {
-      if (this.wiring.stopped()) return removed;
-      if (spared.some(lists) || this.wiring.listed().some(lists)) return removed;
+      if (this.deps.stopped()) return removed;
+      if (excluded.some(coversBucket) || this.deps.liveSpans().some(coversBucket)) return removed;
       const bytes = await this.removeSlice(range);
       if (bytes === 0) return removed;
       removed += bytes;
@@ -127,13 +136,13 @@ export class DeadPieces {
 
   /** Deletes one slice and tells its bytes; 0 when the range holds nothing more. */
   private async removeSlice(range: StoreRange): Promise<number> {
-    const { store, writer } = this.wiring;
+    const { store, writer } = this.deps;
     let bytes = 0;
     await writer.write(async (batch) => {
       // Read in the writer's turn: a flush that still put rows here is behind us.
       const iterator = store.iterate({ ...range, readAheadBytes: READ_AHEAD_BYTES });
       try {
-        const pairs = await iterator.next(SLICE_ROWS);
+        const pairs = await iterator.next(SLICE_RECORDS);
         for (const [key, value] of pairs) {
           batch.del(key);
           bytes += key.length + value.length;
@@ -146,13 +155,13 @@ export class DeadPieces {
   }
 
   /** The first bucket at or after this place that has a row. */
-  private async firstAt(from: Buffer, to: Buffer) {
-    const iterator = this.wiring.store.iterate({ gte: from, lt: to });
+  private async firstNonEmptyBucket(from: Buffer, to: Buffer) {
+    const iterator = this.deps.store.iterate({ gte: from, lt: to });
     try {
       const [pair] = await iterator.next(1);
       if (pair === undefined) return null;
       const key = asBuffer(pair[0]);
-      return { space: spaceOfKey(key) as SpaceId, bucket: bucketOfKey(key) };
+      return { space: prefixOfKey(key) as SpaceId, bucket: bucketOfKey(key) };
     } finally {
       await iterator.close();
     }

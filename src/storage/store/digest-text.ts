@@ -2,18 +2,18 @@
 import { crc32 } from '../../common/checksum.js';
 import { putUint56, UINT56_BYTES } from '../../common/integers.js';
 import type { Descriptor } from '../../common/shard/descriptor.js';
-import { pactNumbers } from './descriptor-codec.js';
+import { mergeStateFields } from './descriptor-codec.js';
 
 /**
  * Thirteen hex digits: sum of the CRCs of all heads and meta rows; eight: CRC of the facts beside
  * them that every replica must share. Session records are left out: their replies follow from the
  * rows, and their lifetime in memory is not the same on every replica.
  */
-export function digestText(record: Descriptor, rows: number): string {
-  const { revision, clusterTime, rangeEpoch, membersEpoch, range } = record;
+export function formatDigest(descriptor: Descriptor, recordDigest: number): string {
+  const { revision, clusterTime, rangeEpoch, membersEpoch, range } = descriptor;
   const numbers = [revision, clusterTime, rangeEpoch, membersEpoch, range.first, range.last];
-  numbers.push(...pactNumbers(record.pact));
-  const facts = Buffer.alloc(numbers.length * UINT56_BYTES);
-  for (const [i, number] of numbers.entries()) putUint56(facts, i * UINT56_BYTES, number);
-  return rows.toString(16).padStart(13, '0') + crc32(facts).toString(16).padStart(8, '0');
+  numbers.push(...mergeStateFields(descriptor.pact));
+  const encoded = Buffer.alloc(numbers.length * UINT56_BYTES);
+  for (const [i, number] of numbers.entries()) putUint56(encoded, i * UINT56_BYTES, number);
+  return recordDigest.toString(16).padStart(13, '0') + crc32(encoded).toString(16).padStart(8, '0');
 }

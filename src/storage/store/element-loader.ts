@@ -6,55 +6,58 @@ import type { ByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import { elementCrc, elementKey } from './element-codec.js';
 import { readElements } from './element-pages.js';
-import { type CollectionRows, ElementRow } from './element-rows.js';
-import type { Room } from './loader.js';
-import type { ShardRows } from './shard-rows.js';
-import { bytesOf, Slices } from './slices.js';
-import type { Want } from './types.js';
-import { fitsWhole } from './whole.js';
+import { type CachedCollection, CachedElement } from './element-rows.js';
+import type { ValueBudget } from './loader.js';
+import type { ShardStore } from './shard-rows.js';
+import { AdaptiveSlicer, totalLength } from './slices.js';
+import type { PrefetchRequest } from './types.js';
+import { fitsInMemory } from './whole.js';
 
 /**
  * Who deletes or overwrites an element needs no more of it: of those that have no room this much
  * comes.
  */
-const START_BYTES = 16;
+const TRUNCATED_VALUE_BYTES = 16;
 
-interface Missing {
-  readonly want: Want;
-  readonly collection: CollectionRows;
+interface MissingElement {
+  readonly request: PrefetchRequest;
+  readonly collection: CachedCollection;
   readonly name: ByteKey;
 }
 
 /** What is not in memory: elements by name, and collections of which all is wanted. */
-interface Rest {
-  readonly elements: Missing[];
-  readonly whole: { readonly want: Want; readonly collection: CollectionRows }[];
+interface CacheMisses {
+  readonly elements: MissingElement[];
+  readonly collections: {
+    readonly request: PrefetchRequest;
+    readonly collection: CachedCollection;
+  }[];
 }
 
-export const wantsElements = (want: Want): boolean =>
-  want.elements !== undefined || want.whole === true;
+export const needsElements = (request: PrefetchRequest): boolean =>
+  request.elements !== undefined || request.allElements === true;
 
 export class ElementLoader {
-  private readonly shard: ShardRows;
+  private readonly shard: ShardStore;
 
-  constructor(shard: ShardRows) {
+  constructor(shard: ShardStore) {
     this.shard = shard;
   }
 
   /** The heads of all wants are in memory now. Throws CORRUPT. */
-  load(wants: readonly Want[], room: Room): Promise<void> | undefined {
-    const rest = this.restOf(wants, room);
-    if (rest.whole.length > 0) return this.loadLater(wants, room);
-    if (rest.elements.length === 0) return undefined;
+  load(requests: readonly PrefetchRequest[], valueBudget: ValueBudget): Promise<void> | undefined {
+    const misses = this.pinAndFindMisses(requests, valueBudget);
+    if (misses.collections.length > 0) return this.loadAsync(requests, valueBudget);
+    if (misses.elements.length === 0) return undefined;
     const { budget, store } = this.shard.context;
     budget.begin();
     try {
-      for (const { collection, name } of rest.elements) {
+      for (const { collection, name } of misses.elements) {
         // Named twice.
-        if (isKnown(collection, name, room)) continue;
-        if (!budget.spend()) return this.loadLater(wants, room);
+        if (isCached(collection, name, valueBudget)) continue;
+        if (!budget.tryAcquire()) return this.loadAsync(requests, valueBudget);
         const key = elementKey(collection.prefix, name);
-        this.take(collection, name, key, store.getSync(key), room);
+        this.cacheResult(collection, name, key, store.getSync(key), valueBudget);
       }
       return undefined;
     } finally {
@@ -62,81 +65,91 @@ export class ElementLoader {
     }
   }
 
-  private loadLater(wants: readonly Want[], room: Room): Promise<void> {
-    return this.shard.pins.during(() => this.loadAll(wants, room));
+  private loadAsync(requests: readonly PrefetchRequest[], valueBudget: ValueBudget): Promise<void> {
+    return this.shard.pins.holdDuring(() => this.loadAll(requests, valueBudget));
   }
 
-  private async loadAll(wants: readonly Want[], room: Room): Promise<void> {
-    const slices = new Slices();
+  private async loadAll(
+    requests: readonly PrefetchRequest[],
+    valueBudget: ValueBudget,
+  ): Promise<void> {
+    const slices = new AdaptiveSlicer();
     for (;;) {
       // The runs that pinned them may be over.
-      await this.shard.loader.loadHeads(wants, room);
-      const rest = this.restOf(wants, room);
-      const whole = rest.whole[0];
-      if (whole !== undefined) await this.readWhole(whole.want, whole.collection);
-      else if (rest.elements.length === 0) return;
-      else await slices.read(rest.elements, (slice) => this.readSlice(slice, room));
-      if (this.shard.dead) {
+      await this.shard.prefetcher.loadKeys(requests, valueBudget);
+      const misses = this.pinAndFindMisses(requests, valueBudget);
+      const incomplete = misses.collections[0];
+      if (incomplete !== undefined)
+        await this.readEntireCollection(incomplete.request, incomplete.collection);
+      else if (misses.elements.length === 0) return;
+      else await slices.read(misses.elements, (slice) => this.readSlice(slice, valueBudget));
+      if (this.shard.detached) {
         throw new RkvError('NOT_READY', 'the replica was replaced while elements were read');
       }
     }
   }
 
   /** Pins what is in memory and says what is not. */
-  private restOf(wants: readonly Want[], room: Room): Rest {
+  private pinAndFindMisses(
+    requests: readonly PrefetchRequest[],
+    valueBudget: ValueBudget,
+  ): CacheMisses {
     const { shard } = this;
-    const rest: Rest = { elements: [], whole: [] };
-    for (const want of wants) {
-      if (!wantsElements(want) || shard.spaceOf(want.bucket) === 0) continue;
-      const row = shard.row(want);
-      if (!row?.header?.facts) continue;
-      const collection = shard.elementRows.collectionOf(row, row.header.generation);
-      if (want.whole === true && fitsWhole(row.header.facts)) {
-        if (!collection.complete) rest.whole.push({ want, collection });
-        for (const element of collection.rows.values()) shard.pins.pinElement(element);
+    const misses: CacheMisses = { elements: [], collections: [] };
+    for (const request of requests) {
+      if (!needsElements(request) || shard.prefixForBucket(request.bucket) === 0) continue;
+      const record = shard.lookup(request);
+      if (!record?.meta?.stats) continue;
+      const collection = shard.elementOverlay.getOrCreateCollection(record, record.meta.generation);
+      if (request.allElements === true && fitsInMemory(record.meta.stats)) {
+        if (!collection.complete) misses.collections.push({ request, collection });
+        for (const element of collection.elements.values()) shard.pins.pinElement(element);
       }
-      for (const name of want.elements ?? []) {
-        const element = collection.rows.get(name);
+      for (const name of request.elements ?? []) {
+        const element = collection.elements.get(name);
         if (element !== undefined) shard.pins.pinElement(element);
-        if (collection.complete || isKnown(collection, name, room)) continue;
-        rest.elements.push({ want, collection, name });
+        if (collection.complete || isCached(collection, name, valueBudget)) continue;
+        misses.elements.push({ request, collection, name });
       }
     }
-    return rest;
+    return misses;
   }
 
   /** What has grown old meanwhile is left out. Tells how many bytes the store gave. */
-  private async readSlice(missing: readonly Missing[], room: Room): Promise<number> {
+  private async readSlice(
+    missing: readonly MissingElement[],
+    valueBudget: ValueBudget,
+  ): Promise<number> {
     const { shard } = this;
-    if (shard.dead) return 0;
-    const { mark } = shard.freshness;
+    if (shard.detached) return 0;
+    const { version } = shard.readValidator;
     const keys = missing.map(({ collection, name }) => elementKey(collection.prefix, name));
     const values = await shard.context.store.getMany(keys);
-    const bytes = bytesOf(values);
-    if (shard.dead || !shard.freshness.isFresh(mark)) return bytes;
-    for (const [at, { want, collection, name }] of missing.entries()) {
-      if (!this.isCurrent(want, collection)) continue;
-      if (collection.complete || isKnown(collection, name, room)) continue;
-      this.take(collection, name, keys[at] as Buffer, values[at], room);
+    const bytes = totalLength(values);
+    if (shard.detached || !shard.readValidator.isValid(version)) return bytes;
+    for (const [index, { request, collection, name }] of missing.entries()) {
+      if (!this.isCurrent(request, collection)) continue;
+      if (collection.complete || isCached(collection, name, valueBudget)) continue;
+      this.cacheResult(collection, name, keys[index] as Buffer, values[index], valueBudget);
     }
     return bytes;
   }
 
-  private take(
-    collection: CollectionRows,
+  private cacheResult(
+    collection: CachedCollection,
     name: ByteKey,
     key: Buffer,
     stored: Uint8Array | undefined,
-    room: Room,
+    valueBudget: ValueBudget,
   ): void {
-    const element = this.shard.elementRows.take(collection, name, key, stored);
+    const element = this.shard.elementOverlay.cacheStored(collection, name, key, stored);
     const { value, size } = element;
-    if (value === null || size <= room.left) {
-      room.left -= size;
-    } else if (size > START_BYTES) {
+    if (value === null || size <= valueBudget.remaining) {
+      valueBudget.remaining -= size;
+    } else if (size > TRUNCATED_VALUE_BYTES) {
       // A copy: a part would keep all of it in memory.
-      element.value = Buffer.from(value.subarray(0, START_BYTES));
-      element.cutFrom = size;
+      element.value = Buffer.from(value.subarray(0, TRUNCATED_VALUE_BYTES));
+      element.untruncatedSize = size;
     }
   }
 
@@ -150,33 +163,39 @@ export class ElementLoader {
    * leave memory; until then that row is found there, and wins. It is the same collection, and no
    * change was missed, while the head that is in memory has the very same object.
    */
-  private async readWhole(want: Want, collection: CollectionRows): Promise<void> {
+  private async readEntireCollection(
+    request: PrefetchRequest,
+    collection: CachedCollection,
+  ): Promise<void> {
     const { shard } = this;
-    const { mark } = shard.freshness;
+    const { version } = shard.readValidator;
     const { changes } = collection;
     const all = { from: '', to: null, count: Infinity, bytes: Infinity };
-    const { items } = await readElements(shard, want, collection.generation, all);
-    if (shard.dead || !this.isCurrent(want, collection)) return;
-    if (collection.changes !== changes && !shard.freshness.isFresh(mark)) return;
+    const { items } = await readElements(shard, request, collection.generation, all);
+    if (shard.detached || !this.isCurrent(request, collection)) return;
+    if (collection.changes !== changes && !shard.readValidator.isValid(version)) return;
     for (const { name, value } of items) {
-      if (collection.rows.get(name)?.cutFrom === null) continue;
-      const element = new ElementRow(collection, name);
+      if (collection.elements.get(name)?.untruncatedSize === null) continue;
+      const element = new CachedElement(collection, name);
       element.value = value as Buffer;
       element.crc = elementCrc(collection.prefix, name, value);
       element.stored = true;
-      collection.rows.set(name, element);
+      collection.elements.set(name, element);
     }
     collection.complete = true;
-    for (const element of collection.rows.values()) shard.pins.pinElement(element);
+    for (const element of collection.elements.values()) shard.pins.pinElement(element);
   }
 
-  private isCurrent(want: Want, collection: CollectionRows): boolean {
-    return this.shard.row(want)?.collection === collection;
+  private isCurrent(request: PrefetchRequest, collection: CachedCollection): boolean {
+    return this.shard.lookup(request)?.collection === collection;
   }
 }
 
 /** In memory as far as there is room. */
-function isKnown(collection: CollectionRows, name: ByteKey, room: Room): boolean {
-  const element = collection.rows.get(name);
-  return element !== undefined && (element.cutFrom === null || element.cutFrom > room.left);
+function isCached(collection: CachedCollection, name: ByteKey, valueBudget: ValueBudget): boolean {
+  const element = collection.elements.get(name);
+  return (
+    element !== undefined &&
+    (element.untruncatedSize === null || element.untruncatedSize > valueBudget.remaining)
+  );
 }

@@ -8,7 +8,7 @@ import { asBuffer, type ByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import type { EpochMs, MonoMs } from '../../common/ids.js';
 import type { StoreIterator } from '../engine/ordered-store.js';
-import { corrupt } from './context.js';
+import { reportCorruption } from './context.js';
 import {
   decodeElement,
   elementKey,
@@ -16,12 +16,12 @@ import {
   generationName,
   generationPrefix,
 } from './element-codec.js';
-import type { CollectionRows, ElementRow } from './element-rows.js';
+import type { CachedCollection, CachedElement } from './element-rows.js';
 import { Heap } from './heap.js';
-import type { ShardRows } from './shard-rows.js';
-import type { ElementPage, ElementRange, Place } from './types.js';
+import type { ShardStore } from './shard-rows.js';
+import type { ElementPage, ElementRange, KeyRef } from './types.js';
 
-const PAGE = 512;
+const PAGE_SIZE = 512;
 const READ_AHEAD_BYTES = 64 * 1024;
 
 interface Item {
@@ -30,38 +30,38 @@ interface Item {
 }
 
 /** Null: it has another generation by now. */
-export async function readCurrent(
-  shard: ShardRows,
-  place: Place,
+export async function readElementsIfCurrent(
+  shard: ShardStore,
+  ref: KeyRef,
   generation: number,
   range: ElementRange,
 ): Promise<ElementPage | null> {
   // The read has waited for its turn, and the head may have left memory meanwhile.
-  if (shard.rowInMemory(place) === undefined) await shard.load([{ ...place, need: 'header' }]);
-  const isThere = shard.rowInMemory(place)?.header?.generation === generation;
-  return isThere ? readElements(shard, place, generation, range) : null;
+  if (shard.peek(ref) === undefined) await shard.load([{ ...ref, need: 'header' }]);
+  const isCurrent = shard.peek(ref)?.meta?.generation === generation;
+  return isCurrent ? readElements(shard, ref, generation, range) : null;
 }
 
 export async function readElements(
-  shard: ShardRows,
-  place: Place,
+  shard: ShardStore,
+  ref: KeyRef,
   generation: number,
   range: ElementRange,
 ): Promise<ElementPage> {
   assert(generation !== 0, 'a string has no elements');
-  if (shard.dead) throw replaced();
-  const row = shard.rowInMemory(place);
-  const known = row?.collection?.generation === generation ? row.collection : null;
-  const home = row?.header?.facts?.home ?? place;
-  const name = known?.name ?? generationName(home, generation);
-  const prefix = generationPrefix(shard.spaceOf(place.bucket), place.bucket, name);
-  const page = new Page(
+  if (shard.detached) throw replicaReplacedError();
+  const record = shard.peek(ref);
+  const cached = record?.collection?.generation === generation ? record.collection : null;
+  const origin = record?.meta?.stats?.origin ?? ref;
+  const name = cached?.name ?? generationName(origin, generation);
+  const prefix = generationPrefix(shard.prefixForBucket(ref.bucket), ref.bucket, name);
+  const page = new ElementPageBuilder(
     range,
     shard.descriptor.clusterTime,
-    new Heap(before, overlayOf(known, range)),
+    new Heap(isNameBefore, overlayElements(cached, range)),
   );
-  if (known?.complete) {
-    page.take([], true);
+  if (cached?.complete) {
+    page.merge([], true);
     return page.result();
   }
   const iterator = shard.context.store.iterate({
@@ -77,52 +77,53 @@ export async function readElements(
   return page.result();
 }
 
-const replaced = (): RkvError =>
+const replicaReplacedError = (): RkvError =>
   new RkvError('NOT_READY', 'the replica was replaced while a collection was read');
 
-const before = (a: Item, b: Item): boolean => a.name < b.name;
+const isNameBefore = (a: Item, b: Item): boolean => a.name < b.name;
 
 /** What memory knows better than the store: all of it, if nothing else is there. */
-function overlayOf(collection: CollectionRows | null, { from, to }: ElementRange): Item[] {
+function overlayElements(collection: CachedCollection | null, { from, to }: ElementRange): Item[] {
   const found: Item[] = [];
   if (collection === null) return found;
-  const wanted = (row: ElementRow): boolean =>
-    (row.dirtyIn !== 0 || collection.complete) &&
-    row.name >= from &&
-    (to === null || row.name < to);
-  for (const row of collection.rows.values()) {
-    if (wanted(row)) found.push({ name: row.name, value: row.value });
+  const isIncluded = (record: CachedElement): boolean =>
+    (record.dirtyInFlush !== 0 || collection.complete) &&
+    record.name >= from &&
+    (to === null || record.name < to);
+  for (const record of collection.elements.values()) {
+    if (isIncluded(record)) found.push({ name: record.name, value: record.value });
   }
   return found;
 }
 
 async function fill(
-  shard: ShardRows,
-  page: Page,
+  shard: ShardStore,
+  page: ElementPageBuilder,
   iterator: StoreIterator,
-  nameAt: number,
+  nameOffset: number,
   { count, deadline = Infinity as MonoMs }: ElementRange,
 ): Promise<void> {
-  let wanted = Math.min(count + 1, PAGE);
+  let pageSize = Math.min(count + 1, PAGE_SIZE);
   for (;;) {
-    const pairs = await iterator.next(wanted);
-    if (shard.dead) throw replaced();
+    const pairs = await iterator.next(pageSize);
+    if (shard.detached) throw replicaReplacedError();
     const items = pairs.map(([raw, stored]) => {
       const key = asBuffer(raw);
       const decoded = decodeElement(key, asBuffer(stored));
-      if (decoded !== null) return { name: key.toString('latin1', nameAt), value: decoded.payload };
-      const what = 'an element fails its check in a read of its collection';
-      throw corrupt(shard.context, shard.descriptor.shard, what);
+      if (decoded !== null)
+        return { name: key.toString('latin1', nameOffset), value: decoded.payload };
+      const reason = 'an element fails its check in a read of its collection';
+      throw reportCorruption(shard.context, shard.descriptor.shard, reason);
     });
-    if (page.take(items, pairs.length === 0)) return;
+    if (page.merge(items, pairs.length === 0)) return;
     if (shard.context.clock.monotonic() > deadline) {
       throw new RkvError('TIMEOUT', 'the collection could not be read before the deadline');
     }
-    wanted = PAGE;
+    pageSize = PAGE_SIZE;
   }
 }
 
-class Page {
+class ElementPageBuilder {
   private readonly range: ElementRange;
   private readonly time: EpochMs;
   private readonly overlay: Heap<Item>;
@@ -141,30 +142,30 @@ class Page {
   }
 
   /** Merges what the store gave next; true: enough, or the end. */
-  take(stored: readonly Item[], end: boolean): boolean {
+  merge(stored: readonly Item[], end: boolean): boolean {
     for (const item of stored) {
-      if (this.takeOverlay(item.name) || this.add(item)) return true;
+      if (this.mergeOverlay(item.name) || this.add(item)) return true;
     }
     if (!end) return false;
-    this.done = !this.takeOverlay(null);
+    this.done = !this.mergeOverlay(null);
     return true;
   }
 
   /** Adds what the overlay has before `name`, and what it has instead of it. True: full. */
-  private takeOverlay(name: ByteKey | null): boolean {
+  private mergeOverlay(name: ByteKey | null): boolean {
     for (let next = this.overlay.peek(); next !== undefined; next = this.overlay.peek()) {
       if (name !== null && next.name > name) return false;
       if (this.add(next)) return true;
       this.overlay.pop();
-      this.newest = next.name;
+      this.lastOverlayName = next.name;
     }
     return false;
   }
 
-  private newest: ByteKey | null = null;
+  private lastOverlayName: ByteKey | null = null;
 
   private add({ name, value }: Item): boolean {
-    if (value === null || name === this.newest) return false;
+    if (value === null || name === this.lastOverlayName) return false;
     const size = name.length + value.length;
     const { count, bytes } = this.range;
     const full = this.items.length >= count || this.bytes + size > bytes;

@@ -1,49 +1,49 @@
 import type { GroupId, LogIndex, Term } from '../../common/ids.js';
 import { encodeDescriptor } from './descriptor-codec.js';
-import type { ElementRow } from './element-rows.js';
-import type { Grave } from './graves.js';
-import type { HeadRow, PlainRow } from './rows.js';
-import type { ShardRows } from './shard-rows.js';
+import type { CachedElement } from './element-rows.js';
+import type { GcMarker } from './graves.js';
+import type { AuxRecord, CachedKey } from './rows.js';
+import type { ShardStore } from './shard-rows.js';
 
 /** What one flush writes for one replica, as of the flush's start. */
-export interface FlushPart {
-  readonly shard: ShardRows;
+export interface SealedShard {
+  readonly shard: ShardStore;
   /** By bucket. */
-  readonly spaces: Uint32Array;
-  readonly heads: readonly HeadRow[];
-  readonly plain: readonly PlainRow[];
-  readonly elements: readonly ElementRow[];
+  readonly prefixes: Uint32Array;
+  readonly keys: readonly CachedKey[];
+  readonly aux: readonly AuxRecord[];
+  readonly elements: readonly CachedElement[];
   /** Generations of collections that this flush buries. */
-  readonly graves: readonly Grave[];
+  readonly gcMarkers: readonly GcMarker[];
   readonly descriptor: Buffer;
   /** Null: no count has changed. */
   readonly counts: Buffer | null;
   /** Replicas that are part of this one from here on. */
-  readonly swallowed: readonly GroupId[];
+  readonly mergedSources: readonly GroupId[];
   readonly index: LogIndex;
   readonly term: Term;
 }
 
 /** Starts a flush: what is active becomes what is written. Runs between entries. */
-export function sealPart(shard: ShardRows): FlushPart {
-  for (const collect of shard.collectors) collect();
-  const { descriptor, counted, swallowed } = shard;
-  const writeCounts = counted.changed || shard.unwritten;
-  shard.freshness.onSealed(shard.context.overlay.nextFlush);
-  shard.flushingHeads = shard.dirtyHeads;
-  shard.dirtyHeads = [];
+export function sealShard(shard: ShardStore): SealedShard {
+  for (const collect of shard.beforeSealHooks) collect();
+  const { descriptor, counters, mergedSources } = shard;
+  const writeCounts = counters.changed || shard.unwritten;
+  shard.readValidator.onSealed(shard.context.overlay.nextFlush);
+  shard.flushingKeys = shard.dirtyKeys;
+  shard.dirtyKeys = [];
   shard.changed = false;
   shard.unwritten = false;
-  shard.swallowed = [];
+  shard.mergedSources = [];
   return {
     shard,
-    spaces: shard.spaces,
-    heads: shard.flushingHeads,
-    plain: shard.plain.swap(),
-    ...shard.elementRows.swap(),
+    prefixes: shard.prefixes,
+    keys: shard.flushingKeys,
+    aux: shard.aux.seal(),
+    ...shard.elementOverlay.seal(),
     descriptor: encodeDescriptor(descriptor),
-    counts: writeCounts ? counted.encode() : null,
-    swallowed,
+    counts: writeCounts ? counters.encode() : null,
+    mergedSources,
     index: descriptor.applied.index,
     term: descriptor.applied.term,
   };

@@ -8,14 +8,14 @@ import { endOfTurn, type Timer } from '../../common/clock.js';
 import type { GroupId, LogIndex, SpaceId, Term } from '../../common/ids.js';
 import type { BatchWriter, CountingBatch } from './batch-writer.js';
 import type { Overlay, StoreContext } from './context.js';
-import type { ElementRow } from './element-rows.js';
-import { takeElement } from './elements.js';
-import { type FlushPart, sealPart } from './flush-part.js';
-import { deadlineKey, headKey, NODE_ROWS, nodeKey } from './keys.js';
+import type { CachedElement } from './element-rows.js';
+import { writeElement } from './elements.js';
+import { type SealedShard, sealShard } from './flush-part.js';
+import { dataKey, expiryKey, NODE_RECORDS, nodeKey } from './keys.js';
 import { deleteReplica } from './replicas.js';
-import { dueOf, encodeRow, headKeyLength } from './row-codec.js';
-import type { HeadRow, PlainRow } from './rows.js';
-import type { ShardRows } from './shard-rows.js';
+import { dataKeyLength, earliestExpiry, encodeRecord } from './row-codec.js';
+import type { AuxRecord, CachedKey } from './rows.js';
+import type { ShardStore } from './shard-rows.js';
 
 export interface FlusherOptions {
   readonly flushBytes: number;
@@ -25,46 +25,46 @@ export interface FlusherOptions {
 
 const MIB = 1024 * 1024;
 
-export const flusherOptions = (given: Partial<FlusherOptions>): FlusherOptions => ({
-  flushBytes: given.flushBytes ?? 4 * MIB,
-  flushAgeMs: given.flushAgeMs ?? 1000,
-  saturateBytes: given.saturateBytes ?? 16 * MIB,
+export const flusherOptions = (overrides: Partial<FlusherOptions>): FlusherOptions => ({
+  flushBytes: overrides.flushBytes ?? 4 * MIB,
+  flushAgeMs: overrides.flushAgeMs ?? 1000,
+  saturateBytes: overrides.saturateBytes ?? 16 * MIB,
 });
 
 /** How long one slice of a flush may hold the thread, and how often it looks at the clock. */
 const SLICE_MS = 1;
-const ROWS_PER_LOOK = 32;
-const NOTHING = Buffer.alloc(0);
+const RECORDS_PER_CLOCK_CHECK = 32;
+const EMPTY_PAYLOAD = Buffer.alloc(0);
 
 export class Flusher {
   private readonly options: FlusherOptions;
   private readonly context: () => StoreContext;
   private readonly writer: BatchWriter;
   private readonly overlay: Overlay;
-  private readonly shards: () => Iterable<ShardRows>;
-  private readonly onFlushed: (parts: readonly FlushPart[]) => void;
+  private readonly shards: () => Iterable<ShardStore>;
+  private readonly onFlushed: (sealedShards: readonly SealedShard[]) => void;
   private running: Promise<void> | null = null;
   private next: Promise<void> | null = null;
   private timer: Timer | null = null;
-  private wanted = false;
+  private scheduled = false;
   private wasSaturated = false;
   private closed = false;
   flushes = 0;
 
-  constructor(wiring: {
+  constructor(deps: {
     readonly options: FlusherOptions;
     readonly context: () => StoreContext;
     readonly writer: BatchWriter;
     readonly overlay: Overlay;
-    readonly shards: () => Iterable<ShardRows>;
-    readonly onFlushed: (parts: readonly FlushPart[]) => void;
+    readonly shards: () => Iterable<ShardStore>;
+    readonly onFlushed: (sealedShards: readonly SealedShard[]) => void;
   }) {
-    this.options = wiring.options;
-    this.context = wiring.context;
-    this.writer = wiring.writer;
-    this.overlay = wiring.overlay;
-    this.shards = wiring.shards;
-    this.onFlushed = wiring.onFlushed;
+    this.options = deps.options;
+    this.context = deps.context;
+    this.writer = deps.writer;
+    this.overlay = deps.overlay;
+    this.shards = deps.shards;
+    this.onFlushed = deps.onFlushed;
   }
 
   /** True: apply must wait for `onDrained`. */
@@ -76,14 +76,14 @@ export class Flusher {
 
   /** Something changed; called for every change, so it must be cheap. */
   onDirty(): void {
-    if (this.wanted || this.closed) return;
+    if (this.scheduled || this.closed) return;
     const { clock } = this.context();
     if (this.overlay.activeBytes >= this.options.flushBytes) {
-      this.wanted = true;
+      this.scheduled = true;
       // Not here: we are in the middle of an entry.
-      clock.endOfTurn(() => this.begin());
+      clock.endOfTurn(() => this.flushInBackground());
     } else if (this.timer === null) {
-      this.timer = clock.after(this.options.flushAgeMs, () => this.begin());
+      this.timer = clock.after(this.options.flushAgeMs, () => this.flushInBackground());
     }
   }
 
@@ -112,8 +112,8 @@ export class Flusher {
     return false;
   }
 
-  private begin(): void {
-    this.wanted = false;
+  private flushInBackground(): void {
+    this.scheduled = false;
     this.timer?.cancel();
     this.timer = null;
     // A failed write has told the node through the writer's `onFatal`.
@@ -129,62 +129,62 @@ export class Flusher {
   }
 
   private async run(): Promise<void> {
-    let parts: FlushPart[] = [];
+    let sealedShards: SealedShard[] = [];
     let flush = 0;
     await this.writer.write(async (batch) => {
       flush = this.overlay.nextFlush;
-      parts = this.seal();
-      await this.fill(parts, flush, batch);
+      sealedShards = this.seal();
+      await this.fill(sealedShards, flush, batch);
     });
-    for (const shard of this.shards()) shard.freshness.onWritten(flush);
+    for (const shard of this.shards()) shard.readValidator.onWritten(flush);
     this.flushes++;
-    this.onFlushed(parts);
-    await this.release(parts, flush);
+    this.onFlushed(sealedShards);
+    await this.release(sealedShards, flush);
     this.overlay.flushingBytes = 0;
-    this.afterwards();
+    this.finishRun();
   }
 
   /** What has changed so far becomes this flush's; runs without a break. */
-  private seal(): FlushPart[] {
-    const parts: FlushPart[] = [];
-    for (const shard of this.shards()) if (shard.changed) parts.push(sealPart(shard));
+  private seal(): SealedShard[] {
+    const sealedShards: SealedShard[] = [];
+    for (const shard of this.shards()) if (shard.changed) sealedShards.push(sealShard(shard));
     this.overlay.nextFlush++;
     this.overlay.flushingBytes = this.overlay.activeBytes;
     this.overlay.activeBytes = 0;
     this.timer?.cancel();
     this.timer = null;
-    return parts;
+    return sealedShards;
   }
 
   private async fill(
-    parts: readonly FlushPart[],
+    sealedShards: readonly SealedShard[],
     flush: number,
     batch: CountingBatch,
   ): Promise<void> {
-    for (const part of parts) {
-      const { shard } = part;
+    for (const sealed of sealedShards) {
+      const { shard } = sealed;
       // Replaced, dropped or taken over meanwhile: written all the same. A split or a merge may
       // have given its rows to others; whatever else shall go is deleted by a batch behind this
       // one.
-      const job = { shard, flush, batch, spaces: part.spaces };
-      await this.sliced(part.heads, job, takeHead);
-      await this.sliced(part.plain, job, takePlain);
-      await this.sliced(part.elements, job, takeElementRow);
+      const job = { shard, flush, batch, spaces: sealed.prefixes };
+      await this.forEachYielding(sealed.keys, job, writeKey);
+      await this.forEachYielding(sealed.aux, job, writeAux);
+      await this.forEachYielding(sealed.elements, job, writeCachedElement);
       const group = shard.descriptor.shard;
-      putNodeRow(batch, NODE_ROWS.replica, group, part.descriptor);
-      if (part.counts !== null) putNodeRow(batch, NODE_ROWS.counts, group, part.counts);
-      for (const gone of part.swallowed) deleteReplica(batch, gone);
+      putNodeRecord(batch, NODE_RECORDS.replica, group, sealed.descriptor);
+      if (sealed.counts !== null) putNodeRecord(batch, NODE_RECORDS.counts, group, sealed.counts);
+      for (const source of sealed.mergedSources) deleteReplica(batch, source);
     }
   }
 
-  private async release(parts: readonly FlushPart[], flush: number): Promise<void> {
-    for (const { shard, spaces, heads, plain, elements } of parts) {
-      const job = { shard, flush, spaces };
-      await this.sliced(heads, job, releaseHead);
-      await this.sliced(plain, job, releasePlain);
-      await this.sliced(elements, job, releaseElement);
-      shard.flushingHeads = [];
-      shard.plain.flushing = [];
+  private async release(sealedShards: readonly SealedShard[], flush: number): Promise<void> {
+    for (const { shard, prefixes, keys, aux, elements } of sealedShards) {
+      const job = { shard, flush, spaces: prefixes };
+      await this.forEachYielding(keys, job, releaseKey);
+      await this.forEachYielding(aux, job, releaseAux);
+      await this.forEachYielding(elements, job, releaseElement);
+      shard.flushingKeys = [];
+      shard.aux.flushing = [];
     }
   }
 
@@ -192,23 +192,26 @@ export class Flusher {
    * `work` is one of a few functions that live as long as the program: a new closure for every
    * flush would be compiled anew each time.
    */
-  private async sliced<Row, Job>(
-    rows: readonly Row[],
+  private async forEachYielding<Item, Job>(
+    items: readonly Item[],
     job: Job,
-    work: (job: Job, row: Row) => void,
+    work: (job: Job, item: Item) => void,
   ): Promise<void> {
     const { clock } = this.context();
     let until = clock.monotonic() + SLICE_MS;
-    for (let at = 0; at < rows.length; at++) {
-      work(job, rows[at] as Row);
-      if (at % ROWS_PER_LOOK === ROWS_PER_LOOK - 1 && clock.monotonic() >= until) {
+    for (let index = 0; index < items.length; index++) {
+      work(job, items[index] as Item);
+      if (
+        index % RECORDS_PER_CLOCK_CHECK === RECORDS_PER_CLOCK_CHECK - 1 &&
+        clock.monotonic() >= until
+      ) {
         await endOfTurn(clock);
         until = clock.monotonic() + SLICE_MS;
       }
     }
   }
 
-  private afterwards(): void {
+  private finishRun(): void {
     this.running = null;
     if (this.next === null && this.isDirty()) this.onDirty();
     if (this.wasSaturated) {
@@ -218,77 +221,77 @@ export class Flusher {
   }
 }
 
-export function putNodeRow(
+export function putNodeRecord(
   batch: CountingBatch,
   kind: number,
   number: number,
   payload: Uint8Array,
 ): void {
   const key = nodeKey(kind, number);
-  batch.put(key, encodeRow(key, payload));
+  batch.put(key, encodeRecord(key, payload));
 }
 
-interface Releasing {
-  readonly shard: ShardRows;
+interface ReleaseJob {
+  readonly shard: ShardStore;
   readonly flush: number;
   /** By bucket, as of the flush's start. */
-  readonly spaces: Uint32Array;
+  readonly prefixes: Uint32Array;
 }
 
-interface Filling extends Releasing {
+interface WriteJob extends ReleaseJob {
   readonly batch: CountingBatch;
 }
 
 /** Whose a row is by now. */
-function ownerOf({ shard, spaces }: Releasing, bucket: number): ShardRows {
-  const space = spaces[bucket] as SpaceId;
-  if (shard.spaceOf(bucket) === space) return shard;
-  return shard.context.ownerOf(space, bucket) ?? shard;
+function findOwner({ shard, prefixes }: ReleaseJob, bucket: number): ShardStore {
+  const storagePrefix = prefixes[bucket] as SpaceId;
+  if (shard.prefixForBucket(bucket) === storagePrefix) return shard;
+  return shard.context.findOwner(storagePrefix, bucket) ?? shard;
 }
 
-const takePlain = ({ shard, flush, batch, spaces }: Filling, row: PlainRow): void => {
-  shard.plain.take(row, flush, spaces[row.bucket] as SpaceId, batch);
+const writeAux = ({ shard, flush, batch, prefixes }: WriteJob, item: AuxRecord): void => {
+  shard.aux.writeTo(item, flush, prefixes[item.bucket] as SpaceId, batch);
 };
-const takeElementRow = ({ flush, batch }: Filling, row: ElementRow): void =>
-  takeElement(row, flush, batch);
-const releaseHead = (job: Releasing, row: HeadRow): void =>
-  ownerOf(job, row.bucket).releaseHead(row, job.flush);
-const releasePlain = (job: Releasing, row: PlainRow): void =>
-  ownerOf(job, row.bucket).plain.release(row, job.flush);
-const releaseElement = (job: Releasing, row: ElementRow): void =>
-  ownerOf(job, row.collection.bucket).elementRows.release(row, job.flush);
+const writeCachedElement = ({ flush, batch }: WriteJob, item: CachedElement): void =>
+  writeElement(item, flush, batch);
+const releaseKey = (job: ReleaseJob, item: CachedKey): void =>
+  findOwner(job, item.bucket).releaseKey(item, job.flush);
+const releaseAux = (job: ReleaseJob, item: AuxRecord): void =>
+  findOwner(job, item.bucket).aux.release(item, job.flush);
+const releaseElement = (job: ReleaseJob, item: CachedElement): void =>
+  findOwner(job, item.collection.bucket).elementOverlay.release(item, job.flush);
 
 /** Puts a head, as of the flush's start, and its deadline into the batch. */
-function takeHead({ spaces, flush, batch }: Filling, row: HeadRow): void {
-  const { header, record } = row.frozen ?? row;
-  row.frozen = null;
-  row.taken = flush;
-  const { bucket, database, key } = row;
-  const space = spaces[bucket] as SpaceId;
-  const deadline = dueOf(header);
+function writeKey({ prefixes, flush, batch }: WriteJob, item: CachedKey): void {
+  const { meta, record } = item.frozen ?? item;
+  item.frozen = null;
+  item.batchedInFlush = flush;
+  const { bucket, database, key } = item;
+  const storagePrefix = prefixes[bucket] as SpaceId;
+  const expiresAt = earliestExpiry(meta);
   if (record !== null) {
-    const keyLength = headKeyLength(key.length);
+    const keyLength = dataKeyLength(key.length);
     batch.put(record.subarray(0, keyLength), record.subarray(keyLength));
-  } else if (row.stored) {
-    batch.del(headKey(space, bucket, database, key));
+  } else if (item.stored) {
+    batch.del(dataKey(storagePrefix, bucket, database, key));
   }
-  if (row.storedDeadline !== deadline) {
-    if (row.storedDeadline !== null) {
-      batch.del(deadlineKey(space, bucket, row.storedDeadline, database, key));
+  if (item.storedExpiry !== expiresAt) {
+    if (item.storedExpiry !== null) {
+      batch.del(expiryKey(storagePrefix, bucket, item.storedExpiry, database, key));
     }
-    if (deadline !== null) {
-      const at = deadlineKey(space, bucket, deadline, database, key);
-      batch.put(at, encodeRow(at, NOTHING));
+    if (expiresAt !== null) {
+      const indexKey = expiryKey(storagePrefix, bucket, expiresAt, database, key);
+      batch.put(indexKey, encodeRecord(indexKey, EMPTY_PAYLOAD));
     }
   }
-  row.stored = record !== null;
-  row.storedDeadline = deadline;
+  item.stored = record !== null;
+  item.storedExpiry = expiresAt;
 }
 
 /** Durable applied position of every group that a flush wrote. */
-export const positionsOf = (
-  parts: readonly FlushPart[],
+export const flushedPositions = (
+  sealedShards: readonly SealedShard[],
 ): readonly { group: GroupId; index: LogIndex; term: Term }[] =>
-  parts
-    .filter(({ shard }) => !shard.dead)
+  sealedShards
+    .filter(({ shard }) => !shard.detached)
     .map(({ shard, index, term }) => ({ group: shard.descriptor.shard, index, term }));

@@ -9,36 +9,36 @@
  * that had rows of this very replica makes an answer old. Other shards' flushes do not: with them a
  * long read would never end on a busy node.
  */
-export class Freshness {
+export class ReadValidator {
   /** Number of the last flush that has rows of this replica. */
-  private sealed = 0;
-  private changes = 0;
+  private lastSealedFlush = 0;
+  private invalidations = 0;
 
   /** Call right before a read begins; the answer may be taken while `isFresh` of it. */
-  get mark(): number {
-    return this.changes;
+  get version(): number {
+    return this.invalidations;
   }
 
-  isFresh(mark: number): boolean {
-    return mark === this.changes;
+  isValid(version: number): boolean {
+    return version === this.invalidations;
   }
 
   onSealed(flush: number): void {
-    this.sealed = flush;
+    this.lastSealedFlush = flush;
   }
 
   /** The flush is durable; what it wrote is about to leave memory. */
   onWritten(flush: number): void {
-    if (this.sealed === flush) this.changes++;
+    if (this.lastSealedFlush === flush) this.invalidations++;
   }
 
   /** Rows of another replica come here, perhaps in the middle of their flush. */
-  takeOver(other: Freshness): void {
-    this.sealed = Math.max(this.sealed, other.sealed);
+  inheritFrom(other: ReadValidator): void {
+    this.lastSealedFlush = Math.max(this.lastSealedFlush, other.lastSealedFlush);
   }
 
   /** The replica's rows lie elsewhere from here on. */
-  onMoved(): void {
-    this.changes++;
+  invalidate(): void {
+    this.invalidations++;
   }
 }

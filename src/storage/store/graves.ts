@@ -9,67 +9,67 @@ import type { SpaceId } from '../../common/ids.js';
 import type { OrderedStore, StoreBatch } from '../engine/ordered-store.js';
 import type { BatchWriter } from './batch-writer.js';
 import { generationEnd, generationPrefix } from './element-codec.js';
-import { rowKey } from './keys.js';
-import { RunReader } from './run-reader.js';
-import { bucketsOf, iterateShard } from './shard-iterator.js';
-import type { ShardRows } from './shard-rows.js';
-import { storedRows } from './table-stream.js';
+import { recordKey } from './keys.js';
+import { PrefixReader } from './run-reader.js';
+import { iterateShard, ownedBuckets } from './shard-iterator.js';
+import type { ShardStore } from './shard-rows.js';
+import { storedRecords } from './table-stream.js';
 
-const SLICE_ROWS = 1000;
-const PAGE = 64;
+const SLICE_RECORDS = 1000;
+const PAGE_SIZE = 64;
 const READ_AHEAD_BYTES = 256 * 1024;
 const ZERO = Buffer.alloc(1);
 /** Graves that are put in order at once: this thread is others', too. */
-const SORTED = 8192;
+const MAX_SORT_BATCH = 8192;
 
 /** A generation to be deleted; `name` as in `element-codec.ts`. */
-export interface Grave {
-  readonly space: SpaceId;
+export interface GcMarker {
+  readonly storagePrefix: SpaceId;
   readonly bucket: number;
   readonly name: ByteKey;
 }
 
-interface Waiting extends Grave {
+interface PendingMarker extends GcMarker {
   /** Where the next slice begins; null: at the beginning. */
   from: Buffer | null;
 }
 
-export interface GravesWiring {
+export interface CollectionGcDeps {
   readonly store: OrderedStore;
   readonly writer: BatchWriter;
   /** False: the bucket's rows in this space are going to be deleted as a whole. */
-  readonly isOwned: (space: SpaceId, bucket: number) => boolean;
+  readonly isOwned: (storagePrefix: SpaceId, bucket: number) => boolean;
   /** The node closes: what is left is found at the next start. */
   readonly stopped: () => boolean;
-  readonly inBackground: (work: () => Promise<void>) => void;
+  readonly runInBackground: (work: () => Promise<void>) => void;
   /** Rows of a slice; undefined: as many as suit a disk. */
-  readonly sliceRows: number | undefined;
+  readonly sliceRecords: number | undefined;
   /** No grave is left. */
-  readonly onCleaned: () => void;
+  readonly onIdle: () => void;
 }
 
-export class Graves {
-  private readonly wiring: GravesWiring;
-  private waiting: Waiting[] = [];
+export class CollectionGc {
+  private readonly deps: CollectionGcDeps;
+  private queue: PendingMarker[] = [];
   /** So many of them, from the first, are in order. */
-  private sorted = 0;
+  private sortedCount = 0;
   private running = false;
 
-  constructor(wiring: GravesWiring) {
-    this.wiring = wiring;
+  constructor(deps: CollectionGcDeps) {
+    this.deps = deps;
   }
 
   get size(): number {
-    return this.waiting.length;
+    return this.queue.length;
   }
 
   /** Graves that a flush has made durable. */
-  add(graves: readonly Grave[]): void {
-    if (graves.length === 0) return;
-    for (const grave of graves) this.waiting.push({ ...grave, from: null });
+  add(markers: readonly GcMarker[]): void {
+    if (markers.length === 0) return;
+    for (const marker of markers) this.queue.push({ ...marker, from: null });
     if (this.running) return;
     this.running = true;
-    this.wiring.inBackground(async () => {
+    this.deps.runInBackground(async () => {
       try {
         await this.clean();
       } finally {
@@ -79,20 +79,20 @@ export class Graves {
   }
 
   /** Finds what is left from before, of a replica that was opened or has got other buckets. */
-  open(shard: ShardRows): void {
-    this.wiring.inBackground(async () => {
-      if (this.wiring.stopped()) return;
-      const found: Grave[] = [];
-      const snapshot = this.wiring.store.snapshot();
+  loadMarkers(shard: ShardStore): void {
+    this.deps.runInBackground(async () => {
+      if (this.deps.stopped()) return;
+      const found: GcMarker[] = [];
+      const snapshot = this.deps.store.snapshot();
       const iterator = iterateShard(shard.descriptor, snapshot, {});
-      const reader = new RunReader(iterator, PAGE);
+      const reader = new PrefixReader(iterator, PAGE_SIZE);
       try {
-        for (const bucket of bucketsOf(shard.descriptor)) {
+        for (const bucket of ownedBuckets(shard.descriptor)) {
           // A bucket that left meanwhile is looked after by whoever has it now.
-          const space = shard.spaceOf(bucket);
-          if (space === 0) continue;
-          const rows = await storedRows(shard, reader, 'b', bucket);
-          for (const name of rows.keys()) found.push({ space, bucket, name });
+          const storagePrefix = shard.prefixForBucket(bucket);
+          if (storagePrefix === 0) continue;
+          const records = await storedRecords(shard, reader, 'b', bucket);
+          for (const name of records.keys()) found.push({ storagePrefix, bucket, name });
         }
       } finally {
         await iterator.close();
@@ -103,29 +103,29 @@ export class Graves {
   }
 
   private async clean(): Promise<void> {
-    const { writer, stopped } = this.wiring;
-    while (this.waiting.length > 0 && !stopped()) {
+    const { writer, stopped } = this.deps;
+    while (this.queue.length > 0 && !stopped()) {
       await writer.write((batch) => this.fillSlice(batch));
     }
-    this.wiring.onCleaned();
+    this.deps.onIdle();
   }
 
   /** As many generations as go into one slice; runs in the writer's turn, behind every flush. */
   private async fillSlice(batch: StoreBatch): Promise<void> {
-    let left = this.wiring.sliceRows ?? SLICE_ROWS;
+    let remaining = this.deps.sliceRecords ?? SLICE_RECORDS;
     let done = 0;
-    if (this.sorted === 0) this.sortNext();
-    for (const grave of this.waiting) {
-      if (left <= 0 || done === this.sorted) break;
-      if (this.wiring.isOwned(grave.space, grave.bucket)) {
-        const rows = await this.fillFrom(batch, grave, left);
-        left -= rows + 1;
-        if (grave.from !== null) break;
+    if (this.sortedCount === 0) this.sortNext();
+    for (const marker of this.queue) {
+      if (remaining <= 0 || done === this.sortedCount) break;
+      if (this.deps.isOwned(marker.storagePrefix, marker.bucket)) {
+        const records = await this.deleteElements(batch, marker, remaining);
+        remaining -= records + 1;
+        if (marker.from !== null) break;
       }
       done++;
     }
-    this.waiting = this.waiting.slice(done);
-    this.sorted -= done;
+    this.queue = this.queue.slice(done);
+    this.sortedCount -= done;
   }
 
   /**
@@ -133,46 +133,50 @@ export class Graves {
    * the store that is the next generation; in another all those that were deleted lie between.
    */
   private sortNext(): void {
-    const next = this.waiting.slice(0, SORTED).sort(inStoreOrder);
-    this.waiting.splice(0, next.length, ...next);
-    this.sorted = next.length;
+    const next = this.queue.slice(0, MAX_SORT_BATCH).sort(inStoreOrder);
+    this.queue.splice(0, next.length, ...next);
+    this.sortedCount = next.length;
   }
 
   /** Deletes up to `count` elements; the grave too, and `from` null, when there were fewer. */
-  private async fillFrom(batch: StoreBatch, grave: Waiting, count: number): Promise<number> {
-    const { space, bucket, name } = grave;
-    const prefix = generationPrefix(space, bucket, name);
-    const iterator = this.wiring.store.iterate({
-      gte: grave.from ?? prefix,
+  private async deleteElements(
+    batch: StoreBatch,
+    marker: PendingMarker,
+    count: number,
+  ): Promise<number> {
+    const { storagePrefix, bucket, name } = marker;
+    const prefix = generationPrefix(storagePrefix, bucket, name);
+    const iterator = this.deps.store.iterate({
+      gte: marker.from ?? prefix,
       lt: generationEnd(prefix),
       readAheadBytes: READ_AHEAD_BYTES,
     });
     try {
-      let rows = 0;
+      let records = 0;
       let last: Buffer | null = null;
       // One `next` may bring less than it was asked for.
-      while (rows < count) {
-        const pairs = await iterator.next(count - rows);
+      while (records < count) {
+        const pairs = await iterator.next(count - records);
         if (pairs.length === 0) break;
         for (const [key] of pairs) batch.del(key);
-        rows += pairs.length;
+        records += pairs.length;
         last = asBuffer((pairs.at(-1) as (typeof pairs)[number])[0]);
       }
-      if (rows < count) {
-        grave.from = null;
-        batch.del(rowKey(space, bucket, 'b', name));
+      if (records < count) {
+        marker.from = null;
+        batch.del(recordKey(storagePrefix, bucket, 'b', name));
       } else if (last !== null) {
-        grave.from = Buffer.concat([last, ZERO]);
+        marker.from = Buffer.concat([last, ZERO]);
       }
-      return rows;
+      return records;
     } finally {
       await iterator.close();
     }
   }
 }
 
-function inStoreOrder(a: Grave, b: Grave): number {
-  if (a.space !== b.space) return a.space - b.space;
+function inStoreOrder(a: GcMarker, b: GcMarker): number {
+  if (a.storagePrefix !== b.storagePrefix) return a.storagePrefix - b.storagePrefix;
   if (a.bucket !== b.bucket) return a.bucket - b.bucket;
   return a.name < b.name ? -1 : 1;
 }

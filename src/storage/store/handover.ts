@@ -4,40 +4,44 @@
  * sealed for a flush or not. A flush under way goes on with the rows it has sealed; it finds their
  * spaces in its own part, and their new owner when it lets go of them.
  */
-import type { HeadRow } from './rows.js';
-import type { ShardRows } from './shard-rows.js';
+import type { CachedKey } from './rows.js';
+import type { ShardStore } from './shard-rows.js';
 
 /**
  * All of bucket `at` and those behind it; runs between two entries. `to` null: nobody here wants
  * them, their state is there already.
  */
-export function handOver(from: ShardRows, to: ShardRows | null, at: number): void {
-  from.pins.letGo(at);
-  to?.freshness.takeOver(from.freshness);
-  for (const row of from.heads.takeFrom(at)) {
+export function transferBuckets(
+  from: ShardStore,
+  to: ShardStore | null,
+  firstBucket: number,
+): void {
+  from.pins.dropFromBucket(firstBucket);
+  to?.readValidator.inheritFrom(from.readValidator);
+  for (const cachedKey of from.keys.removeFromBucket(firstBucket)) {
     // A clean one is in the store; pins belong to the runs of the one it leaves.
-    if (to === null || row.dirtyIn === 0) continue;
-    unpin(row);
-    to.heads.set(row);
+    if (to === null || cachedKey.dirtyInFlush === 0) continue;
+    unpin(cachedKey);
+    to.keys.set(cachedKey);
   }
-  const stays = (row: HeadRow): boolean => row.bucket < at;
-  const leaves = (row: HeadRow): boolean => row.bucket >= at;
+  const stays = (cachedKey: CachedKey): boolean => cachedKey.bucket < firstBucket;
+  const leaves = (cachedKey: CachedKey): boolean => cachedKey.bucket >= firstBucket;
   if (to !== null) {
     // New lists: a flush may be going through the old ones.
-    to.dirtyHeads = to.dirtyHeads.concat(from.dirtyHeads.filter(leaves));
-    to.flushingHeads = to.flushingHeads.concat(from.flushingHeads.filter(leaves));
+    to.dirtyKeys = to.dirtyKeys.concat(from.dirtyKeys.filter(leaves));
+    to.flushingKeys = to.flushingKeys.concat(from.flushingKeys.filter(leaves));
   }
-  from.dirtyHeads = from.dirtyHeads.filter(stays);
-  from.flushingHeads = from.flushingHeads.filter(stays);
-  from.plain.handOver(to?.plain ?? null, at);
-  from.elementRows.handOver(to?.elementRows ?? null, at);
-  from.deadlines.handOver(to?.deadlines ?? null, at);
-  from.counted.handOver(to?.counted ?? null, at);
+  from.dirtyKeys = from.dirtyKeys.filter(stays);
+  from.flushingKeys = from.flushingKeys.filter(stays);
+  from.aux.transferTo(to?.aux ?? null, firstBucket);
+  from.elementOverlay.transferTo(to?.elementOverlay ?? null, firstBucket);
+  from.expiryIndex.transferTo(to?.expiryIndex ?? null, firstBucket);
+  from.counters.transferTo(to?.counters ?? null, firstBucket);
 }
 
-function unpin(row: HeadRow): void {
-  row.pinned = 0;
-  for (const collection of [row.collection, row.nextCollection]) {
-    for (const element of collection?.rows.values() ?? []) element.pinned = 0;
+function unpin(cachedKey: CachedKey): void {
+  cachedKey.pinEpoch = 0;
+  for (const collection of [cachedKey.collection, cachedKey.nextCollection]) {
+    for (const element of collection?.elements.values() ?? []) element.pinEpoch = 0;
   }
 }

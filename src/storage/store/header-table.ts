@@ -13,7 +13,7 @@
  * returns. The salt of a shard's rows is theirs alone; with a new one all its entries are gone.
  */
 import type { EpochMs, Revision } from '../../common/ids.js';
-import type { Header, Place } from './types.js';
+import type { KeyMeta, KeyRef } from './types.js';
 
 const SLOT_WORDS = 14;
 export const SLOT_BYTES = 4 * SLOT_WORDS;
@@ -25,7 +25,7 @@ const CRC = 3;
 const SIZE = 4;
 const REVISION = 5;
 const CREATED = 7;
-const DEADLINE = 9;
+const EXPIRY = 9;
 const GENERATION = 11;
 /** Type, flags, and a bit that says the slot is in use. */
 const KIND = 13;
@@ -33,7 +33,7 @@ const KIND = 13;
 const USED = 1 << 16;
 const ABSENT = 0xffffffff;
 /** No deadline: one above the largest safe integer, as in the store. */
-const NO_DEADLINE = 2 ** 53;
+const NO_EXPIRY = 2 ** 53;
 
 /** Spreads a word over all its bits (finalizer of MurmurHash3, A. Appleby). */
 export function mix(word: number): number {
@@ -44,16 +44,16 @@ export function mix(word: number): number {
   return h ^ (h >>> 16);
 }
 
-export class HeaderTable {
+export class KeyMetaCache {
   private readonly words: Uint32Array;
   private readonly sets: number;
   private readonly seeds: readonly [number, number, number];
   /** The hash of the last key asked for. */
-  private first = 0;
-  private second = 0;
-  private third = 0;
-  private turn = 0;
-  private salts = 0;
+  private hash0 = 0;
+  private hash1 = 0;
+  private hash2 = 0;
+  private nextVictim = 0;
+  private lastSalt = 0;
   /** Entries, stale ones of older salts included. */
   size = 0;
 
@@ -68,38 +68,38 @@ export class HeaderTable {
 
   /** A salt that no rows have had before. */
   newSalt(): number {
-    return ++this.salts;
+    return ++this.lastSalt;
   }
 
   /** `undefined`: not known · `null`: the key surely is not in the store. The entry is removed. */
-  take(salt: number, place: Place): Header | null | undefined {
+  take(salt: number, ref: KeyRef): KeyMeta | null | undefined {
     if (this.size === 0) return undefined;
     const { words } = this;
-    const slot = this.find(this.hash(salt, place));
+    const slot = this.find(this.hash(salt, ref));
     if (slot < 0) return undefined;
     const kind = words[slot + KIND] as number;
     const size = words[slot + SIZE] as number;
     words[slot + KIND] = 0;
     this.size--;
     if (size === ABSENT) return null;
-    const deadline = this.number(slot + DEADLINE);
+    const expiresAt = this.getNumber(slot + EXPIRY);
     return {
       type: kind & 0xff,
       flags: (kind >>> 8) & 0xff,
-      revision: this.number(slot + REVISION) as Revision,
-      created: this.number(slot + CREATED) as Revision,
-      deadline: deadline === NO_DEADLINE ? null : (deadline as EpochMs),
-      generation: this.number(slot + GENERATION),
+      revision: this.getNumber(slot + REVISION) as Revision,
+      created: this.getNumber(slot + CREATED) as Revision,
+      expiresAt: expiresAt === NO_EXPIRY ? null : (expiresAt as EpochMs),
+      generation: this.getNumber(slot + GENERATION),
       size,
       crc: words[slot + CRC] as number,
-      facts: null,
+      stats: null,
     };
   }
 
   /** The CRC of the key's row, and no more; as `take`, but the entry stays. */
-  crc(salt: number, place: Place): number | null | undefined {
+  crc(salt: number, ref: KeyRef): number | null | undefined {
     if (this.size === 0) return undefined;
-    const slot = this.find(this.hash(salt, place));
+    const slot = this.find(this.hash(salt, ref));
     if (slot < 0) return undefined;
     return this.words[slot + SIZE] === ABSENT ? null : this.words[slot + CRC];
   }
@@ -107,36 +107,36 @@ export class HeaderTable {
   /**
    * The key's clean state, as the store has it; never of a collection, whose facts have no room.
    */
-  put(salt: number, place: Place, header: Header | null): void {
+  put(salt: number, ref: KeyRef, meta: KeyMeta | null): void {
     if (this.sets === 0) return;
     const { words } = this;
-    const set = this.hash(salt, place);
-    const known = this.find(set);
-    const slot = known < 0 ? this.free(set) : known;
-    words[slot] = this.first;
-    words[slot + 1] = this.second;
-    words[slot + 2] = this.third;
-    if (header === null) {
+    const set = this.hash(salt, ref);
+    const existing = this.find(set);
+    const slot = existing < 0 ? this.allocateSlot(set) : existing;
+    words[slot] = this.hash0;
+    words[slot + 1] = this.hash1;
+    words[slot + 2] = this.hash2;
+    if (meta === null) {
       words[slot + SIZE] = ABSENT;
       words[slot + KIND] = USED;
       return;
     }
-    words[slot + CRC] = header.crc;
-    words[slot + SIZE] = header.size;
-    this.putNumber(slot + REVISION, header.revision);
-    this.putNumber(slot + CREATED, header.created);
-    this.putNumber(slot + DEADLINE, header.deadline ?? NO_DEADLINE);
-    this.putNumber(slot + GENERATION, header.generation);
-    words[slot + KIND] = USED | (header.flags << 8) | header.type;
+    words[slot + CRC] = meta.crc;
+    words[slot + SIZE] = meta.size;
+    this.putNumber(slot + REVISION, meta.revision);
+    this.putNumber(slot + CREATED, meta.created);
+    this.putNumber(slot + EXPIRY, meta.expiresAt ?? NO_EXPIRY);
+    this.putNumber(slot + GENERATION, meta.generation);
+    words[slot + KIND] = USED | (meta.flags << 8) | meta.type;
   }
 
   /** Hashes the key into the three lanes; returns where its set begins. */
-  private hash(salt: number, { bucket, database, key }: Place): number {
-    const where = (bucket << 8) | database;
+  private hash(salt: number, { bucket, database, key }: KeyRef): number {
+    const location = (bucket << 8) | database;
     let [a, b, c] = this.seeds;
-    a = mix(a ^ salt) ^ where;
-    b = mix(b + salt) ^ where;
-    c = mix(c ^ Math.imul(salt, 3)) ^ where;
+    a = mix(a ^ salt) ^ location;
+    b = mix(b + salt) ^ location;
+    c = mix(c ^ Math.imul(salt, 3)) ^ location;
     for (let at = 0; at < key.length; at++) {
       const byte = key.charCodeAt(at);
       a = Math.imul(a ^ byte, 0x9e3779b1);
@@ -144,26 +144,25 @@ export class HeaderTable {
       c = Math.imul((c << 5) | (c >>> 27), 0x85ebca77) + byte;
     }
     // Each lane ends with a part of its neighbour: no bit hangs on one multiplier alone.
-    this.first = mix(a ^ (b >>> 16) ^ key.length) >>> 0;
-    this.second = mix(b ^ (c >>> 16)) >>> 0;
-    this.third = mix(c ^ (a >>> 16)) >>> 0;
-    return Math.floor((this.first / TWO_32) * this.sets) * SET_SLOTS * SLOT_WORDS;
+    this.hash0 = mix(a ^ (b >>> 16) ^ key.length) >>> 0;
+    this.hash1 = mix(b ^ (c >>> 16)) >>> 0;
+    this.hash2 = mix(c ^ (a >>> 16)) >>> 0;
+    return Math.floor((this.hash0 / TWO_32) * this.sets) * SET_SLOTS * SLOT_WORDS;
   }
 
   /** The slot of the key hashed last; -1 when it is not there. */
   private find(set: number): number {
-    const { words, first, second, third } = this;
+    const { words, hash0, hash1, hash2 } = this;
     const end = set + SET_SLOTS * SLOT_WORDS;
     for (let slot = set; slot < end; slot += SLOT_WORDS) {
-      if (words[slot] !== first || words[slot + 1] !== second || words[slot + 2] !== third)
-        continue;
+      if (words[slot] !== hash0 || words[slot + 1] !== hash1 || words[slot + 2] !== hash2) continue;
       if (words[slot + KIND] !== 0) return slot;
     }
     return -1;
   }
 
   /** A slot of the set without entry; when all have one, they give way in turn. */
-  private free(set: number): number {
+  private allocateSlot(set: number): number {
     const end = set + SET_SLOTS * SLOT_WORDS;
     for (let slot = set; slot < end; slot += SLOT_WORDS) {
       if (this.words[slot + KIND] === 0) {
@@ -171,11 +170,11 @@ export class HeaderTable {
         return slot;
       }
     }
-    this.turn = (this.turn + 1) % SET_SLOTS;
-    return set + this.turn * SLOT_WORDS;
+    this.nextVictim = (this.nextVictim + 1) % SET_SLOTS;
+    return set + this.nextVictim * SLOT_WORDS;
   }
 
-  private number(at: number): number {
+  private getNumber(at: number): number {
     return (this.words[at] as number) * TWO_32 + (this.words[at + 1] as number);
   }
 

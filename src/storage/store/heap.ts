@@ -2,14 +2,14 @@
  * A binary heap: the smallest of many sorted streams first, without sorting what nobody asks for.
  */
 export class Heap<T> {
-  private readonly before: (a: T, b: T) => boolean;
+  private readonly isLess: (a: T, b: T) => boolean;
   private readonly items: T[];
 
   /** Takes `items` over and orders them in linear time. */
-  constructor(before: (a: T, b: T) => boolean, items: T[] = []) {
-    this.before = before;
+  constructor(isLess: (a: T, b: T) => boolean, items: T[] = []) {
+    this.isLess = isLess;
     this.items = items;
-    for (let at = (items.length >> 1) - 1; at >= 0; at--) this.sink(at);
+    for (let index = (items.length >> 1) - 1; index >= 0; index--) this.siftDown(index);
   }
 
   peek(): T | undefined {
@@ -18,15 +18,15 @@ export class Heap<T> {
 
   push(item: T): void {
     const { items } = this;
-    let at = items.length;
+    let index = items.length;
     items.push(item);
-    while (at > 0) {
-      const parent = (at - 1) >> 1;
-      if (!this.before(item, items[parent] as T)) break;
-      items[at] = items[parent] as T;
-      at = parent;
+    while (index > 0) {
+      const parent = (index - 1) >> 1;
+      if (!this.isLess(item, items[parent] as T)) break;
+      items[index] = items[parent] as T;
+      index = parent;
     }
-    items[at] = item;
+    items[index] = item;
   }
 
   pop(): T | undefined {
@@ -35,25 +35,25 @@ export class Heap<T> {
     const last = items.pop();
     if (items.length > 0) {
       items[0] = last as T;
-      this.sink(0);
+      this.siftDown(0);
     }
     return top;
   }
 
-  private sink(from: number): void {
+  private siftDown(from: number): void {
     const { items } = this;
     const item = items[from] as T;
-    let at = from;
+    let index = from;
     for (;;) {
-      let child = 2 * at + 1;
+      let child = 2 * index + 1;
       if (child >= items.length) break;
-      if (child + 1 < items.length && this.before(items[child + 1] as T, items[child] as T)) {
+      if (child + 1 < items.length && this.isLess(items[child + 1] as T, items[child] as T)) {
         child++;
       }
-      if (!this.before(items[child] as T, item)) break;
-      items[at] = items[child] as T;
-      at = child;
+      if (!this.isLess(items[child] as T, item)) break;
+      items[index] = items[child] as T;
+      index = child;
     }
-    items[at] = item;
+    items[index] = item;
   }
 }

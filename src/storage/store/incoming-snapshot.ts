@@ -9,79 +9,88 @@ import { RkvError } from '../../common/errors.js';
 import type { GroupId, ReplicaId, SpaceId } from '../../common/ids.js';
 import { putUint32 } from '../../common/integers.js';
 import { type BucketRange, contains, type Descriptor } from '../../common/shard/descriptor.js';
-import { Auditor } from './auditor.js';
+import { RecordVerifier } from './auditor.js';
 import type { BatchWriter } from './batch-writer.js';
-import { ChunkReader, type ChunkRow } from './chunk-codec.js';
-import { corrupt, type StoreContext } from './context.js';
-import { type Counts, decodeCounts } from './counts.js';
+import { ChunkReader, type ChunkRecord } from './chunk-codec.js';
+import { reportCorruption, type StoreContext } from './context.js';
+import { type BucketCounters, decodeCounts } from './counts.js';
 import { decodeDescriptor } from './descriptor-codec.js';
-import { putNodeRow } from './flusher.js';
-import { bucketOfKey, NODE_ROWS, nodeKey, SPACE_BYTES } from './keys.js';
-import { decodeRow } from './row-codec.js';
+import { putNodeRecord } from './flusher.js';
+import { bucketOfKey, NODE_RECORDS, nodeKey, STORAGE_PREFIX_BYTES } from './keys.js';
+import { decodeRecord } from './row-codec.js';
 import type { IncomingSnapshot } from './snapshot-types.js';
 
-const ROWS_PER_LOOK = 32;
+const RECORDS_PER_CLOCK_CHECK = 32;
 const SLICE_MS = 1;
 
-export interface IncomingWiring {
+export interface IncomingDeps {
   readonly context: StoreContext;
   readonly writer: BatchWriter;
   readonly group: GroupId;
   readonly replica: ReplicaId;
-  readonly space: SpaceId;
+  readonly storagePrefix: SpaceId;
   /** The sender's, as it came. */
   readonly descriptor: Uint8Array;
   /** All rows are durable and right. */
-  readonly onWhole: (space: SpaceId, counts: Counts) => void;
+  readonly onComplete: (storagePrefix: SpaceId, counts: BucketCounters) => void;
   /** Deletes the space, unless it has been installed. */
-  readonly onAbort: (space: SpaceId) => Promise<void>;
+  readonly onAbort: (storagePrefix: SpaceId) => Promise<void>;
 }
 
 /**
  * Counts of a space that was received whole; null: there is none that waits, as its row goes in the
  * batch that installs it. Throws CORRUPT.
  */
-export function readIncoming(context: StoreContext, group: GroupId, space: SpaceId): Counts | null {
-  const key = nodeKey(NODE_ROWS.incoming, space);
+export function readIncomingCounts(
+  context: StoreContext,
+  group: GroupId,
+  storagePrefix: SpaceId,
+): BucketCounters | null {
+  const key = nodeKey(NODE_RECORDS.incoming, storagePrefix);
   const stored = context.store.getSync(key);
   if (stored === undefined) return null;
-  const row = decodeRow(key, stored);
-  const counts = row === null ? null : decodeCounts(row);
+  const record = decodeRecord(key, stored);
+  const counts = record === null ? null : decodeCounts(record);
   if (counts === null)
-    throw corrupt(context, group, `the counts of the snapshot in space ${space} fail their check`);
+    throw reportCorruption(
+      context,
+      group,
+      `the counts of the snapshot in space ${storagePrefix} fail their check`,
+    );
   return counts;
 }
 
 type Summary = Parameters<IncomingSnapshot['finish']>[0];
 
-function refuse(why: string): never {
-  throw new RkvError('CORRUPT', `a snapshot is refused: ${why}`);
+function rejectSnapshot(reason: string): never {
+  throw new RkvError('CORRUPT', `a snapshot is refused: ${reason}`);
 }
 
-export function openIncoming(wiring: IncomingWiring): IncomingSnapshot {
-  const { writer, space } = wiring;
-  const sent = decodeDescriptor(wiring.descriptor);
-  if (sent.shard !== wiring.group) refuse(`it is of shard ${sent.shard}, not ${wiring.group}`);
-  if (sent.state === 'fenced' || sent.state === 'installing') refuse(`its state is ${sent.state}`);
+export function openIncoming(deps: IncomingDeps): IncomingSnapshot {
+  const { writer, storagePrefix } = deps;
+  const sent = decodeDescriptor(deps.descriptor);
+  if (sent.shard !== deps.group) rejectSnapshot(`it is of shard ${sent.shard}, not ${deps.group}`);
+  if (sent.state === 'fenced' || sent.state === 'installing')
+    rejectSnapshot(`its state is ${sent.state}`);
   const reader = new ChunkReader();
-  const auditor = new Auditor();
-  const check = checkOf(sent.range, auditor);
+  const verifier = new RecordVerifier();
+  const check = createRecordCheck(sent.range, verifier);
   let state: 'open' | 'broken' | 'ended' = 'open';
   /** The last chunk; the next one travels meanwhile. */
   let writing: Promise<void> = Promise.resolve();
 
-  const mustBeOpen = (): void => {
-    if (state !== 'open') refuse('it was broken off');
+  const ensureOpen = (): void => {
+    if (state !== 'open') rejectSnapshot('it was broken off');
   };
 
   /** An abort may come at any time, and nothing is written after it. */
   const stillOpenAfter = async (work: Promise<void>): Promise<void> => {
     await work;
-    mustBeOpen();
+    ensureOpen();
   };
 
   const guarded = async <T>(work: () => Promise<T>): Promise<T> => {
-    mustBeOpen();
+    ensureOpen();
     try {
       return await work();
     } catch (error) {
@@ -91,93 +100,103 @@ export function openIncoming(wiring: IncomingWiring): IncomingSnapshot {
   };
 
   return {
-    space,
+    storagePrefix,
     chunk: (bytes) =>
       guarded(async () => {
-        const rows = reader.add(bytes);
-        if (typeof rows === 'string') refuse(rows);
+        const records = reader.add(bytes);
+        if (typeof records === 'string') rejectSnapshot(records);
         await stillOpenAfter(writing);
         // What fits one chunk is an ordinary batch: a node may receive many small shards, and each
         // settling makes a table.
-        writing = writeRows(wiring, rows, check, { sync: reader.chunks === 1 });
+        writing = writeRecords(deps, records, check, { sync: reader.chunks === 1 });
         // Its error is thrown to whoever waits for it next.
         writing.catch(() => undefined);
       }),
     finish: (summary) =>
       guarded(async () => {
         await stillOpenAfter(writing);
-        compare(summary, reader, auditor);
-        const wrong = auditor.difference(auditor.counts);
-        if (wrong !== null) refuse(wrong);
-        if (!auditor.counts.addRemovals(summary.removals)) refuse('its removals are none');
-        const packed = auditor.counts.encode();
+        verifySummary(summary, reader, verifier);
+        const problem = verifier.findMismatch(verifier.counts);
+        if (problem !== null) rejectSnapshot(problem);
+        if (!verifier.counts.addRemovals(summary.removals)) rejectSnapshot('its removals are none');
+        const packed = verifier.counts.encode();
         // From the next row on the space counts as whole, also after a crash.
-        if (reader.chunks > 1) await stillOpenAfter(writer.settle());
-        await writer.write((batch) => putNodeRow(batch, NODE_ROWS.incoming, space, packed));
+        if (reader.chunks > 1) await stillOpenAfter(writer.makeDurable());
+        await writer.write((batch) =>
+          putNodeRecord(batch, NODE_RECORDS.incoming, storagePrefix, packed),
+        );
         state = 'ended';
-        wiring.onWhole(space, auditor.counts);
-        return received(sent, wiring.replica, space);
+        deps.onComplete(storagePrefix, verifier.counts);
+        return toLocalDescriptor(sent, deps.replica, storagePrefix);
       }),
     async abort() {
       state = 'broken';
-      await wiring.onAbort(space);
+      await deps.onAbort(storagePrefix);
     },
   };
 }
 
 type Check = (key: Buffer, value: Buffer) => void;
 
-function checkOf(range: BucketRange, auditor: Auditor): Check {
+function createRecordCheck(range: BucketRange, verifier: RecordVerifier): Check {
   let last: Buffer | null = null;
   return (key, value) => {
-    if (last !== null && key.compare(last) <= 0) refuse('its rows are out of order');
+    if (last !== null && key.compare(last) <= 0) rejectSnapshot('its rows are out of order');
     last = key;
     const bucket = bucketOfKey(key);
-    if (!contains(range, bucket)) refuse(`it has bucket ${bucket}`);
-    const wrong = auditor.add(key, value);
-    if (wrong !== null) refuse(wrong);
+    if (!contains(range, bucket)) rejectSnapshot(`it has bucket ${bucket}`);
+    const problem = verifier.add(key, value);
+    if (problem !== null) rejectSnapshot(problem);
   };
 }
 
-function writeRows(
-  { context, writer, space }: IncomingWiring,
-  rows: readonly ChunkRow[],
+function writeRecords(
+  { context, writer, storagePrefix }: IncomingDeps,
+  records: readonly ChunkRecord[],
   check: Check,
-  how: { readonly sync: boolean },
+  options: { readonly sync: boolean },
 ): Promise<void> {
   return writer.write(async (batch) => {
     let until = context.clock.monotonic() + SLICE_MS;
-    for (const [at, row] of rows.entries()) {
-      const key = withSpace(space, row.key);
-      check(key, row.value);
-      batch.put(key, row.value);
-      if (at % ROWS_PER_LOOK === ROWS_PER_LOOK - 1 && context.clock.monotonic() >= until) {
+    for (const [index, record] of records.entries()) {
+      const key = withPrefix(storagePrefix, record.key);
+      check(key, record.value);
+      batch.put(key, record.value);
+      if (
+        index % RECORDS_PER_CLOCK_CHECK === RECORDS_PER_CLOCK_CHECK - 1 &&
+        context.clock.monotonic() >= until
+      ) {
         await endOfTurn(context.clock);
         until = context.clock.monotonic() + SLICE_MS;
       }
     }
-  }, how);
+  }, options);
 }
 
 /** The sender's state as this replica's own. */
-const received = (sent: Descriptor, replica: ReplicaId, space: SpaceId): Descriptor => ({
+const toLocalDescriptor = (
+  sent: Descriptor,
+  replica: ReplicaId,
+  storagePrefix: SpaceId,
+): Descriptor => ({
   ...sent,
   replica,
-  pieces: [{ range: sent.range, space }],
+  pieces: [{ range: sent.range, space: storagePrefix }],
 });
 
-function compare(summary: Summary, reader: ChunkReader, auditor: Auditor): void {
-  if (reader.unfinished) refuse('it ends inside a row');
+function verifySummary(summary: Summary, reader: ChunkReader, verifier: RecordVerifier): void {
+  if (reader.hasPartialRecord) rejectSnapshot('it ends inside a row');
   if (reader.chunks !== summary.chunks) {
-    refuse(`${reader.chunks} of ${summary.chunks} chunks came`);
+    rejectSnapshot(`${reader.chunks} of ${summary.chunks} chunks came`);
   }
-  if (auditor.rows !== summary.rows) refuse(`${auditor.rows} of ${summary.rows} rows came`);
-  if (auditor.digest !== summary.digest) refuse('its digest is another');
+  if (verifier.records !== summary.records)
+    rejectSnapshot(`${verifier.records} of ${summary.records} rows came`);
+  if (verifier.digest !== summary.digest) rejectSnapshot('its digest is another');
 }
 
-function withSpace(space: SpaceId, key: Buffer): Buffer {
-  const whole = Buffer.allocUnsafe(SPACE_BYTES + key.length);
-  putUint32(whole, 0, space);
-  whole.set(key, SPACE_BYTES);
-  return whole;
+function withPrefix(storagePrefix: SpaceId, key: Buffer): Buffer {
+  const storeKey = Buffer.allocUnsafe(STORAGE_PREFIX_BYTES + key.length);
+  putUint32(storeKey, 0, storagePrefix);
+  storeKey.set(key, STORAGE_PREFIX_BYTES);
+  return storeKey;
 }

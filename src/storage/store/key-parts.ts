@@ -4,25 +4,25 @@
  */
 
 /** The beginnings up to the first few cuts of a key are known, not those up to later ones. */
-export const MAX_CUTS = 4;
+export const MAX_INDEXED_PREFIXES = 4;
 
-const CUTS = new Uint8Array(256);
-for (const char of ':/.}') CUTS[char.charCodeAt(0)] = 1;
+const DELIMITERS = new Uint8Array(256);
+for (const char of ':/.}') DELIMITERS[char.charCodeAt(0)] = 1;
 
 /** Whether a part of a key ends with this byte. */
-export const isCut = (byte: number): boolean => CUTS[byte] === 1;
+export const isDelimiter = (byte: number): boolean => DELIMITERS[byte] === 1;
 
 /** Lengths of the known beginnings of a key whose name starts at `from`, the shortest first. */
-export function beginnings(key: Uint8Array, from = 0): number[] {
+export function indexedPrefixLengths(key: Uint8Array, from = 0): number[] {
   const lengths: number[] = [];
-  for (let i = from; i < key.length && lengths.length < MAX_CUTS; i++) {
-    if (isCut(key[i] as number)) lengths.push(i + 1);
+  for (let i = from; i < key.length && lengths.length < MAX_INDEXED_PREFIXES; i++) {
+    if (isDelimiter(key[i] as number)) lengths.push(i + 1);
   }
   return lengths;
 }
 
 /** Length of what every key from `from` up to before `to` begins with. */
-function sharedLength(from: Uint8Array, to: Uint8Array): number {
+function commonPrefixLength(from: Uint8Array, to: Uint8Array): number {
   let length = 0;
   while (length < from.length && length < to.length && from[length] === to[length]) length++;
   // `to` is the end of a prefix: `user:` ends before `user;`.
@@ -34,9 +34,9 @@ function sharedLength(from: Uint8Array, to: Uint8Array): number {
  * The longest known beginning that all keys of a range have; null: they have none. `to` lies behind
  * `from`; null: there is no end.
  */
-export function sharedParts(from: Uint8Array, to: Uint8Array | null): Uint8Array | null {
+export function commonIndexedPrefix(from: Uint8Array, to: Uint8Array | null): Uint8Array | null {
   if (to === null) return null;
-  const shared = from.subarray(0, sharedLength(from, to));
-  const length = beginnings(shared).at(-1);
+  const shared = from.subarray(0, commonPrefixLength(from, to));
+  const length = indexedPrefixLengths(shared).at(-1);
   return length === undefined ? null : shared.subarray(0, length);
 }

@@ -20,143 +20,161 @@ export const TABLE_CODES = {
   x: 0x78,
 } as const satisfies Record<Table, number>;
 
-export const SPACE_BYTES = 4;
+export const STORAGE_PREFIX_BYTES = 4;
 /** space, bucket, table */
-export const PREFIX_BYTES = 7;
+export const TABLE_PREFIX_BYTES = 7;
 /** space, bucket, table, database */
-export const HEAD_KEY_BYTES = 8;
+export const DATA_KEY_HEADER_BYTES = 8;
 
-const DEADLINE_KEY_BYTES = PREFIX_BYTES + 8 + 1;
+const EXPIRY_KEY_BYTES = TABLE_PREFIX_BYTES + 8 + 1;
 
-export function putPrefix(to: Uint8Array, space: SpaceId, bucket: number, code: number): void {
-  putUint32(to, 0, space);
+export function putTablePrefix(
+  to: Uint8Array,
+  storagePrefix: SpaceId,
+  bucket: number,
+  code: number,
+): void {
+  putUint32(to, 0, storagePrefix);
   to[4] = bucket >>> 8;
   to[5] = bucket;
   to[6] = code;
 }
 
 /** Writes the key of a head to the front of `to`, which has at least its room. */
-export function putHeadKey(
+export function putDataKey(
   to: Buffer,
-  space: SpaceId,
+  storagePrefix: SpaceId,
   bucket: number,
   database: number,
   key: ByteKey,
 ): void {
-  putPrefix(to, space, bucket, TABLE_CODES.d);
-  to[PREFIX_BYTES] = database;
-  to.write(key, HEAD_KEY_BYTES, 'latin1');
+  putTablePrefix(to, storagePrefix, bucket, TABLE_CODES.d);
+  to[TABLE_PREFIX_BYTES] = database;
+  to.write(key, DATA_KEY_HEADER_BYTES, 'latin1');
 }
 
-export function headKey(space: SpaceId, bucket: number, database: number, key: ByteKey): Buffer {
-  const bytes = Buffer.allocUnsafe(HEAD_KEY_BYTES + key.length);
-  putHeadKey(bytes, space, bucket, database, key);
-  return bytes;
-}
-
-export const deadlineKeyLength = (key: ByteKey): number => DEADLINE_KEY_BYTES + key.length;
-
-/** Where a deadline row lies; sorts by deadline inside its bucket. */
-export function deadlineKey(
-  space: SpaceId,
+export function dataKey(
+  storagePrefix: SpaceId,
   bucket: number,
-  deadline: number,
   database: number,
   key: ByteKey,
 ): Buffer {
-  const bytes = Buffer.allocUnsafe(deadlineKeyLength(key));
-  putPrefix(bytes, space, bucket, TABLE_CODES.x);
-  putUint64(bytes, PREFIX_BYTES, deadline);
-  bytes[PREFIX_BYTES + 8] = database;
-  bytes.write(key, DEADLINE_KEY_BYTES, 'latin1');
+  const bytes = Buffer.allocUnsafe(DATA_KEY_HEADER_BYTES + key.length);
+  putDataKey(bytes, storagePrefix, bucket, database, key);
   return bytes;
 }
 
-export interface DeadlineKey {
-  readonly deadline: number;
+export const expiryKeyLength = (key: ByteKey): number => EXPIRY_KEY_BYTES + key.length;
+
+/** Where a deadline row lies; sorts by deadline inside its bucket. */
+export function expiryKey(
+  storagePrefix: SpaceId,
+  bucket: number,
+  expiresAt: number,
+  database: number,
+  key: ByteKey,
+): Buffer {
+  const bytes = Buffer.allocUnsafe(expiryKeyLength(key));
+  putTablePrefix(bytes, storagePrefix, bucket, TABLE_CODES.x);
+  putUint64(bytes, TABLE_PREFIX_BYTES, expiresAt);
+  bytes[TABLE_PREFIX_BYTES + 8] = database;
+  bytes.write(key, EXPIRY_KEY_BYTES, 'latin1');
+  return bytes;
+}
+
+export interface ExpiryKey {
+  readonly expiresAt: number;
   readonly database: number;
   readonly key: ByteKey;
 }
 
 /** Of a key that has the prefix of a deadline table. */
-export function decodeDeadlineKey(bytes: Buffer): DeadlineKey {
+export function decodeExpiryKey(bytes: Buffer): ExpiryKey {
   return {
-    deadline: getUint64(bytes, PREFIX_BYTES),
-    database: bytes[PREFIX_BYTES + 8] as number,
-    key: bytes.toString('latin1', DEADLINE_KEY_BYTES),
+    expiresAt: getUint64(bytes, TABLE_PREFIX_BYTES),
+    database: bytes[TABLE_PREFIX_BYTES + 8] as number,
+    key: bytes.toString('latin1', EXPIRY_KEY_BYTES),
   };
 }
 
-export function rowKey(space: SpaceId, bucket: number, table: Table, key: ByteKey): Buffer {
-  const bytes = Buffer.allocUnsafe(rowKeyLength(key));
-  putRowKey(bytes, space, bucket, table, key);
+export function recordKey(
+  storagePrefix: SpaceId,
+  bucket: number,
+  table: Table,
+  key: ByteKey,
+): Buffer {
+  const bytes = Buffer.allocUnsafe(recordKeyLength(key));
+  putRecordKey(bytes, storagePrefix, bucket, table, key);
   return bytes;
 }
 
-export const rowKeyLength = (key: ByteKey): number => PREFIX_BYTES + key.length;
+export const recordKeyLength = (key: ByteKey): number => TABLE_PREFIX_BYTES + key.length;
 
-export function putRowKey(
+export function putRecordKey(
   bytes: Buffer,
-  space: SpaceId,
+  storagePrefix: SpaceId,
   bucket: number,
   table: Table,
   key: ByteKey,
 ): void {
-  putPrefix(bytes, space, bucket, TABLE_CODES[table]);
-  bytes.write(key, PREFIX_BYTES, 'latin1');
+  putTablePrefix(bytes, storagePrefix, bucket, TABLE_CODES[table]);
+  bytes.write(key, TABLE_PREFIX_BYTES, 'latin1');
 }
 
 /** The first possible key of a table; with `code` + 1 the end of it. */
-export function tableStart(space: SpaceId, bucket: number, code: number): Buffer {
-  const bytes = Buffer.allocUnsafe(PREFIX_BYTES);
-  putPrefix(bytes, space, bucket, code);
+export function tableStart(storagePrefix: SpaceId, bucket: number, code: number): Buffer {
+  const bytes = Buffer.allocUnsafe(TABLE_PREFIX_BYTES);
+  putTablePrefix(bytes, storagePrefix, bucket, code);
   return bytes;
 }
 
 /** The first possible key of a bucket; bucket 256 gives the end of the space's data. */
-export function bucketStart(space: SpaceId, bucket: number): Buffer {
+export function bucketStart(storagePrefix: SpaceId, bucket: number): Buffer {
   const bytes = Buffer.allocUnsafe(6);
-  putUint32(bytes, 0, space);
+  putUint32(bytes, 0, storagePrefix);
   bytes[4] = bucket >>> 8;
   bytes[5] = bucket;
   return bytes;
 }
 
 /** The rows of all replicas. */
-export const ALL_SPACES = {
+export const ALL_PREFIXES = {
   gte: bucketStart(1 as SpaceId, 0),
   lt: bucketStart(0xffff_ffff as SpaceId, BUCKETS),
 };
 
-export const spaceOfKey = (key: Uint8Array): number => getUint32(key, 0);
+export const prefixOfKey = (key: Uint8Array): number => getUint32(key, 0);
 export const bucketOfKey = (key: Uint8Array): number =>
   ((key[4] as number) << 8) | (key[5] as number);
 export const tableOfKey = (key: Uint8Array): number => key[6] as number;
 
 /** Rows of the node itself. */
-export const NODE_ROWS = {
+export const NODE_RECORDS = {
   /** One per write of the store. */
   batch: 0x62,
   /** Counts of a space that was received whole and is not installed yet. */
   incoming: 0x69,
   /** The next space to give out; number 0. */
-  nextSpace: 0x6e,
+  nextPrefix: 0x6e,
   /** Counts and digests of a replica, by group. */
   counts: 0x70,
   /** Descriptor of a replica, by group. */
   replica: 0x72,
 } as const;
 
-const NODE_KEY_BYTES = SPACE_BYTES + 1 + 8;
+const NODE_KEY_BYTES = STORAGE_PREFIX_BYTES + 1 + 8;
 
 export function nodeKey(kind: number, number: number): Buffer {
   const bytes = Buffer.alloc(NODE_KEY_BYTES);
-  bytes[SPACE_BYTES] = kind;
-  putUint64(bytes, SPACE_BYTES + 1, number);
+  bytes[STORAGE_PREFIX_BYTES] = kind;
+  putUint64(bytes, STORAGE_PREFIX_BYTES + 1, number);
   return bytes;
 }
 
 export function decodeNodeKey(key: Uint8Array): { kind: number; number: number } | null {
   if (key.length !== NODE_KEY_BYTES) return null;
-  return { kind: key[SPACE_BYTES] as number, number: getUint64(key, SPACE_BYTES + 1) };
+  return {
+    kind: key[STORAGE_PREFIX_BYTES] as number,
+    number: getUint64(key, STORAGE_PREFIX_BYTES + 1),
+  };
 }

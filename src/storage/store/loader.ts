@@ -6,95 +6,107 @@
 import { asBuffer } from '../../common/bytes.js';
 import { endOfTurn } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
-import { corrupt } from './context.js';
-import { ElementLoader, wantsElements } from './element-loader.js';
-import { headKey } from './keys.js';
-import { decodeHead, headOf, headValue } from './row-codec.js';
-import { HeadRow } from './rows.js';
-import type { ShardRows } from './shard-rows.js';
-import { bytesOf, Slices } from './slices.js';
-import type { Head, Header, Place, Want } from './types.js';
+import { reportCorruption } from './context.js';
+import { ElementLoader, needsElements } from './element-loader.js';
+import { dataKey } from './keys.js';
+import { decodeKeyMeta, keyRecordValue, toKeyRecord } from './row-codec.js';
+import { CachedKey } from './rows.js';
+import type { ShardStore } from './shard-rows.js';
+import { AdaptiveSlicer, totalLength } from './slices.js';
+import type { KeyMeta, KeyRecord, KeyRef, PrefetchRequest } from './types.js';
 
 /** They read nothing, but a command may have hundreds of thousands. */
-const NEW_KEYS_AT_ONCE = 1000;
+const MAX_SYNC_ABSENT_KEYS = 1000;
 /** Of more it takes long even to find that all are in memory: they have several turns for it. */
-const WANTS_AT_ONCE = 4000;
+const MAX_SYNC_REQUESTS = 4000;
 
 /** Bytes of values that a load may still bring; of the others only the headers come. */
-export interface Room {
-  left: number;
+export interface ValueBudget {
+  remaining: number;
 }
 
-export class Loader {
-  private readonly shard: ShardRows;
+export class Prefetcher {
+  private readonly shard: ShardStore;
   private readonly elements: ElementLoader;
 
-  constructor(shard: ShardRows) {
+  constructor(shard: ShardStore) {
     this.shard = shard;
     this.elements = new ElementLoader(shard);
   }
 
   /** Heads first, then the elements that are wanted of their generations. */
-  load(wants: readonly Want[], bytes = Infinity): Promise<void> | undefined {
-    const room = { left: bytes };
-    const heads = this.loadHeads(wants, room);
-    if (!wants.some(wantsElements)) return heads;
-    return heads === undefined
-      ? this.loadElements(wants, room)
-      : heads.then(() => this.loadElements(wants, room));
+  load(requests: readonly PrefetchRequest[], bytes = Infinity): Promise<void> | undefined {
+    const valueBudget = { left: bytes };
+    const loadingKeys = this.loadKeys(requests, valueBudget);
+    if (!requests.some(needsElements)) return loadingKeys;
+    return loadingKeys === undefined
+      ? this.loadElements(requests, valueBudget)
+      : loadingKeys.then(() => this.loadElements(requests, valueBudget));
   }
 
-  private loadElements(wants: readonly Want[], room: Room): Promise<void> | undefined {
+  private loadElements(
+    requests: readonly PrefetchRequest[],
+    valueBudget: ValueBudget,
+  ): Promise<void> | undefined {
     try {
-      return this.elements.load(wants, room)?.catch((error: unknown) => {
-        throw this.failure(error);
+      return this.elements.load(requests, valueBudget)?.catch((error: unknown) => {
+        throw this.toCorruptionError(error);
       });
     } catch (error) {
-      return Promise.reject(this.failure(error));
+      return Promise.reject(this.toCorruptionError(error));
     }
   }
 
-  loadHeads(wants: readonly Want[], room: Room): Promise<void> | undefined {
-    if (wants.length > WANTS_AT_ONCE) {
-      return this.shard.pins.during(() => this.readLater(wants, wants, room));
+  loadKeys(
+    requests: readonly PrefetchRequest[],
+    valueBudget: ValueBudget,
+  ): Promise<void> | undefined {
+    if (requests.length > MAX_SYNC_REQUESTS) {
+      return this.shard.pins.holdDuring(() => this.readAsync(requests, requests, valueBudget));
     }
     let first = 0;
-    while (first < wants.length && this.pinned(wants[first] as Want, room)) first++;
-    if (first === wants.length) return undefined;
+    while (first < requests.length && this.tryPin(requests[first] as PrefetchRequest, valueBudget))
+      first++;
+    if (first === requests.length) return undefined;
     try {
-      return this.readNow(wants, first, room);
+      return this.readSync(requests, first, valueBudget);
     } catch (error) {
-      return Promise.reject(this.failure(error));
+      return Promise.reject(this.toCorruptionError(error));
     }
   }
 
   /** Pins the row when memory has what is wanted of it, or has no room for more. */
-  private pinned(want: Want, room: Room): boolean {
+  private tryPin(request: PrefetchRequest, valueBudget: ValueBudget): boolean {
     // A key that has left the range reads nothing; apply answers for it.
-    if (this.shard.spaceOf(want.bucket) === 0) return true;
-    const row = this.shard.row(want);
-    if (row === undefined) return false;
-    const size = row.header?.size ?? 0;
-    if (want.need === 'head' && !row.hasValue() && size <= room.left) return false;
-    this.shard.pins.pin(row);
+    if (this.shard.prefixForBucket(request.bucket) === 0) return true;
+    const cachedKey = this.shard.lookup(request);
+    if (cachedKey === undefined) return false;
+    const size = cachedKey.meta?.size ?? 0;
+    if (request.need === 'head' && !cachedKey.hasValue() && size <= valueBudget.remaining)
+      return false;
+    this.shard.pins.pin(cachedKey);
     return true;
   }
 
   /** From the first one on that is not in memory. */
-  private readNow(wants: readonly Want[], first: number, room: Room): Promise<void> | undefined {
-    const { budget, store, keys } = this.shard.context;
+  private readSync(
+    requests: readonly PrefetchRequest[],
+    first: number,
+    valueBudget: ValueBudget,
+  ): Promise<void> | undefined {
+    const { budget, store, keyFilter } = this.shard.context;
     budget.begin();
     try {
-      for (let at = first; at < wants.length; at++) {
-        const want = wants[at] as Want;
-        if (this.pinned(want, room)) continue;
-        const key = this.keyOf(want);
-        const mayBeThere = keys.mayHave(key);
-        if (mayBeThere ? !budget.spend() : at - first >= NEW_KEYS_AT_ONCE) {
-          const rest = wants.slice(at);
-          return this.shard.pins.during(() => this.readLater(rest, wants, room));
+      for (let index = first; index < requests.length; index++) {
+        const request = requests[index] as PrefetchRequest;
+        if (this.tryPin(request, valueBudget)) continue;
+        const key = this.storeKey(request);
+        const mayExist = keyFilter.mayContain(key);
+        if (mayExist ? !budget.tryAcquire() : index - first >= MAX_SYNC_ABSENT_KEYS) {
+          const rest = requests.slice(index);
+          return this.shard.pins.holdDuring(() => this.readAsync(rest, requests, valueBudget));
         }
-        this.take(want, key, mayBeThere ? store.getSync(key) : undefined, room);
+        this.cacheResult(request, key, mayExist ? store.getSync(key) : undefined, valueBudget);
       }
       return undefined;
     } finally {
@@ -106,24 +118,25 @@ export class Loader {
    * A key that has no row in memory, for one read: nothing is pinned and nothing stays. Undefined:
    * the budget of this turn is spent, or the key is not this replica's.
    */
-  read(place: Place, salt: number): Head | null | undefined {
+  read(ref: KeyRef, salt: number): KeyRecord | null | undefined {
     const { shard } = this;
-    const { budget, store, table, keys } = shard.context;
-    const { bucket, database } = place;
-    if (shard.spaceOf(bucket) === 0) return undefined;
+    const { budget, store, metaCache, keyFilter } = shard.context;
+    const { bucket, database } = ref;
+    if (shard.prefixForBucket(bucket) === 0) return undefined;
     budget.begin();
     try {
-      const key = this.keyOf(place);
-      const mayBeThere = keys.mayHave(key);
-      if (mayBeThere && !budget.spend()) return undefined;
-      const stored = mayBeThere ? store.getSync(key) : undefined;
-      const header = stored === undefined ? null : this.decoded(place, key, stored);
-      const isGone = header === null || shard.counted.isWiped(bucket, database, header.revision);
-      const known = table.crc(salt, place);
-      if (known !== undefined && known !== (isGone ? null : header.crc)) throw this.older(place);
-      return isGone ? null : headOf(header, headValue(asBuffer(stored as Uint8Array)));
+      const key = this.storeKey(ref);
+      const mayExist = keyFilter.mayContain(key);
+      if (mayExist && !budget.tryAcquire()) return undefined;
+      const stored = mayExist ? store.getSync(key) : undefined;
+      const meta = stored === undefined ? null : this.decodeOrThrow(ref, key, stored);
+      const isAbsent = meta === null || shard.counters.isCleared(bucket, database, meta.revision);
+      const cached = metaCache.crc(salt, ref);
+      if (cached !== undefined && cached !== (isAbsent ? null : meta.crc))
+        throw this.staleRecordError(ref);
+      return isAbsent ? null : toKeyRecord(meta, keyRecordValue(asBuffer(stored as Uint8Array)));
     } catch (error) {
-      throw this.failure(error);
+      throw this.toCorruptionError(error);
     } finally {
       budget.end();
     }
@@ -133,111 +146,126 @@ export class Loader {
    * Of a row that is in memory, maybe without its value: for apply, which cannot wait. It stays
    * there: a transaction may look at it thousands of times.
    */
-  readValue(row: HeadRow): Head | null {
-    const known = row.head();
-    if (known !== undefined) return known;
+  readValue(cachedKey: CachedKey): KeyRecord | null {
+    const cached = cachedKey.keyRecord();
+    if (cached !== undefined) return cached;
     try {
-      const key = this.keyOf(row);
+      const key = this.storeKey(cachedKey);
       const stored = this.shard.context.store.getSync(key);
-      const header = stored === undefined ? null : this.decoded(row, key, stored);
-      if (header === null || header.crc !== row.header?.crc) throw this.older(row);
-      row.value = headValue(asBuffer(stored as Uint8Array));
-      return headOf(header, row.value);
+      const meta = stored === undefined ? null : this.decodeOrThrow(cachedKey, key, stored);
+      if (meta === null || meta.crc !== cachedKey.meta?.crc) throw this.staleRecordError(cachedKey);
+      cachedKey.value = keyRecordValue(asBuffer(stored as Uint8Array));
+      return toKeyRecord(meta, cachedKey.value);
     } catch (error) {
-      throw this.failure(error);
+      throw this.toCorruptionError(error);
     }
   }
 
-  private decoded(place: Place, key: Buffer, stored: Uint8Array): Header {
-    const header = decodeHead(key, stored);
-    if (header !== null) return header;
+  private decodeOrThrow(ref: KeyRef, key: Buffer, stored: Uint8Array): KeyMeta {
+    const meta = decodeKeyMeta(key, stored);
+    if (meta !== null) return meta;
     const { context, descriptor } = this.shard;
-    throw corrupt(context, descriptor.shard, `${nameOf(place)} fails its check`);
+    throw reportCorruption(context, descriptor.shard, `${describeKey(ref)} fails its check`);
   }
 
   /** It was in memory without its value; the store must have the very row that was written. */
-  private older(place: Place): RkvError {
+  private staleRecordError(ref: KeyRef): RkvError {
     const { context, descriptor } = this.shard;
-    return corrupt(context, descriptor.shard, `${nameOf(place)} is an older row`);
+    return reportCorruption(context, descriptor.shard, `${describeKey(ref)} is an older row`);
   }
 
-  private async readLater(
-    first: readonly Want[],
-    wants: readonly Want[],
-    room: Room,
+  private async readAsync(
+    first: readonly PrefetchRequest[],
+    requests: readonly PrefetchRequest[],
+    valueBudget: ValueBudget,
   ): Promise<void> {
-    const slices = new Slices();
+    const slices = new AdaptiveSlicer();
     let missing = first;
     try {
       while (missing.length > 0) {
-        await slices.read(missing, (slice) => this.readSlice(slice, room));
-        missing = wants.filter((want) => !this.pinned(want, room));
+        await slices.read(missing, (slice) => this.readSlice(slice, valueBudget));
+        missing = requests.filter((request) => !this.tryPin(request, valueBudget));
       }
     } catch (error) {
-      throw this.failure(error);
+      throw this.toCorruptionError(error);
     }
   }
 
   /** What has grown old meanwhile is left out. Tells how many bytes the store gave. */
-  private async readSlice(wants: readonly Want[], room: Room): Promise<number> {
-    const { context, freshness } = this.shard;
-    const { mark } = freshness;
-    const missing: Want[] = [];
+  private async readSlice(
+    requests: readonly PrefetchRequest[],
+    valueBudget: ValueBudget,
+  ): Promise<number> {
+    const { context, readValidator } = this.shard;
+    const { version } = readValidator;
+    const missing: PrefetchRequest[] = [];
     const keys: Buffer[] = [];
-    for (const want of wants) {
+    for (const request of requests) {
       // Others may have loaded it, or its bucket has left, while the slice before was read.
-      if (this.pinned(want, room)) continue;
-      const key = this.keyOf(want);
-      if (context.keys.mayHave(key)) {
-        missing.push(want);
+      if (this.tryPin(request, valueBudget)) continue;
+      const key = this.storeKey(request);
+      if (context.keyFilter.mayContain(key)) {
+        missing.push(request);
         keys.push(key);
-      } else this.take(want, key, undefined, room);
+      } else this.cacheResult(request, key, undefined, valueBudget);
     }
     // What reads nothing lets others have their turn, too.
     if (keys.length === 0) await endOfTurn(context.clock);
     const values = keys.length === 0 ? [] : await context.store.getMany(keys);
-    if (this.shard.dead) {
+    if (this.shard.detached) {
       throw new RkvError('NOT_READY', 'the replica was replaced while a key was read');
     }
-    const bytes = bytesOf(values);
-    if (!freshness.isFresh(mark)) return bytes;
-    for (const [at, want] of missing.entries()) {
-      if (!this.pinned(want, room)) this.take(want, keys[at] as Buffer, values[at], room);
+    const bytes = totalLength(values);
+    if (!readValidator.isValid(version)) return bytes;
+    for (const [index, request] of missing.entries()) {
+      if (!this.tryPin(request, valueBudget))
+        this.cacheResult(request, keys[index] as Buffer, values[index], valueBudget);
     }
     return bytes;
   }
 
-  private keyOf({ bucket, database, key }: Place): Buffer {
-    return headKey(this.shard.spaceOf(bucket), bucket, database, key);
+  private storeKey({ bucket, database, key }: KeyRef): Buffer {
+    return dataKey(this.shard.prefixForBucket(bucket), bucket, database, key);
   }
 
-  private take(want: Want, key: Buffer, stored: Uint8Array | undefined, room: Room): void {
+  private cacheResult(
+    request: PrefetchRequest,
+    key: Buffer,
+    stored: Uint8Array | undefined,
+    valueBudget: ValueBudget,
+  ): void {
     const { shard } = this;
-    const known = shard.row(want);
-    const header = stored === undefined ? null : this.decoded(want, key, stored);
-    const isWiped =
-      header !== null && shard.counted.isWiped(want.bucket, want.database, header.revision);
-    if (known && known.header?.crc !== (isWiped ? undefined : header?.crc)) throw this.older(want);
-    const row = known ?? new HeadRow(want);
-    row.value = stored === undefined ? null : headValue(asBuffer(stored));
-    if (!known) {
-      row.becomeStored(header);
-      shard.adopt(row);
-      if (isWiped) shard.deleteWiped(row);
+    const cached = shard.lookup(request);
+    const meta = stored === undefined ? null : this.decodeOrThrow(request, key, stored);
+    const isCleared =
+      meta !== null && shard.counters.isCleared(request.bucket, request.database, meta.revision);
+    if (cached && cached.meta?.crc !== (isCleared ? undefined : meta?.crc))
+      throw this.staleRecordError(request);
+    const cachedKey = cached ?? new CachedKey(request);
+    cachedKey.value = stored === undefined ? null : keyRecordValue(asBuffer(stored));
+    if (!cached) {
+      cachedKey.initFromStore(meta);
+      shard.cache(cachedKey);
+      if (isCleared) shard.deleteCleared(cachedKey);
     }
-    this.shard.pins.pin(row);
-    const size = row.header?.size ?? 0;
-    if (want.need === 'header' || isWiped || size > room.left) row.value = null;
-    else room.left -= size;
+    this.shard.pins.pin(cachedKey);
+    const size = cachedKey.meta?.size ?? 0;
+    if (request.need === 'header' || isCleared || size > valueBudget.remaining)
+      cachedKey.value = null;
+    else valueBudget.remaining -= size;
   }
 
   /** What the store itself threw says that this replica's rows cannot be read. */
-  private failure(error: unknown): unknown {
+  private toCorruptionError(error: unknown): unknown {
     if (error instanceof RkvError) return error;
     const { shard } = this;
-    return corrupt(shard.context, shard.descriptor.shard, `the store cannot be read: ${error}`);
+    return reportCorruption(
+      shard.context,
+      shard.descriptor.shard,
+      `the store cannot be read: ${error}`,
+    );
   }
 }
 
-const nameOf = ({ bucket, database, key }: Place): string =>
+const describeKey = ({ bucket, database, key }: KeyRef): string =>
   `key ${JSON.stringify(key)} of bucket ${bucket}, database ${database},`;

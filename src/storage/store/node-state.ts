@@ -19,33 +19,33 @@ import {
 } from '../../common/ids.js';
 import type { Descriptor, Piece } from '../../common/shard/descriptor.js';
 import type { OrderedStore } from '../engine/ordered-store.js';
-import { BatchWriter, type SpaceCounter } from './batch-writer.js';
-import { Births } from './births.js';
-import { corrupt, type Overlay, type StoreContext } from './context.js';
-import { Counts } from './counts.js';
-import { DeadPieces } from './dead-pieces.js';
+import { BatchWriter, type PrefixCounter } from './batch-writer.js';
+import { SplitChildren } from './births.js';
+import { type Overlay, reportCorruption, type StoreContext } from './context.js';
+import { BucketCounters } from './counts.js';
+import { SpanGc } from './dead-pieces.js';
 import { decodeDescriptor, encodeDescriptor } from './descriptor-codec.js';
-import type { FlushPart } from './flush-part.js';
-import { Flusher, flusherOptions, positionsOf, putNodeRow } from './flusher.js';
-import { Graves } from './graves.js';
-import { openIncoming, readIncoming } from './incoming-snapshot.js';
-import { NODE_ROWS, nodeKey } from './keys.js';
-import { type OpenedStore, readNodeRows } from './open.js';
-import { OpenViews } from './open-views.js';
+import type { SealedShard } from './flush-part.js';
+import { Flusher, flushedPositions, flusherOptions, putNodeRecord } from './flusher.js';
+import { CollectionGc } from './graves.js';
+import { openIncoming, readIncomingCounts } from './incoming-snapshot.js';
+import { NODE_RECORDS, nodeKey } from './keys.js';
+import { type OpenedStore, readNodeRecords } from './open.js';
+import { ReaderTracker } from './open-views.js';
 import { openOutgoing } from './outgoing-snapshot.js';
-import { overlap, wholeSpace } from './pieces.js';
+import { fullSpan, spansOverlap } from './pieces.js';
 import { ReadBudget } from './read-budget.js';
 import { Reclaimer } from './reclaimer.js';
-import { deleteDropped, deleteReplica, Replicas } from './replicas.js';
-import { ScanSlots } from './scan-slots.js';
+import { deleteDropped, deleteReplica, ReplicaRegistry } from './replicas.js';
+import { ScanLimiter } from './scan-slots.js';
 import { type ScrubOptions, type ScrubResult, scrubReplica } from './scrub.js';
-import { ShardRows } from './shard-rows.js';
+import { ShardStore } from './shard-rows.js';
 import type { IncomingSnapshot, OutgoingSnapshot } from './snapshot-types.js';
 import { memoryStats, type StoreStats } from './stats.js';
-import { rememberedKeys } from './stored-keys.js';
+import { createKeyCaches } from './stored-keys.js';
 import type { NodeState, NodeStateHooks, ShardState } from './types.js';
-import { watchedHooks } from './watched-hooks.js';
-import { Wipes } from './wipes.js';
+import { wrapHooks } from './watched-hooks.js';
+import { ClearedKeyGc } from './wipes.js';
 
 export interface NodeStateOptions {
   readonly store: OrderedStore;
@@ -64,7 +64,7 @@ export interface NodeStateOptions {
   /** How long synchronous look-ups may block a turn. */
   readonly syncReadBudgetMs?: number;
   /** Rows that one slice of a clean-up has; for tests. */
-  readonly cleanUpRows?: number;
+  readonly gcSliceRecords?: number;
   /** How many bytes of batches keep their numbers; for tests. */
   readonly numberedBytes?: number;
 }
@@ -91,7 +91,7 @@ export interface OpenedNodeState extends NodeState {
 
 /** Opens the state of a node over an open store; the store stays the caller's to close. */
 export async function openNodeState(options: NodeStateOptions): Promise<OpenedNodeState> {
-  const opened = await readNodeRows(options.store);
+  const opened = await readNodeRecords(options.store);
   const state = new StoreBackedState(options, opened);
   if (opened.damage === null) await state.openShards(opened);
   return state;
@@ -100,43 +100,43 @@ export async function openNodeState(options: NodeStateOptions): Promise<OpenedNo
 class StoreBackedState implements OpenedNodeState {
   readonly damage: string | null;
   readonly corrupt = new Map<GroupId, string>();
-  private readonly views: OpenViews;
+  private readonly readers: ReaderTracker;
   private readonly context: StoreContext;
   private readonly writer: BatchWriter;
   private readonly flusher: Flusher;
-  private readonly dead: DeadPieces;
-  private readonly graves: Graves;
-  private readonly wipes: Wipes;
-  private readonly births: Births;
-  private readonly replicas = new Replicas();
-  private readonly spaces: SpaceCounter;
+  private readonly spanGc: SpanGc;
+  private readonly collectionGc: CollectionGc;
+  private readonly clearedKeyGc: ClearedKeyGc;
+  private readonly splitChildren: SplitChildren;
+  private readonly replicas = new ReplicaRegistry();
+  private readonly prefixes: PrefixCounter;
   /** Spaces that are being received or wait for their descriptor; counts once whole. */
-  private readonly incoming = new Map<SpaceId, Counts | null>();
-  private readonly behind = new Set<Promise<void>>();
+  private readonly incoming = new Map<SpaceId, BucketCounters | null>();
+  private readonly backgroundTasks = new Set<Promise<void>>();
   private readonly reclaimer = new Reclaimer({
-    views: () => this.views,
+    readers: () => this.readers,
     shards: () => this.replicas.shards.values(),
-    burying: () => this.graves.size > 0,
+    isCollectionGcPending: () => this.collectionGc.size > 0,
     flush: () => this.flush(),
     stopped: () => this.closed,
-    inBackground: (work) => this.inBackground(work),
+    runInBackground: (work) => this.runInBackground(work),
   });
   private closed = false;
 
   constructor(options: NodeStateOptions, opened: OpenedStore) {
     const { clock } = options;
-    this.views = new OpenViews(options.store, () => this.reclaimer.look());
-    const { store } = this.views;
-    const hooks = watchedHooks(options.hooks, this.corrupt);
+    this.readers = new ReaderTracker(options.store, () => this.reclaimer.maybeCompact());
+    const { store } = this.readers;
+    const hooks = wrapHooks(options.hooks, this.corrupt);
     this.damage = opened.damage;
-    this.spaces = { next: opened.nextSpace, durable: opened.nextSpace };
+    this.prefixes = { next: opened.nextPrefix, durable: opened.nextPrefix };
     const overlay: Overlay = { nextFlush: 1, activeBytes: 0, flushingBytes: 0 };
-    const remembered = rememberedKeys(options, opened);
+    const caches = createKeyCaches(options, opened);
     this.writer = new BatchWriter({
       store,
-      keys: remembered.keys,
+      keyFilter: caches.keyFilter,
       numbers: opened.numbers,
-      spaces: this.spaces,
+      prefixes: this.prefixes,
       onFatal: (error) => hooks.onFatal(error),
       ...(options.numberedBytes === undefined ? {} : { numberedBytes: options.numberedBytes }),
     });
@@ -153,54 +153,59 @@ class StoreBackedState implements OpenedNodeState {
       clock,
       hooks,
       overlay,
-      ...remembered,
+      ...caches,
       budget: new ReadBudget(clock, options.syncReadBudgetMs ?? 3),
-      scans: new ScanSlots(clock),
+      scans: new ScanLimiter(clock),
       onDirty: () => this.flusher.onDirty(),
-      onPieces: (shard) => this.graves.open(shard),
-      onWiped: (shard) => this.wipes.open(shard),
-      bear: (child, salt) => this.births.bear(child, salt),
-      onSplit: (heir, pieces) => this.births.onSplit(heir, pieces),
-      take: (group) => this.replicas.forget(group),
-      ownerOf: (space, bucket) => this.replicas.ownerOf(space, bucket),
+      onSpansChanged: (shard) => this.collectionGc.loadMarkers(shard),
+      onCleared: (shard) => this.clearedKeyGc.schedule(shard),
+      createSplitChild: (child, salt) => this.splitChildren.createSplitChild(child, salt),
+      onSplit: (child, spans) => this.splitChildren.onSplit(child, spans),
+      detachReplica: (group) => this.replicas.unregister(group),
+      findOwner: (storagePrefix, bucket) => this.replicas.findOwner(storagePrefix, bucket),
     };
-    const inBackground = (work: () => Promise<void>) => this.inBackground(work);
-    const behind = { stopped: () => this.closed, inBackground, sliceRows: options.cleanUpRows };
-    this.graves = new Graves({
+    const runInBackground = (work: () => Promise<void>) => this.runInBackground(work);
+    const backgroundTasks = {
+      stopped: () => this.closed,
+      inBackground: runInBackground,
+      sliceRows: options.gcSliceRecords,
+    };
+    this.collectionGc = new CollectionGc({
       store,
       writer: this.writer,
-      isOwned: (space, bucket) => this.replicas.ownerOf(space, bucket) !== undefined,
-      onCleaned: () => this.reclaimer.look(),
-      ...behind,
+      isOwned: (storagePrefix, bucket) =>
+        this.replicas.findOwner(storagePrefix, bucket) !== undefined,
+      onIdle: () => this.reclaimer.maybeCompact(),
+      ...backgroundTasks,
     });
-    this.wipes = new Wipes({ flush: () => this.flush(), ...behind });
-    this.births = new Births({
+    this.clearedKeyGc = new ClearedKeyGc({ flush: () => this.flush(), ...backgroundTasks });
+    this.splitChildren = new SplitChildren({
       context: () => this.context,
-      isHere: (group) => this.replicas.shards.has(group),
-      show: (shard) => this.replicas.show(shard),
-      remove: (pieces) => this.dead.remove(pieces),
-      inBackground,
+      hasReplica: (group) => this.replicas.shards.has(group),
+      register: (shard) => this.replicas.register(shard),
+      remove: (spans) => this.spanGc.remove(spans),
+      runInBackground,
     });
-    this.dead = new DeadPieces({
+    this.spanGc = new SpanGc({
       store,
       writer: this.writer,
-      listed: () => this.listedPieces(),
+      liveSpans: () => this.liveSpans(),
       flush: () => this.flush(),
       stopped: () => this.closed,
-      onRemoved: (space, bytes) => this.reclaimer.compact([wholeSpace(space)], bytes),
+      onRemoved: (storagePrefix, bytes) => this.reclaimer.compact([fullSpan(storagePrefix)], bytes),
     });
   }
 
   async openShards(opened: OpenedStore): Promise<void> {
     for (const { descriptor, counts } of opened.replicas) {
-      const shard = new ShardRows(this.context, descriptor, counts, false);
+      const shard = new ShardStore(this.context, descriptor, counts, false);
       this.replicas.positions.set(descriptor.shard, { ...descriptor.applied });
       try {
-        await this.adopt(shard);
+        await this.openShard(shard);
       } catch (error) {
         if (!(error instanceof RkvError) || error.code !== 'CORRUPT') throw error;
         // Named in `corrupt`: the replica is there to be fenced, the others go on.
-        this.replicas.show(shard);
+        this.replicas.register(shard);
       }
     }
   }
@@ -224,21 +229,23 @@ class StoreBackedState implements OpenedNodeState {
   create(descriptor: Descriptor): ShardState {
     const group = descriptor.shard;
     assert(!this.replicas.shards.has(group), `no second replica of shard ${group} on this node`);
-    const taken = this.listedPieces();
-    const isTaken = descriptor.pieces.some((piece) => taken.some((other) => overlap(piece, other)));
+    const taken = this.liveSpans();
+    const isTaken = descriptor.pieces.some((span) =>
+      taken.some((other) => spansOverlap(span, other)),
+    );
     assert(!isTaken, 'a new replica has spaces of its own');
-    const shard = new ShardRows(this.context, descriptor, new Counts(), true);
-    this.replicas.show(shard);
+    const shard = new ShardStore(this.context, descriptor, new BucketCounters(), true);
+    this.replicas.register(shard);
     shard.markChanged(0);
     return shard;
   }
 
-  expect(group: GroupId): void {
-    this.births.expect(group);
+  expectSplitChild(group: GroupId): void {
+    this.splitChildren.expect(group);
   }
 
-  allocateSpace(): SpaceId {
-    return spaceId(this.spaces.next++);
+  allocatePrefix(): SpaceId {
+    return spaceId(this.prefixes.next++);
   }
 
   flush(): Promise<void> {
@@ -251,78 +258,83 @@ class StoreBackedState implements OpenedNodeState {
 
   async snapshot(group: GroupId): Promise<OutgoingSnapshot> {
     await this.flush();
-    await this.wipes.settle(() => this.replicas.shards.get(group));
+    await this.clearedKeyGc.drain(() => this.replicas.shards.get(group));
     return openOutgoing(this.context, group);
   }
 
   receive(group: GroupId, replica: ReplicaId, descriptor: Uint8Array): IncomingSnapshot {
-    const space = this.allocateSpace();
-    this.incoming.set(space, null);
+    const storagePrefix = this.allocatePrefix();
+    this.incoming.set(storagePrefix, null);
     return openIncoming({
       context: this.context,
       writer: this.writer,
       group,
       replica,
-      space,
+      storagePrefix,
       descriptor,
-      onWhole: (of, counts) => void this.incoming.set(of, counts),
-      onAbort: async (of) => {
+      onComplete: (prefix, counts) => void this.incoming.set(prefix, counts),
+      onAbort: async (prefix) => {
         // Installed by now: it is the replica's.
-        if (!this.incoming.delete(of)) return;
-        await this.writer.write((batch) => batch.del(nodeKey(NODE_ROWS.incoming, of)));
-        await this.dead.remove([wholeSpace(of)]);
+        if (!this.incoming.delete(prefix)) return;
+        await this.writer.write((batch) => batch.del(nodeKey(NODE_RECORDS.incoming, prefix)));
+        await this.spanGc.remove([fullSpan(prefix)]);
       },
     });
   }
 
   async install(group: GroupId, descriptor: Descriptor): Promise<ShardState> {
-    const before = this.replicas.shards.get(group);
-    const { space } = must(descriptor.pieces[0], 'the piece that was received');
-    const counts = this.incoming.get(space) ?? readIncoming(this.context, group, space);
+    const previous = this.replicas.shards.get(group);
+    const { space: storagePrefix } = must(descriptor.pieces[0], 'the piece that was received');
+    const counts =
+      this.incoming.get(storagePrefix) ?? readIncomingCounts(this.context, group, storagePrefix);
     if (counts === null) {
-      if (before) return before;
-      throw corrupt(this.context, group, `the snapshot in space ${space} is not whole`);
+      if (previous) return previous;
+      throw reportCorruption(
+        this.context,
+        group,
+        `the snapshot in space ${storagePrefix} is not whole`,
+      );
     }
-    const shard = new ShardRows(this.context, descriptor, counts, false);
+    const shard = new ShardStore(this.context, descriptor, counts, false);
     // From here the old rows are nobody's; a flush that has them in its batch comes before this
     // one.
-    if (before) {
-      before.dead = true;
+    if (previous) {
+      previous.detached = true;
       this.replicas.shards.delete(group);
     }
     await this.writer.write((batch) => {
-      putNodeRow(batch, NODE_ROWS.replica, group, encodeDescriptor(descriptor));
-      putNodeRow(batch, NODE_ROWS.counts, group, counts.encode());
-      batch.del(nodeKey(NODE_ROWS.incoming, space));
-      for (const gone of before?.swallowed ?? []) deleteReplica(batch, gone);
+      putNodeRecord(batch, NODE_RECORDS.replica, group, encodeDescriptor(descriptor));
+      putNodeRecord(batch, NODE_RECORDS.counts, group, counts.encode());
+      batch.del(nodeKey(NODE_RECORDS.incoming, storagePrefix));
+      for (const source of previous?.mergedSources ?? []) deleteReplica(batch, source);
     });
     this.replicas.positions.set(group, { ...descriptor.applied });
     this.corrupt.delete(group);
     try {
-      await this.adopt(shard);
+      await this.openShard(shard);
     } finally {
       // With rows that are wrong too it is the replica: the next snapshot replaces it.
-      this.replicas.show(shard);
-      this.incoming.delete(space);
-      if (before) this.inBackground(() => this.dead.remove(before.descriptor.pieces));
+      this.replicas.register(shard);
+      this.incoming.delete(storagePrefix);
+      if (previous) this.runInBackground(() => this.spanGc.remove(previous.descriptor.pieces));
     }
     return shard;
   }
 
   drop(group: GroupId): void {
-    const shard = this.replicas.forget(group);
+    const shard = this.replicas.unregister(group);
     if (!shard) return;
     this.corrupt.delete(group);
-    this.inBackground(async () => {
+    this.runInBackground(async () => {
       // A child that it has borne may be on the disk as a part of it only.
       await this.flush();
       await this.writer.write((batch) => deleteDropped(this.context, batch, shard));
-      await this.dead.remove(shard.descriptor.pieces);
+      await this.spanGc.remove(shard.descriptor.pieces);
     });
   }
 
-  setSpaceLow(low: boolean): void {
-    this.reclaimer.setSpaceLow(low);
+  setDiskLow(low: boolean): void {
+    this.reclaimer.setDiskLow(low);
   }
 
   encodeDescriptor(descriptor: Descriptor): Uint8Array {
@@ -334,14 +346,14 @@ class StoreBackedState implements OpenedNodeState {
   }
 
   sweep(): Promise<void> {
-    const end = this.spaces.next;
-    return this.dead.sweep().then(() => this.reclaimer.survey(end));
+    const end = this.prefixes.next;
+    return this.spanGc.sweep().then(() => this.reclaimer.scheduleBloatCheck(end));
   }
 
   async scrub(group: GroupId, options: ScrubOptions): Promise<ScrubResult> {
     await this.flush();
     // Tables that compactions replace stay while somebody reads: that could take the last room.
-    const stopped = () => this.closed || this.reclaimer.spaceLow || options.stopped?.() === true;
+    const stopped = () => this.closed || this.reclaimer.diskLow || options.stopped?.() === true;
     return scrubReplica(this.context, group, { ...options, stopped });
   }
 
@@ -349,7 +361,7 @@ class StoreBackedState implements OpenedNodeState {
     return {
       flushes: this.flusher.flushes,
       batches: this.writer.written,
-      buried: this.graves.size,
+      pendingGcMarkers: this.collectionGc.size,
       ...memoryStats(this.context, this.replicas.shards.values()),
     };
   }
@@ -360,41 +372,41 @@ class StoreBackedState implements OpenedNodeState {
     this.context.scans.close();
     // After a failed write nothing can be flushed; the node was told when it failed.
     await this.flush().catch(() => undefined);
-    await Promise.all(this.behind);
+    await Promise.all(this.backgroundTasks);
     this.flusher.close();
     await this.writer.idle();
   }
 
-  private onFlushed(parts: readonly FlushPart[]): void {
-    for (const { graves } of parts) this.graves.add(graves);
-    const groups = positionsOf(parts);
-    for (const { group, ...at } of groups) this.replicas.positions.set(group, at);
+  private onFlushed(parts: readonly SealedShard[]): void {
+    for (const { gcMarkers: collectionGc } of parts) this.collectionGc.add(collectionGc);
+    const groups = flushedPositions(parts);
+    for (const { group, ...position } of groups) this.replicas.positions.set(group, position);
     if (groups.length > 0) this.context.hooks.onFlushed(groups);
-    this.reclaimer.look();
+    this.reclaimer.maybeCompact();
   }
 
   /** Reads what must be in memory before the first change, then makes the replica visible. */
-  private async adopt(shard: ShardRows): Promise<void> {
-    await shard.deadlines.open();
+  private async openShard(shard: ShardStore): Promise<void> {
+    await shard.expiryIndex.open();
     if (shard.descriptor.shard === META_GROUP) {
-      for await (const row of shard.rows('m')) shard.plain.knowMeta(row);
+      for await (const record of shard.records('m')) shard.aux.trackStoredMetadata(record);
     }
-    this.replicas.show(shard);
-    this.graves.open(shard);
-    this.wipes.open(shard);
+    this.replicas.register(shard);
+    this.collectionGc.loadMarkers(shard);
+    this.clearedKeyGc.schedule(shard);
   }
 
   /** What must not be deleted. */
-  private listedPieces(): readonly Piece[] {
-    return [...this.incoming.keys()].map(wholeSpace).concat(this.replicas.pieces);
+  private liveSpans(): readonly Piece[] {
+    return [...this.incoming.keys()].map(fullSpan).concat(this.replicas.spans);
   }
 
-  private inBackground(work: () => Promise<void>): void {
+  private runInBackground(work: () => Promise<void>): void {
     const running = work()
       .catch((error: unknown) => {
         if (!(error instanceof RkvError)) this.context.hooks.onFatal(error);
       })
-      .finally(() => this.behind.delete(running));
-    this.behind.add(running);
+      .finally(() => this.backgroundTasks.delete(running));
+    this.backgroundTasks.add(running);
   }
 }

@@ -4,13 +4,13 @@
  */
 import type { OrderedStore } from '../engine/ordered-store.js';
 
-export class OpenViews {
+export class ReaderTracker {
   /** Use this one in place of the store itself. */
   readonly store: OrderedStore;
-  private open = 0;
+  private openCount = 0;
 
   /** `onNone`: the last open view was closed. */
-  constructor(store: OrderedStore, onNone: () => void) {
+  constructor(store: OrderedStore, onIdle: () => void) {
     this.store = {
       getSync: (key) => store.getSync(key),
       getMany: (keys) => store.getMany(keys),
@@ -20,7 +20,7 @@ export class OpenViews {
         return {
           next: (count) => iterator.next(count),
           seek: (key) => iterator.seek(key),
-          close: this.opened(() => iterator.close(), onNone),
+          close: this.track(() => iterator.close(), onIdle),
         };
       },
       settle: () => store.settle(),
@@ -32,26 +32,26 @@ export class OpenViews {
         return {
           iterate: (range) => snapshot.iterate(range),
           getMany: (keys) => snapshot.getMany(keys),
-          close: this.opened(() => snapshot.close(), onNone),
+          close: this.track(() => snapshot.close(), onIdle),
         };
       },
     };
   }
 
   /** Counts a view until it is closed; returns how to close it. */
-  private opened(close: () => Promise<void>, onNone: () => void): () => Promise<void> {
+  private track(close: () => Promise<void>, onIdle: () => void): () => Promise<void> {
     let closed = false;
-    this.open++;
+    this.openCount++;
     return async () => {
       await close();
       if (closed) return;
       closed = true;
-      this.open--;
-      if (this.open === 0) onNone();
+      this.openCount--;
+      if (this.openCount === 0) onIdle();
     };
   }
 
-  get none(): boolean {
-    return this.open === 0;
+  get isIdle(): boolean {
+    return this.openCount === 0;
   }
 }

@@ -8,35 +8,38 @@ import { RkvError } from '../../common/errors.js';
 import { getUint56 } from '../../common/integers.js';
 import type { Descriptor } from '../../common/shard/descriptor.js';
 import type { OrderedStore } from '../engine/ordered-store.js';
-import { type BatchNumbers, readNumbers } from './batch-writer.js';
-import { type Counts, decodeCounts } from './counts.js';
+import { type BatchNumbers, decodeBatchNumbers } from './batch-writer.js';
+import { type BucketCounters, decodeCounts } from './counts.js';
 import { decodeDescriptor } from './descriptor-codec.js';
-import { ALL_SPACES, decodeNodeKey, NODE_ROWS, spaceOfKey } from './keys.js';
-import { decodeRow } from './row-codec.js';
+import { ALL_PREFIXES, decodeNodeKey, NODE_RECORDS, prefixOfKey } from './keys.js';
+import { decodeRecord } from './row-codec.js';
 
 export interface OpenedStore {
-  readonly replicas: readonly { readonly descriptor: Descriptor; readonly counts: Counts }[];
-  readonly nextSpace: number;
+  readonly replicas: readonly {
+    readonly descriptor: Descriptor;
+    readonly counts: BucketCounters;
+  }[];
+  readonly nextPrefix: number;
   readonly numbers: BatchNumbers;
   /** Null: everything of the node is there. */
   readonly damage: string | null;
 }
 
-interface NodeRow {
+interface NodeRecord {
   readonly key: Buffer;
   readonly number: number;
   readonly stored: Buffer;
 }
 
-const PAGE = 1000;
+const PAGE_SIZE = 1000;
 
-export async function readNodeRows(store: OrderedStore): Promise<OpenedStore> {
-  const byKind = new Map<number, NodeRow[]>();
+export async function readNodeRecords(store: OrderedStore): Promise<OpenedStore> {
+  const byKind = new Map<number, NodeRecord[]>();
   let damage: string | null = null;
-  const iterator = store.iterate({ gte: Buffer.alloc(4), lt: ALL_SPACES.gte });
+  const iterator = store.iterate({ gte: Buffer.alloc(4), lt: ALL_PREFIXES.gte });
   try {
     for (;;) {
-      const pairs = await iterator.next(PAGE);
+      const pairs = await iterator.next(PAGE_SIZE);
       if (pairs.length === 0) break;
       for (const [raw, value] of pairs) {
         const key = asBuffer(raw);
@@ -45,54 +48,57 @@ export async function readNodeRows(store: OrderedStore): Promise<OpenedStore> {
           damage ??= 'a row of the node has a key of no known form';
           continue;
         }
-        const rows = byKind.get(name.kind) ?? [];
-        rows.push({ key, number: name.number, stored: asBuffer(value) });
-        byKind.set(name.kind, rows);
+        const records = byKind.get(name.kind) ?? [];
+        records.push({ key, number: name.number, stored: asBuffer(value) });
+        byKind.set(name.kind, records);
       }
     }
   } finally {
     await iterator.close();
   }
-  const { numbers, lost } = readNumbers(byKind.get(NODE_ROWS.batch) ?? []);
+  const { numbers, damage: lost } = decodeBatchNumbers(byKind.get(NODE_RECORDS.batch) ?? []);
   damage ??= lost;
-  if (numbers.kept.length === 0 && byKind.size > 0)
+  if (numbers.retained.length === 0 && byKind.size > 0)
     damage ??= 'the numbers of all batches are missing';
-  const nextSpace = readNextSpace(byKind.get(NODE_ROWS.nextSpace)?.[0]);
-  if (nextSpace === null) damage ??= 'the counter of spaces is damaged';
+  const nextPrefix = readNextPrefix(byKind.get(NODE_RECORDS.nextPrefix)?.[0]);
+  if (nextPrefix === null) damage ??= 'the counter of spaces is damaged';
   const replicas = [];
-  for (const row of byKind.get(NODE_ROWS.replica) ?? []) {
-    const counts = (byKind.get(NODE_ROWS.counts) ?? []).find((of) => of.number === row.number);
-    const replica = readReplicaRows(row, counts);
+  for (const record of byKind.get(NODE_RECORDS.replica) ?? []) {
+    const counts = (byKind.get(NODE_RECORDS.counts) ?? []).find(
+      (candidate) => candidate.number === record.number,
+    );
+    const replica = readReplicaRecords(record, counts);
     if (typeof replica === 'string') damage ??= replica;
     else replicas.push(replica);
   }
-  const free = (await highestSpace(store)) + 1;
-  return { replicas, nextSpace: Math.max(nextSpace ?? 1, free), numbers, damage };
+  const free = (await highestPrefix(store)) + 1;
+  return { replicas, nextPrefix: Math.max(nextPrefix ?? 1, free), numbers, damage };
 }
 
 /** A broken-off snapshot may have left rows in a space that the counter has not heard of. */
-async function highestSpace(store: OrderedStore): Promise<number> {
-  const iterator = store.iterate({ ...ALL_SPACES, reverse: true });
+async function highestPrefix(store: OrderedStore): Promise<number> {
+  const iterator = store.iterate({ ...ALL_PREFIXES, reverse: true });
   try {
     const [last] = await iterator.next(1);
-    return last === undefined ? 0 : spaceOfKey(asBuffer(last[0]));
+    return last === undefined ? 0 : prefixOfKey(asBuffer(last[0]));
   } finally {
     await iterator.close();
   }
 }
 
-function readNextSpace(row: NodeRow | undefined): number | null {
-  if (row === undefined) return 1;
-  const value = decodeRow(row.key, row.stored);
+function readNextPrefix(record: NodeRecord | undefined): number | null {
+  if (record === undefined) return 1;
+  const value = decodeRecord(record.key, record.stored);
   return value === null || value.length !== 7 ? null : getUint56(value, 0);
 }
 
-function readReplicaRows(row: NodeRow, packed: NodeRow | undefined) {
-  const bytes = decodeRow(row.key, row.stored);
-  if (bytes === null) return `the descriptor of shard ${row.number} fails its check`;
-  const payload = packed === undefined ? null : decodeRow(packed.key, packed.stored);
+function readReplicaRecords(record: NodeRecord, packed: NodeRecord | undefined) {
+  const bytes = decodeRecord(record.key, record.stored);
+  if (bytes === null) return `the descriptor of shard ${record.number} fails its check`;
+  const payload = packed === undefined ? null : decodeRecord(packed.key, packed.stored);
   const counts = payload === null ? null : decodeCounts(payload);
-  if (counts === null) return `the counts of shard ${row.number} are missing or fail their check`;
+  if (counts === null)
+    return `the counts of shard ${record.number} are missing or fail their check`;
   try {
     return { descriptor: decodeDescriptor(bytes), counts };
   } catch (error) {

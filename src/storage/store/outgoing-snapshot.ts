@@ -10,16 +10,16 @@ import { RkvError } from '../../common/errors.js';
 import type { GroupId } from '../../common/ids.js';
 import type { Descriptor, Piece } from '../../common/shard/descriptor.js';
 import type { StoreSnapshot } from '../engine/ordered-store.js';
-import { Auditor } from './auditor.js';
+import { RecordVerifier } from './auditor.js';
 import { ChunkWriter } from './chunk-codec.js';
-import { corrupt, type StoreContext } from './context.js';
-import { type Counts, decodeCounts } from './counts.js';
+import { reportCorruption, type StoreContext } from './context.js';
+import { type BucketCounters, decodeCounts } from './counts.js';
 import { decodeDescriptor } from './descriptor-codec.js';
-import { bucketStart, NODE_ROWS, nodeKey, SPACE_BYTES } from './keys.js';
-import { decodeRow } from './row-codec.js';
+import { bucketStart, NODE_RECORDS, nodeKey, STORAGE_PREFIX_BYTES } from './keys.js';
+import { decodeRecord } from './row-codec.js';
 import type { OutgoingSnapshot } from './snapshot-types.js';
 
-const PAGE = 1000;
+const PAGE_SIZE = 1000;
 const READ_AHEAD_BYTES = 512 * 1024;
 
 /** Descriptor and counts of a group as of a store snapshot. Throws CORRUPT. */
@@ -27,34 +27,34 @@ export async function readReplica(
   context: StoreContext,
   snapshot: StoreSnapshot,
   group: GroupId,
-): Promise<{ readonly descriptor: Descriptor; readonly counts: Counts }> {
-  const keys = [nodeKey(NODE_ROWS.replica, group), nodeKey(NODE_ROWS.counts, group)] as const;
+): Promise<{ readonly descriptor: Descriptor; readonly counts: BucketCounters }> {
+  const keys = [nodeKey(NODE_RECORDS.replica, group), nodeKey(NODE_RECORDS.counts, group)] as const;
   const [replica, packed] = await snapshot.getMany(keys);
   if (replica === undefined || packed === undefined) {
     throw new RkvError('NOT_FOUND', `this node's store has no replica of shard ${group}`);
   }
-  const descriptor = decodeRow(keys[0], replica);
-  const row = decodeRow(keys[1], packed);
-  const counts = row === null ? null : decodeCounts(row);
+  const descriptor = decodeRecord(keys[0], replica);
+  const record = decodeRecord(keys[1], packed);
+  const counts = record === null ? null : decodeCounts(record);
   if (descriptor === null || counts === null) {
-    throw corrupt(context, group, 'descriptor or counts fail their check');
+    throw reportCorruption(context, group, 'descriptor or counts fail their check');
   }
   return { descriptor: decodeDescriptor(descriptor), counts };
 }
 
 /** All rows of a piece under a snapshot, page by page, with their keys in the store. */
-export async function* piecePages(
+export async function* spanPages(
   snapshot: StoreSnapshot,
-  piece: Piece,
+  span: Piece,
 ): AsyncGenerator<readonly (readonly [Buffer, Buffer])[]> {
   const iterator = snapshot.iterate({
-    gte: bucketStart(piece.space, piece.range.first),
-    lt: bucketStart(piece.space, piece.range.last + 1),
+    gte: bucketStart(span.space, span.range.first),
+    lt: bucketStart(span.space, span.range.last + 1),
     readAheadBytes: READ_AHEAD_BYTES,
   });
   try {
     for (;;) {
-      const pairs = await iterator.next(PAGE);
+      const pairs = await iterator.next(PAGE_SIZE);
       if (pairs.length === 0) return;
       yield pairs.map(([key, value]) => [asBuffer(key), asBuffer(value)] as const);
     }
@@ -77,15 +77,15 @@ export async function openOutgoing(
   };
   try {
     const { descriptor, counts } = await readReplica(context, snapshot, group);
-    const auditor = new Auditor();
+    const verifier = new RecordVerifier();
     const writer = new ChunkWriter();
     return {
       descriptor,
-      chunks: chunksOf({ context, group, snapshot, descriptor, counts, auditor, writer }),
+      chunks: streamChunks({ context, group, snapshot, descriptor, counts, verifier, writer }),
       summary: () => ({
         chunks: writer.chunks,
-        rows: auditor.rows,
-        digest: auditor.digest,
+        records: verifier.records,
+        digest: verifier.digest,
         removals: counts.encodeRemovals(),
       }),
       close,
@@ -96,29 +96,29 @@ export async function openOutgoing(
   }
 }
 
-async function* chunksOf(from: {
+async function* streamChunks(source: {
   readonly context: StoreContext;
   readonly group: GroupId;
   readonly snapshot: StoreSnapshot;
   readonly descriptor: Descriptor;
-  readonly counts: Counts;
-  readonly auditor: Auditor;
+  readonly counts: BucketCounters;
+  readonly verifier: RecordVerifier;
   readonly writer: ChunkWriter;
 }): AsyncGenerator<Uint8Array> {
-  const { context, group, auditor, writer } = from;
-  const pieces = [...from.descriptor.pieces].sort((a, b) => a.range.first - b.range.first);
-  for (const piece of pieces) {
-    for await (const page of piecePages(from.snapshot, piece)) {
+  const { context, group, verifier, writer } = source;
+  const spans = [...source.descriptor.pieces].sort((a, b) => a.range.first - b.range.first);
+  for (const span of spans) {
+    for await (const page of spanPages(source.snapshot, span)) {
       for (const [key, value] of page) {
-        const wrong = auditor.add(key, value);
-        if (wrong !== null) throw corrupt(context, group, wrong);
-        yield* writer.add(key.subarray(SPACE_BYTES), value);
+        const problem = verifier.add(key, value);
+        if (problem !== null) throw reportCorruption(context, group, problem);
+        yield* writer.add(key.subarray(STORAGE_PREFIX_BYTES), value);
       }
       await endOfTurn(context.clock);
     }
   }
-  const wrong = auditor.difference(from.counts);
-  if (wrong !== null) throw corrupt(context, group, wrong);
+  const problem = verifier.findMismatch(source.counts);
+  if (problem !== null) throw reportCorruption(context, group, problem);
   const last = writer.end();
   if (last !== null) yield last;
 }

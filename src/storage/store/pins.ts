@@ -3,15 +3,15 @@
  * that asked has ended, and no shorter than a load waits that began before. So a load that reads
  * in slices finds the first one still there when the last one comes.
  */
-import type { ElementRow } from './element-rows.js';
-import type { HeadRow } from './rows.js';
-import type { ShardRows } from './shard-rows.js';
+import type { CachedElement } from './element-rows.js';
+import type { CachedKey } from './rows.js';
+import type { ShardStore } from './shard-rows.js';
 
 /** Rows that were pinned first, or again, in one run. */
-interface RunPins {
-  run: number;
-  heads: HeadRow[];
-  elements: ElementRow[];
+interface EpochPins {
+  epoch: number;
+  keys: CachedKey[];
+  elements: CachedElement[];
 }
 
 /**
@@ -19,53 +19,53 @@ interface RunPins {
  * thousands: so many go at a time, and the others in the turns that follow. Of very many it is a
  * part of them all, so that they become fewer however fast others come.
  */
-const ROWS_PER_STEP = 2000;
-const STEPS_AT_MOST = 32;
+const RECORDS_PER_STEP = 2000;
+const MAX_RELEASE_STEPS = 32;
 
 export class Pins {
-  private readonly shard: ShardRows;
-  private run = 2;
+  private readonly shard: ShardStore;
+  private epoch = 2;
   /** What was pinned in this run or later stays. */
-  private keptFrom = 1;
-  private current: RunPins = { run: 2, heads: [], elements: [] };
-  private earlier: RunPins[] = [];
+  private minPinnedEpoch = 1;
+  private current: EpochPins = { epoch: 2, keys: [], elements: [] };
+  private earlier: EpochPins[] = [];
   /** Rows of the earlier runs. */
-  private waiting = 0;
+  private backlog = 0;
   /** The next turn lets more of them go. */
-  private releasing = false;
+  private releaseScheduled = false;
   /** A read has ended a run in this turn. */
-  private readEnded = false;
+  private advancedByRead = false;
   /** Loads that wait, by the run in which they began. */
-  private readonly loads = new Set<{ readonly run: number }>();
+  private readonly loads = new Set<{ readonly epoch: number }>();
 
-  constructor(shard: ShardRows) {
+  constructor(shard: ShardStore) {
     this.shard = shard;
   }
 
-  isPinned(row: HeadRow | ElementRow): boolean {
-    return row.pinned >= this.keptFrom;
+  isPinned(record: CachedKey | CachedElement): boolean {
+    return record.pinEpoch >= this.minPinnedEpoch;
   }
 
-  pin(row: HeadRow): void {
-    if (row.pinned === this.run) return;
-    row.pinned = this.run;
-    this.current.heads.push(row);
+  pin(record: CachedKey): void {
+    if (record.pinEpoch === this.epoch) return;
+    record.pinEpoch = this.epoch;
+    this.current.keys.push(record);
   }
 
-  pinElement(row: ElementRow): void {
-    if (row.pinned === this.run) return;
-    row.pinned = this.run;
-    this.current.elements.push(row);
+  pinElement(record: CachedElement): void {
+    if (record.pinEpoch === this.epoch) return;
+    record.pinEpoch = this.epoch;
+    this.current.elements.push(record);
   }
 
   /** All that is pinned from now on stays until the load has ended. */
-  async during(load: () => Promise<void>): Promise<void> {
-    const waiting = { run: this.run };
-    this.loads.add(waiting);
+  async holdDuring(load: () => Promise<void>): Promise<void> {
+    const backlog = { run: this.epoch };
+    this.loads.add(backlog);
     try {
       await load();
     } finally {
-      this.loads.delete(waiting);
+      this.loads.delete(backlog);
     }
   }
 
@@ -74,73 +74,73 @@ export class Pins {
    * of apply beside it ended. Many loads may end in one turn: the first of their reads to be
    * answered would else take the rows of the others away, and each of them load again.
    */
-  endRun(after?: 'read'): void {
+  advanceEpoch(after?: 'read'): void {
     if (after === 'read') {
-      if (this.readEnded) return;
-      this.readEnded = true;
+      if (this.advancedByRead) return;
+      this.advancedByRead = true;
       this.shard.context.clock.endOfTurn(() => {
-        this.readEnded = false;
+        this.advancedByRead = false;
       });
     }
     const { current, earlier } = this;
-    this.run++;
-    this.keptFrom = this.run - 1;
+    this.epoch++;
+    this.minPinnedEpoch = this.epoch - 1;
     // The first one has waited longest.
-    for (const { run } of this.loads) {
-      this.keptFrom = Math.min(this.keptFrom, run);
+    for (const { epoch } of this.loads) {
+      this.minPinnedEpoch = Math.min(this.minPinnedEpoch, epoch);
       break;
     }
-    if (current.heads.length === 0 && current.elements.length === 0) {
-      current.run = this.run;
+    if (current.keys.length === 0 && current.elements.length === 0) {
+      current.epoch = this.epoch;
     } else {
       earlier.push(current);
-      this.waiting += rowsOf(current);
-      this.current = { run: this.run, heads: [], elements: [] };
+      this.backlog += pinCount(current);
+      this.current = { epoch: this.epoch, keys: [], elements: [] };
     }
     this.releaseSome();
   }
 
   /** Rows of a bucket and those behind it are another's: no run of this one lets them go. */
-  letGo(at: number): void {
+  dropFromBucket(firstBucket: number): void {
     for (const pins of [this.current, ...this.earlier]) {
-      pins.heads = pins.heads.filter(({ bucket }) => bucket < at);
-      pins.elements = pins.elements.filter(({ collection }) => collection.bucket < at);
+      pins.keys = pins.keys.filter(({ bucket }) => bucket < firstBucket);
+      pins.elements = pins.elements.filter(({ collection }) => collection.bucket < firstBucket);
     }
-    this.waiting = this.earlier.reduce((sum, pins) => sum + rowsOf(pins), 0);
+    this.backlog = this.earlier.reduce((sum, pins) => sum + pinCount(pins), 0);
   }
 
   private releaseSome(): void {
-    let left = Math.max(ROWS_PER_STEP, Math.ceil(this.waiting / STEPS_AT_MOST));
+    let remaining = Math.max(RECORDS_PER_STEP, Math.ceil(this.backlog / MAX_RELEASE_STEPS));
     for (;;) {
       const oldest = this.earlier[0];
-      if (oldest === undefined || oldest.run >= this.keptFrom) return;
-      left -= this.release(oldest, left);
-      if (rowsOf(oldest) > 0) break;
+      if (oldest === undefined || oldest.epoch >= this.minPinnedEpoch) return;
+      remaining -= this.release(oldest, remaining);
+      if (pinCount(oldest) > 0) break;
       this.earlier.shift();
     }
-    if (this.releasing) return;
-    this.releasing = true;
+    if (this.releaseScheduled) return;
+    this.releaseScheduled = true;
     this.shard.context.clock.endOfTurn(() => {
-      this.releasing = false;
+      this.releaseScheduled = false;
       this.releaseSome();
     });
   }
 
   /** Tells how many rows it went through. */
-  private release({ heads, elements }: RunPins, most: number): number {
-    const someHeads = heads.splice(-most, most);
-    for (const row of someHeads) {
-      if (row.dirtyIn === 0 && !this.isPinned(row)) this.shard.forget(row);
+  private release({ keys, elements }: EpochPins, limit: number): number {
+    const someKeys = keys.splice(-limit, limit);
+    for (const record of someKeys) {
+      if (record.dirtyInFlush === 0 && !this.isPinned(record)) this.shard.evict(record);
     }
-    const left = most - someHeads.length;
-    const someElements = elements.splice(-left, left);
-    for (const row of someElements) {
-      if (row.dirtyIn === 0 && !this.isPinned(row)) row.collection.forget(row);
+    const remaining = limit - someKeys.length;
+    const someElements = elements.splice(-remaining, remaining);
+    for (const record of someElements) {
+      if (record.dirtyInFlush === 0 && !this.isPinned(record)) record.collection.evict(record);
     }
-    const released = someHeads.length + someElements.length;
-    this.waiting -= released;
+    const released = someKeys.length + someElements.length;
+    this.backlog -= released;
     return released;
   }
 }
 
-const rowsOf = ({ heads, elements }: RunPins): number => heads.length + elements.length;
+const pinCount = ({ keys, elements }: EpochPins): number => keys.length + elements.length;

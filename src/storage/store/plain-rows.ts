@@ -8,145 +8,151 @@ import type { ByteKey } from '../../common/bytes.js';
 import type { SpaceId } from '../../common/ids.js';
 import type { StoreBatch } from '../engine/ordered-store.js';
 import type { Overlay } from './context.js';
-import type { Counts } from './counts.js';
-import { putRowKey, rowKey, rowKeyLength, TABLE_CODES } from './keys.js';
-import { crcOfStored, encodeRow, fillRow, rowLength } from './row-codec.js';
-import { CANCELLED, PlainRow } from './rows.js';
-import type { TableRow } from './table-stream.js';
+import type { BucketCounters } from './counts.js';
+import { putRecordKey, recordKey, recordKeyLength, TABLE_CODES } from './keys.js';
+import { crcOfStored, encodeRecord, fillRecord, recordLength } from './row-codec.js';
+import { AuxRecord, CANCELED } from './rows.js';
+import type { TableRecord } from './table-stream.js';
 import type { Table } from './types.js';
 
-const ROW_BYTES = 120;
+const RECORD_OVERHEAD_BYTES = 120;
 
-const indexOf = (table: Table, bucket: number): number => (bucket << 8) | TABLE_CODES[table];
+const tableIndex = (table: Table, bucket: number): number => (bucket << 8) | TABLE_CODES[table];
 /** The CRC must not depend on the space; any stands for it here. */
-const NO_SPACE = 0 as SpaceId;
+const NO_PREFIX = 0 as SpaceId;
 
-export class PlainRows {
+export class AuxOverlay {
   private readonly overlay: Overlay;
-  private readonly counts: Counts;
-  private readonly maps = new Map<number, Map<ByteKey, PlainRow>>();
+  private readonly counts: BucketCounters;
+  private readonly maps = new Map<number, Map<ByteKey, AuxRecord>>();
   /** CRCs of the meta rows alive, by bucket and key: what the digest must lose with them. */
   private readonly metaCrcs = new Map<string, number>();
-  dirty: PlainRow[] = [];
-  flushing: PlainRow[] = [];
+  dirty: AuxRecord[] = [];
+  flushing: AuxRecord[] = [];
 
-  constructor(overlay: Overlay, counts: Counts) {
+  constructor(overlay: Overlay, counts: BucketCounters) {
     this.overlay = overlay;
     this.counts = counts;
   }
 
-  put(table: Table, bucket: number, key: ByteKey, value: Uint8Array, fresh: boolean): void {
+  put(table: Table, bucket: number, key: ByteKey, value: Uint8Array, isNew: boolean): void {
     assert(table !== 'd' && table !== 'x', 'heads and deadlines have doors of their own');
-    const map = this.mapOf(table, bucket);
-    let row = map.get(key);
-    if (!row) {
-      row = new PlainRow(table, bucket, key, fresh);
-      map.set(key, row);
+    const map = this.getOrCreateMap(table, bucket);
+    let record = map.get(key);
+    if (!record) {
+      record = new AuxRecord(table, bucket, key, isNew);
+      map.set(key, record);
     }
-    this.change(row, value);
-    if (table === 'm') this.coverMeta(row, value);
+    this.change(record, value);
+    if (table === 'm') this.updateMetadataDigest(record, value);
   }
 
   delete(table: Table, bucket: number, key: ByteKey): void {
-    const map = this.mapOf(table, bucket);
-    let row = map.get(key);
-    if (row?.fresh && row.dirtyIn === this.overlay.nextFlush && row.taken === 0 && !row.frozen) {
+    const map = this.getOrCreateMap(table, bucket);
+    let record = map.get(key);
+    if (
+      record?.isNew &&
+      record.dirtyInFlush === this.overlay.nextFlush &&
+      record.batchedInFlush === 0 &&
+      !record.frozen
+    ) {
       map.delete(key);
-      row.dirtyIn = CANCELLED;
-      this.overlay.activeBytes -= ROW_BYTES + key.length + (row.value?.length ?? 0);
+      record.dirtyInFlush = CANCELED;
+      this.overlay.activeBytes -= RECORD_OVERHEAD_BYTES + key.length + (record.value?.length ?? 0);
     } else {
-      if (!row) {
-        row = new PlainRow(table, bucket, key, false);
-        map.set(key, row);
+      if (!record) {
+        record = new AuxRecord(table, bucket, key, false);
+        map.set(key, record);
       }
-      this.change(row, null);
+      this.change(record, null);
     }
-    if (table === 'm') this.coverMeta(row, null);
+    if (table === 'm') this.updateMetadataDigest(record, null);
   }
 
   /** Newest dirty states of a table, by bucket; for a view beside a store snapshot. */
   dirtyStates(table: Table, bucket: number): { key: ByteKey; value: Uint8Array | null }[] {
-    const rows = this.maps.get(indexOf(table, bucket));
-    return rows ? [...rows.values()].map(({ key, value }) => ({ key, value })) : [];
+    const records = this.maps.get(tableIndex(table, bucket));
+    return records ? [...records.values()].map(({ key, value }) => ({ key, value })) : [];
   }
 
   /** All of a bucket and those behind it; `to` null: they are nobody's. */
-  handOver(to: PlainRows | null, at: number): void {
-    for (const [index, rows] of this.maps) {
-      if (index >>> 8 < at) continue;
+  transferTo(to: AuxOverlay | null, firstBucket: number): void {
+    for (const [index, records] of this.maps) {
+      if (index >>> 8 < firstBucket) continue;
       this.maps.delete(index);
-      to?.maps.set(index, rows);
+      to?.maps.set(index, records);
     }
-    if (to !== null) to.dirty = to.dirty.concat(this.dirty.filter(({ bucket }) => bucket >= at));
-    this.dirty = this.dirty.filter(({ bucket }) => bucket < at);
+    if (to !== null)
+      to.dirty = to.dirty.concat(this.dirty.filter(({ bucket }) => bucket >= firstBucket));
+    this.dirty = this.dirty.filter(({ bucket }) => bucket < firstBucket);
   }
 
   /** A flush begins: what it has to write. */
-  swap(): PlainRow[] {
+  seal(): AuxRecord[] {
     this.flushing = this.dirty;
     this.dirty = [];
     return this.flushing;
   }
 
   /** Puts the state as of the flush's start into the batch; returns its bytes. */
-  take(row: PlainRow, flush: number, space: SpaceId, batch: StoreBatch): number {
-    if (row.dirtyIn === CANCELLED) return 0;
-    const value = row.frozen ? row.frozen.value : row.value;
-    const wasFresh = row.fresh;
-    row.frozen = null;
-    row.taken = flush;
-    row.fresh = false;
+  writeTo(record: AuxRecord, flush: number, storagePrefix: SpaceId, batch: StoreBatch): number {
+    if (record.dirtyInFlush === CANCELED) return 0;
+    const value = record.frozen ? record.frozen.value : record.value;
+    const wasFresh = record.isNew;
+    record.frozen = null;
+    record.batchedInFlush = flush;
+    record.isNew = false;
     if (value !== null) {
       // One buffer and one CRC for key and value.
-      const keyLength = rowKeyLength(row.key);
-      const record = Buffer.allocUnsafe(keyLength + rowLength(value.length));
-      putRowKey(record, space, row.bucket, row.table, row.key);
-      fillRow(record, keyLength, value);
-      batch.put(record.subarray(0, keyLength), record.subarray(keyLength));
-      return record.length;
+      const keyLength = recordKeyLength(record.key);
+      const encoded = Buffer.allocUnsafe(keyLength + recordLength(value.length));
+      putRecordKey(encoded, storagePrefix, record.bucket, record.table, record.key);
+      fillRecord(encoded, keyLength, value);
+      batch.put(encoded.subarray(0, keyLength), encoded.subarray(keyLength));
+      return encoded.length;
     }
     if (wasFresh) return 0;
-    const key = rowKey(space, row.bucket, row.table, row.key);
+    const key = recordKey(storagePrefix, record.bucket, record.table, record.key);
     batch.del(key);
     return key.length;
   }
 
   /** The flush is durable: what was not changed since leaves memory. */
-  release(row: PlainRow, flush: number): void {
-    if (row.dirtyIn !== flush) return;
-    row.dirtyIn = 0;
-    this.maps.get(indexOf(row.table, row.bucket))?.delete(row.key);
+  release(record: AuxRecord, flush: number): void {
+    if (record.dirtyInFlush !== flush) return;
+    record.dirtyInFlush = 0;
+    this.maps.get(tableIndex(record.table, record.bucket))?.delete(record.key);
   }
 
-  private change(row: PlainRow, value: Uint8Array | null): void {
-    const before = row.value?.length ?? 0;
-    if (row.beginChange(this.overlay.nextFlush)) {
-      this.dirty.push(row);
-      this.overlay.activeBytes += ROW_BYTES + row.key.length + (value?.length ?? 0);
+  private change(record: AuxRecord, value: Uint8Array | null): void {
+    const before = record.value?.length ?? 0;
+    if (record.beginChange(this.overlay.nextFlush)) {
+      this.dirty.push(record);
+      this.overlay.activeBytes += RECORD_OVERHEAD_BYTES + record.key.length + (value?.length ?? 0);
     } else {
       this.overlay.activeBytes += (value?.length ?? 0) - before;
     }
-    row.value = value;
+    record.value = value;
   }
 
   /** A meta row that the store has, as found at the opening. */
-  knowMeta({ bucket, key, value }: TableRow): void {
+  trackStoredMetadata({ bucket, key, value }: TableRecord): void {
     this.metaCrcs.set(metaName(bucket, key), metaCrc(bucket, key, value));
   }
 
-  private coverMeta(row: PlainRow, value: Uint8Array | null): void {
-    const name = metaName(row.bucket, row.key);
+  private updateMetadataDigest(record: AuxRecord, value: Uint8Array | null): void {
+    const name = metaName(record.bucket, record.key);
     const old = this.metaCrcs.get(name);
-    if (old !== undefined) this.counts.removeDigest(row.bucket, old);
+    if (old !== undefined) this.counts.removeDigest(record.bucket, old);
     this.metaCrcs.delete(name);
     if (value === null) return;
-    const crc = metaCrc(row.bucket, row.key, value);
+    const crc = metaCrc(record.bucket, record.key, value);
     this.metaCrcs.set(name, crc);
-    this.counts.addDigest(row.bucket, crc);
+    this.counts.addDigest(record.bucket, crc);
   }
 
-  private mapOf(table: Table, bucket: number): Map<ByteKey, PlainRow> {
-    const index = indexOf(table, bucket);
+  private getOrCreateMap(table: Table, bucket: number): Map<ByteKey, AuxRecord> {
+    const index = tableIndex(table, bucket);
     let map = this.maps.get(index);
     if (!map) {
       map = new Map();
@@ -159,4 +165,4 @@ export class PlainRows {
 const metaName = (bucket: number, key: ByteKey): string => `${bucket}:${key}`;
 
 const metaCrc = (bucket: number, key: ByteKey, value: Uint8Array): number =>
-  crcOfStored(encodeRow(rowKey(NO_SPACE, bucket, 'm', key), value));
+  crcOfStored(encodeRecord(recordKey(NO_PREFIX, bucket, 'm', key), value));

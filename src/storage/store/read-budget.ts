@@ -6,27 +6,27 @@
  */
 import type { Clock } from '../../common/clock.js';
 
-const LOOKUPS_PER_LOOK = 16;
+const LOOKUPS_PER_CLOCK_CHECK = 16;
 
 export class ReadBudget {
   private readonly clock: Clock;
-  private readonly perTurnMs: number;
+  private readonly limitMs: number;
   private spentMs = 0;
-  private counting = false;
+  private resetScheduled = false;
   private since = 0;
   private lookups = 0;
 
-  constructor(clock: Clock, perTurnMs: number) {
+  constructor(clock: Clock, limitMs: number) {
     this.clock = clock;
-    this.perTurnMs = perTurnMs;
+    this.limitMs = limitMs;
   }
 
   /** A load starts to look up; `end` must follow in this turn. */
   begin(): void {
-    if (!this.counting) {
-      this.counting = true;
+    if (!this.resetScheduled) {
+      this.resetScheduled = true;
       this.clock.endOfTurn(() => {
-        this.counting = false;
+        this.resetScheduled = false;
         this.spentMs = 0;
       });
     }
@@ -35,10 +35,10 @@ export class ReadBudget {
   }
 
   /** Whether one more look-up may be made now. */
-  spend(): boolean {
-    if (this.lookups === LOOKUPS_PER_LOOK) this.charge();
+  tryAcquire(): boolean {
+    if (this.lookups === LOOKUPS_PER_CLOCK_CHECK) this.charge();
     this.lookups++;
-    return this.spentMs < this.perTurnMs;
+    return this.spentMs < this.limitMs;
   }
 
   end(): void {

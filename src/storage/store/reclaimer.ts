@@ -6,71 +6,77 @@
  * survey after the start.
  */
 import type { Piece } from '../../common/shard/descriptor.js';
-import { ALL_SPACES } from './keys.js';
-import type { OpenViews } from './open-views.js';
-import type { ShardRows } from './shard-rows.js';
-import { bucketsPerSlice, rangeOf, rowBytes, swollenSlices, WORTH_BYTES } from './survey.js';
+import { ALL_PREFIXES } from './keys.js';
+import type { ReaderTracker } from './open-views.js';
+import type { ShardStore } from './shard-rows.js';
+import {
+  bucketKeyRange,
+  bucketsPerSlice,
+  estimateStoredBytes,
+  findBloatedRanges,
+  MIN_RECLAIM_BYTES,
+} from './survey.js';
 
-const NOTHING = { gte: ALL_SPACES.lt, lt: ALL_SPACES.lt };
+const EMPTY_RANGE = { gte: ALL_PREFIXES.lt, lt: ALL_PREFIXES.lt };
 
-export interface ReclaimerWiring {
-  readonly views: () => OpenViews;
-  readonly shards: () => Iterable<ShardRows>;
+export interface ReclaimerDeps {
+  readonly readers: () => ReaderTracker;
+  readonly shards: () => Iterable<ShardStore>;
   /** Collections that are gone still have elements in the store. */
-  readonly burying: () => boolean;
+  readonly isCollectionGcPending: () => boolean;
   /** What is deleted by now is deleted in the store when it resolves. */
   readonly flush: () => Promise<void>;
   /** The node closes. */
   readonly stopped: () => boolean;
-  readonly inBackground: (work: () => Promise<void>) => void;
+  readonly runInBackground: (work: () => Promise<void>) => void;
 }
 
 /**
  * The most that a shard's rows took since its last compaction, with the epoch of its range then.
  */
-interface Most {
+interface PeakSize {
   readonly rangeEpoch: number;
   readonly bytes: number;
 }
 
 /** Pieces to be compacted, so many buckets at a time. */
 interface Job {
-  readonly pieces: readonly Piece[];
+  readonly spans: readonly Piece[];
   readonly step: number;
   /** What was deleted of them is deleted in the store. */
   flushed: boolean;
 }
 
 export class Reclaimer {
-  private readonly wiring: ReclaimerWiring;
-  private readonly most = new WeakMap<ShardRows, Most>();
-  private readonly waiting: Job[] = [];
+  private readonly deps: ReclaimerDeps;
+  private readonly peaks = new WeakMap<ShardStore, PeakSize>();
+  private readonly queue: Job[] = [];
   private running = false;
   /** Replaced tables may still be there: LevelDB keeps those that somebody read at the time. */
-  private leftovers = false;
+  private mayHaveObsoleteFiles = false;
   /** Spaces below this one are to be surveyed; 0: none. */
-  private unsurveyed = 0;
+  private bloatCheckEnd = 0;
   /** The disk is nearly full. */
-  spaceLow = false;
+  diskLow = false;
 
-  constructor(wiring: ReclaimerWiring) {
-    this.wiring = wiring;
+  constructor(deps: ReclaimerDeps) {
+    this.deps = deps;
   }
 
-  setSpaceLow(low: boolean): void {
-    this.spaceLow = low;
+  setDiskLow(low: boolean): void {
+    this.diskLow = low;
     if (!low) return;
-    this.leftovers = true;
-    this.look();
+    this.mayHaveObsoleteFiles = true;
+    this.maybeCompact();
   }
 
   /**
    * Looks for what an earlier run deleted and did not compact, in the spaces below `end`, as soon
    * as the clean-ups that it left are done.
    */
-  survey(end: number): void {
-    this.unsurveyed = end;
-    this.look();
+  scheduleBloatCheck(end: number): void {
+    this.bloatCheckEnd = end;
+    this.maybeCompact();
   }
 
   /**
@@ -78,43 +84,44 @@ export class Reclaimer {
    * all that lost something, for otherwise no delete would bring the node back. Called whenever
    * rows may have left the store, or the last who could still see them.
    */
-  look(): void {
-    if (this.wiring.burying()) return;
-    this.begin();
-    for (const shard of this.wiring.shards()) {
-      if (shard.counted.wiped.size > 0) continue;
-      const { rangeEpoch, pieces } = shard.descriptor;
-      const bytes = rowBytes(shard.counted.total());
-      const most = this.most.get(shard);
+  maybeCompact(): void {
+    if (this.deps.isCollectionGcPending()) return;
+    this.runNext();
+    for (const shard of this.deps.shards()) {
+      if (shard.counters.cleared.size > 0) continue;
+      const { rangeEpoch, pieces: spans } = shard.descriptor;
+      const bytes = estimateStoredBytes(shard.counters.total());
+      const peaks = this.peaks.get(shard);
       // What a split took away is not gone.
-      const lost = most?.rangeEpoch === rangeEpoch ? most.bytes - bytes : 0;
-      if (lost > 0 && lost < Math.max(WORTH_BYTES, this.spaceLow ? 0 : bytes)) continue;
-      this.most.set(shard, { rangeEpoch, bytes });
-      if (lost > 0) this.compact(pieces, lost + bytes);
+      const deletedBytes = peaks?.rangeEpoch === rangeEpoch ? peaks.bytes - bytes : 0;
+      if (deletedBytes > 0 && deletedBytes < Math.max(MIN_RECLAIM_BYTES, this.diskLow ? 0 : bytes))
+        continue;
+      this.peaks.set(shard, { rangeEpoch, bytes });
+      if (deletedBytes > 0) this.compact(spans, deletedBytes + bytes);
     }
   }
 
   /** These pieces held so many bytes, of which much is deleted. */
-  compact(pieces: readonly Piece[], bytes: number): void {
-    if (bytes < WORTH_BYTES) return;
-    const buckets = pieces.reduce((sum, { range }) => sum + range.last - range.first + 1, 0);
-    this.waiting.push({ pieces, step: bucketsPerSlice(buckets, bytes), flushed: false });
-    this.begin();
+  compact(spans: readonly Piece[], bytes: number): void {
+    if (bytes < MIN_RECLAIM_BYTES) return;
+    const buckets = spans.reduce((sum, { range }) => sum + range.last - range.first + 1, 0);
+    this.queue.push({ spans, step: bucketsPerSlice(buckets, bytes), flushed: false });
+    this.runNext();
   }
 
   /** One at a time. */
-  private begin(): void {
+  private runNext(): void {
     if (this.running) return;
-    const work = this.next();
+    const work = this.nextTask();
     if (work === null) return;
     this.running = true;
-    this.wiring.inBackground(async () => {
+    this.deps.runInBackground(async () => {
       try {
         await work();
       } finally {
         this.running = false;
       }
-      this.begin();
+      this.runNext();
     });
   }
 
@@ -123,31 +130,31 @@ export class Reclaimer {
    * deletes must be in the store, as counts are ahead of it, and nobody may read it as it was
    * before. So it looks for readers after the flush, in the moment in which the merge begins.
    */
-  private next(): (() => Promise<void>) | null {
-    const [job] = this.waiting;
+  private nextTask(): (() => Promise<void>) | null {
+    const [job] = this.queue;
     if (job !== undefined && !job.flushed) {
       return async () => {
-        await this.wiring.flush();
+        await this.deps.flush();
         job.flushed = true;
       };
     }
-    if (!this.wiring.views().none) return null;
+    if (!this.deps.readers().isIdle) return null;
     if (job !== undefined) {
-      this.waiting.shift();
-      this.leftovers = true;
-      return () => this.merge(job);
+      this.queue.shift();
+      this.mayHaveObsoleteFiles = true;
+      return () => this.runCompaction(job);
     }
-    if (this.unsurveyed > 0 && this.isQuiet()) return () => this.mergeSwollen();
-    if (!this.leftovers) return null;
-    this.leftovers = false;
-    return () => this.tidy();
+    if (this.bloatCheckEnd > 0 && this.isIdle()) return () => this.compactBloated();
+    if (!this.mayHaveObsoleteFiles) return null;
+    this.mayHaveObsoleteFiles = false;
+    return () => this.deleteObsoleteFiles();
   }
 
   /** Nobody deletes in bulk, nor reads what was deleted. */
-  private isQuiet(): boolean {
-    const { views, shards, burying, stopped } = this.wiring;
-    if (stopped() || burying() || !views().none) return false;
-    for (const shard of shards()) if (shard.counted.wiped.size > 0) return false;
+  private isIdle(): boolean {
+    const { readers, shards, isCollectionGcPending, stopped } = this.deps;
+    if (stopped() || isCollectionGcPending() || !readers().isIdle) return false;
+    for (const shard of shards()) if (shard.counters.cleared.size > 0) return false;
     return true;
   }
 
@@ -155,32 +162,32 @@ export class Reclaimer {
    * Ends with the first slice that gives little back: its rows take more than is counted of them,
    * and so may those of all behind it. A store in order is thus not rewritten at every start.
    */
-  private async mergeSwollen(): Promise<void> {
-    await this.wiring.flush();
-    const { views, shards } = this.wiring;
-    const { store } = views();
-    const slices = await swollenSlices(store, shards, this.unsurveyed);
+  private async compactBloated(): Promise<void> {
+    await this.deps.flush();
+    const { readers, shards } = this.deps;
+    const { store } = readers();
+    const slices = await findBloatedRanges(store, shards, this.bloatCheckEnd);
     for (const { range, bytes } of slices) {
       // Once more, when they are done.
-      if (!this.isQuiet()) return;
+      if (!this.isIdle()) return;
       await store.compact(range);
-      this.leftovers = true;
+      this.mayHaveObsoleteFiles = true;
       if ((await store.size(range)) > bytes / 2) break;
     }
-    this.unsurveyed = 0;
+    this.bloatCheckEnd = 0;
   }
 
   /** It looks for tables to delete whenever it is asked, also for a range without any. */
-  private async tidy(): Promise<void> {
-    if (!this.wiring.stopped()) await this.wiring.views().store.compact(NOTHING);
+  private async deleteObsoleteFiles(): Promise<void> {
+    if (!this.deps.stopped()) await this.deps.readers().store.compact(EMPTY_RANGE);
   }
 
-  private async merge({ pieces, step }: Job): Promise<void> {
-    for (const { space, range } of pieces) {
+  private async runCompaction({ spans, step }: Job): Promise<void> {
+    for (const { space: storagePrefix, range } of spans) {
       for (let first = range.first; first <= range.last; first += step) {
-        if (this.wiring.stopped()) return;
+        if (this.deps.stopped()) return;
         const end = Math.min(first + step, range.last + 1);
-        await this.wiring.views().store.compact(rangeOf(space, first, end));
+        await this.deps.readers().store.compact(bucketKeyRange(storagePrefix, first, end));
       }
     }
   }

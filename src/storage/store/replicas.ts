@@ -3,25 +3,25 @@ import type { GroupId, LogIndex, SpaceId, Term } from '../../common/ids.js';
 import type { Descriptor, Piece } from '../../common/shard/descriptor.js';
 import type { OrderedStore, StoreBatch } from '../engine/ordered-store.js';
 import { decodeDescriptor } from './descriptor-codec.js';
-import { NODE_ROWS, nodeKey } from './keys.js';
-import { decodeRow } from './row-codec.js';
-import type { ShardRows } from './shard-rows.js';
+import { NODE_RECORDS, nodeKey } from './keys.js';
+import { decodeRecord } from './row-codec.js';
+import type { ShardStore } from './shard-rows.js';
 
-export class Replicas {
-  readonly shards = new Map<GroupId, ShardRows>();
+export class ReplicaRegistry {
+  readonly shards = new Map<GroupId, ShardStore>();
   readonly descriptors = new Map<GroupId, Descriptor>();
   /** Durable applied positions. */
   readonly positions = new Map<GroupId, { readonly index: LogIndex; readonly term: Term }>();
 
-  show(shard: ShardRows): void {
+  register(shard: ShardStore): void {
     this.shards.set(shard.descriptor.shard, shard);
     this.descriptors.set(shard.descriptor.shard, shard.descriptor);
   }
 
   /** It is this node's no more; what a flush has sealed of it is still written. */
-  forget(group: GroupId): ShardRows | undefined {
+  unregister(group: GroupId): ShardStore | undefined {
     const shard = this.shards.get(group);
-    if (shard !== undefined) shard.dead = true;
+    if (shard !== undefined) shard.detached = true;
     this.shards.delete(group);
     this.descriptors.delete(group);
     this.positions.delete(group);
@@ -32,20 +32,21 @@ export class Replicas {
    * Whose the rows of a bucket are by now: splits and merges may have come since they were sealed
    * or buried. Undefined: nobody's.
    */
-  ownerOf(space: SpaceId, bucket: number): ShardRows | undefined {
-    for (const shard of this.shards.values()) if (shard.spaceOf(bucket) === space) return shard;
+  findOwner(storagePrefix: SpaceId, bucket: number): ShardStore | undefined {
+    for (const shard of this.shards.values())
+      if (shard.prefixForBucket(bucket) === storagePrefix) return shard;
     return undefined;
   }
 
-  get pieces(): readonly Piece[] {
+  get spans(): readonly Piece[] {
     return [...this.shards.values()].flatMap(({ descriptor }) => descriptor.pieces);
   }
 }
 
 /** What says of a group that it is here. */
 export function deleteReplica(batch: StoreBatch, group: GroupId): void {
-  batch.del(nodeKey(NODE_ROWS.replica, group));
-  batch.del(nodeKey(NODE_ROWS.counts, group));
+  batch.del(nodeKey(NODE_RECORDS.replica, group));
+  batch.del(nodeKey(NODE_RECORDS.counts, group));
 }
 
 /**
@@ -55,12 +56,12 @@ export function deleteReplica(batch: StoreBatch, group: GroupId): void {
 export async function deleteDropped(
   { store }: { readonly store: OrderedStore },
   batch: StoreBatch,
-  { descriptor, swallowed }: ShardRows,
+  { descriptor, mergedSources }: ShardStore,
 ): Promise<void> {
-  for (const gone of swallowed) deleteReplica(batch, gone);
-  const key = nodeKey(NODE_ROWS.replica, descriptor.shard);
+  for (const source of mergedSources) deleteReplica(batch, source);
+  const key = nodeKey(NODE_RECORDS.replica, descriptor.shard);
   const [stored] = await store.getMany([key]);
-  const bytes = stored === undefined ? null : decodeRow(key, stored);
+  const bytes = stored === undefined ? null : decodeRecord(key, stored);
   const isNewer = bytes !== null && decodeDescriptor(bytes).replica > descriptor.replica;
   if (!isNewer) deleteReplica(batch, descriptor.shard);
 }

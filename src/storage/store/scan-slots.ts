@@ -9,40 +9,40 @@ import type { MonoMs } from '../../common/ids.js';
 import { Turnstile, type TurnstileLimits } from '../../common/turnstile.js';
 
 /** Two keep the thread busy while the store reads for one of them. */
-const PAGES: TurnstileLimits = { atOnce: 2, waiting: 1024 };
+const DEFAULT_LIMITS: TurnstileLimits = { atOnce: 2, waiting: 1024 };
 
-export class ScanSlots {
-  private readonly turnstile: Turnstile;
+export class ScanLimiter {
+  private readonly semaphore: Turnstile;
 
-  constructor(clock: Clock, limits: TurnstileLimits = PAGES) {
-    this.turnstile = new Turnstile(() => clock.monotonic(), limits);
+  constructor(clock: Clock, limits: TurnstileLimits = DEFAULT_LIMITS) {
+    this.semaphore = new Turnstile(() => clock.monotonic(), limits);
   }
 
   /**
    * Rejects OVERLOADED: too many wait; TIMEOUT: nobody waits for this page any more; NOT_READY: the
    * store closes.
    */
-  run<T>(deadline: MonoMs | null, page: () => Promise<T>): Promise<T> {
+  run<T>(deadline: MonoMs | null, readPage: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       const enter = (): void => {
-        page()
+        readPage()
           .then(resolve, reject)
-          .finally(() => this.turnstile.leave());
+          .finally(() => this.semaphore.leave());
       };
-      const refuse = (why: 'late' | 'closed'): void => {
+      const refuse = (reason: 'late' | 'closed'): void => {
         reject(
-          why === 'late'
+          reason === 'late'
             ? new RkvError('TIMEOUT', 'the scan waited until its deadline')
             : new RkvError('NOT_READY', 'the node is stopping'),
         );
       };
-      if (!this.turnstile.add({ deadline, enter, refuse })) {
+      if (!this.semaphore.add({ deadline, enter, refuse })) {
         reject(new RkvError('OVERLOADED', 'too many pages of scans wait already'));
       }
     });
   }
 
   close(): void {
-    this.turnstile.close();
+    this.semaphore.close();
   }
 }

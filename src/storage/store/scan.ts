@@ -8,78 +8,78 @@ import { asBuffer, type ByteKey, fromByteKey, toByteKey } from '../../common/byt
 import { RkvError } from '../../common/errors.js';
 import { contains } from '../../common/shard/descriptor.js';
 import type { StoreIterator, StoreSnapshot } from '../engine/ordered-store.js';
-import { BucketHeads, type StoredHead } from './bucket-heads.js';
-import { corrupt } from './context.js';
+import { BucketCursor, type StoredKey } from './bucket-heads.js';
+import { reportCorruption } from './context.js';
 import { Heap } from './heap.js';
-import { sharedParts } from './key-parts.js';
-import { headKey } from './keys.js';
-import { decodeHead, headKeyLength, headValue } from './row-codec.js';
-import type { HeadRow } from './rows.js';
-import { bucketsOf, iterateShard } from './shard-iterator.js';
-import type { ShardRows } from './shard-rows.js';
-import type { Header, ScanPage, ScanRange } from './types.js';
+import { commonIndexedPrefix } from './key-parts.js';
+import { dataKey } from './keys.js';
+import { dataKeyLength, decodeKeyMeta, keyRecordValue } from './row-codec.js';
+import type { CachedKey } from './rows.js';
+import { iterateShard, ownedBuckets } from './shard-iterator.js';
+import type { ShardStore } from './shard-rows.js';
+import type { KeyMeta, ScanPage, ScanRange } from './types.js';
 
 const MIN_PAGE = 2;
 const MAX_PAGE = 1000;
 
-interface OverlayHead {
+interface OverlayKey {
   readonly key: ByteKey;
-  readonly header: Header | null;
+  readonly meta: KeyMeta | null;
   /** Null when the key was deleted; the value is cut out only when it is emitted. */
   readonly record: Buffer | null;
 }
 
 type Item = ScanPage['items'][number];
 
-export function scanShard(shard: ShardRows, range: ScanRange): Promise<ScanPage> {
+export function scanShard(shard: ShardStore, range: ScanRange): Promise<ScanPage> {
   return shard.context.scans.run(range.deadline ?? null, () => readPage(shard, range));
 }
 
-async function readPage(shard: ShardRows, range: ScanRange): Promise<ScanPage> {
+async function readPage(shard: ShardStore, range: ScanRange): Promise<ScanPage> {
   const { buckets } = range;
   // It may have left while this page waited for its turn.
-  const isOwned = (bucket: number): boolean => shard.spaceOf(bucket) !== 0;
-  if (shard.dead) throw replaced();
-  if (buckets && !(isOwned(buckets.first) && isOwned(buckets.last))) throw replaced();
-  const overlay = overlayOf(shard, range);
+  const isOwned = (bucket: number): boolean => shard.prefixForBucket(bucket) !== 0;
+  if (shard.detached) throw replicaReplacedError();
+  if (buckets && !(isOwned(buckets.first) && isOwned(buckets.last))) throw replicaReplacedError();
+  const overlay = overlayKeys(shard, range);
   const snapshot = shard.context.store.snapshot();
   const iterator = iterateShard(shard.descriptor, snapshot, { reverse: range.reverse });
   try {
-    return await new Page(shard, range, overlay, snapshot, iterator).read();
+    return await new ScanPageBuilder(shard, range, overlay, snapshot, iterator).read();
   } finally {
     await iterator.close();
     await snapshot.close();
   }
 }
 
-const replaced = (): RkvError =>
+const replicaReplacedError = (): RkvError =>
   new RkvError('NOT_READY', 'the replica was replaced during a scan');
 
 /** Dirty rows in the range, as they are now. */
-function overlayOf(shard: ShardRows, range: ScanRange): OverlayHead[] {
+function overlayKeys(shard: ShardStore, range: ScanRange): OverlayKey[] {
   const from = asBuffer(range.from).toString('latin1');
   const to = range.to === null ? null : asBuffer(range.to).toString('latin1');
-  const found: OverlayHead[] = [];
-  const collect = (row: HeadRow): void => {
-    if (row.database !== range.database || row.key < from) return;
-    if (range.buckets !== undefined && !contains(range.buckets, row.bucket)) return;
-    if (to !== null && row.key >= to) return;
-    found.push({ key: row.key, header: row.header, record: row.record });
+  const found: OverlayKey[] = [];
+  const collect = (record: CachedKey): void => {
+    if (record.database !== range.database || record.key < from) return;
+    if (range.buckets !== undefined && !contains(range.buckets, record.bucket)) return;
+    if (to !== null && record.key >= to) return;
+    found.push({ key: record.key, meta: record.meta, record: record.record });
   };
   const { nextFlush } = shard.context.overlay;
-  for (const row of shard.dirtyHeads) collect(row);
-  for (const row of shard.flushingHeads) {
+  for (const record of shard.dirtyKeys) collect(record);
+  for (const record of shard.flushingKeys) {
     // Clean by now: the store has it. Changed again: it was among the first.
-    if (row.dirtyIn !== 0 && row.dirtyIn !== nextFlush) collect(row);
+    if (record.dirtyInFlush !== 0 && record.dirtyInFlush !== nextFlush) collect(record);
   }
   return found;
 }
 
-class Page {
-  private readonly shard: ShardRows;
+class ScanPageBuilder {
+  private readonly shard: ShardStore;
   private readonly range: ScanRange;
-  private readonly overlay: Heap<OverlayHead>;
-  private readonly stored: Heap<BucketHeads>;
+  private readonly overlay: Heap<OverlayKey>;
+  private readonly stored: Heap<BucketCursor>;
   private readonly snapshot: StoreSnapshot;
   private readonly iterator: StoreIterator;
   private readonly items: Item[] = [];
@@ -87,9 +87,9 @@ class Page {
   private buckets = 1;
 
   constructor(
-    shard: ShardRows,
+    shard: ShardStore,
     range: ScanRange,
-    overlay: OverlayHead[],
+    overlay: OverlayKey[],
     snapshot: StoreSnapshot,
     iterator: StoreIterator,
   ) {
@@ -101,148 +101,148 @@ class Page {
       ? (a: ByteKey, b: ByteKey) => a > b
       : (a: ByteKey, b: ByteKey) => a < b;
     this.overlay = new Heap((a, b) => before(a.key, b.key), overlay);
-    this.stored = new Heap((a: BucketHeads, b: BucketHeads) =>
-      before((a.current as StoredHead).key, (b.current as StoredHead).key),
+    this.stored = new Heap((a: BucketCursor, b: BucketCursor) =>
+      before((a.current as StoredKey).key, (b.current as StoredKey).key),
     );
   }
 
   async read(): Promise<ScanPage> {
     const { shard, range } = this;
     const { clock } = shard.context;
-    const begun = clock.monotonic();
+    const startedAt = clock.monotonic();
     // Counted up to this very instant: where no key lives nothing can come from.
-    const wanted = range.buckets ?? shard.descriptor.range;
-    const parts = sharedParts(range.from, range.to);
-    const name = parts === null ? null : toByteKey(parts);
-    const buckets = bucketsOf(shard.descriptor).filter(
+    const requested = range.buckets ?? shard.descriptor.range;
+    const keyPrefix = commonIndexedPrefix(range.from, range.to);
+    const name = keyPrefix === null ? null : toByteKey(keyPrefix);
+    const buckets = ownedBuckets(shard.descriptor).filter(
       (bucket) =>
-        contains(wanted, bucket) &&
-        shard.counted.hasKeys(bucket, range.database) &&
-        (name === null || this.mayBegin(bucket, name)),
+        contains(requested, bucket) &&
+        shard.counters.hasKeys(bucket, range.database) &&
+        (name === null || this.mayHaveKeyPrefix(bucket, name)),
     );
     this.buckets = Math.max(1, buckets.length);
     // Until every bucket has shown its first key nothing is known to be the smallest.
-    const sources = buckets.map((bucket) => new BucketHeads(shard, bucket, range));
-    for (const source of sources) await this.enter(source);
+    const cursors = buckets.map((bucket) => new BucketCursor(shard, bucket, range));
+    for (const cursor of cursors) await this.refillCursor(cursor);
     // The next page begins with the same work: as much again goes into this one's further keys.
-    const shown = clock.monotonic();
-    const end = shown + Math.max(range.budgetMs, shown - begun);
+    const primedAt = clock.monotonic();
+    const end = primedAt + Math.max(range.budgetMs, primedAt - startedAt);
     for (;;) {
-      const waiting = this.take();
-      if (waiting === 'end') return { items: this.items, done: true };
-      if (waiting === 'full') return { items: this.items, done: false };
-      if (waiting instanceof BucketHeads) {
+      const blockedOn = this.mergeBuffered();
+      if (blockedOn === 'end') return { items: this.items, done: true };
+      if (blockedOn === 'full') return { items: this.items, done: false };
+      if (blockedOn instanceof BucketCursor) {
         if (this.items.length > 0 && clock.monotonic() >= end) {
           return { items: this.items, done: false };
         }
-        await this.enter(waiting);
+        await this.refillCursor(blockedOn);
       } else {
-        await this.readLarge(waiting);
+        await this.readLarge(blockedOn);
       }
     }
   }
 
   /** False: the store surely has no key of the bucket that begins so. */
-  private mayBegin(bucket: number, parts: ByteKey): boolean {
+  private mayHaveKeyPrefix(bucket: number, keyPrefix: ByteKey): boolean {
     const { shard, range } = this;
-    const beginning = headKey(shard.spaceOf(bucket), bucket, range.database, parts);
-    return shard.context.keys.mayHave(beginning);
+    const storeKey = dataKey(shard.prefixForBucket(bucket), bucket, range.database, keyPrefix);
+    return shard.context.keyFilter.mayContain(storeKey);
   }
 
   /**
    * Emits in order as long as memory has what comes next. Else says what to wait for: a bucket
    * whose page is used up, or a value that was too large to keep.
    */
-  private take(): 'end' | 'full' | BucketHeads | StoredHead {
+  private mergeBuffered(): 'end' | 'full' | BucketCursor | StoredKey {
     for (;;) {
-      const source = this.stored.peek();
-      const stored = source?.current;
+      const cursor = this.stored.peek();
+      const stored = cursor?.current;
       const dirty = this.overlay.peek();
       if (stored === undefined && dirty === undefined) return 'end';
-      const first = this.frontOf(dirty, stored);
-      if (first.header !== null && this.isFull(first.key, first.header)) return 'full';
+      const first = this.pickNext(dirty, stored);
+      if (first.meta !== null && this.isFull(first.key, first.meta)) return 'full';
       if (first === dirty) this.overlay.pop();
-      const waiting = stored?.key === first.key ? this.step() : null;
+      const blockedOn = stored?.key === first.key ? this.advanceCursor() : null;
       if (first === dirty) {
         this.emitDirty(dirty);
       } else if (stored !== undefined) {
         if (stored.value === null && !this.range.keysOnly) {
           // Its bucket refills after the value was read.
-          this.refillLater = waiting;
+          this.refillLater = blockedOn;
           return stored;
         }
-        this.emit(stored.key, stored.header, stored.value);
+        this.emit(stored.key, stored.meta, stored.value);
       }
-      if (waiting !== null) return waiting;
+      if (blockedOn !== null) return blockedOn;
     }
   }
 
   /** What comes first; the overlay's when both have the key. One of them is there. */
-  private frontOf(dirty: OverlayHead | undefined, stored: StoredHead | undefined) {
-    if (dirty === undefined) return stored as StoredHead;
+  private pickNext(dirty: OverlayKey | undefined, stored: StoredKey | undefined) {
+    if (dirty === undefined) return stored as StoredKey;
     if (stored === undefined) return dirty;
     const isDirty = this.range.reverse ? dirty.key >= stored.key : dirty.key <= stored.key;
     return isDirty ? dirty : stored;
   }
 
-  private emitDirty({ key, header, record }: OverlayHead): void {
-    if (header === null || record === null) return;
+  private emitDirty({ key, meta, record }: OverlayKey): void {
+    if (meta === null || record === null) return;
     const value = this.range.keysOnly
       ? null
-      : headValue(record.subarray(headKeyLength(key.length)));
-    this.emit(key, header, value);
+      : keyRecordValue(record.subarray(dataKeyLength(key.length)));
+    this.emit(key, meta, value);
   }
 
-  private refillLater: BucketHeads | null = null;
+  private refillLater: BucketCursor | null = null;
 
-  private async readLarge(head: StoredHead): Promise<void> {
+  private async readLarge(record: StoredKey): Promise<void> {
     const { shard, range } = this;
-    const key = headKey(head.space, head.bucket, range.database, head.key);
+    const key = dataKey(record.storagePrefix, record.bucket, range.database, record.key);
     const [stored] = await this.snapshot.getMany([key]);
-    if (shard.dead) throw replaced();
-    const header = stored === undefined ? null : decodeHead(key, stored);
-    if (stored === undefined || header?.crc !== head.header.crc) {
-      const what = `key ${JSON.stringify(head.key)} changed under a snapshot`;
-      throw corrupt(shard.context, shard.descriptor.shard, what);
+    if (shard.detached) throw replicaReplacedError();
+    const meta = stored === undefined ? null : decodeKeyMeta(key, stored);
+    if (stored === undefined || meta?.crc !== record.meta.crc) {
+      const reason = `key ${JSON.stringify(record.key)} changed under a snapshot`;
+      throw reportCorruption(shard.context, shard.descriptor.shard, reason);
     }
-    this.emit(head.key, head.header, headValue(asBuffer(stored)));
+    this.emit(record.key, record.meta, keyRecordValue(asBuffer(stored)));
     const refill = this.refillLater;
     this.refillLater = null;
-    if (refill !== null) await this.enter(refill);
+    if (refill !== null) await this.refillCursor(refill);
   }
 
   /** The stored row in front is done with; returns its bucket when it must be refilled first. */
-  private step(): BucketHeads | null {
-    const source = this.stored.pop() as BucketHeads;
-    source.advance();
-    if (source.current !== undefined) this.stored.push(source);
-    else if (!source.done) return source;
+  private advanceCursor(): BucketCursor | null {
+    const cursor = this.stored.pop() as BucketCursor;
+    cursor.advance();
+    if (cursor.current !== undefined) this.stored.push(cursor);
+    else if (!cursor.done) return cursor;
     return null;
   }
 
-  private async enter(source: BucketHeads): Promise<void> {
-    const left = this.range.count - this.items.length;
+  private async refillCursor(cursor: BucketCursor): Promise<void> {
+    const remaining = this.range.count - this.items.length;
     // A little over the fair share: keys are spread over the buckets by their hash.
-    const share = Math.ceil((left / this.buckets) * 1.25) + 1;
-    if (source.current === undefined && !source.done) {
-      await source.refill(this.iterator, Math.min(Math.max(share, MIN_PAGE), MAX_PAGE));
-      if (this.shard.dead) throw replaced();
+    const share = Math.ceil((remaining / this.buckets) * 1.25) + 1;
+    if (cursor.current === undefined && !cursor.done) {
+      await cursor.refill(this.iterator, Math.min(Math.max(share, MIN_PAGE), MAX_PAGE));
+      if (this.shard.detached) throw replicaReplacedError();
     }
-    if (source.current !== undefined) this.stored.push(source);
+    if (cursor.current !== undefined) this.stored.push(cursor);
   }
 
-  private isFull(key: ByteKey, header: Header): boolean {
+  private isFull(key: ByteKey, meta: KeyMeta): boolean {
     if (this.items.length === 0) return false;
     if (this.items.length >= this.range.count) return true;
-    return this.bytes + this.sizeOf(key, header) > this.range.bytes;
+    return this.bytes + this.sizeOf(key, meta) > this.range.bytes;
   }
 
-  private sizeOf(key: ByteKey, header: Header): number {
-    return key.length + (this.range.keysOnly ? 0 : header.size);
+  private sizeOf(key: ByteKey, meta: KeyMeta): number {
+    return key.length + (this.range.keysOnly ? 0 : meta.size);
   }
 
-  private emit(key: ByteKey, header: Header, value: Buffer | null): void {
-    this.bytes += this.sizeOf(key, header);
-    this.items.push({ key: fromByteKey(key), header, value });
+  private emit(key: ByteKey, meta: KeyMeta, value: Buffer | null): void {
+    this.bytes += this.sizeOf(key, meta);
+    this.items.push({ key: fromByteKey(key), meta, value });
   }
 }

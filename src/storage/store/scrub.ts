@@ -8,15 +8,15 @@ import { RkvError } from '../../common/errors.js';
 import type { GroupId } from '../../common/ids.js';
 import type { BucketRange, Descriptor, Piece } from '../../common/shard/descriptor.js';
 import { BUCKETS } from '../../common/shard/slot.js';
-import { Auditor } from './auditor.js';
-import { corrupt, type StoreContext } from './context.js';
-import { bucketOfCount, type Counts } from './counts.js';
-import { piecePages, readReplica } from './outgoing-snapshot.js';
+import { RecordVerifier } from './auditor.js';
+import { reportCorruption, type StoreContext } from './context.js';
+import { type BucketCounters, bucketOfCount } from './counts.js';
+import { readReplica, spanPages } from './outgoing-snapshot.js';
 
 /** Rows under one store snapshot, about. */
-const RUN_BYTES = 256 * 1024;
+const STEP_BYTES = 256 * 1024;
 /** So often somebody who waits for his turn to read asks whether he shall end. */
-const LOOK_MS = 100;
+const STOP_POLL_INTERVAL_MS = 100;
 
 export interface ScrubOptions {
   /** About how many bytes of rows are read in a second. */
@@ -28,10 +28,10 @@ export interface ScrubOptions {
 export interface ScrubResult {
   readonly group: GroupId;
   readonly buckets: number;
-  readonly rows: number;
+  readonly records: number;
   readonly bytes: number;
   /** What was found wrong; null when every row is what was written. */
-  readonly wrong: string | null;
+  readonly problem: string | null;
 }
 
 /** Call after a flush. Reports through `onCorrupt` and in its result; throws only NOT_FOUND. */
@@ -40,100 +40,100 @@ export async function scrubReplica(
   group: GroupId,
   options: ScrubOptions,
 ): Promise<ScrubResult> {
-  const pace = createPace(context.clock, options);
+  const throttle = createThrottle(context.clock, options);
   let buckets = 0;
-  let rows = 0;
+  let records = 0;
   let bytes = 0;
   for (let next = 0; next < BUCKETS && !options.stopped?.(); ) {
-    const found = await scrubRun(context, group, next, { pace, stopped: options.stopped });
+    const found = await scrubStep(context, group, next, { throttle, stopped: options.stopped });
     if (found === null) break;
-    const { auditor, run, wrong } = found;
-    buckets += run.last - run.first + 1;
-    rows += auditor.rows;
-    bytes += auditor.bytes;
-    if (wrong !== null) return { group, buckets, rows, bytes, wrong };
-    next = run.last + 1;
+    const { verifier, range, problem } = found;
+    buckets += range.last - range.first + 1;
+    records += verifier.records;
+    bytes += verifier.bytes;
+    if (problem !== null) return { group, buckets, records, bytes, problem };
+    next = range.last + 1;
   }
-  return { group, buckets, rows, bytes, wrong: null };
+  return { group, buckets, records, bytes, problem: null };
 }
 
-interface ScrubbedRun {
-  readonly run: BucketRange;
-  readonly auditor: Auditor;
-  readonly wrong: string | null;
+interface ScrubStep {
+  readonly range: BucketRange;
+  readonly verifier: RecordVerifier;
+  readonly problem: string | null;
 }
 
-interface Reading {
-  readonly pace: (bytes: number) => Promise<void>;
+interface ScrubControl {
+  readonly throttle: (bytes: number) => Promise<void>;
   readonly stopped: ScrubOptions['stopped'];
 }
 
 /** The replica's next buckets from `from` on; null: it has none there, or the scrub has ended. */
-async function scrubRun(
+async function scrubStep(
   context: StoreContext,
   group: GroupId,
   from: number,
-  { pace, stopped }: Reading,
-): Promise<ScrubbedRun | null> {
+  { throttle, stopped }: ScrubControl,
+): Promise<ScrubStep | null> {
   const snapshot = context.store.snapshot();
-  const auditor = new Auditor();
-  let run: BucketRange = { first: from, last: from };
-  const ended = (wrong: string | null): ScrubbedRun => {
-    if (wrong !== null) corrupt(context, group, wrong);
-    return { run, auditor, wrong };
+  const verifier = new RecordVerifier();
+  let range: BucketRange = { first: from, last: from };
+  const finish = (problem: string | null): ScrubStep => {
+    if (problem !== null) reportCorruption(context, group, problem);
+    return { range, verifier, problem };
   };
   try {
     const { descriptor, counts } = await readReplica(context, snapshot, group);
     // Rows that are wiped and not cleaned up yet are in no count; the next scrub has its turn.
-    if (counts.wiped.size > 0) return ended(null);
-    const piece = runFrom(descriptor, counts, from);
-    if (piece === null) return null;
-    run = piece.range;
-    for await (const page of piecePages(snapshot, piece)) {
-      const before = auditor.bytes;
+    if (counts.cleared.size > 0) return finish(null);
+    const span = nextSpan(descriptor, counts, from);
+    if (span === null) return null;
+    range = span.range;
+    for await (const page of spanPages(snapshot, span)) {
+      const before = verifier.bytes;
       for (const [key, value] of page) {
-        context.keys.add(key);
-        const wrong = auditor.add(key, value);
-        if (wrong !== null) return ended(wrong);
+        context.keyFilter.add(key);
+        const problem = verifier.add(key, value);
+        if (problem !== null) return finish(problem);
       }
-      await pace(auditor.bytes - before);
+      await throttle(verifier.bytes - before);
       if (stopped?.()) return null;
     }
-    context.keys.markRead(piece);
-    return ended(auditor.difference(counts, run));
+    context.keyFilter.markScanned(span);
+    return finish(verifier.findMismatch(counts, range));
   } catch (error) {
     if (!(error instanceof RkvError) || error.code !== 'CORRUPT') throw error;
-    return { run, auditor, wrong: error.message };
+    return { range, verifier, problem: error.message };
   } finally {
     await snapshot.close();
   }
 }
 
 /** As many buckets of one piece as come to RUN_BYTES; a larger one alone. */
-function runFrom(descriptor: Descriptor, counts: Counts, from: number): Piece | null {
+function nextSpan(descriptor: Descriptor, counts: BucketCounters, from: number): Piece | null {
   const ahead = descriptor.pieces
     .filter(({ range }) => range.last >= from)
     .sort((a, b) => a.range.first - b.range.first);
-  const [piece] = ahead;
-  if (piece === undefined) return null;
+  const [span] = ahead;
+  if (span === undefined) return null;
   const sizes = new Float64Array(BUCKETS);
   for (const [index, { bytes }] of counts.entries) {
     const bucket = bucketOfCount(index);
     sizes[bucket] = (sizes[bucket] as number) + bytes;
   }
-  const first = Math.max(from, piece.range.first);
+  const first = Math.max(from, span.range.first);
   let last = first;
   let bytes = sizes[first] as number;
-  while (last < piece.range.last) {
+  while (last < span.range.last) {
     bytes += sizes[last + 1] as number;
-    if (bytes > RUN_BYTES) break;
+    if (bytes > STEP_BYTES) break;
     last++;
   }
-  return { space: piece.space, range: { first, last } };
+  return { space: span.space, range: { first, last } };
 }
 
 /** Waits as long as the bytes read so far should have taken, or until it is stopped. */
-function createPace(
+function createThrottle(
   clock: Clock,
   { bytesPerSecond, stopped }: ScrubOptions,
 ): (bytes: number) => Promise<void> {
@@ -142,11 +142,11 @@ function createPace(
   return async (bytes) => {
     read += bytes;
     const until = start + (read / bytesPerSecond) * 1000;
-    let behindMs = until - clock.monotonic();
-    if (behindMs <= 1) return endOfTurn(clock);
-    while (behindMs > 1 && !stopped?.()) {
-      await elapse(clock, Math.min(behindMs, LOOK_MS));
-      behindMs = until - clock.monotonic();
+    let remainingMs = until - clock.monotonic();
+    if (remainingMs <= 1) return endOfTurn(clock);
+    while (remainingMs > 1 && !stopped?.()) {
+      await elapse(clock, Math.min(remainingMs, STOP_POLL_INTERVAL_MS));
+      remainingMs = until - clock.monotonic();
     }
   };
 }

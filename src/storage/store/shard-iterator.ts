@@ -5,7 +5,7 @@ import { BUCKETS } from '../../common/shard/slot.js';
 import type { StoreIterator, StoreSnapshot } from '../engine/ordered-store.js';
 import { bucketStart } from './keys.js';
 
-export function bucketsOf(descriptor: Descriptor): number[] {
+export function ownedBuckets(descriptor: Descriptor): number[] {
   const buckets: number[] = [];
   for (const { range } of descriptor.pieces) {
     for (let bucket = range.first; bucket <= range.last; bucket++) buckets.push(bucket);
@@ -24,10 +24,10 @@ export function iterateShard(
   snapshot: StoreSnapshot,
   options: IterateOptions,
 ): StoreIterator {
-  const spaces = descriptor.pieces.map((piece) => piece.space);
+  const prefixes = descriptor.pieces.map((span) => span.space);
   return snapshot.iterate({
-    gte: bucketStart(Math.min(...spaces) as SpaceId, 0),
-    lt: bucketStart(Math.max(...spaces) as SpaceId, BUCKETS),
+    gte: bucketStart(Math.min(...prefixes) as SpaceId, 0),
+    lt: bucketStart(Math.max(...prefixes) as SpaceId, BUCKETS),
     ...options,
   });
 }

@@ -9,270 +9,285 @@ import type { EpochMs, GroupId, Revision, SpaceId } from '../../common/ids.js';
 import { META_GROUP } from '../../common/ids.js';
 import { type BucketRange, contains, type Descriptor } from '../../common/shard/descriptor.js';
 import type { StoreContext } from './context.js';
-import type { Counts } from './counts.js';
-import { Deadlines } from './deadlines.js';
-import { digestText } from './digest-text.js';
-import { readCurrent } from './element-pages.js';
-import { Elements } from './elements.js';
-import { Freshness } from './freshness.js';
-import { handOver } from './handover.js';
-import { HeadMap } from './head-map.js';
-import { Loader } from './loader.js';
-import { spacesOf } from './pieces.js';
+import type { BucketCounters } from './counts.js';
+import { ExpiryIndex } from './deadlines.js';
+import { formatDigest } from './digest-text.js';
+import { readElementsIfCurrent } from './element-pages.js';
+import { ElementOverlay } from './elements.js';
+import { ReadValidator } from './freshness.js';
+import { transferBuckets } from './handover.js';
+import { KeyMap } from './head-map.js';
+import { Prefetcher } from './loader.js';
+import { prefixesByBucket } from './pieces.js';
 import { Pins } from './pins.js';
-import { PlainRows } from './plain-rows.js';
-import { assertHead, bytesOf, digestOf, dueOf, encodeHead } from './row-codec.js';
-import { HeadRow } from './rows.js';
+import { AuxOverlay } from './plain-rows.js';
+import {
+  assertValidKeyRecord,
+  earliestExpiry,
+  encodeKeyRecord,
+  totalBytes,
+  totalDigest,
+} from './row-codec.js';
+import { CachedKey } from './rows.js';
 import { scanShard } from './scan.js';
-import { streamTable, type TableRow } from './table-stream.js';
+import { streamTable, type TableRecord } from './table-stream.js';
 import type {
-  DueRow,
   ElementPage,
   ElementRange,
-  Head,
-  Header,
-  NewHead,
-  Place,
+  ExpiredKey,
+  KeyMeta,
+  KeyRecord,
+  KeyRef,
+  NewKeyRecord,
+  PrefetchRequest,
   ScanPage,
   ScanRange,
   ShardState,
   Table,
-  Want,
 } from './types.js';
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
-const ROW_BYTES = 200;
+const KEY_OVERHEAD_BYTES = 200;
 const DESCRIPTOR_BYTES = 512;
 
-export class ShardRows implements ShardState {
+export class ShardStore implements ShardState {
   readonly context: StoreContext;
-  readonly counted: Counts;
-  readonly plain: PlainRows;
-  readonly deadlines: Deadlines;
-  readonly elementRows: Elements;
-  readonly loader: Loader;
+  readonly counters: BucketCounters;
+  readonly aux: AuxOverlay;
+  readonly expiryIndex: ExpiryIndex;
+  readonly elementOverlay: ElementOverlay;
+  readonly prefetcher: Prefetcher;
   readonly pins = new Pins(this);
-  readonly freshness = new Freshness();
+  readonly readValidator = new ReadValidator();
   /** For the next flush, and of the one under way. */
-  dirtyHeads: HeadRow[] = [];
-  flushingHeads: HeadRow[] = [];
+  dirtyKeys: CachedKey[] = [];
+  flushingKeys: CachedKey[] = [];
   /** It has something for the next flush. */
   changed = false;
   /** Replaced by a snapshot or dropped: nothing of it may be written any more. */
-  dead = false;
+  detached = false;
   /** Set until the first flush has written this replica's rows of the node. */
   unwritten: boolean;
-  private readonly record: Mutable<Descriptor>;
-  readonly collectors: (() => void)[] = [];
-  readonly heads = new HeadMap();
+  private readonly current: Mutable<Descriptor>;
+  readonly beforeSealHooks: (() => void)[] = [];
+  readonly keys = new KeyMap();
   /** By bucket; 0: not this replica's. Never changed in place. */
-  spaces: Uint32Array;
+  prefixes: Uint32Array;
   /** Tells these rows' entries in the header table from those of all rows before them. */
   private salt: number;
   /** Replicas taken over since the last seal: their rows of the node go when this is written. */
-  swallowed: GroupId[] = [];
+  mergedSources: GroupId[] = [];
 
   /** `salt`: that of the rows it was split from, whose headers of its buckets are its own now. */
   constructor(
     context: StoreContext,
     descriptor: Descriptor,
-    counts: Counts,
+    counts: BucketCounters,
     unwritten: boolean,
-    salt = context.table.newSalt(),
+    salt = context.metaCache.newSalt(),
   ) {
     this.context = context;
-    this.record = { ...descriptor };
-    this.counted = counts;
+    this.current = { ...descriptor };
+    this.counters = counts;
     this.salt = salt;
     this.unwritten = unwritten;
-    this.plain = new PlainRows(context.overlay, counts);
-    this.deadlines = new Deadlines(this);
-    this.elementRows = new Elements(this);
-    this.loader = new Loader(this);
-    this.spaces = spacesOf(this.record.pieces);
+    this.aux = new AuxOverlay(context.overlay, counts);
+    this.expiryIndex = new ExpiryIndex(this);
+    this.elementOverlay = new ElementOverlay(this);
+    this.prefetcher = new Prefetcher(this);
+    this.prefixes = prefixesByBucket(this.current.pieces);
   }
 
   get descriptor(): Descriptor {
-    return this.record;
+    return this.current;
   }
 
   update(change: Partial<Descriptor>): void {
     this.assertAlive();
-    this.elementRows.assertSettled();
-    Object.assign(this.record, change);
+    this.elementOverlay.assertNoPartialUpdate();
+    Object.assign(this.current, change);
     if (change.pieces !== undefined) {
-      this.spaces = spacesOf(this.record.pieces);
+      this.prefixes = prefixesByBucket(this.current.pieces);
       // Buckets may leave, change elsewhere, and come back.
-      this.salt = this.context.table.newSalt();
-      this.freshness.onMoved();
-      this.context.onPieces(this);
+      this.salt = this.context.metaCache.newSalt();
+      this.readValidator.invalidate();
+      this.context.onSpansChanged(this);
     }
     this.markChanged(0);
   }
 
-  split(parent: Partial<Descriptor>, child: Descriptor): ShardRows | null {
+  split(parent: Partial<Descriptor>, child: Descriptor): ShardStore | null {
     this.assertAlive();
-    this.elementRows.assertSettled();
-    const heir = this.context.bear(child, this.salt);
-    handOver(this, heir, child.range.first);
+    this.elementOverlay.assertNoPartialUpdate();
+    const childStore = this.context.createSplitChild(child, this.salt);
+    transferBuckets(this, childStore, child.range.first);
     // Headers in the table stay known: bucket and salt together name their owner still.
-    Object.assign(this.record, parent);
-    this.spaces = spacesOf(this.record.pieces);
+    Object.assign(this.current, parent);
+    this.prefixes = prefixesByBucket(this.current.pieces);
     this.markChanged(0);
-    this.context.onSplit(heir, child.pieces);
-    return heir;
+    this.context.onSplit(childStore, child.pieces);
+    return childStore;
   }
 
   merge(source: GroupId, change: Partial<Descriptor>): void {
     this.assertAlive();
-    this.elementRows.assertSettled();
-    const from = must(this.context.take(source), `a replica of shard ${source} to take over`);
-    from.elementRows.assertSettled();
-    handOver(from, this, 0);
-    from.spaces = spacesOf([]);
-    this.swallowed.push(source, ...from.swallowed);
+    this.elementOverlay.assertNoPartialUpdate();
+    const from = must(
+      this.context.detachReplica(source),
+      `a replica of shard ${source} to take over`,
+    );
+    from.elementOverlay.assertNoPartialUpdate();
+    transferBuckets(from, this, 0);
+    from.prefixes = prefixesByBucket([]);
+    this.mergedSources.push(source, ...from.mergedSources);
     // With the same salt ever since a split, all that the table says of both is true still.
-    if (from.salt !== this.salt) this.salt = this.context.table.newSalt();
-    Object.assign(this.record, change);
-    this.spaces = spacesOf(this.record.pieces);
+    if (from.salt !== this.salt) this.salt = this.context.metaCache.newSalt();
+    Object.assign(this.current, change);
+    this.prefixes = prefixesByBucket(this.current.pieces);
     this.markChanged(0);
-    this.context.onPieces(this);
-    this.context.onWiped(this);
+    this.context.onSpansChanged(this);
+    this.context.onCleared(this);
   }
 
-  header(place: Place): Header | null | undefined {
-    const row = this.row(place);
-    return row === undefined ? undefined : row.header;
+  meta(ref: KeyRef): KeyMeta | null | undefined {
+    const lookup = this.lookup(ref);
+    return lookup === undefined ? undefined : lookup.meta;
   }
 
-  head(place: Place): Head | null | undefined {
-    return this.row(place)?.head();
+  keyRecord(ref: KeyRef): KeyRecord | null | undefined {
+    return this.lookup(ref)?.keyRecord();
   }
 
-  readHead(place: Place): Head | null | undefined {
-    const row = this.rowInMemory(place);
-    return row === undefined ? this.loader.read(place, this.salt) : row.head();
+  readKeyRecord(ref: KeyRef): KeyRecord | null | undefined {
+    const lookup = this.peek(ref);
+    return lookup === undefined ? this.prefetcher.read(ref, this.salt) : lookup.keyRecord();
   }
 
-  load(wants: readonly Want[], room?: number): Promise<void> | undefined {
-    return this.loader.load(wants, room);
+  load(requests: readonly PrefetchRequest[], maxValueBytes?: number): Promise<void> | undefined {
+    return this.prefetcher.load(requests, maxValueBytes);
   }
 
-  readValue(place: Place): Head | null | undefined {
-    const row = this.rowInMemory(place);
-    return row === undefined ? undefined : this.loader.readValue(row);
+  readValue(ref: KeyRef): KeyRecord | null | undefined {
+    const lookup = this.peek(ref);
+    return lookup === undefined ? undefined : this.prefetcher.readValue(lookup);
   }
 
-  endRun(after?: 'read'): void {
-    this.pins.endRun(after);
+  advancePinEpoch(after?: 'read'): void {
+    this.pins.advanceEpoch(after);
   }
 
-  putHead(place: Place, head: NewHead): Header {
-    assertHead(head);
-    const row = this.changeable(place);
-    const facts = this.elementRows.factsFor(row, head);
-    const { header, record } = encodeHead(this.spaceOf(place.bucket), place, head, facts);
-    const before = this.beginHeadChange(row);
-    this.elementRows.settle(row, header.generation);
-    const { bucket, database, key } = row;
-    const bytes = key.length + bytesOf(header);
-    this.counted.add(bucket, database, bytes, digestOf(header), header.deadline !== null);
-    row.header = header;
-    row.record = record;
-    row.value = null;
-    this.deadlines.onPut(row, dueOf(header));
-    this.markChanged(record.length - before);
-    return header;
+  putKey(ref: KeyRef, input: NewKeyRecord): KeyMeta {
+    assertValidKeyRecord(input);
+    const lookup = this.getForUpdate(ref);
+    const stats = this.elementOverlay.prepareStats(lookup, input);
+    const { meta, record: current } = encodeKeyRecord(
+      this.prefixForBucket(ref.bucket),
+      ref,
+      input,
+      stats,
+    );
+    const before = this.beginKeyChange(lookup);
+    this.elementOverlay.switchGeneration(lookup, meta.generation);
+    const { bucket, database, key } = lookup;
+    const bytes = key.length + totalBytes(meta);
+    this.counters.add(bucket, database, bytes, totalDigest(meta), meta.expiresAt !== null);
+    lookup.meta = meta;
+    lookup.record = current;
+    lookup.value = null;
+    this.expiryIndex.onPut(lookup, earliestExpiry(meta));
+    this.markChanged(current.length - before);
+    return meta;
   }
 
-  deleteHead(place: Place, revision: Revision): void {
-    const row = this.changeable(place);
-    if (row.header === null) return;
-    const before = this.beginHeadChange(row);
-    this.counted.markRemoved(row.bucket, row.database, revision);
-    this.elementRows.settle(row, 0);
-    row.header = null;
-    row.record = null;
-    row.value = null;
-    this.deadlines.onPut(row, null);
+  deleteKey(ref: KeyRef, revision: Revision): void {
+    const lookup = this.getForUpdate(ref);
+    if (lookup.meta === null) return;
+    const before = this.beginKeyChange(lookup);
+    this.counters.markRemoved(lookup.bucket, lookup.database, revision);
+    this.elementOverlay.switchGeneration(lookup, 0);
+    lookup.meta = null;
+    lookup.record = null;
+    lookup.value = null;
+    this.expiryIndex.onPut(lookup, null);
     this.markChanged(-before);
   }
 
-  wipe(database: number | null, revision: Revision, buckets = this.record.range): void {
+  clearDatabase(database: number | null, revision: Revision, buckets = this.current.range): void {
     this.assertAlive();
     // What memory knows is deleted row by row, so that it is never older than the store.
-    for (const row of this.heads.in(database)) {
-      if (row.header !== null && contains(buckets, row.bucket)) this.deleteHead(row, revision);
+    for (const lookup of this.keys.inDatabase(database)) {
+      if (lookup.meta !== null && contains(buckets, lookup.bucket))
+        this.deleteKey(lookup, revision);
     }
-    this.counted.wipe(database, revision, buckets);
-    this.salt = this.context.table.newSalt();
+    this.counters.clearDatabase(database, revision, buckets);
+    this.salt = this.context.metaCache.newSalt();
     this.markChanged(0);
-    this.context.onWiped(this);
+    this.context.onCleared(this);
   }
 
   /**
    * A row that came from the store, though it was wiped: it is deleted like any other, but for the
    * counts, which forgot it already.
    */
-  deleteWiped(row: HeadRow): void {
-    if (row.beginChange(this.context.overlay.nextFlush)) this.dirtyHeads.push(row);
-    this.elementRows.settle(row, 0);
-    row.header = null;
-    row.record = null;
-    row.value = null;
-    this.deadlines.onPut(row, null);
-    this.markChanged(ROW_BYTES + row.key.length);
+  deleteCleared(lookup: CachedKey): void {
+    if (lookup.beginChange(this.context.overlay.nextFlush)) this.dirtyKeys.push(lookup);
+    this.elementOverlay.switchGeneration(lookup, 0);
+    lookup.meta = null;
+    lookup.record = null;
+    lookup.value = null;
+    this.expiryIndex.onPut(lookup, null);
+    this.markChanged(KEY_OVERHEAD_BYTES + lookup.key.length);
   }
 
-  element(place: Place, generation: number, name: ByteKey, part?: 'start') {
-    return this.elementRows.get(place, generation, name, part);
+  element(ref: KeyRef, generation: number, name: ByteKey, part?: 'start') {
+    return this.elementOverlay.get(ref, generation, name, part);
   }
 
-  readElement(place: Place, generation: number, name: ByteKey): Uint8Array | null {
-    return this.elementRows.read(place, generation, name);
+  readElement(ref: KeyRef, generation: number, name: ByteKey): Uint8Array | null {
+    return this.elementOverlay.read(ref, generation, name);
   }
 
-  knowElement(place: Place, generation: number, name: ByteKey, value: Uint8Array | null): void {
-    this.elementRows.know(place, generation, name, value);
+  cacheElement(ref: KeyRef, generation: number, name: ByteKey, value: Uint8Array | null): void {
+    this.elementOverlay.cacheKnown(ref, generation, name, value);
   }
 
-  putElement(place: Place, generation: number, name: ByteKey, payload: Uint8Array): void {
+  putElement(ref: KeyRef, generation: number, name: ByteKey, payload: Uint8Array): void {
     this.assertAlive();
-    this.elementRows.put(place, generation, name, payload);
+    this.elementOverlay.put(ref, generation, name, payload);
   }
 
-  deleteElement(place: Place, generation: number, name: ByteKey): void {
+  deleteElement(ref: KeyRef, generation: number, name: ByteKey): void {
     this.assertAlive();
-    this.elementRows.delete(place, generation, name);
+    this.elementOverlay.delete(ref, generation, name);
   }
 
-  wholeElements(place: Place, generation: number): ElementPage['items'] | null {
-    return this.elementRows.whole(place, generation);
+  allElements(ref: KeyRef, generation: number): ElementPage['items'] | null {
+    return this.elementOverlay.getAll(ref, generation);
   }
 
-  elements(place: Place, generation: number, range: ElementRange): Promise<ElementPage | null> {
-    const read = () => readCurrent(this, place, generation, range);
+  elements(ref: KeyRef, generation: number, range: ElementRange): Promise<ElementPage | null> {
+    const read = () => readElementsIfCurrent(this, ref, generation, range);
     return this.context.scans.run(range.deadline ?? null, read);
   }
 
-  putRow(table: Table, bucket: number, key: ByteKey, value: Uint8Array, fresh: boolean): void {
-    assert(table !== 'm' || this.record.shard === META_GROUP, 'meta rows are the meta group’s');
-    assert(this.spaceOf(bucket) !== 0, 'the bucket is this shard’s');
-    this.plain.put(table, bucket, key, value, fresh);
+  putRecord(table: Table, bucket: number, key: ByteKey, value: Uint8Array, isNew: boolean): void {
+    assert(table !== 'm' || this.current.shard === META_GROUP, 'meta rows are the meta group’s');
+    assert(this.prefixForBucket(bucket) !== 0, 'the bucket is this shard’s');
+    this.aux.put(table, bucket, key, value, isNew);
     this.markChanged(0);
   }
 
-  deleteRow(table: Table, bucket: number, key: ByteKey): void {
-    this.plain.delete(table, bucket, key);
+  deleteRecord(table: Table, bucket: number, key: ByteKey): void {
+    this.aux.delete(table, bucket, key);
     this.markChanged(0);
   }
 
   beforeSeal(collect: () => void): void {
-    this.collectors.push(collect);
+    this.beforeSealHooks.push(collect);
   }
 
-  rows(table: Table): AsyncIterable<TableRow> {
+  records(table: Table): AsyncIterable<TableRecord> {
     return streamTable(this, table);
   }
 
@@ -280,78 +295,78 @@ export class ShardRows implements ShardState {
     return scanShard(this, range);
   }
 
-  due(until: EpochMs, count: number): Promise<readonly DueRow[]> {
-    return this.deadlines.due(until, count);
+  findExpired(until: EpochMs, count: number): Promise<readonly ExpiredKey[]> {
+    return this.expiryIndex.findExpired(until, count);
   }
 
-  nextDeadline(): EpochMs | null {
-    return this.deadlines.next();
+  nextExpiry(): EpochMs | null {
+    return this.expiryIndex.next();
   }
 
   counts(database?: number, buckets?: BucketRange): { keys: number; bytes: number } {
-    return this.counted.total(database, buckets);
+    return this.counters.total(database, buckets);
   }
 
-  removedAt(place: Pick<Place, 'bucket' | 'database'>): number {
-    return this.counted.removedAt(place.bucket, place.database);
+  lastRemovalRevision(ref: Pick<KeyRef, 'bucket' | 'database'>): number {
+    return this.counters.lastRemovalRevision(ref.bucket, ref.database);
   }
 
-  expiring(database: number): number {
-    return this.counted.expiring(database);
+  expiringKeyCount(database: number): number {
+    return this.counters.expiringKeyCount(database);
   }
 
-  keysIn(bucket: number, database: number): number {
-    return this.counted.keysIn(bucket, database);
+  keyCount(bucket: number, database: number): number {
+    return this.counters.keyCount(bucket, database);
   }
 
   digest(): string {
-    return digestText(this.record, this.counted.digest());
+    return formatDigest(this.current, this.counters.digest());
   }
 
   // What the rest of the store half needs.
 
-  get rowsInMemory(): number {
-    return this.heads.size;
+  get recordsInMemory(): number {
+    return this.keys.size;
   }
 
-  row(place: Place): HeadRow | undefined {
-    return this.rowInMemory(place) ?? this.rowOfTable(place);
+  lookup(ref: KeyRef): CachedKey | undefined {
+    return this.peek(ref) ?? this.promoteFromMetaCache(ref);
   }
 
   /** The same, but what only the header table knows stays there. */
-  rowInMemory(place: Place): HeadRow | undefined {
-    return this.heads.get(place);
+  peek(ref: KeyRef): CachedKey | undefined {
+    return this.keys.get(ref);
   }
 
   /** A clean row comes into memory. */
-  adopt(row: HeadRow): void {
-    this.heads.set(row);
+  cache(lookup: CachedKey): void {
+    this.keys.set(lookup);
   }
 
   /** A clean row leaves memory; its header goes to the table. */
-  forget(row: HeadRow): void {
-    if (!this.heads.delete(row)) return;
-    assert(row.dirtyIn === 0, 'a dirty row stays in memory');
-    if (this.dead || row.header?.facts) return;
-    this.context.table.put(this.salt, row, row.header);
+  evict(lookup: CachedKey): void {
+    if (!this.keys.delete(lookup)) return;
+    assert(lookup.dirtyInFlush === 0, 'a dirty row stays in memory');
+    if (this.detached || lookup.meta?.stats) return;
+    this.context.metaCache.put(this.salt, lookup, lookup.meta);
   }
 
   /** The space of a bucket; 0 when it is not this replica's. */
-  spaceOf(bucket: number): SpaceId {
-    return this.spaces[bucket] as SpaceId;
+  prefixForBucket(bucket: number): SpaceId {
+    return this.prefixes[bucket] as SpaceId;
   }
 
   /** The flush is durable: what was not changed since is clean. */
-  releaseHead(row: HeadRow, flush: number): void {
-    if (row.dirtyIn !== flush) return;
-    row.dirtyIn = 0;
-    this.deadlines.onClean(row);
-    if (!this.pins.isPinned(row)) {
-      this.forget(row);
+  releaseKey(lookup: CachedKey, flush: number): void {
+    if (lookup.dirtyInFlush !== flush) return;
+    lookup.dirtyInFlush = 0;
+    this.expiryIndex.onClean(lookup);
+    if (!this.pins.isPinned(lookup)) {
+      this.evict(lookup);
       return;
     }
-    row.readValue();
-    row.record = null;
+    lookup.readValue();
+    lookup.record = null;
   }
 
   markChanged(bytes: number): void {
@@ -365,36 +380,36 @@ export class ShardRows implements ShardState {
   }
 
   private assertAlive(): void {
-    assert(!this.dead, 'no change to a replica that was replaced or dropped');
+    assert(!this.detached, 'no change to a replica that was replaced or dropped');
   }
 
-  private changeable(place: Place): HeadRow {
+  private getForUpdate(ref: KeyRef): CachedKey {
     this.assertAlive();
-    return must(this.row(place), 'the old header of a key that is written');
+    return must(this.lookup(ref), 'the old header of a key that is written');
   }
 
-  private rowOfTable(place: Place): HeadRow | undefined {
-    if (this.spaceOf(place.bucket) === 0) return undefined;
-    const header = this.context.table.take(this.salt, place);
-    if (header === undefined) return undefined;
-    const row = new HeadRow(place);
-    row.becomeStored(header);
-    this.adopt(row);
-    this.pins.pin(row);
-    return row;
+  private promoteFromMetaCache(ref: KeyRef): CachedKey | undefined {
+    if (this.prefixForBucket(ref.bucket) === 0) return undefined;
+    const meta = this.context.metaCache.take(this.salt, ref);
+    if (meta === undefined) return undefined;
+    const lookup = new CachedKey(ref);
+    lookup.initFromStore(meta);
+    this.cache(lookup);
+    this.pins.pin(lookup);
+    return lookup;
   }
 
   /** Takes the old state out of the counts; returns the overlay's bytes that it frees. */
-  private beginHeadChange(row: HeadRow): number {
-    const old = row.header;
+  private beginKeyChange(lookup: CachedKey): number {
+    const old = lookup.meta;
     if (old !== null) {
-      const { bucket, database, key } = row;
-      const bytes = key.length + bytesOf(old);
-      this.counted.remove(bucket, database, bytes, digestOf(old), old.deadline !== null);
+      const { bucket, database, key } = lookup;
+      const bytes = key.length + totalBytes(old);
+      this.counters.remove(bucket, database, bytes, totalDigest(old), old.expiresAt !== null);
     }
-    const before = row.record?.length ?? 0;
-    if (!row.beginChange(this.context.overlay.nextFlush)) return before;
-    this.dirtyHeads.push(row);
-    return -(ROW_BYTES + row.key.length);
+    const before = lookup.record?.length ?? 0;
+    if (!lookup.beginChange(this.context.overlay.nextFlush)) return before;
+    this.dirtyKeys.push(lookup);
+    return -(KEY_OVERHEAD_BYTES + lookup.key.length);
   }
 }

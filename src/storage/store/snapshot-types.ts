@@ -4,7 +4,7 @@ import type { Descriptor } from '../../common/shard/descriptor.js';
 
 export interface SnapshotSummary {
   readonly chunks: number;
-  readonly rows: number;
+  readonly records: number;
   /** Sum of all rows' CRCs modulo 2^52. */
   readonly digest: number;
   /** What no row tells: when keys were last removed (`Counts.encodeRemovals`). */
@@ -20,7 +20,7 @@ export interface OutgoingSnapshot {
 }
 
 export interface IncomingSnapshot {
-  readonly space: SpaceId;
+  readonly storagePrefix: SpaceId;
   /**
    * Resolves when the next one may come; what is wrong with this one may be said by the next call.
    */

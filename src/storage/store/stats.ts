@@ -1,6 +1,6 @@
 /** What the store half says of itself; for the node's status, its metrics and for tests. */
 import type { StoreContext } from './context.js';
-import type { ShardRows } from './shard-rows.js';
+import type { ShardStore } from './shard-rows.js';
 
 export interface StoreStats {
   readonly flushes: number;
@@ -8,30 +8,30 @@ export interface StoreStats {
   readonly activeBytes: number;
   readonly flushingBytes: number;
   /** Dirty ones, and those pinned by a run. */
-  readonly rowsInMemory: number;
-  readonly tabledHeaders: number;
+  readonly recordsInMemory: number;
+  readonly metaCacheEntries: number;
   /** Generations of collections whose elements are still to be deleted. */
-  readonly buried: number;
+  readonly pendingGcMarkers: number;
   /** Elements that apply had to read itself since the start. */
   readonly syncElementReads: number;
 }
 
 /** What the rows in memory say. */
 export function memoryStats(
-  { overlay, table }: StoreContext,
-  shards: Iterable<ShardRows>,
+  { overlay, metaCache }: StoreContext,
+  shards: Iterable<ShardStore>,
 ): Omit<StoreStats, 'flushes' | 'batches' | 'pendingGcMarkers'> {
-  let rowsInMemory = 0;
+  let recordsInMemory = 0;
   let syncElementReads = 0;
   for (const shard of shards) {
-    rowsInMemory += shard.rowsInMemory;
-    syncElementReads += shard.elementRows.syncReads;
+    recordsInMemory += shard.recordsInMemory;
+    syncElementReads += shard.elementOverlay.syncReads;
   }
   return {
     activeBytes: overlay.activeBytes,
     flushingBytes: overlay.flushingBytes,
-    rowsInMemory,
-    tabledHeaders: table.size,
+    recordsInMemory,
+    metaCacheEntries: metaCache.size,
     syncElementReads,
   };
 }

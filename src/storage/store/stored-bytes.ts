@@ -4,20 +4,26 @@
  */
 
 import { generationName } from './element-codec.js';
-import { deadlineKeyLength, PREFIX_BYTES } from './keys.js';
-import { CRC_BYTES, dueOf, HEADER_BYTES, headKeyLength, rowLength } from './row-codec.js';
-import type { Header, Place } from './types.js';
+import { expiryKeyLength, TABLE_PREFIX_BYTES } from './keys.js';
+import {
+  CRC_BYTES,
+  dataKeyLength,
+  earliestExpiry,
+  KEY_META_BYTES,
+  recordLength,
+} from './row-codec.js';
+import type { KeyMeta, KeyRef } from './types.js';
 
-const EMPTY_ROW_BYTES = rowLength(0);
+const EMPTY_RECORD_BYTES = recordLength(0);
 
 /** Its head, the row of its deadline, and the rows of its elements; O(1). */
-export function storedBytes(place: Place, header: Header): number {
-  const { key } = place;
-  const head = headKeyLength(key.length) + HEADER_BYTES + header.size + CRC_BYTES;
-  const deadline = dueOf(header) === null ? 0 : deadlineKeyLength(key) + EMPTY_ROW_BYTES;
-  if (header.facts === null) return head + deadline;
-  const { rows, bytes } = header.facts;
-  const before =
-    PREFIX_BYTES + generationName(header.facts.home ?? place, header.generation).length;
-  return head + deadline + rows * (before + EMPTY_ROW_BYTES) + bytes;
+export function storedBytes(ref: KeyRef, meta: KeyMeta): number {
+  const { key } = ref;
+  const keyRecordBytes = dataKeyLength(key.length) + KEY_META_BYTES + meta.size + CRC_BYTES;
+  const expiryBytes = earliestExpiry(meta) === null ? 0 : expiryKeyLength(key) + EMPTY_RECORD_BYTES;
+  if (meta.stats === null) return keyRecordBytes + expiryBytes;
+  const { records, bytes } = meta.stats;
+  const elementPrefixBytes =
+    TABLE_PREFIX_BYTES + generationName(meta.stats.origin ?? ref, meta.generation).length;
+  return keyRecordBytes + expiryBytes + records * (elementPrefixBytes + EMPTY_RECORD_BYTES) + bytes;
 }

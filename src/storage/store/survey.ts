@@ -6,99 +6,99 @@
 import type { SpaceId } from '../../common/ids.js';
 import { BUCKETS } from '../../common/shard/slot.js';
 import type { OrderedStore, StoreRange } from '../engine/ordered-store.js';
-import { bucketStart, HEAD_KEY_BYTES } from './keys.js';
-import { overlap } from './pieces.js';
-import { CRC_BYTES, HEADER_BYTES } from './row-codec.js';
-import type { ShardRows } from './shard-rows.js';
+import { bucketStart, DATA_KEY_HEADER_BYTES } from './keys.js';
+import { spansOverlap } from './pieces.js';
+import { CRC_BYTES, KEY_META_BYTES } from './row-codec.js';
+import type { ShardStore } from './shard-rows.js';
 
 const MIB = 1024 * 1024;
 /** Less is left to LevelDB. */
-export const WORTH_BYTES = 16 * MIB;
+export const MIN_RECLAIM_BYTES = 16 * MIB;
 /** Of tables that one slice merges, about. */
 const SLICE_BYTES = 64 * MIB;
 /** What the row of a key takes beside key and value. */
-const ROW_BYTES = HEAD_KEY_BYTES + HEADER_BYTES + CRC_BYTES;
+const KEY_OVERHEAD_BYTES = DATA_KEY_HEADER_BYTES + KEY_META_BYTES + CRC_BYTES;
 
 /** What the rows of so many keys take, about: many small ones take more than they hold. */
-export const rowBytes = ({ keys, bytes }: { keys: number; bytes: number }): number =>
-  bytes + keys * ROW_BYTES;
+export const estimateStoredBytes = ({ keys, bytes }: { keys: number; bytes: number }): number =>
+  bytes + keys * KEY_OVERHEAD_BYTES;
 
 /** So many of these buckets, which take so many bytes, make a slice. */
 export const bucketsPerSlice = (buckets: number, bytes: number): number =>
   Math.max(1, Math.floor((buckets * SLICE_BYTES) / bytes));
 
 /** Buckets of a space, without `end`. */
-export const rangeOf = (space: SpaceId, first: number, end: number): StoreRange => ({
-  gte: bucketStart(space, first),
-  lt: bucketStart(space, end),
+export const bucketKeyRange = (storagePrefix: SpaceId, first: number, end: number): StoreRange => ({
+  gte: bucketStart(storagePrefix, first),
+  lt: bucketStart(storagePrefix, end),
 });
 
-export interface Swollen {
+export interface BloatedRange {
   readonly range: StoreRange;
   /** What it takes. */
   readonly bytes: number;
   /** The part of it that is counted. */
-  readonly share: number;
+  readonly liveRatio: number;
 }
 
 /**
  * Slices of the spaces below `end` that take at least double of what is counted in them, the worst
  * first. What elements take beside name and value is not counted, so some may be in order.
  */
-export async function swollenSlices(
+export async function findBloatedRanges(
   store: OrderedStore,
-  shards: () => Iterable<ShardRows>,
+  shards: () => Iterable<ShardStore>,
   end: number,
-): Promise<readonly Swollen[]> {
-  const found: Swollen[] = [];
-  for (const { space, bytes } of await largeSpaces(store, 1, end)) {
+): Promise<readonly BloatedRange[]> {
+  const found: BloatedRange[] = [];
+  for (const { storagePrefix, bytes } of await largePrefixes(store, 1, end)) {
     const step = bucketsPerSlice(BUCKETS, bytes);
-    const swollen: Swollen[] = [];
+    const bloated: BloatedRange[] = [];
     let excess = 0;
     for (let first = 0; first < BUCKETS; first += step) {
-      const behind = Math.min(first + step, BUCKETS);
-      const range = rangeOf(space, first, behind);
+      const sliceEnd = Math.min(first + step, BUCKETS);
+      const range = bucketKeyRange(storagePrefix, first, sliceEnd);
       const size = await store.size(range);
-      const counted = countedIn(shards(), space, first, behind - 1);
-      if (size === 0 || size < 2 * counted) continue;
-      swollen.push({ range, bytes: size, share: counted / size });
-      excess += size - counted;
+      const liveBytes = liveBytesIn(shards(), storagePrefix, first, sliceEnd - 1);
+      if (size === 0 || size < 2 * liveBytes) continue;
+      bloated.push({ range, bytes: size, liveRatio: liveBytes / size });
+      excess += size - liveBytes;
     }
-    if (excess >= WORTH_BYTES) found.push(...swollen);
+    if (excess >= MIN_RECLAIM_BYTES) found.push(...bloated);
   }
-  return found.sort((a, b) => a.share - b.share);
+  return found.sort((a, b) => a.liveRatio - b.liveRatio);
 }
 
 /** By halves: most of the spaces that were ever given out are empty. */
-async function largeSpaces(
+async function largePrefixes(
   store: OrderedStore,
   first: number,
   end: number,
-): Promise<readonly { readonly space: SpaceId; readonly bytes: number }[]> {
+): Promise<readonly { readonly storagePrefix: SpaceId; readonly bytes: number }[]> {
   const [gte, lt] = [bucketStart(first as SpaceId, 0), bucketStart(end as SpaceId, 0)];
   const bytes = await store.size({ gte, lt });
-  if (bytes < WORTH_BYTES) return [];
-  if (end - first === 1) return [{ space: first as SpaceId, bytes }];
+  if (bytes < MIN_RECLAIM_BYTES) return [];
+  if (end - first === 1) return [{ storagePrefix: first as SpaceId, bytes }];
   const middle = Math.floor((first + end) / 2);
-  const before = await largeSpaces(store, first, middle);
-  return [...before, ...(await largeSpaces(store, middle, end))];
+  const before = await largePrefixes(store, first, middle);
+  return [...before, ...(await largePrefixes(store, middle, end))];
 }
 
-function countedIn(
-  shards: Iterable<ShardRows>,
-  space: SpaceId,
+function liveBytesIn(
+  shards: Iterable<ShardStore>,
+  storagePrefix: SpaceId,
   first: number,
   last: number,
 ): number {
   let sum = 0;
   for (const shard of shards) {
-    for (const piece of shard.descriptor.pieces) {
-      if (!overlap(piece, { space, range: { first, last } })) continue;
+    for (const span of shard.descriptor.pieces) {
+      if (!spansOverlap(span, { space: storagePrefix, range: { first, last } })) continue;
       const range = {
-        first: Math.max(first, piece.range.first),
-        last: Math.min(last, piece.range.last),
+        first: Math.max(first, span.range.first),
+        last: Math.min(last, span.range.last),
       };
-      sum += rowBytes(shard.counted.total(undefined, range));
+      sum += estimateStoredBytes(shard.counters.total(undefined, range));
     }
   }
   return sum;

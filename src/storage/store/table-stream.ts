@@ -3,40 +3,38 @@
  * for, bucket by bucket in key order.
  */
 import type { ByteKey } from '../../common/bytes.js';
-import { corrupt } from './context.js';
-import { PREFIX_BYTES, TABLE_CODES, tableStart } from './keys.js';
-import { decodeRow } from './row-codec.js';
-import { RunReader } from './run-reader.js';
-import { bucketsOf, iterateShard } from './shard-iterator.js';
-import type { ShardRows } from './shard-rows.js';
+import { reportCorruption } from './context.js';
+import { TABLE_CODES, TABLE_PREFIX_BYTES, tableStart } from './keys.js';
+import { decodeRecord } from './row-codec.js';
+import { PrefixReader } from './run-reader.js';
+import { iterateShard, ownedBuckets } from './shard-iterator.js';
+import type { ShardStore } from './shard-rows.js';
 import type { Table } from './types.js';
 
-export interface TableRow {
+export interface TableRecord {
   readonly bucket: number;
   readonly key: ByteKey;
   readonly value: Uint8Array;
 }
 
-const PAGE = 500;
+const PAGE_SIZE = 500;
 const READ_AHEAD_BYTES = 256 * 1024;
 
-export async function* streamTable(shard: ShardRows, table: Table): AsyncGenerator<TableRow> {
-  const buckets = bucketsOf(shard.descriptor);
-  const overlay = new Map(
-    buckets.map((bucket) => [bucket, shard.plain.dirtyStates(table, bucket)]),
-  );
+export async function* streamTable(shard: ShardStore, table: Table): AsyncGenerator<TableRecord> {
+  const buckets = ownedBuckets(shard.descriptor);
+  const overlay = new Map(buckets.map((bucket) => [bucket, shard.aux.dirtyStates(table, bucket)]));
   const snapshot = shard.context.store.snapshot();
   const iterator = iterateShard(shard.descriptor, snapshot, { readAheadBytes: READ_AHEAD_BYTES });
-  const reader = new RunReader(iterator, PAGE);
+  const reader = new PrefixReader(iterator, PAGE_SIZE);
   try {
     for (const bucket of buckets) {
-      const rows = await storedRows(shard, reader, table, bucket);
+      const records = await storedRecords(shard, reader, table, bucket);
       for (const { key, value } of overlay.get(bucket) ?? []) {
-        if (value === null) rows.delete(key);
-        else rows.set(key, value);
+        if (value === null) records.delete(key);
+        else records.set(key, value);
       }
-      const keys = [...rows.keys()].sort((a, b) => (a < b ? -1 : 1));
-      for (const key of keys) yield { bucket, key, value: rows.get(key) as Uint8Array };
+      const keys = [...records.keys()].sort((a, b) => (a < b ? -1 : 1));
+      for (const key of keys) yield { bucket, key, value: records.get(key) as Uint8Array };
     }
   } finally {
     await iterator.close();
@@ -45,21 +43,21 @@ export async function* streamTable(shard: ShardRows, table: Table): AsyncGenerat
 }
 
 /** The rows of one bucket as the store has them, without the overlay; checked. */
-export async function storedRows(
-  shard: ShardRows,
-  reader: RunReader,
+export async function storedRecords(
+  shard: ShardStore,
+  reader: PrefixReader,
   table: Table,
   bucket: number,
 ): Promise<Map<ByteKey, Uint8Array>> {
-  const rows = new Map<ByteKey, Uint8Array>();
-  const prefix = tableStart(shard.spaceOf(bucket), bucket, TABLE_CODES[table]);
+  const records = new Map<ByteKey, Uint8Array>();
+  const prefix = tableStart(shard.prefixForBucket(bucket), bucket, TABLE_CODES[table]);
   await reader.read(prefix, (key, stored) => {
-    const payload = decodeRow(key, stored);
+    const payload = decodeRecord(key, stored);
     if (payload === null) {
-      const what = `a row of table ${table} in bucket ${bucket} fails its check`;
-      throw corrupt(shard.context, shard.descriptor.shard, what);
+      const reason = `a row of table ${table} in bucket ${bucket} fails its check`;
+      throw reportCorruption(shard.context, shard.descriptor.shard, reason);
     }
-    rows.set(key.toString('latin1', PREFIX_BYTES), payload);
+    records.set(key.toString('latin1', TABLE_PREFIX_BYTES), payload);
   });
-  return rows;
+  return records;
 }

@@ -10,7 +10,7 @@ import type {
   Term,
 } from '../../common/ids.js';
 import type { BucketRange, Descriptor } from '../../common/shard/descriptor.js';
-import type { Facts } from './collection-stats.js';
+import type { CollectionStats } from './collection-stats.js';
 import type { IncomingSnapshot, OutgoingSnapshot } from './snapshot-types.js';
 
 /**
@@ -21,12 +21,12 @@ import type { IncomingSnapshot, OutgoingSnapshot } from './snapshot-types.js';
 export type Table = 'b' | 'd' | 'c' | 'x' | 's' | 'h' | 'l' | 'm';
 
 /** What a head row says of its key without its value. */
-export interface Header {
+export interface KeyMeta {
   readonly type: number;
   readonly flags: number;
   readonly revision: Revision;
   readonly created: Revision;
-  readonly deadline: EpochMs | null;
+  readonly expiresAt: EpochMs | null;
   /** Element generation of a collection; 0 for strings. */
   readonly generation: number;
   /** Bytes of the value. */
@@ -34,38 +34,38 @@ export interface Header {
   /** CRC-32 of the row, the unit of a bucket's digest. */
   readonly crc: number;
   /** Of a collection; null for strings. */
-  readonly facts: Facts | null;
+  readonly stats: CollectionStats | null;
 }
 
-export interface Head extends Header {
+export interface KeyRecord extends KeyMeta {
   readonly value: Uint8Array;
 }
 
 /** What a writer says of a head; size, CRC and facts are computed below. */
-export interface NewHead extends Omit<Head, 'size' | 'crc' | 'facts'> {
+export interface NewKeyRecord extends Omit<KeyRecord, 'size' | 'crc' | 'facts'> {
   /** Of a collection: no element is due before; left out: as it was. */
-  readonly wake?: EpochMs | null;
+  readonly nextElementExpiry?: EpochMs | null;
   /**
    * All elements of this key of the same bucket come along in O(1), with their generation. Its own
    * head must be deleted next.
    */
-  readonly elementsOf?: Place;
+  readonly moveElementsFrom?: KeyRef;
 }
 
 /** A key with its place: bucket of its slot, database, name. */
-export interface Place {
+export interface KeyRef {
   readonly bucket: number;
   readonly database: number;
   readonly key: ByteKey;
 }
 
 /** `header`: enough to overwrite or delete · `head`: the value too. */
-export interface Want extends Place {
+export interface PrefetchRequest extends KeyRef {
   readonly need: 'header' | 'head';
   /** Names of element rows, if the key is a collection. */
   readonly elements?: readonly ByteKey[];
   /** All its elements, if it has no more bytes than MAX_WHOLE_BYTES. */
-  readonly whole?: boolean;
+  readonly allElements?: boolean;
 }
 
 /** A part of a collection, in the order of names. */
@@ -90,7 +90,7 @@ export interface ElementPage {
 }
 
 /** `undefined`: not in memory, `load` it first · `null`: it surely is not there. */
-export type Known<T> = T | null | undefined;
+export type Cached<T> = T | null | undefined;
 
 /** Rows of one replica: memory first, the store behind it. */
 export interface ShardState {
@@ -113,37 +113,37 @@ export interface ShardState {
    */
   merge(source: GroupId, change: Partial<Descriptor>): void;
 
-  header(place: Place): Known<Header>;
-  head(place: Place): Known<Head>;
+  meta(ref: KeyRef): Cached<KeyMeta>;
+  keyRecord(ref: KeyRef): Cached<KeyRecord>;
   /**
    * For a read of one key: as `head`, but what memory does not have comes straight from the store,
    * and nothing of it stays, within the turn's read budget. Throws CORRUPT when the row is wrong.
    */
-  readHead(place: Place): Known<Head>;
+  readKeyRecord(ref: KeyRef): Cached<KeyRecord>;
   /**
    * Brings these into memory and pins them until `endRun`. Returns undefined when nothing is left
    * to wait for: all in memory, or read synchronously within the turn's read budget. Rejects
    * with an RkvError CORRUPT when a row's CRC is wrong. Of values that have no room in so many
    * bytes only the headers come, of elements the starts; what is looked at is read synchronously.
    */
-  load(wants: readonly Want[], room?: number): Promise<void> | undefined;
-  readValue(place: Place): Known<Head>;
+  load(requests: readonly PrefetchRequest[], maxValueBytes?: number): Promise<void> | undefined;
+  readValue(ref: KeyRef): Cached<KeyRecord>;
   /** After an entry, or after a `read`: of those one a turn counts, as others wait beside it. */
-  endRun(after?: 'read'): void;
+  advancePinEpoch(after?: 'read'): void;
 
   /**
    * Both need the old header in memory (asserted); they keep digest, counts and table `x` right.
    */
-  putHead(place: Place, head: NewHead): Header;
-  deleteHead(place: Place, revision: Revision): void;
+  putKey(ref: KeyRef, keyRecord: NewKeyRecord): KeyMeta;
+  deleteKey(ref: KeyRef, revision: Revision): void;
   /** Revision at which a key of the place's bucket and database was last removed; 0: never. */
-  removedAt(place: Pick<Place, 'bucket' | 'database'>): number;
+  lastRemovalRevision(ref: Pick<KeyRef, 'bucket' | 'database'>): number;
   /**
    * All keys of a database (null: of every one but the probes') in these buckets are gone, with
    * their elements; what the store still has of them is no larger than `revision` and is cleaned up
    * behind.
    */
-  wipe(database: number | null, revision: Revision, buckets?: BucketRange): void;
+  clearDatabase(database: number | null, revision: Revision, buckets?: BucketRange): void;
 
   /**
    * Rows of one generation of a collection, by names that the collection's type gives them. The
@@ -151,32 +151,32 @@ export interface ShardState {
    * is empty. A head put with another generation, or deleted, takes all elements of the old one
    * with it, at once. With 'start' it may end after 16 bytes, for who deletes or overwrites it.
    */
-  element(place: Place, generation: number, name: ByteKey, part?: 'start'): Known<Uint8Array>;
+  element(ref: KeyRef, generation: number, name: ByteKey, part?: 'start'): Cached<Uint8Array>;
   /** The same, read synchronously when it is not in memory. Throws CORRUPT. */
-  readElement(place: Place, generation: number, name: ByteKey): Uint8Array | null;
+  readElement(ref: KeyRef, generation: number, name: ByteKey): Uint8Array | null;
   /** Tells what an element surely is, because another one says so; instead of a load. */
-  knowElement(place: Place, generation: number, name: ByteKey, payload: Uint8Array | null): void;
+  cacheElement(ref: KeyRef, generation: number, name: ByteKey, payload: Uint8Array | null): void;
   /**
    * Both need the old element in memory (asserted). The head must be put after them and before the
    * entry ends (asserted): it takes over what they came to.
    */
-  putElement(place: Place, generation: number, name: ByteKey, payload: Uint8Array): void;
-  deleteElement(place: Place, generation: number, name: ByteKey): void;
+  putElement(ref: KeyRef, generation: number, name: ByteKey, payload: Uint8Array): void;
+  deleteElement(ref: KeyRef, generation: number, name: ByteKey): void;
   /** All elements in order of names; null: they are not all in memory. */
-  wholeElements(place: Place, generation: number): ElementPage['items'] | null;
+  allElements(ref: KeyRef, generation: number): ElementPage['items'] | null;
   /**
    * A part of a live collection as of one instant, overlay and store merged; its head is in memory.
    * Null: it had to wait, and the head has gone or left memory meanwhile. Rejects CORRUPT; as a
    * scan: OVERLOADED, TIMEOUT, and NOT_READY when the replica is replaced meanwhile.
    */
-  elements(place: Place, generation: number, range: ElementRange): Promise<ElementPage | null>;
+  elements(ref: KeyRef, generation: number, range: ElementRange): Promise<ElementPage | null>;
 
   /**
    * Rows of the other tables. `fresh`: surely not in the store, so that put and delete before a
    * flush cost nothing.
    */
-  putRow(table: Table, bucket: number, key: ByteKey, value: Uint8Array, fresh: boolean): void;
-  deleteRow(table: Table, bucket: number, key: ByteKey): void;
+  putRecord(table: Table, bucket: number, key: ByteKey, value: Uint8Array, isNew: boolean): void;
+  deleteRecord(table: Table, bucket: number, key: ByteKey): void;
   /**
    * `collect` runs synchronously, between two entries, right before what a flush writes is sealed
    * (for a snapshot too, when an entry was applied since the last seal); the rows it puts belong to
@@ -184,7 +184,7 @@ export interface ShardState {
    */
   beforeSeal(collect: () => void): void;
   /** All rows of a table, in key order, overlay included; for opening (sessions, meta). */
-  rows(
+  records(
     table: Table,
   ): AsyncIterable<{ readonly bucket: number; readonly key: ByteKey; readonly value: Uint8Array }>;
 
@@ -195,9 +195,9 @@ export interface ShardState {
    */
   scan(range: ScanRange): Promise<ScanPage>;
   /** The earliest deadlines not after `until`, at most `count`. */
-  due(until: EpochMs, count: number): Promise<readonly DueRow[]>;
+  findExpired(until: EpochMs, count: number): Promise<readonly ExpiredKey[]>;
   /** A lower bound of the next deadline, null when there is none; cheap. */
-  nextDeadline(): EpochMs | null;
+  nextExpiry(): EpochMs | null;
 
   /** Keys and bytes of a database (all without one), the digest of everything replicated. */
   counts(
@@ -205,16 +205,16 @@ export interface ShardState {
     buckets?: BucketRange,
   ): { readonly keys: number; readonly bytes: number };
   /** Of the keys of a database those that have a deadline, passed ones too. */
-  expiring(database: number): number;
+  expiringKeyCount(database: number): number;
   /** Keys of one bucket and database, expired ones included until their entry comes. */
-  keysIn(bucket: number, database: number): number;
+  keyCount(bucket: number, database: number): number;
   digest(): string;
 }
 
 /** A key that is due, or a collection of which elements may be: its header tells. */
-export interface DueRow {
-  readonly place: Place;
-  readonly deadline: EpochMs;
+export interface ExpiredKey {
+  readonly ref: KeyRef;
+  readonly expiresAt: EpochMs;
 }
 
 export interface ScanRange {
@@ -238,7 +238,7 @@ export interface ScanRange {
 export interface ScanPage {
   readonly items: readonly {
     readonly key: Uint8Array;
-    readonly header: Header;
+    readonly meta: KeyMeta;
     readonly value: Uint8Array | null;
   }[];
   readonly done: boolean;
@@ -256,8 +256,8 @@ export interface NodeState {
    */
   create(descriptor: Descriptor): ShardState;
   /** The log of this group has begun here: the split that names it as its child makes its rows. */
-  expect(group: GroupId): void;
-  allocateSpace(): SpaceId;
+  expectSplitChild(group: GroupId): void;
+  allocatePrefix(): SpaceId;
   /** Flushes everything applied so far; resolves when it is synced. */
   flush(): Promise<void>;
   /** True: the next flush is full while the last one still runs; apply must wait. */
@@ -275,7 +275,7 @@ export interface NodeState {
   /** Forgets a replica; its pieces are deleted in slices behind. */
   drop(group: GroupId): void;
   /** While the disk is nearly full, room that deletes leave is given back sooner. */
-  setSpaceLow(low: boolean): void;
+  setDiskLow(low: boolean): void;
   encodeDescriptor(descriptor: Descriptor): Uint8Array;
   decodeDescriptor(bytes: Uint8Array): Descriptor;
   close(): Promise<void>;
@@ -291,5 +291,5 @@ export interface NodeStateHooks {
   /** Saturation ended: apply may go on. */
   onDrained(): void;
   /** A row of this group failed its check: fence the replica. */
-  onCorrupt(group: GroupId, what: string): void;
+  onCorrupt(group: GroupId, reason: string): void;
 }

@@ -5,18 +5,18 @@
 import type { GroupId } from '../../common/ids.js';
 import type { NodeStateHooks } from './types.js';
 
-export function watchedHooks(hooks: NodeStateHooks, corrupt: Map<GroupId, string>): NodeStateHooks {
-  let told = false;
+export function wrapHooks(hooks: NodeStateHooks, corrupt: Map<GroupId, string>): NodeStateHooks {
+  let fatalReported = false;
   return {
     onFlushed: (groups) => hooks.onFlushed(groups),
     onDrained: () => hooks.onDrained(),
-    onCorrupt(group, what) {
-      if (!corrupt.has(group)) corrupt.set(group, what);
-      hooks.onCorrupt(group, what);
+    onCorrupt(group, reason) {
+      if (!corrupt.has(group)) corrupt.set(group, reason);
+      hooks.onCorrupt(group, reason);
     },
     onFatal(error) {
-      if (told) return;
-      told = true;
+      if (fatalReported) return;
+      fatalReported = true;
       hooks.onFatal(error);
     },
   };

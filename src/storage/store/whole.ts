@@ -1,9 +1,12 @@
 /** Which collections may be brought into memory as a whole: decided by the replicated head. */
 import { MAX_WHOLE_BYTES } from '../../common/limits.js';
-import type { Facts } from './collection-stats.js';
+import type { CollectionStats } from './collection-stats.js';
 
 /** What an element takes beside its bytes, roughly. */
-const ELEMENT_BYTES = 64;
+const ELEMENT_OVERHEAD_BYTES = 64;
 
-export const fitsWhole = ({ rows, bytes }: Pick<Facts, 'rows' | 'bytes'>): boolean =>
-  bytes + ELEMENT_BYTES * rows <= MAX_WHOLE_BYTES;
+export const fitsInMemory = ({
+  records,
+  bytes,
+}: Pick<CollectionStats, 'rows' | 'bytes'>): boolean =>
+  bytes + ELEMENT_OVERHEAD_BYTES * records <= MAX_WHOLE_BYTES;

@@ -9,91 +9,91 @@
 import { asBuffer, type ByteKey } from '../../common/bytes.js';
 import { endOfTurn } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
-import { corrupt } from './context.js';
-import { HEAD_KEY_BYTES, headKey } from './keys.js';
-import { decodeHead } from './row-codec.js';
-import { HeadRow } from './rows.js';
-import type { ShardRows } from './shard-rows.js';
+import { reportCorruption } from './context.js';
+import { DATA_KEY_HEADER_BYTES, dataKey } from './keys.js';
+import { decodeKeyMeta } from './row-codec.js';
+import { CachedKey } from './rows.js';
+import type { ShardStore } from './shard-rows.js';
 
-const SLICE_ROWS = 2000;
+const SLICE_RECORDS = 2000;
 const READ_AHEAD_BYTES = 256 * 1024;
 
-export interface WipesWiring {
+export interface ClearedKeyGcDeps {
   readonly flush: () => Promise<void>;
   /** The node closes: what is left is found at the next start. */
   readonly stopped: () => boolean;
-  readonly inBackground: (work: () => Promise<void>) => void;
+  readonly runInBackground: (work: () => Promise<void>) => void;
   /** Rows of a slice; undefined: as many as suit a disk. */
-  readonly sliceRows: number | undefined;
+  readonly sliceRecords: number | undefined;
 }
 
-export class Wipes {
-  private readonly wiring: WipesWiring;
-  private readonly running = new Map<ShardRows, Promise<void>>();
+export class ClearedKeyGc {
+  private readonly deps: ClearedKeyGcDeps;
+  private readonly running = new Map<ShardStore, Promise<void>>();
 
-  constructor(wiring: WipesWiring) {
-    this.wiring = wiring;
+  constructor(deps: ClearedKeyGcDeps) {
+    this.deps = deps;
   }
 
   /** Something was wiped, now or before the last stop. */
-  open(shard: ShardRows): void {
-    if (shard.counted.wiped.size === 0 || this.running.has(shard)) return;
-    this.wiring.inBackground(() => this.clean(shard));
+  schedule(shard: ShardStore): void {
+    if (shard.counters.cleared.size === 0 || this.running.has(shard)) return;
+    this.deps.runInBackground(() => this.clean(shard));
   }
 
   /** Resolves when the store has no wiped row of this replica, and a flush has said so. */
-  async clean(shard: ShardRows): Promise<void> {
+  async clean(shard: ShardStore): Promise<void> {
     const running = this.running.get(shard) ?? this.begin(shard);
     await running;
-    if (shard.counted.wiped.size > 0 && !this.isOver(shard)) await this.clean(shard);
+    if (shard.counters.cleared.size > 0 && !this.shouldStop(shard)) await this.clean(shard);
   }
 
   /**
    * Nothing wiped is left in the store: for a snapshot, whose rows are counted. Rejects NOT_READY
    * when the node closes.
    */
-  async settle(current: () => ShardRows | undefined): Promise<void> {
+  async drain(current: () => ShardStore | undefined): Promise<void> {
     for (;;) {
       const shard = current();
-      if (shard === undefined || shard.counted.wiped.size === 0) return;
-      if (this.wiring.stopped()) throw new RkvError('NOT_READY', 'the node is stopping');
+      if (shard === undefined || shard.counters.cleared.size === 0) return;
+      if (this.deps.stopped()) throw new RkvError('NOT_READY', 'the node is stopping');
       await this.clean(shard);
-      await this.wiring.flush();
+      await this.deps.flush();
     }
   }
 
-  private begin(shard: ShardRows): Promise<void> {
+  private begin(shard: ShardStore): Promise<void> {
     const work = this.run(shard).finally(() => this.running.delete(shard));
     this.running.set(shard, work);
     return work;
   }
 
-  private isOver(shard: ShardRows): boolean {
-    return shard.dead || this.wiring.stopped();
+  private shouldStop(shard: ShardStore): boolean {
+    return shard.detached || this.deps.stopped();
   }
 
-  private async run(shard: ShardRows): Promise<void> {
+  private async run(shard: ShardStore): Promise<void> {
     // Not inside the entry that wiped.
     await endOfTurn(shard.context.clock);
-    for (const [index, revision] of [...shard.counted.wiped]) {
-      const done = await this.cleanRun(shard, index >>> 8, index & 0xff);
+    for (const [index, revision] of [...shard.counters.cleared]) {
+      const done = await this.cleanBucket(shard, index >>> 8, index & 0xff);
       if (!done) return;
-      shard.counted.cleaned(index, revision);
+      shard.counters.markPurged(index, revision);
       shard.markChanged(0);
     }
-    await this.wiring.flush();
+    await this.deps.flush();
   }
 
   /** The wiped rows of one bucket and database; false: there was no time for all. */
-  private async cleanRun(shard: ShardRows, bucket: number, database: number): Promise<boolean> {
+  private async cleanBucket(shard: ShardStore, bucket: number, database: number): Promise<boolean> {
     let from: ByteKey = '';
     for (;;) {
-      if (this.isOver(shard)) return false;
+      if (this.shouldStop(shard)) return false;
       // Another shard's by now: it has the same row of `wiped`, and looks after it.
-      if (shard.spaceOf(bucket) === 0) return true;
+      if (shard.prefixForBucket(bucket) === 0) return true;
       const next = await this.cleanSlice(shard, bucket, database, from);
       if (next === from) continue;
-      await this.wiring.flush();
+      await this.deps.flush();
       if (next === null) return true;
       from = next;
     }
@@ -101,59 +101,60 @@ export class Wipes {
 
   /** Where the next slice begins, null: nowhere; `from` itself: a flush came between, once more. */
   private async cleanSlice(
-    shard: ShardRows,
+    shard: ShardStore,
     bucket: number,
     database: number,
     from: ByteKey,
   ): Promise<ByteKey | null> {
     const { store } = shard.context;
-    const { mark } = shard.freshness;
-    const space = shard.spaceOf(bucket);
-    const prefix = headKey(space, bucket, database, '');
-    const end = Buffer.from(prefix);
+    const { version } = shard.readValidator;
+    const storagePrefix = shard.prefixForBucket(bucket);
+    const keyPrefix = dataKey(storagePrefix, bucket, database, '');
+    const end = Buffer.from(keyPrefix);
     // A database's number is below 255, so the byte has room.
     end[end.length - 1] = database + 1;
     const iterator = store.iterate({
-      gte: headKey(space, bucket, database, from),
+      gte: dataKey(storagePrefix, bucket, database, from),
       lt: end,
       readAheadBytes: READ_AHEAD_BYTES,
     });
     try {
-      const pairs = await iterator.next(this.wiring.sliceRows ?? SLICE_ROWS);
+      const pairs = await iterator.next(this.deps.sliceRecords ?? SLICE_RECORDS);
       // Gone, or gone to another shard, while we read.
-      if (shard.dead || shard.spaceOf(bucket) === 0) return null;
+      if (shard.detached || shard.prefixForBucket(bucket) === 0) return null;
       // As in the loader: a row that was read before a flush may be older than what is stored now.
-      if (!shard.freshness.isFresh(mark)) return from;
-      for (const [raw, stored] of pairs) this.cleanRow(shard, bucket, database, raw, stored);
+      if (!shard.readValidator.isValid(version)) return from;
+      for (const [raw, stored] of pairs) this.cleanRecord(shard, bucket, database, raw, stored);
       const last = pairs.at(-1);
-      return last === undefined ? null : `${nameOf(last[0])}\0`;
+      return last === undefined ? null : `${userKey(last[0])}\0`;
     } finally {
       await iterator.close();
     }
   }
 
-  private cleanRow(
-    shard: ShardRows,
+  private cleanRecord(
+    shard: ShardStore,
     bucket: number,
     database: number,
     raw: Uint8Array,
     stored: Uint8Array,
   ): void {
-    const place = { bucket, database, key: nameOf(raw) };
+    const ref = { bucket, database, key: userKey(raw) };
     // In memory it is newer, or deleted already.
-    if (shard.row(place) !== undefined) return;
-    const header = decodeHead(raw, stored);
+    if (shard.lookup(ref) !== undefined) return;
+    const meta = decodeKeyMeta(raw, stored);
     // Were it left, it would be back once nothing says that it is gone.
-    if (header === null) {
-      const what = `key ${JSON.stringify(place.key)} of bucket ${bucket} fails its check`;
-      throw corrupt(shard.context, shard.descriptor.shard, what);
+    if (meta === null) {
+      const reason = `key ${JSON.stringify(ref.key)} of bucket ${bucket} fails its check`;
+      throw reportCorruption(shard.context, shard.descriptor.shard, reason);
     }
-    if (!shard.counted.isWiped(bucket, database, header.revision)) return;
-    const row = new HeadRow(place);
-    row.becomeStored(header);
-    shard.adopt(row);
-    shard.deleteWiped(row);
+    if (!shard.counters.isCleared(bucket, database, meta.revision)) return;
+    const cachedKey = new CachedKey(ref);
+    cachedKey.initFromStore(meta);
+    shard.cache(cachedKey);
+    shard.deleteCleared(cachedKey);
   }
 }
 
-const nameOf = (key: Uint8Array): ByteKey => asBuffer(key).toString('latin1', HEAD_KEY_BYTES);
+const userKey = (key: Uint8Array): ByteKey =>
+  asBuffer(key).toString('latin1', DATA_KEY_HEADER_BYTES);

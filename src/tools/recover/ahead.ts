@@ -38,7 +38,7 @@ export async function readAhead(log: Log, rows: ShardState, last: LogIndex): Pro
 }
 
 async function readMetadata(rows: ShardState): Promise<ClusterMetadata | null> {
-  for await (const { key, value } of rows.rows('m')) {
+  for await (const { key, value } of rows.records('m')) {
     if (key === 'catalogue') return decodeMetadata(value);
   }
   return null;

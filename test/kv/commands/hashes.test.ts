@@ -183,7 +183,7 @@ describe('a whole hash', () => {
     await driver.write('hset', 'bytes', 'a', big, 'b', big, 'c', big);
     await driver.write('hset', 'fields', 'a', '1');
     const { state } = driver;
-    const head = state.head.bind(state);
+    const head = state.keyRecord.bind(state);
     vi.spyOn(state, 'head').mockImplementation((place) => {
       const found = head(place);
       if (!found || place.key !== 'fields') return found;
@@ -235,7 +235,7 @@ describe('deadlines of fields', () => {
     await driver.write('hset', 'h', 'a', '1', 'b', '2', 'c', '3');
     await driver.write('hexpire', 'h', 'ANY', 'PXAT', now + 100, 'a');
     await driver.write('hexpire', 'h', 'ANY', 'PXAT', now + 300, 'b');
-    expect(driver.state.nextDeadline()).toBe(now + 100);
+    expect(driver.state.nextExpiry()).toBe(now + 100);
     driver.time = now + 100;
     // The log does not know of the time yet.
     const unsettled = async (name: string, ...args: string[]) =>
@@ -267,13 +267,13 @@ describe('deadlines of fields', () => {
       hashes: [{ fields: [], next: now + 300 }],
     });
     await driver.apply(early as never);
-    expect(driver.state.nextDeadline()).toBe(now + 300);
+    expect(driver.state.nextExpiry()).toBe(now + 300);
     driver.time = now + 300;
     const due = await driver.machine.due(driver.time as never, 10);
     expect(due).toMatchObject({ hashes: [{ next: null, fields: [{ deadline: now + 300 }] }] });
     await driver.apply(due as never);
     expect(await driver.read('hlen', 'h')).toBe('2');
-    expect(driver.state.nextDeadline()).toBeNull();
+    expect(driver.state.nextExpiry()).toBeNull();
   });
 
   it('are not taken for due when they were set again meanwhile, and the bound stays', async () => {
@@ -288,9 +288,9 @@ describe('deadlines of fields', () => {
     driver.time = now + 100;
     await driver.apply(due as never);
     expect(await driver.read('hget', 'h', 'a')).toBe('1');
-    expect(driver.state.nextDeadline()).toBe(now + 100);
+    expect(driver.state.nextExpiry()).toBe(now + 100);
     await driver.apply((await driver.machine.due(driver.time as never, 10)) as never);
-    expect(driver.state.nextDeadline()).toBe(now + 200);
+    expect(driver.state.nextExpiry()).toBe(now + 200);
     driver.time = now + 200;
     await driver.apply((await driver.machine.due(driver.time as never, 10)) as never);
     expect(await driver.read('exists', 'h')).toBe('0');
@@ -307,7 +307,7 @@ describe('deadlines of fields', () => {
     await driver.apply((await driver.machine.due(driver.time as never, 1)) as never);
     await driver.apply((await driver.machine.due(driver.time as never, 1)) as never);
     expect(driver.state.counts().keys).toBe(0);
-    expect(driver.state.nextDeadline()).toBeNull();
+    expect(driver.state.nextExpiry()).toBeNull();
   });
 
   it('come with HSETEX and HGETEX, go with HSET, and stay with HINCRBY', async () => {
@@ -345,7 +345,7 @@ describe('deadlines of fields', () => {
     expect(await driver.write('hset', 'h', 'c', '3')).toBe('1');
     expect(await driver.read('hgetall', 'h')).toBe('[c, 3]');
     expect(await driver.read('ttl', 'h')).toBe('-1');
-    expect(driver.state.nextDeadline()).toBeNull();
+    expect(driver.state.nextExpiry()).toBeNull();
   });
 });
 

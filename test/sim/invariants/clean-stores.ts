@@ -12,19 +12,23 @@ import { DUE_FROM, dueDeadline, dueMember, memberOf } from '../../../src/kv/coll
 import { HASH } from '../../../src/kv/value-type.js';
 import {
   decodeElement,
+  elementNameOffset,
   generationName,
-  nameStart,
 } from '../../../src/storage/store/element-codec.js';
 import {
   bucketOfKey,
-  decodeDeadlineKey,
-  HEAD_KEY_BYTES,
-  PREFIX_BYTES,
-  spaceOfKey,
+  DATA_KEY_HEADER_BYTES,
+  decodeExpiryKey,
+  prefixOfKey,
   TABLE_CODES,
+  TABLE_PREFIX_BYTES,
   tableOfKey,
 } from '../../../src/storage/store/keys.js';
-import { decodeHead, dueOf, headValue } from '../../../src/storage/store/row-codec.js';
+import {
+  decodeKeyMeta,
+  earliestExpiry,
+  keyRecordValue,
+} from '../../../src/storage/store/row-codec.js';
 import { type Invariant, mustHold } from './invariant.js';
 
 /** Milliseconds in which everything must be cleaned up, once nobody asks for anything. */
@@ -66,10 +70,10 @@ interface Collection {
   readonly dues: Map<string, number>;
 }
 
-const nameOfKey = (key: Buffer): ByteKey => key.toString('latin1', HEAD_KEY_BYTES);
+const nameOfKey = (key: Buffer): ByteKey => key.toString('latin1', DATA_KEY_HEADER_BYTES);
 
 /** Where a key's bucket lies, as the beginning of what names its rows. */
-const bucketName = (key: Buffer): string => `${spaceOfKey(key)}/${bucketOfKey(key)}/`;
+const bucketName = (key: Buffer): string => `${prefixOfKey(key)}/${bucketOfKey(key)}/`;
 
 /** One look at a store: rows by what they belong to. */
 class Look {
@@ -85,7 +89,7 @@ class Look {
 
   /** What is wrong with this row by itself. */
   add(key: Buffer, value: Buffer): string | null {
-    const space = spaceOfKey(key);
+    const space = prefixOfKey(key);
     if (space === 0) return null;
     if (!this.#spaces.has(space)) return `a row of space ${space}, which no replica has`;
     switch (tableOfKey(key)) {
@@ -97,10 +101,10 @@ class Look {
       case TABLE_CODES.d:
         return this.#addHead(key, value);
       case TABLE_CODES.x: {
-        const { deadline, database, key: name } = decodeDeadlineKey(key);
+        const { expiresAt, database, key: name } = decodeExpiryKey(key);
         const of = `${bucketName(key)}${database}/${name}`;
         if (this.#deadlines.has(of)) return `${name} has two rows of deadlines`;
-        this.#deadlines.set(of, deadline);
+        this.#deadlines.set(of, expiresAt);
         return null;
       }
       default:
@@ -109,17 +113,17 @@ class Look {
   }
 
   #addHead(key: Buffer, value: Buffer): string | null {
-    const header = decodeHead(key, value);
+    const header = decodeKeyMeta(key, value);
     const name = nameOfKey(key);
     if (header === null) return `the head of ${name} is not what was written`;
-    const database = key[PREFIX_BYTES] as number;
-    const due = dueOf(header);
+    const database = key[TABLE_PREFIX_BYTES] as number;
+    const due = earliestExpiry(header);
     if (due !== null) this.#due.set(`${bucketName(key)}${database}/${name}`, due);
-    if (header.facts === null) return null;
-    const home = header.facts.home ?? { database, key: name };
+    if (header.stats === null) return null;
+    const home = header.stats.origin ?? { database, key: name };
     this.collections.set(bucketName(key) + generationName(home, header.generation), {
-      rows: header.facts.rows,
-      count: header.type === HASH ? decodeHashHead(headValue(value)).count : null,
+      rows: header.stats.records,
+      count: header.type === HASH ? decodeHashHead(keyRecordValue(value)).count : null,
       members: new Map(),
       dues: new Map(),
     });
@@ -145,9 +149,9 @@ class Look {
   }
 
   #addElement(key: Buffer, value: Buffer): string | null {
-    const start = nameStart(key);
+    const start = elementNameOffset(key);
     const name = key.toString('latin1', start);
-    const owner = bucketName(key) + key.toString('latin1', PREFIX_BYTES, start);
+    const owner = bucketName(key) + key.toString('latin1', TABLE_PREFIX_BYTES, start);
     const collection = this.collections.get(owner);
     if (collection === undefined) return `an element of ${JSON.stringify(owner)}, which is gone`;
     if (collection.count === null) return null;

@@ -3,8 +3,8 @@
  * puts a grave, slices take its elements away, the last one the grave.
  */
 import type { ByteKey } from '../../../src/common/bytes.js';
-import { PREFIX_BYTES, TABLE_CODES } from '../../../src/storage/store/keys.js';
-import { ShardRows } from '../../../src/storage/store/shard-rows.js';
+import { TABLE_CODES, TABLE_PREFIX_BYTES } from '../../../src/storage/store/keys.js';
+import { ShardStore } from '../../../src/storage/store/shard-rows.js';
 import type { ShardState } from '../../../src/storage/store/types.js';
 import type { Coverage } from '../coverage.js';
 import type { Change } from '../model-store/rows.js';
@@ -13,7 +13,7 @@ export type CleanUpStep = 'a collection is buried' | 'a slice is cleaned up';
 
 /** Rows of the node itself. */
 const NODES_OWN = '\0\0\0\0';
-const TABLE_AT = PREFIX_BYTES - 1;
+const TABLE_AT = TABLE_PREFIX_BYTES - 1;
 
 export class CleanUp {
   readonly #graves = new Set<ByteKey>();
@@ -76,4 +76,4 @@ export class CleanUp {
 
 /** Rows that a flush of their database has taken away are still in the store. */
 export const hasWiped = (state: ShardState): boolean =>
-  state instanceof ShardRows && state.counted.wiped.size > 0;
+  state instanceof ShardStore && state.counters.cleared.size > 0;

@@ -4,23 +4,23 @@ import { toByteKey } from '../../../src/common/bytes.js';
 import type { EpochMs, Revision, SpaceId } from '../../../src/common/ids.js';
 import { DIGEST_MODULUS, digestMinus, digestPlus } from '../../../src/common/integers.js';
 import type { Descriptor } from '../../../src/common/shard/descriptor.js';
-import type { Facts } from '../../../src/storage/store/collection-stats.js';
-import { Counts, decodeCounts } from '../../../src/storage/store/counts.js';
+import type { CollectionStats } from '../../../src/storage/store/collection-stats.js';
+import { BucketCounters, decodeCounts } from '../../../src/storage/store/counts.js';
 import { decodeDescriptor, encodeDescriptor } from '../../../src/storage/store/descriptor-codec.js';
 import {
   bucketStart,
-  deadlineKey,
-  decodeDeadlineKey,
-  headKey,
+  dataKey,
+  decodeExpiryKey,
+  expiryKey,
 } from '../../../src/storage/store/keys.js';
 import {
-  decodeHead,
-  decodeRow,
-  encodeHead,
-  encodeRow,
-  factsLength,
-  headKeyLength,
-  headValue,
+  dataKeyLength,
+  decodeKeyMeta,
+  decodeRecord,
+  encodeKeyRecord,
+  encodeRecord,
+  keyRecordValue,
+  statsLength,
 } from '../../../src/storage/store/row-codec.js';
 import { descriptorOf } from './helpers.js';
 
@@ -32,7 +32,7 @@ const place = fc.record({
   database: fc.nat(255),
   key: bytes.map((key) => toByteKey(key)),
 });
-const facts: fc.Arbitrary<Facts> = fc.record(
+const facts: fc.Arbitrary<CollectionStats> = fc.record(
   {
     rows: safe,
     bytes: safe,
@@ -57,18 +57,18 @@ describe('heads', () => {
     fc.assert(
       fc.property(place, head, facts, fc.nat(1000), (at, put, anyFacts, in_) => {
         const own = put.generation === 0 ? null : anyFacts;
-        const { record, header } = encodeHead(space(in_), at, put, own);
-        const keyLength = headKeyLength(at.key.length);
+        const { record, meta } = encodeKeyRecord(space(in_), at, put, own);
+        const keyLength = dataKeyLength(at.key.length);
         const stored = record.subarray(keyLength);
         expect(record.subarray(0, keyLength)).toEqual(
-          headKey(space(in_), at.bucket, at.database, at.key),
+          dataKey(space(in_), at.bucket, at.database, at.key),
         );
-        const elsewhere = headKey(space(7), at.bucket, at.database, at.key);
-        expect(decodeHead(elsewhere, stored)).toEqual(header);
-        expect(headValue(stored)).toEqual(put.value);
+        const elsewhere = dataKey(space(7), at.bucket, at.database, at.key);
+        expect(decodeKeyMeta(elsewhere, stored)).toEqual(meta);
+        expect(keyRecordValue(stored)).toEqual(put.value);
         const { value, ...fields } = put;
-        const size = value.length + (own === null ? 0 : factsLength(own));
-        expect(header).toEqual({ ...fields, size, crc: header.crc, facts: own });
+        const size = value.length + (own === null ? 0 : statsLength(own));
+        expect(meta).toEqual({ ...fields, size, crc: meta.crc, facts: own });
       }),
     );
   });
@@ -76,11 +76,16 @@ describe('heads', () => {
   it('are refused when any bit of key (from the bucket on) or value is another', () => {
     fc.assert(
       fc.property(place, head, facts, fc.nat(), (at, put, anyFacts, where) => {
-        const { record } = encodeHead(space(1), at, put, put.generation === 0 ? null : anyFacts);
+        const { record } = encodeKeyRecord(
+          space(1),
+          at,
+          put,
+          put.generation === 0 ? null : anyFacts,
+        );
         const bit = 32 + (where % ((record.length - 4) * 8));
         record[bit >> 3] = (record[bit >> 3] as number) ^ (1 << (bit & 7));
-        const keyLength = headKeyLength(at.key.length);
-        expect(decodeHead(record.subarray(0, keyLength), record.subarray(keyLength))).toBeNull();
+        const keyLength = dataKeyLength(at.key.length);
+        expect(decodeKeyMeta(record.subarray(0, keyLength), record.subarray(keyLength))).toBeNull();
       }),
       { numRuns: 500 },
     );
@@ -88,18 +93,18 @@ describe('heads', () => {
 
   it('are refused when cut anywhere', () => {
     const at = { bucket: 1, database: 0, key: 'key' };
-    const { record } = encodeHead(space(1), at, {
+    const { record } = encodeKeyRecord(space(1), at, {
       type: 1,
       flags: 0,
       revision: 1 as Revision,
       created: 1 as Revision,
-      deadline: null,
+      expiresAt: null,
       generation: 0,
       value: Buffer.from('value'),
     });
-    const key = record.subarray(0, headKeyLength(3));
+    const key = record.subarray(0, dataKeyLength(3));
     for (let end = key.length; end < record.length; end++) {
-      expect(decodeHead(key, record.subarray(key.length, end))).toBeNull();
+      expect(decodeKeyMeta(key, record.subarray(key.length, end))).toBeNull();
     }
   });
 });
@@ -113,11 +118,11 @@ describe('other rows', () => {
         fc.nat(),
         (raw, value, w) => {
           const key = Buffer.from(raw);
-          const stored = encodeRow(key, value);
-          expect(decodeRow(key, stored)).toEqual(Buffer.from(value));
+          const stored = encodeRecord(key, value);
+          expect(decodeRecord(key, stored)).toEqual(Buffer.from(value));
           const bit = w % (stored.length * 8);
           stored[bit >> 3] = (stored[bit >> 3] as number) ^ (1 << (bit & 7));
-          expect(decodeRow(key, stored)).toBeNull();
+          expect(decodeRecord(key, stored)).toBeNull();
         },
       ),
     );
@@ -128,10 +133,10 @@ describe('keys', () => {
   it('sort by deadline inside a bucket, and buckets lie one behind the other', () => {
     fc.assert(
       fc.property(safe, safe, fc.nat(254), (a, b, bucket) => {
-        const x = deadlineKey(space(1), bucket, a, 0, 'k');
-        const y = deadlineKey(space(1), bucket, b, 0, 'k');
+        const x = expiryKey(space(1), bucket, a, 0, 'k');
+        const y = expiryKey(space(1), bucket, b, 0, 'k');
         expect(Math.sign(x.compare(y))).toBe(Math.sign(a - b));
-        expect(decodeDeadlineKey(x)).toEqual({ deadline: a, database: 0, key: 'k' });
+        expect(decodeExpiryKey(x)).toEqual({ deadline: a, database: 0, key: 'k' });
         expect(x.compare(bucketStart(space(1), bucket))).toBe(1);
         expect(x.compare(bucketStart(space(1), bucket + 1))).toBe(-1);
       }),
@@ -159,7 +164,7 @@ describe('digests and counts', () => {
   });
 
   it('counts come back as they were, and no others are taken', () => {
-    const counts = new Counts();
+    const counts = new BucketCounters();
     counts.add(255, 255, 2 ** 40, 0xffff_ffff);
     counts.add(0, 3, 5, 7);
     counts.add(0, 4, 5, 7);
@@ -167,24 +172,27 @@ describe('digests and counts', () => {
     counts.markRemoved(0, 3, 2 ** 52);
     counts.markRemoved(9, 0, 17);
     const packed = counts.encode();
-    const back = decodeCounts(packed) as Counts;
-    expect(counts.difference(back)).toBeNull();
+    const back = decodeCounts(packed) as BucketCounters;
+    expect(counts.findMismatch(back)).toBeNull();
     expect(back.entries.size).toBe(3);
-    expect([back.removedAt(0, 3), back.removedAt(9, 0)]).toEqual([2 ** 52, 17]);
-    expect([back.removedAt(0, 4), back.removedAt(255, 255)]).toEqual([0, 0]);
+    expect([back.lastRemovalRevision(0, 3), back.lastRemovalRevision(9, 0)]).toEqual([2 ** 52, 17]);
+    expect([back.lastRemovalRevision(0, 4), back.lastRemovalRevision(255, 255)]).toEqual([0, 0]);
     expect(back.digest()).toBe(counts.digest());
     const removals = counts.encodeRemovals();
-    const other = new Counts();
+    const other = new BucketCounters();
     expect(other.addRemovals(removals.subarray(1))).toBe(false);
     expect(other.addRemovals(removals)).toBe(true);
-    expect([other.removedAt(0, 3), other.removedAt(9, 0)]).toEqual([2 ** 52, 17]);
-    expect(new Counts().addRemovals(Buffer.of(1, 0, 0, 0, 0, 0, 0, 0, 0, 1))).toBe(false);
+    expect([other.lastRemovalRevision(0, 3), other.lastRemovalRevision(9, 0)]).toEqual([
+      2 ** 52,
+      17,
+    ]);
+    expect(new BucketCounters().addRemovals(Buffer.of(1, 0, 0, 0, 0, 0, 0, 0, 0, 1))).toBe(false);
     expect(back.total(3)).toEqual({ keys: 1, bytes: 5 });
     expect(back.total()).toEqual({ keys: 1, bytes: 5 });
     expect(decodeCounts(packed.subarray(1))).toBeNull();
     back.add(0, 3, 1, 1);
-    expect(counts.difference(back)).toMatch(/bucket 0 database 3/);
-    expect(counts.difference(back, { first: 1, last: 255 })).toBeNull();
+    expect(counts.findMismatch(back)).toMatch(/bucket 0 database 3/);
+    expect(counts.findMismatch(back, { first: 1, last: 255 })).toBeNull();
   });
 });
 

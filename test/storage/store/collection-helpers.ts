@@ -3,7 +3,7 @@ import { fromByteKey } from '../../../src/common/bytes.js';
 import type { EpochMs, Revision } from '../../../src/common/ids.js';
 import { logIndex, revision, term } from '../../../src/common/ids.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
-import { spaceOfKey, tableOfKey } from '../../../src/storage/store/keys.js';
+import { prefixOfKey, tableOfKey } from '../../../src/storage/store/keys.js';
 import type { ShardState } from '../../../src/storage/store/types.js';
 import { placeOf } from './helpers.js';
 
@@ -20,7 +20,7 @@ export async function change(
   const names = Object.keys(changes);
   await shard.load([{ ...place, need: 'header', elements: names }]);
   const next = (shard.descriptor.revision + 1) as Revision;
-  const old = shard.header(place) ?? null;
+  const old = shard.meta(place) ?? null;
   const same = old !== null && old.generation !== 0;
   const generation = same ? old.generation : next;
   for (const name of names) {
@@ -29,17 +29,17 @@ export async function change(
       shard.putElement(place, generation, name, Buffer.from(value, 'latin1'));
     } else if (same) shard.deleteElement(place, generation, name);
   }
-  const header = shard.putHead(place, {
+  const header = shard.putKey(place, {
     type: COLLECTION,
     flags: 0,
     revision: next,
     created: same ? old.created : next,
-    deadline: same ? old.deadline : null,
+    expiresAt: same ? old.expiresAt : null,
     generation,
     value: Buffer.alloc(0),
-    ...(wake === undefined ? {} : { wake: wake as EpochMs | null }),
+    ...(wake === undefined ? {} : { nextElementExpiry: wake as EpochMs | null }),
   });
-  if (header.facts?.rows === 0) shard.deleteHead(place, next);
+  if (header.stats?.records === 0) shard.deleteKey(place, next);
   applied(shard, next);
 }
 
@@ -58,7 +58,7 @@ export async function read(
 ): Promise<Record<string, string> | null> {
   const place = placeOf(key);
   await shard.load([{ ...place, need: 'header', elements: names ?? [] }]);
-  const header = shard.header(place) ?? null;
+  const header = shard.meta(place) ?? null;
   if (header === null || header.generation === 0) return null;
   const found: Record<string, string> = Object.create(null);
   if (names !== undefined) {
@@ -89,7 +89,7 @@ export async function rowsOf(store: OrderedStore, table: number): Promise<number
   for (;;) {
     const pairs = await iterator.next(1000);
     if (pairs.length === 0) break;
-    for (const [key] of pairs) if (spaceOfKey(key) > 0 && tableOfKey(key) === table) rows++;
+    for (const [key] of pairs) if (prefixOfKey(key) > 0 && tableOfKey(key) === table) rows++;
   }
   await iterator.close();
   return rows;

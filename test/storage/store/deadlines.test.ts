@@ -14,7 +14,7 @@ const at = (ms: number): EpochMs => ms as EpochMs;
 describe('deadlines', () => {
   it('finds what is due in order, from overlay and store, and knows when to ask next', async () => {
     const { state, shard, store } = await openShard();
-    expect(shard.nextDeadline()).toBeNull();
+    expect(shard.nextExpiry()).toBeNull();
     await put(shard, 'stored', 'v', 100);
     await put(shard, 'moved', 'v', 50);
     await put(shard, 'gone', 'v', 10);
@@ -26,19 +26,21 @@ describe('deadlines', () => {
     await del(shard, 'gone');
     await put(shard, 'fresh', 'v', 200);
     const names = async (until: number, count = 10) =>
-      (await shard.due(at(until), count)).map(({ place, deadline }) => `${place.key}@${deadline}`);
-    expect(shard.nextDeadline()).toBe(10);
+      (await shard.findExpired(at(until), count)).map(
+        ({ ref, expiresAt }) => `${ref.key}@${expiresAt}`,
+      );
+    expect(shard.nextExpiry()).toBe(10);
     expect(await names(500)).toEqual(['stored@100', 'fresh@200', 'moved@300']);
     expect(await names(500, 2)).toEqual(['stored@100', 'fresh@200']);
-    expect(shard.nextDeadline()).toBe(100);
+    expect(shard.nextExpiry()).toBe(100);
     await state.flush();
     expect(await names(500)).toEqual(['stored@100', 'fresh@200', 'moved@300']);
     for (const key of ['stored', 'fresh', 'moved']) await del(shard, key);
     expect(await names(500)).toEqual([]);
-    expect(shard.nextDeadline()).toBe(900);
+    expect(shard.nextExpiry()).toBe(900);
     await state.close();
     const again = await openState({ store });
-    expect(again.state.shard(GROUP).nextDeadline()).toBe(900);
+    expect(again.state.shard(GROUP).nextExpiry()).toBe(900);
     await again.state.close();
   });
 
@@ -46,12 +48,12 @@ describe('deadlines', () => {
     const { state, shard } = await openShard();
     await put(shard, 'a', 'v', 100);
     await state.flush();
-    const search = shard.due(at(100), 10);
+    const search = shard.findExpired(at(100), 10);
     await put(shard, 'a', 'v', 90);
     await search;
-    expect(shard.nextDeadline()).toBeLessThanOrEqual(90);
-    const found = await shard.due(at(100), 10);
-    expect(found.map(({ deadline }) => deadline)).toEqual([90]);
+    expect(shard.nextExpiry()).toBeLessThanOrEqual(90);
+    const found = await shard.findExpired(at(100), 10);
+    expect(found.map(({ expiresAt }) => expiresAt)).toEqual([90]);
     await state.close();
   });
 
@@ -59,12 +61,12 @@ describe('deadlines', () => {
     const { state, shard } = await openShard();
     for (let i = 0; i < 200; i++) await put(shard, `{tag}${i}`, 'v', 1000 - i);
     await state.flush();
-    const first = await shard.due(at(1000), 70);
+    const first = await shard.findExpired(at(1000), 70);
     expect(first.length).toBe(70);
-    expect(first[0]?.deadline).toBe(801);
-    for (const { place } of first) await del(shard, place.key);
-    const second = await shard.due(at(1000), 200);
-    expect(second.map(({ deadline }) => deadline)).toEqual(
+    expect(first[0]?.expiresAt).toBe(801);
+    for (const { ref } of first) await del(shard, ref.key);
+    const second = await shard.findExpired(at(1000), 200);
+    expect(second.map(({ expiresAt }) => expiresAt)).toEqual(
       Array.from({ length: 130 }, (_, i) => 871 + i),
     );
     await state.close();
@@ -91,10 +93,10 @@ describe('deadlines', () => {
     await state.flush();
     for (let from = 0; from < 1200; from += 300) {
       rows = 0;
-      const found = await shard.due(at(9999), 300);
-      expect(found.map(({ deadline }) => deadline - 1000 - from)).toEqual([...Array(300).keys()]);
+      const found = await shard.findExpired(at(9999), 300);
+      expect(found.map(({ expiresAt }) => expiresAt - 1000 - from)).toEqual([...Array(300).keys()]);
       expect(rows).toBeLessThan(20 * 128 + 1);
-      for (const { place } of found) await del(shard, place.key);
+      for (const { ref } of found) await del(shard, ref.key);
     }
     await state.close();
   });
@@ -116,15 +118,15 @@ describe('deadlines', () => {
           await del(shard, key);
           model.delete(key);
         } else if (kind === 4) running.push(state.flush());
-        else if (kind === 5) shard.endRun();
-        else running.push(shard.due(at(deadline), 1 + random.below(5)));
+        else if (kind === 5) shard.advancePinEpoch();
+        else running.push(shard.findExpired(at(deadline), 1 + random.below(5)));
       }
       await Promise.all(running);
       const found = new Map<string, number>();
-      for (let next = shard.nextDeadline(); next !== null; next = shard.nextDeadline()) {
-        for (const { place, deadline } of await shard.due(next, 3)) {
-          found.set(place.key, deadline);
-          await del(shard, place.key);
+      for (let next = shard.nextExpiry(); next !== null; next = shard.nextExpiry()) {
+        for (const { ref, expiresAt } of await shard.findExpired(next, 3)) {
+          found.set(ref.key, expiresAt);
+          await del(shard, ref.key);
         }
         if (random.below(3) === 0) await state.flush();
       }

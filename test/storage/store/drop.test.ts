@@ -11,7 +11,7 @@ describe('a replica dropped during a flush', () => {
     const life = mortal(store);
     const { state, shard } = await openShard({ store: life.store });
     const second = groupId(2);
-    const other = state.create(descriptorOf(state.allocateSpace(), { shard: second }));
+    const other = state.create(descriptorOf(state.allocatePrefix(), { shard: second }));
     for (let i = 0; i < 200; i++) {
       await put(shard, `k${i}`, 'first');
       await put(other, `k${i}`, 'second');
@@ -26,7 +26,7 @@ describe('a replica dropped during a flush', () => {
     const again = await openState({ store: base });
     expect(again.state.damage).toBeNull();
     for (const group of again.state.descriptors.keys()) {
-      expect((await again.state.scrub(group, { bytesPerSecond: 1e9 })).wrong).toBeNull();
+      expect((await again.state.scrub(group, { bytesPerSecond: 1e9 })).problem).toBeNull();
     }
     expect(await get(again.state.shard(second), 'k7')).toBe('second');
     await again.state.close();
@@ -39,7 +39,7 @@ describe('a replica dropped during a flush', () => {
     const chunks: Uint8Array[] = [];
     for await (const chunk of snapshot.chunks) chunks.push(Buffer.from(chunk));
     const { state, shard, store } = await openShard();
-    const other = state.create(descriptorOf(state.allocateSpace(), { shard: groupId(2) }));
+    const other = state.create(descriptorOf(state.allocatePrefix(), { shard: groupId(2) }));
     await put(shard, 'k', 'old');
     await state.flush();
     const encoded = state.encodeDescriptor(snapshot.descriptor);
@@ -65,7 +65,7 @@ describe('a replica dropped during a flush', () => {
     const { pieces } = shard.descriptor;
     const child = descriptorOf(pieces[0]!.space, { shard: groupId(2) });
     expect(() => state.create(child)).toThrow(/spaces of its own/);
-    expect(() => state.create(descriptorOf(state.allocateSpace()))).toThrow(/second replica/);
+    expect(() => state.create(descriptorOf(state.allocatePrefix()))).toThrow(/second replica/);
     await state.close();
   });
 });

@@ -21,9 +21,9 @@ it('ends at the deadline of who asked, not when all has been read', async () => 
   const { state, shard } = await openShard({ store: { ...inner, iterate }, clock });
   const names = Array.from({ length: 5_000 }, (_, i) => `n${i}`);
   await change(shard, 'hash', Object.fromEntries(names.map((name) => [name, 'x'])));
-  const { generation } = shard.header(placeOf('hash')) ?? { generation: 0 };
+  const { generation } = shard.meta(placeOf('hash')) ?? { generation: 0 };
   await state.flush();
-  for (let i = 0; i < 4; i++) shard.endRun();
+  for (let i = 0; i < 4; i++) shard.advancePinEpoch();
   const read = (deadline: number) => {
     now = 0;
     const all = { from: '', to: null, count: 5_000, bytes: 1e9, deadline: deadline as MonoMs };

@@ -73,7 +73,7 @@ async function born(base: OrderedStore, syncReadBudgetMs: number) {
   expect(state.damage).toBeNull();
   const shard = state.descriptors.has(GROUP)
     ? state.shard(GROUP)
-    : state.create(descriptorOf(state.allocateSpace()));
+    : state.create(descriptorOf(state.allocatePrefix()));
   return { kill, state, shard };
 }
 
@@ -104,7 +104,7 @@ describe('elements, flush and crash against a model', () => {
             void state.flush();
           } else if (at.kind === 'turn') {
             await new Promise((resolve) => setImmediate(resolve));
-            shard.endRun();
+            shard.advancePinEpoch();
           } else if (at.kind === 'settle') {
             await state.flush();
             settled = shard.descriptor.applied.index;
@@ -123,9 +123,9 @@ describe('elements, flush and crash against a model', () => {
         await life.state.flush();
         await expectEqual(life.shard, model);
         const scrub = await life.state.scrub(GROUP, { bytesPerSecond: 1e9 });
-        expect(scrub.wrong).toBeNull();
+        expect(scrub.problem).toBeNull();
         // Nothing is left of what went.
-        await until(() => life.state.stats().buried === 0);
+        await until(() => life.state.stats().pendingGcMarkers === 0);
         await life.state.flush();
         const alive = [...model.values()].reduce((n, of) => n + Object.keys(of).length, 0);
         expect(await rowsOf(base, TABLE_CODES.c)).toBe(alive);
@@ -148,7 +148,7 @@ describe('elements, flush and crash against a model', () => {
             if (at.kind === 'del') await del(shard, KEYS[at.key] as string);
           }
           if (at.kind === 'settle') await one.state.flush();
-          if (at.kind === 'turn') one.shard.endRun();
+          if (at.kind === 'turn') one.shard.advancePinEpoch();
           expect(one.shard.digest()).toBe(two.shard.digest());
           expect(one.shard.counts()).toEqual(two.shard.counts());
         }
@@ -165,10 +165,10 @@ describe('a collection', () => {
     const { state, shard } = await openShard();
     await change(shard, 'h', { a: '1' });
     const place = placeOf('h');
-    shard.putElement(place, shard.header(place)?.generation as number, 'b', Buffer.from('2'));
+    shard.putElement(place, shard.meta(place)?.generation as number, 'b', Buffer.from('2'));
     expect(() => shard.update({})).toThrow(/without its head/);
     expect(() => shard.putElement(place, 1, 'unseen', Buffer.of(1))).not.toThrow();
-    shard.deleteHead(place, revision(9));
+    shard.deleteKey(place, revision(9));
     shard.update({});
     await state.close();
   });
@@ -179,18 +179,18 @@ describe('a collection', () => {
     await state.flush();
     const place = placeOf('h');
     await shard.load([{ ...place, need: 'head' }]);
-    const head = shard.head(place);
-    expect(head?.facts).toMatchObject({ rows: 2, bytes: 6, wake: 77 });
+    const head = shard.keyRecord(place);
+    expect(head?.stats).toMatchObject({ rows: 2, bytes: 6, wake: 77 });
     const { type, flags, revision, created, generation, value } = head as NonNullable<typeof head>;
     const again = { type, flags, revision, created, generation, value, deadline: 99 as never };
-    expect(shard.putHead(place, again).facts).toEqual(head?.facts);
-    expect(shard.nextDeadline()).toBe(77);
+    expect(shard.putKey(place, again).stats).toEqual(head?.stats);
+    expect(shard.nextExpiry()).toBe(77);
     await state.flush();
     expect(plain(await read(shard, 'h'))).toEqual([
       ['a', '1'],
       ['bc', '23'],
     ]);
-    expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).wrong).toBeNull();
+    expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
     await state.close();
   });
 
@@ -198,26 +198,26 @@ describe('a collection', () => {
     const { state, shard } = await openShard();
     await change(shard, 'h', { a: '1', b: '2', c: '3' });
     await state.flush();
-    for (let i = 0; i < 3; i++) shard.endRun();
+    for (let i = 0; i < 3; i++) shard.advancePinEpoch();
     const place = placeOf('h');
-    await shard.load([{ ...place, need: 'header', whole: true }]);
-    const generation = shard.header(place)?.generation as number;
+    await shard.load([{ ...place, need: 'header', allElements: true }]);
+    const generation = shard.meta(place)?.generation as number;
     const texts = () =>
-      shard.wholeElements(place, generation)?.map(({ name, value }) => `${name}=${value}`);
+      shard.allElements(place, generation)?.map(({ name, value }) => `${name}=${value}`);
     expect(texts()).toEqual(['a=1', 'b=2', 'c=3']);
     await change(shard, 'h', { b: null, d: '4' });
     expect(texts()).toEqual(['a=1', 'c=3', 'd=4']);
     await state.flush();
-    for (let i = 0; i < 3; i++) shard.endRun();
+    for (let i = 0; i < 3; i++) shard.advancePinEpoch();
     await shard.load([{ ...place, need: 'header' }]);
-    expect(shard.wholeElements(place, generation)).toBeNull();
+    expect(shard.allElements(place, generation)).toBeNull();
     const big = 'x'.repeat(5_000_000);
     await change(shard, 'big', { a: big, b: big });
     await state.flush();
-    for (let i = 0; i < 3; i++) shard.endRun();
+    for (let i = 0; i < 3; i++) shard.advancePinEpoch();
     const at = placeOf('big');
-    await shard.load([{ ...at, need: 'header', whole: true }]);
-    expect(shard.wholeElements(at, shard.header(at)?.generation as number)).toBeNull();
+    await shard.load([{ ...at, need: 'header', allElements: true }]);
+    expect(shard.allElements(at, shard.meta(at)?.generation as number)).toBeNull();
     await state.close();
   });
 });

@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
-import { Counts, decodeCounts } from '../../../src/storage/store/counts.js';
+import { BucketCounters, decodeCounts } from '../../../src/storage/store/counts.js';
 import type { ShardState } from '../../../src/storage/store/types.js';
 import { applied } from './collection-helpers.js';
 import { del, descriptorOf, GROUP, openState, put } from './helpers.js';
@@ -23,7 +23,7 @@ const step = fc.oneof(
 
 function wipe(shard: ShardState, database: number): void {
   const next = shard.descriptor.revision + 1;
-  shard.wipe(database, next as never);
+  shard.clearDatabase(database, next as never);
   applied(shard, next);
 }
 
@@ -32,7 +32,7 @@ it('is that of the keys, through flushes and crashes', async () => {
     fc.asyncProperty(fc.array(step, { maxLength: 30 }), async (steps) => {
       const store = await openMemoryStore();
       let { state } = await openState({ store });
-      let shard = state.create(descriptorOf(state.allocateSpace()));
+      let shard = state.create(descriptorOf(state.allocatePrefix()));
       await state.flush();
       let live = new Map<string, boolean>();
       let durable = new Map(live);
@@ -64,7 +64,7 @@ it('is that of the keys, through flushes and crashes', async () => {
         }
         for (const database of [0, 1]) {
           const due = [...live].filter(([name, has]) => has && name.startsWith(`${database}`));
-          expect(shard.expiring(database)).toBe(due.length);
+          expect(shard.expiringKeyCount(database)).toBe(due.length);
         }
       }
       await state.close();
@@ -75,7 +75,7 @@ it('is that of the keys, through flushes and crashes', async () => {
 
 it('comes with a snapshot', async () => {
   const from = await openState();
-  const shard = from.state.create(descriptorOf(from.state.allocateSpace()));
+  const shard = from.state.create(descriptorOf(from.state.allocatePrefix()));
   await put(shard, 'a', 'v', 5_000);
   await put(shard, 'b', 'v');
   await put(shard, 'c', 'v', 6_000);
@@ -88,23 +88,23 @@ it('comes with a snapshot', async () => {
   );
   for await (const chunk of outgoing.chunks) await incoming.chunk(chunk);
   const installed = await to.state.install(GROUP, await incoming.finish(outgoing.summary()));
-  expect(installed.expiring(0)).toBe(2);
+  expect(installed.expiringKeyCount(0)).toBe(2);
   await outgoing.close();
   await from.state.close();
   await to.state.close();
 });
 
 it('is not known of a row that an older build has written, and no reason to doubt its keys', () => {
-  const counts = new Counts();
-  counts.at(3, 0).keys = 2;
-  counts.at(3, 0).expires = 1;
-  expect(decodeCounts(counts.encode())?.expiring(0)).toBe(1);
+  const counts = new BucketCounters();
+  counts.getOrCreate(3, 0).keys = 2;
+  counts.getOrCreate(3, 0).expires = 1;
+  expect(decodeCounts(counts.encode())?.expiringKeyCount(0)).toBe(1);
   counts.knowsExpires = false;
-  const old = decodeCounts(counts.encode()) as Counts;
-  expect([old.knowsExpires, old.expiring(0), old.keysIn(3, 0)]).toEqual([false, 0, 2]);
+  const old = decodeCounts(counts.encode()) as BucketCounters;
+  expect([old.knowsExpires, old.expiringKeyCount(0), old.keyCount(3, 0)]).toEqual([false, 0, 2]);
   counts.knowsExpires = true;
-  expect(old.difference(counts)).toBeNull();
-  const other = decodeCounts(counts.encode()) as Counts;
-  other.at(3, 0).expires = 2;
-  expect(other.difference(counts)).toMatch(/2 keys \(2 with a deadline\)/);
+  expect(old.findMismatch(counts)).toBeNull();
+  const other = decodeCounts(counts.encode()) as BucketCounters;
+  other.getOrCreate(3, 0).expires = 2;
+  expect(other.findMismatch(counts)).toMatch(/2 keys \(2 with a deadline\)/);
 });

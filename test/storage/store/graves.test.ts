@@ -12,7 +12,7 @@ import { replicaId } from '../../../src/common/ids.js';
 import { openLevelStore } from '../../../src/storage/engine/level-store.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
-import { spaceOfKey, TABLE_CODES, tableOfKey } from '../../../src/storage/store/keys.js';
+import { prefixOfKey, TABLE_CODES, tableOfKey } from '../../../src/storage/store/keys.js';
 import { change, read, rowsOf, until } from './collection-helpers.js';
 import { damage, del, GROUP, openShard, openState, placeOf, put } from './helpers.js';
 
@@ -30,7 +30,7 @@ function counted(store: OrderedStore): { store: OrderedStore; batches: Ops[] } {
       const batch = store.batch();
       const ops: Ops = {};
       const count = (what: string, key: Uint8Array): void => {
-        if (spaceOfKey(key) === 0) return;
+        if (prefixOfKey(key) === 0) return;
         const name = `${what} ${String.fromCharCode(tableOfKey(key))}`;
         ops[name] = (ops[name] ?? 0) + 1;
       };
@@ -71,7 +71,7 @@ describe('a collection that goes', () => {
       await del(shard, 'h');
       await state.flush();
       expect(batches[0]).toEqual({ 'put b': 1, 'del d': 1 });
-      await until(() => state.stats().buried === 0);
+      await until(() => state.stats().pendingGcMarkers === 0);
       expect(batches.reduce((sum, ops) => sum + (ops['del c'] ?? 0), 0)).toBe(size);
       expect(Math.max(...batches.map((ops) => ops['del c'] ?? 0))).toBeLessThanOrEqual(SLICE);
       expect(await rowsOf(store, TABLE_CODES.c)).toBe(0);
@@ -103,9 +103,9 @@ describe('a collection that goes', () => {
     await first;
     expect(await read(shard, 'h')).toEqual({ other: 'one' });
     await state.flush();
-    await until(() => state.stats().buried === 0);
+    await until(() => state.stats().pendingGcMarkers === 0);
     expect(await rowsOf(store, TABLE_CODES.c)).toBe(1);
-    expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).wrong).toBeNull();
+    expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
     await state.close();
   });
 });
@@ -117,7 +117,8 @@ describe('graves', () => {
     const batch = () => {
       const one = base.batch();
       const del = (key: Uint8Array): void => {
-        if (spaceOfKey(key) !== 0 && tableOfKey(key) === TABLE_CODES.c) deleted.push(asBuffer(key));
+        if (prefixOfKey(key) !== 0 && tableOfKey(key) === TABLE_CODES.c)
+          deleted.push(asBuffer(key));
         one.del(key);
       };
       return {
@@ -136,7 +137,7 @@ describe('graves', () => {
     await state.flush();
     for (const name of names.reverse()) await del(shard, name);
     await state.flush();
-    await until(() => state.stats().buried === 0);
+    await until(() => state.stats().pendingGcMarkers === 0);
     expect(deleted).toHaveLength(150);
     expect(deleted).toEqual([...deleted].sort(Buffer.compare));
     await state.close();
@@ -178,7 +179,7 @@ describe('graves', () => {
       await until(async () => (await rowsOf(base, TABLE_CODES.b)) === 0);
       expect(await rowsOf(base, TABLE_CODES.c)).toBe(10);
       expect(await read(again.state.shard(GROUP), 'stays')).toEqual(fields(10));
-      expect((await again.state.scrub(GROUP, { bytesPerSecond: 1e9 })).wrong).toBeNull();
+      expect((await again.state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
       await again.state.close();
       await base.close();
     }
@@ -200,15 +201,15 @@ describe('graves', () => {
     const incoming = to.state.receive(GROUP, replicaId(9), encoded);
     for (const chunk of chunks) await incoming.chunk(chunk);
     const summary = snapshot.summary();
-    expect(summary.rows).toBeGreaterThan(2 * SLICE + 300);
+    expect(summary.records).toBeGreaterThan(2 * SLICE + 300);
     const received = await to.state.install(GROUP, await incoming.finish(summary));
     expect(received.digest()).toBe(shard.digest());
-    expect(received.nextDeadline()).toBe(44);
+    expect(received.nextExpiry()).toBe(44);
     expect(await read(received, 'h')).toEqual(fields(300));
     expect(await read(received, 'gone')).toBeNull();
     await until(async () => (await rowsOf(to.store, TABLE_CODES.b)) === 0);
     expect(await rowsOf(to.store, TABLE_CODES.c)).toBe(300);
-    expect((await to.state.scrub(GROUP, { bytesPerSecond: 1e9 })).wrong).toBeNull();
+    expect((await to.state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
     await snapshot.close();
     await to.state.close();
     await state.close();
@@ -230,7 +231,7 @@ describe('graves', () => {
     for (let i = 0; i < 5; i++) await Promise.resolve();
     shard.update({ pieces: halves });
     await flushed;
-    await until(() => state.stats().buried === 0);
+    await until(() => state.stats().pendingGcMarkers === 0);
     expect(await rowsOf(store, TABLE_CODES.c)).toBe(30);
     shard.update({ pieces: [{ range, space }] });
     await until(async () => (await rowsOf(store, TABLE_CODES.b)) === 0);
@@ -241,7 +242,7 @@ describe('graves', () => {
 
 describe('a stored element', () => {
   const isElement = (key: Buffer): boolean =>
-    spaceOfKey(key) > 0 && tableOfKey(key) === TABLE_CODES.c;
+    prefixOfKey(key) > 0 && tableOfKey(key) === TABLE_CODES.c;
 
   async function written(): Promise<OrderedStore> {
     const { state, shard, store } = await openShard();
@@ -265,7 +266,8 @@ describe('a stored element', () => {
         (shard: Parameters<typeof read>[0]) => read(shard, 'h', ['a']),
         (shard: Parameters<typeof read>[0]) => read(shard, 'h'),
         (shard: Parameters<typeof read>[0]) =>
-          shard.load([{ ...placeOf('h'), need: 'header', whole: true }]) ?? Promise.resolve(null),
+          shard.load([{ ...placeOf('h'), need: 'header', allElements: true }]) ??
+          Promise.resolve(null),
       ];
       for (const one of reads) {
         for (const syncReadBudgetMs of [0, 3]) {
@@ -290,8 +292,8 @@ describe('a stored element', () => {
     };
     await damage(store, first, () => null);
     const { state } = await openState({ store });
-    const { wrong } = await state.scrub(GROUP, { bytesPerSecond: 1e9 });
-    expect(wrong).toMatch(/1 elements do not fit/);
+    const { problem } = await state.scrub(GROUP, { bytesPerSecond: 1e9 });
+    expect(problem).toMatch(/1 elements do not fit/);
     const snapshot = await state.snapshot(GROUP);
     const all = async () => {
       for await (const chunk of snapshot.chunks) expect(chunk.length).toBeGreaterThan(0);

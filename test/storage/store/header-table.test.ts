@@ -3,14 +3,14 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { replicaId } from '../../../src/common/ids.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
-import { HeaderTable, SLOT_BYTES } from '../../../src/storage/store/header-table.js';
-import type { Header, Place, ShardState } from '../../../src/storage/store/types.js';
+import { KeyMetaCache, SLOT_BYTES } from '../../../src/storage/store/header-table.js';
+import type { KeyMeta, KeyRef, ShardState } from '../../../src/storage/store/types.js';
 import { del, descriptorOf, GROUP, get, openShard, openState, placeOf, put } from './helpers.js';
 
 const SET_BYTES = 8 * SLOT_BYTES;
 
 const number53 = fc.maxSafeNat();
-const anyHeader: fc.Arbitrary<Header | null> = fc.option(
+const anyHeader: fc.Arbitrary<KeyMeta | null> = fc.option(
   fc.record({
     type: fc.nat(255),
     flags: fc.nat(255),
@@ -23,12 +23,12 @@ const anyHeader: fc.Arbitrary<Header | null> = fc.option(
     facts: fc.constant(null),
   }),
 ) as never;
-const anyPlace: fc.Arbitrary<Place> = fc.record({
+const anyPlace: fc.Arbitrary<KeyRef> = fc.record({
   bucket: fc.constantFrom(0, 1, 255),
   database: fc.constantFrom(0, 15),
   key: fc.constantFrom('', '\0', '\0\0', 'a', 'b', 'ab', 'ba', '\xff', 'a\xff', 'x'.repeat(99)),
 });
-const nameOf = (salt: number, { bucket, database, key }: Place): string =>
+const nameOf = (salt: number, { bucket, database, key }: KeyRef): string =>
   `${salt}/${bucket}/${database}/${key}`;
 
 describe('the header table', () => {
@@ -45,8 +45,8 @@ describe('the header table', () => {
         fc.integer({ min: 0, max: 4 }),
         number53,
         (steps, sets, seed) => {
-          const table = new HeaderTable(sets * SET_BYTES, seed);
-          const model = new Map<string, Header | null>();
+          const table = new KeyMetaCache(sets * SET_BYTES, seed);
+          const model = new Map<string, KeyMeta | null>();
           for (const { salt, place, isPut, header } of steps) {
             const name = nameOf(salt, place);
             if (isPut) {
@@ -70,9 +70,9 @@ describe('the header table', () => {
   });
 
   it('forgets nothing while its sets have room, and fills nearly all of them', () => {
-    const table = new HeaderTable(1000 * SET_BYTES, 7);
-    const header: Header = { type: 1, flags: 0, size: 5, crc: 9, generation: 0 } as never;
-    const full = { ...header, revision: 3, created: 2, deadline: null } as Header;
+    const table = new KeyMetaCache(1000 * SET_BYTES, 7);
+    const header: KeyMeta = { type: 1, flags: 0, size: 5, crc: 9, generation: 0 } as never;
+    const full = { ...header, revision: 3, created: 2, expiresAt: null } as KeyMeta;
     for (let i = 0; i < 2000; i++) table.put(1, { bucket: 0, database: 0, key: `key${i}` }, full);
     // Two of eight slots taken on average: a set with nine keys is about one in five thousand.
     expect(table.size).toBeGreaterThan(1990);
@@ -84,7 +84,7 @@ describe('the header table', () => {
   });
 
   it('is empty without room', () => {
-    const table = new HeaderTable(SET_BYTES - 1, 7);
+    const table = new KeyMetaCache(SET_BYTES - 1, 7);
     table.put(1, placeOf('a'), null);
     expect(table.take(1, placeOf('a'))).toBeUndefined();
   });
@@ -99,7 +99,7 @@ async function expectHeader(
   expected: { readonly size: number; readonly deadline: number | null } | null,
 ): Promise<void> {
   await shard.load([{ ...placeOf(key), need: 'header' }]);
-  const header = shard.header(placeOf(key));
+  const header = shard.meta(placeOf(key));
   if (expected === null) expect(header).toBeNull();
   else expect(header).toMatchObject(expected);
 }
@@ -129,7 +129,7 @@ describe('rows through the table', () => {
           } else if (kind === 'settle') {
             await state.flush();
           } else if (kind === 'turn') {
-            shard.endRun();
+            shard.advancePinEpoch();
           } else if (kind === 'look') {
             await expectHeader(shard, key, model.get(key) ?? null);
           } else {
@@ -141,10 +141,10 @@ describe('rows through the table', () => {
           await expectHeader(shard, `k${i}`, model.get(`k${i}`) ?? null);
         const bytes = [...model].reduce((sum, [key, { size }]) => sum + key.length + size, 0);
         expect(shard.counts()).toEqual({ keys: model.size, bytes });
-        expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).wrong).toBeNull();
-        const due = await shard.due(100 as never, 1000);
+        expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
+        const due = await shard.findExpired(100 as never, 1000);
         const dated = [...model].filter(([, { deadline }]) => deadline !== null);
-        expect(due.map(({ place }) => place.key).sort()).toEqual(dated.map(([key]) => key).sort());
+        expect(due.map(({ ref }) => ref.key).sort()).toEqual(dated.map(([key]) => key).sort());
         await state.close();
       }),
       { numRuns: 60 },
@@ -175,16 +175,16 @@ describe('rows through the table', () => {
     for (let i = 0; i < 100; i++) await put(shard, `k${i}`, 'v');
     await shard.load([{ ...placeOf('absent'), need: 'header' }]);
     expect(reads).toBe(101);
-    for (let i = 0; i < 4; i++) shard.endRun();
+    for (let i = 0; i < 4; i++) shard.advancePinEpoch();
     await state.flush();
     for (let round = 0; round < 3; round++) {
       for (let i = 0; i < 100; i++) await put(shard, `k${i}`, 'w');
       await expectHeader(shard, 'absent', null);
-      for (let i = 0; i < 4; i++) shard.endRun();
+      for (let i = 0; i < 4; i++) shard.advancePinEpoch();
       await state.flush();
     }
-    expect(state.stats().tabledHeaders).toBeGreaterThan(50);
-    expect(state.stats().rowsInMemory).toBeLessThan(50);
+    expect(state.stats().metaCacheEntries).toBeGreaterThan(50);
+    expect(state.stats().recordsInMemory).toBeLessThan(50);
     expect(reads).toBe(101);
     await state.close();
   });
@@ -195,10 +195,10 @@ describe('rows through the table', () => {
     const outgoing = await source.state.snapshot(GROUP);
     const { state, shard } = await openShard(TINY);
     for (let i = 0; i < 30; i++) await put(shard, `k${i}`, 'old');
-    for (let i = 0; i < 4; i++) shard.endRun();
+    for (let i = 0; i < 4; i++) shard.advancePinEpoch();
     await state.flush();
     for (let i = 30; i < 60; i++) await get(shard, `k${i}`);
-    expect(state.stats().tabledHeaders).toBeGreaterThan(10);
+    expect(state.stats().metaCacheEntries).toBeGreaterThan(10);
 
     const encoded = state.encodeDescriptor(outgoing.descriptor);
     const incoming = state.receive(GROUP, replicaId(2), encoded);
@@ -209,10 +209,10 @@ describe('rows through the table', () => {
       await expectHeader(installed, `k${i}`, i === 1 ? { size: 17, deadline: null } : null);
     }
 
-    for (let i = 0; i < 4; i++) installed.endRun();
+    for (let i = 0; i < 4; i++) installed.advancePinEpoch();
     for (let i = 60; i < 90; i++) await get(installed, `k${i}`);
     state.drop(GROUP);
-    const anew = state.create(descriptorOf(state.allocateSpace()));
+    const anew = state.create(descriptorOf(state.allocatePrefix()));
     for (let i = 0; i < 60; i++) await expectHeader(anew, `k${i}`, null);
     await state.close();
     await source.state.close();

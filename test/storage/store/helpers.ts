@@ -21,10 +21,10 @@ import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
 import { type NodeStateOptions, openNodeState } from '../../../src/storage/store/node-state.js';
 import type {
-  Head,
-  NewHead,
+  KeyRecord,
+  KeyRef,
+  NewKeyRecord,
   NodeStateHooks,
-  Place,
   ShardState,
 } from '../../../src/storage/store/types.js';
 import { descriptorWith } from '../../support/descriptor.js';
@@ -43,17 +43,21 @@ export function descriptorOf(space: SpaceId, change: Partial<Descriptor> = {}): 
   });
 }
 
-export const placeOf = (key: string | Uint8Array, database = 0): Place => {
+export const placeOf = (key: string | Uint8Array, database = 0): KeyRef => {
   const bytes = typeof key === 'string' ? Buffer.from(key, 'latin1') : key;
   return { bucket: bucketOf(bytes), database, key: toByteKey(bytes) as ByteKey };
 };
 
-export const newHead = (value: string | Uint8Array, at: number, deadline?: number): NewHead => ({
+export const newHead = (
+  value: string | Uint8Array,
+  at: number,
+  deadline?: number,
+): NewKeyRecord => ({
   type: 1,
   flags: 0,
   revision: at as Revision,
   created: at as Revision,
-  deadline: deadline === undefined ? null : (deadline as EpochMs),
+  expiresAt: deadline === undefined ? null : (deadline as EpochMs),
   generation: 0,
   value: typeof value === 'string' ? Buffer.from(value, 'latin1') : value,
 });
@@ -97,7 +101,7 @@ export async function openState(options: Partial<NodeStateOptions> = {}) {
 /** A state with one empty shard of all buckets. */
 export async function openShard(options: Partial<NodeStateOptions> = {}) {
   const opened = await openState(options);
-  const shard = opened.state.create(descriptorOf(opened.state.allocateSpace()));
+  const shard = opened.state.create(descriptorOf(opened.state.allocatePrefix()));
   return { ...opened, shard };
 }
 
@@ -111,7 +115,7 @@ export async function put(
   const place = placeOf(key, database);
   await shard.load([{ ...place, need: 'header' }]);
   const next = shard.descriptor.revision + 1;
-  shard.putHead(place, newHead(value, next, deadline));
+  shard.putKey(place, newHead(value, next, deadline));
   shard.update({
     revision: revision(next),
     applied: { index: logIndex(shard.descriptor.applied.index + 1), term: term(5) },
@@ -125,7 +129,7 @@ export async function del(
 ): Promise<void> {
   const place = placeOf(key);
   await shard.load([{ ...place, need: 'header' }]);
-  shard.deleteHead(place, revision(next));
+  shard.deleteKey(place, revision(next));
   shard.update({
     revision: revision(next),
     applied: { index: logIndex(shard.descriptor.applied.index + 1), term: term(5) },
@@ -135,8 +139,8 @@ export async function del(
 export async function get(shard: ShardState, key: string, database = 0): Promise<string | null> {
   const place = placeOf(key, database);
   await shard.load([{ ...place, need: 'head' }]);
-  const head = shard.head(place) as Head | null;
-  shard.endRun();
+  const head = shard.keyRecord(place) as KeyRecord | null;
+  shard.advancePinEpoch();
   return head === null ? null : Buffer.from(head.value).toString('latin1');
 }
 

@@ -9,7 +9,7 @@ import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
 import {
   bucketOfKey,
-  spaceOfKey,
+  prefixOfKey,
   TABLE_CODES,
   tableOfKey,
 } from '../../../src/storage/store/keys.js';
@@ -29,13 +29,13 @@ const flip = (bit: number) => (value: Buffer) => {
   value[bit >> 3] = (value[bit >> 3] as number) ^ (1 << (bit & 7));
   return value;
 };
-const isHead = (key: Buffer): boolean => spaceOfKey(key) > 0 && tableOfKey(key) === TABLE_CODES.d;
+const isHead = (key: Buffer): boolean => prefixOfKey(key) > 0 && tableOfKey(key) === TABLE_CODES.d;
 
 /** A store with three keys, flushed and closed. */
 async function written(): Promise<OrderedStore> {
   const { state, shard, store } = await openShard();
   for (const key of ['a', 'b', 'c']) await put(shard, key, `value of ${key}`, 5000);
-  shard.putRow('s', 7, 'session', Buffer.from('reply'), true);
+  shard.putRecord('s', 7, 'session', Buffer.from('reply'), true);
   await state.flush();
   await state.close();
   return store;
@@ -69,11 +69,11 @@ describe('a bit that flips in a stored row', () => {
   it('is found by the scrub in any table', async () => {
     for (const table of [TABLE_CODES.d, TABLE_CODES.x, TABLE_CODES.s]) {
       const store = await written();
-      const pick = (key: Buffer) => spaceOfKey(key) > 0 && tableOfKey(key) === table;
+      const pick = (key: Buffer) => prefixOfKey(key) > 0 && tableOfKey(key) === table;
       expect(await damage(store, pick, flip(3))).toBeGreaterThan(0);
       const { state, hooks } = await openState({ store });
       const result = await state.scrub(GROUP, { bytesPerSecond: 1e9 });
-      expect(result.wrong).not.toBeNull();
+      expect(result.problem).not.toBeNull();
       expect(hooks.corrupt.length).toBeGreaterThan(0);
       await state.close();
     }
@@ -94,7 +94,7 @@ describe('a bit that flips in a stored row', () => {
     await damage(store, (key) => tableOfKey(key) === TABLE_CODES.s, flip(9));
     const { state } = await openState({ store });
     const read = async () => {
-      for await (const row of state.shard(GROUP).rows('s')) expect(row).toBeUndefined();
+      for await (const row of state.shard(GROUP).records('s')) expect(row).toBeUndefined();
     };
     await expect(read()).rejects.toMatchObject({ code: 'CORRUPT' });
     await state.close();
@@ -106,7 +106,7 @@ describe('a bit that flips in a stored row', () => {
     await clean.state.close();
     for (const kind of 'bpnr') {
       const store = await written();
-      const pick = (key: Buffer) => spaceOfKey(key) === 0 && key[4] === kind.charCodeAt(0);
+      const pick = (key: Buffer) => prefixOfKey(key) === 0 && key[4] === kind.charCodeAt(0);
       expect(await damage(store, pick, flip(12))).toBeGreaterThan(0);
       const { state } = await openState({ store });
       expect(state.lostBatch).toBe(true);
@@ -122,14 +122,14 @@ describe('a row that is lost', () => {
       const store = await written();
       let first = true;
       const pick = (key: Buffer) => {
-        const hit = first && spaceOfKey(key) > 0 && tableOfKey(key) === table;
+        const hit = first && prefixOfKey(key) > 0 && tableOfKey(key) === table;
         if (hit) first = false;
         return hit;
       };
       expect(await damage(store, pick, () => null)).toBe(1);
       const { state } = await openState({ store });
       const result = await state.scrub(GROUP, { bytesPerSecond: 1e9 });
-      expect(result.wrong).toMatch(table === TABLE_CODES.d ? /bucket \d+/ : /deadlines/);
+      expect(result.problem).toMatch(table === TABLE_CODES.d ? /bucket \d+/ : /deadlines/);
       await state.close();
     }
   });
@@ -145,7 +145,7 @@ describe('a row that is lost', () => {
     });
     await put(shard, 'a', 'new');
     await state.flush();
-    for (let i = 0; i < 4; i++) shard.endRun();
+    for (let i = 0; i < 4; i++) shard.advancePinEpoch();
     await damage(store, isHead, () => old as Buffer);
     await expect(get(shard, 'a')).rejects.toMatchObject({ code: 'CORRUPT' });
     expect(hooks.corrupt[0]?.what).toMatch(/older/);
@@ -155,7 +155,7 @@ describe('a row that is lost', () => {
 
 describe('a batch that is lost', () => {
   const isNumber = (n: number) => (key: Buffer) =>
-    spaceOfKey(key) === 0 && key[4] === 0x62 && key.readBigUInt64BE(5) === BigInt(n);
+    prefixOfKey(key) === 0 && key[4] === 0x62 && key.readBigUInt64BE(5) === BigInt(n);
 
   it('is found by its number, whichever it was', async () => {
     for (let lost = 1; lost <= 4; lost++) {
@@ -183,7 +183,7 @@ describe('a batch that is lost', () => {
     let numbers = 0;
     await damage(
       store,
-      (key) => spaceOfKey(key) === 0 && key[4] === 0x62,
+      (key) => prefixOfKey(key) === 0 && key[4] === 0x62,
       (value) => {
         numbers++;
         return value;
@@ -205,7 +205,7 @@ describe('a batch that is lost', () => {
     const store = await written();
     await damage(
       store,
-      (key) => spaceOfKey(key) === 0 && key[4] === 0x62,
+      (key) => prefixOfKey(key) === 0 && key[4] === 0x62,
       () => null,
     );
     const { state } = await openState({ store });
@@ -275,9 +275,9 @@ describe('on LevelDB', () => {
     expect(shard.descriptor.applied.index).toBe(510);
     expect((await scanAll(shard, { count: 33 })).length).toBe(500);
     expect((await scanAll(shard, { count: 33, reverse: true })).length).toBe(500);
-    expect((await shard.due(10_000 as never, 1000)).length).toBe(500);
+    expect((await shard.findExpired(10_000 as never, 1000)).length).toBe(500);
     expect(await get(shard, 'key77')).toBe('value77');
-    expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).rows).toBe(1000);
+    expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).records).toBe(1000);
     expect(hooks.corrupt).toEqual([]);
     await state.close();
     await second.close();

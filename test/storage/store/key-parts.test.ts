@@ -1,7 +1,11 @@
 /** What the keys of a range have in common, held against every key of a small alphabet. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { isCut, MAX_CUTS, sharedParts } from '../../../src/storage/store/key-parts.js';
+import {
+  commonIndexedPrefix,
+  isDelimiter,
+  MAX_INDEXED_PREFIXES,
+} from '../../../src/storage/store/key-parts.js';
 
 const ALPHABET = ['\0', '/', ':', ';', 'a'];
 const every = (length: number): string[] =>
@@ -10,7 +14,7 @@ const KEYS = [...new Set(every(4))].map((name) => Buffer.from(name, 'latin1'));
 
 const partsOf = (from: string, to: string | null): string | null => {
   const end = to === null ? null : Buffer.from(to, 'latin1');
-  const parts = sharedParts(Buffer.from(from, 'latin1'), end);
+  const parts = commonIndexedPrefix(Buffer.from(from, 'latin1'), end);
   return parts === null ? null : Buffer.from(parts).toString('latin1');
 };
 
@@ -35,10 +39,10 @@ describe('the parts that all keys of a range begin with', () => {
       fc.property(any, any, (one, other) => {
         const [from = one, to = other] = [one, other].sort(Buffer.compare);
         fc.pre(Buffer.compare(from, to) < 0);
-        const parts = sharedParts(from, to);
+        const parts = commonIndexedPrefix(from, to);
         if (parts === null) return;
-        expect(isCut(parts.at(-1) as number)).toBe(true);
-        expect(parts.filter(isCut).length).toBeLessThanOrEqual(MAX_CUTS);
+        expect(isDelimiter(parts.at(-1) as number)).toBe(true);
+        expect(parts.filter(isDelimiter).length).toBeLessThanOrEqual(MAX_INDEXED_PREFIXES);
         const inside = KEYS.filter((key) => from.compare(key) <= 0 && key.compare(to) < 0);
         expect(inside.every((key) => key.subarray(0, parts.length).equals(parts))).toBe(true);
       }),

@@ -5,7 +5,7 @@ import type { Epoch, EpochMs, LogIndex, Term } from '../../../src/common/ids.js'
 import { createMachine } from '../../../src/kv/machine.js';
 import { encodeEntry } from '../../../src/rpc/codec/entry/codec.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
-import type { Want } from '../../../src/storage/store/types.js';
+import type { PrefetchRequest } from '../../../src/storage/store/types.js';
 import { command, session } from '../../kv/driver.js';
 import { change } from './collection-helpers.js';
 import { descriptorOf, openShard, openState, placeOf, put } from './helpers.js';
@@ -14,7 +14,7 @@ const NOW = 1_000_000 as EpochMs;
 const SIZE = 1000;
 const LARGE = Buffer.alloc(SIZE, 'x');
 const names = Array.from({ length: 20 }, (_, i) => `k${i}`);
-const wantsOf = (keys: readonly string[], need: Want['need']): Want[] =>
+const wantsOf = (keys: readonly string[], need: PrefetchRequest['need']): PrefetchRequest[] =>
   keys.map((key) => ({ ...placeOf(key), need }));
 
 /** A store whose reads are counted: how many rows each was for. */
@@ -34,12 +34,12 @@ describe('a load', () => {
       const { state, shard } = await openShard({ syncReadBudgetMs });
       for (const name of names) await put(shard, name, Buffer.alloc(SIZE, name));
       await state.flush();
-      for (let i = 0; i < 4; i++) shard.endRun();
+      for (let i = 0; i < 4; i++) shard.advancePinEpoch();
       await shard.load(wantsOf(names, 'head'), 5 * SIZE);
       const places = names.map((name) => placeOf(name));
-      expect(places.filter((place) => shard.head(place) !== undefined)).toHaveLength(5);
+      expect(places.filter((place) => shard.keyRecord(place) !== undefined)).toHaveLength(5);
       for (const place of places) {
-        expect(shard.header(place)?.size).toBe(SIZE);
+        expect(shard.meta(place)?.size).toBe(SIZE);
         expect(shard.readValue(place)?.value).toEqual(Buffer.alloc(SIZE, place.key));
       }
       expect(shard.readValue(placeOf('another'))).toBeUndefined();
@@ -53,11 +53,11 @@ describe('a load', () => {
       const rows = names.map((name) => [name, name.repeat(SIZE).slice(0, SIZE)] as const);
       await change(shard, 'h', Object.fromEntries(rows));
       await state.flush();
-      for (let i = 0; i < 4; i++) shard.endRun();
+      for (let i = 0; i < 4; i++) shard.advancePinEpoch();
       const place = placeOf('h');
-      const want: Want = { ...place, need: 'head', elements: names };
+      const want: PrefetchRequest = { ...place, need: 'head', elements: names };
       await shard.load([want], 5 * SIZE + 100);
-      const generation = shard.header(place)?.generation as number;
+      const generation = shard.meta(place)?.generation as number;
       const there = () => names.filter((name) => shard.element(place, generation, name));
       expect(there()).toHaveLength(5);
       for (const [name, value] of rows) {
@@ -103,7 +103,7 @@ describe('a load', () => {
       const value = Buffer.alloc(size);
       for (const key of keys) await put(shard, key, value);
       await state.flush();
-      for (let i = 0; i < 4; i++) shard.endRun();
+      for (let i = 0; i < 4; i++) shard.advancePinEpoch();
       slices.length = 0;
       await shard.load(wantsOf(keys, 'header'));
       expect(slices).toEqual(expected);
@@ -116,12 +116,12 @@ describe('a load', () => {
     const { state, shard } = await openShard({ store, syncReadBudgetMs: 0 });
     await put(shard, 'old', LARGE);
     await state.flush();
-    for (let i = 0; i < 4; i++) shard.endRun();
+    for (let i = 0; i < 4; i++) shard.advancePinEpoch();
     slices.length = 0;
     const keys = ['old', ...Array.from({ length: 3000 }, (_, i) => `new${i}`)];
     await shard.load(wantsOf(keys, 'head'));
     expect(slices.reduce((sum, rows) => sum + rows, 0)).toBeLessThan(10);
-    expect(keys.every((key) => shard.head(placeOf(key)) !== undefined)).toBe(true);
+    expect(keys.every((key) => shard.keyRecord(placeOf(key)) !== undefined)).toBe(true);
     await state.close();
   });
 });
@@ -131,7 +131,7 @@ it('an entry comes to the same whatever was read ahead for it', async () => {
   for (const room of [0, 3 * SIZE, Infinity]) {
     const { state } = await openState();
     const applied = { index: 0 as LogIndex, term: 0 as Term };
-    const shard = state.create(descriptorOf(state.allocateSpace(), { applied }));
+    const shard = state.create(descriptorOf(state.allocatePrefix(), { applied }));
     const load = shard.load.bind(shard);
     shard.load = (wants) => load(wants, room);
     const machine = await createMachine({ state: shard });
@@ -160,7 +160,7 @@ it('an entry comes to the same whatever was read ahead for it', async () => {
       await machine.prefetch(entry);
       replies.push(machine.apply(entry).outcomes, shard.digest());
       await state.flush();
-      for (let i = 0; i < 4; i++) shard.endRun();
+      for (let i = 0; i < 4; i++) shard.advancePinEpoch();
     }
     results.push(replies);
     await state.close();

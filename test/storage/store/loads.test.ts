@@ -8,8 +8,8 @@ import { type GroupId, groupId, type Revision, revision } from '../../../src/com
 import { orderSplit, planSplit } from '../../../src/common/shard/split.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore, StoreIterator } from '../../../src/storage/engine/ordered-store.js';
-import { Freshness } from '../../../src/storage/store/freshness.js';
-import type { ShardState, Want } from '../../../src/storage/store/types.js';
+import { ReadValidator } from '../../../src/storage/store/freshness.js';
+import type { PrefetchRequest, ShardState } from '../../../src/storage/store/types.js';
 import { applied, COLLECTION, change } from './collection-helpers.js';
 import { descriptorOf, GROUP, newHead, openState, placeOf, put } from './helpers.js';
 
@@ -103,7 +103,7 @@ class World {
     };
     const store = slow(await openMemoryStore(), wait);
     const { state } = await openState({ store, syncReadBudgetMs: 0, headerCacheBytes: 4_000 });
-    state.create(descriptorOf(state.allocateSpace()));
+    state.create(descriptorOf(state.allocatePrefix()));
     world = new World(state);
     return world;
   }
@@ -141,7 +141,7 @@ class World {
   private async settle(): Promise<void> {
     await this.node.flush();
     for (let i = 0; i < 3; i++) {
-      for (const shard of this.shards) shard.endRun();
+      for (const shard of this.shards) shard.advancePinEpoch();
       await turn();
     }
   }
@@ -163,13 +163,13 @@ class World {
     this.hurries = false;
     // No promise from here on: whoever looks sees both, or neither.
     const next = (shard.descriptor.revision + 1) as Revision;
-    const old = shard.header(place) ?? null;
+    const old = shard.meta(place) ?? null;
     const value = `${++this.writes}`;
     if (names === null) {
-      shard.deleteHead(place, next);
+      shard.deleteKey(place, next);
       this.model.delete(key);
     } else if (!isHash) {
-      shard.putHead(place, newHead(value, next));
+      shard.putKey(place, newHead(value, next));
       this.model.set(key, { '': value });
     } else {
       const generation = old?.generation ?? next;
@@ -180,7 +180,7 @@ class World {
         if (gone) delete fields[name];
         else fields[name] = value;
       }
-      shard.putHead(place, { ...newHead(value, next), type: COLLECTION, generation });
+      shard.putKey(place, { ...newHead(value, next), type: COLLECTION, generation });
       this.model.set(key, fields);
     }
     applied(shard, next);
@@ -188,16 +188,16 @@ class World {
 
   private wipe(shard: ShardState): void {
     const next = shard.descriptor.revision + 1;
-    shard.wipe(0, next as Revision);
+    shard.clearDatabase(0, next as Revision);
     applied(shard, next);
     for (const key of KEYS) if (this.ownerOf(key) === shard) this.model.delete(key);
   }
 
   private async load(shard: ShardState, of: string): Promise<void> {
-    const wants = KEYS.filter((key) => this.ownerOf(key) === shard).map((key): Want => {
+    const wants = KEYS.filter((key) => this.ownerOf(key) === shard).map((key): PrefetchRequest => {
       const want = { ...placeOf(key), need: 'head' as const };
       if (of === 'heads' || STRINGS.includes(key)) return want;
-      if (of === 'whole') return { ...want, whole: true };
+      if (of === 'whole') return { ...want, allElements: true };
       return { ...want, elements: of === 'fields' ? FIELDS : [...ABSENT, ...FIELDS] };
     });
     try {
@@ -210,15 +210,15 @@ class World {
     for (const want of wants) this.compare(shard, want);
   }
 
-  private compare(shard: ShardState, want: Want): void {
+  private compare(shard: ShardState, want: PrefetchRequest): void {
     // Its bucket may have left, or have come back without it.
     if (this.ownerOf(want.key) !== shard) return;
-    const head = shard.head(want);
+    const head = shard.keyRecord(want);
     const applied = this.model.get(want.key);
     expect(head && Buffer.from(head.value).toString()).toBe(applied?.[''] ?? null);
     this.checked++;
     if (!head || head.generation === 0) return;
-    for (const name of want.whole || want.elements ? FIELDS : []) {
+    for (const name of want.allElements || want.elements ? FIELDS : []) {
       const value = shard.element(want, head.generation, name);
       expect(value && Buffer.from(value).toString()).toBe(applied?.[name] ?? null);
     }
@@ -231,7 +231,7 @@ class World {
     const order = orderSplit(parent.descriptor, CUT, child);
     const plan = order && planSplit(parent.descriptor, order);
     if (!plan) throw new Error('no such split');
-    this.node.expect(child);
+    this.node.expectSplitChild(child);
     const { clusterTime, sessionHorizon, revision: last } = parent.descriptor;
     parent.split(plan.parent, { ...plan.child, clusterTime, sessionHorizon, revision: last });
   }
@@ -260,7 +260,7 @@ describe('a load that waits for the store', () => {
         await Promise.all(world.loads);
         await world.node.flush();
         for (const group of world.node.descriptors.keys()) {
-          expect((await world.node.scrub(group, { bytesPerSecond: 1e9 })).wrong).toBeNull();
+          expect((await world.node.scrub(group, { bytesPerSecond: 1e9 })).problem).toBeNull();
         }
         await world.node.close();
         checked += world.checked;
@@ -281,10 +281,10 @@ describe('a load that waits for the store', () => {
         await mine;
       });
       const { state } = await openState({ store, syncReadBudgetMs: 0 });
-      const shard = state.create(descriptorOf(state.allocateSpace()));
+      const shard = state.create(descriptorOf(state.allocatePrefix()));
       await change(shard, 'c', { f: 'old' });
       await state.flush();
-      for (let i = 0; i < 4; i++) shard.endRun();
+      for (let i = 0; i < 4; i++) shard.advancePinEpoch();
       const place = placeOf('c');
       await shard.load([{ ...place, need: 'header' }]);
       held = new Promise((resolve) => {
@@ -292,12 +292,12 @@ describe('a load that waits for the store', () => {
       });
       const waiting = shard.load([{ ...place, need: 'header', ...wanted }]);
       // All of it is known now: that g is absent needs no row in memory, nor any pin.
-      await shard.load([{ ...place, need: 'header', whole: true }]);
+      await shard.load([{ ...place, need: 'header', allElements: true }]);
       await change(shard, 'c', { g: 'new' });
       await state.flush();
       answer();
       await waiting;
-      const { generation } = shard.header(place) as NonNullable<ReturnType<typeof shard.header>>;
+      const { generation } = shard.meta(place) as NonNullable<ReturnType<typeof shard.meta>>;
       expect(Buffer.from(shard.element(place, generation, 'g') ?? []).toString()).toBe('new');
       await state.close();
     },
@@ -306,20 +306,20 @@ describe('a load that waits for the store', () => {
 
 describe('freshness', () => {
   it('goes with the rows that change hands while they are flushed', () => {
-    const [parent, child] = [new Freshness(), new Freshness()];
+    const [parent, child] = [new ReadValidator(), new ReadValidator()];
     parent.onSealed(7);
-    child.takeOver(parent);
-    const { mark } = child;
+    child.inheritFrom(parent);
+    const { version } = child;
     child.onWritten(6);
-    expect(child.isFresh(mark)).toBe(true);
+    expect(child.isValid(version)).toBe(true);
     child.onWritten(7);
-    expect(child.isFresh(mark)).toBe(false);
+    expect(child.isValid(version)).toBe(false);
   });
 });
 
 describe('a long load', () => {
   const NAMES = Array.from({ length: 3_000 }, (_, i) => `n${i}`);
-  const want = (key: string): Want => ({ ...placeOf(key), need: 'head' });
+  const want = (key: string): PrefetchRequest => ({ ...placeOf(key), need: 'head' });
   const wants = {
     keys: NAMES.map(want),
     fields: [{ ...want('hash'), elements: NAMES }],
@@ -335,13 +335,13 @@ describe('a long load', () => {
       await during();
     });
     const { state } = await openState({ store, syncReadBudgetMs: 0, headerCacheBytes: 0 });
-    const mine = state.create(descriptorOf(state.allocateSpace()));
-    const space = state.allocateSpace();
+    const mine = state.create(descriptorOf(state.allocatePrefix()));
+    const space = state.allocatePrefix();
     const other = state.create(descriptorOf(space, { shard: groupId(2) }));
     for (const name of NAMES) await put(mine, name, name);
     await change(mine, 'hash', Object.fromEntries(NAMES.map((name) => [name, name])));
     await state.flush();
-    for (let i = 0; i < 4; i++) mine.endRun();
+    for (let i = 0; i < 4; i++) mine.advancePinEpoch();
     during = async () => {
       meanwhile(mine, other);
       await state.flush();
@@ -365,13 +365,13 @@ describe('a long load', () => {
     async (what) => {
       let times = 0;
       const { state, mine, reads } = await busy((own) => {
-        for (let i = 0; i < 3; i++) own.endRun();
+        for (let i = 0; i < 3; i++) own.advancePinEpoch();
         if (times++ % 2 === 0) own.update({});
       });
       await mine.load(wants[what]);
       expect(reads()).toBeLessThan(15);
-      for (let i = 0; i < 20; i++) mine.endRun();
-      expect(state.stats().rowsInMemory).toBe(0);
+      for (let i = 0; i < 20; i++) mine.advancePinEpoch();
+      expect(state.stats().recordsInMemory).toBe(0);
       await state.close();
     },
   );

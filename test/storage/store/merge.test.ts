@@ -65,8 +65,8 @@ async function upset(node: ReshardedNode, what: string): Promise<void> {
 
 async function mustBeWhole({ node }: ReshardedNode): Promise<void> {
   for (const group of node.descriptors.keys()) {
-    const { wrong } = await node.scrub(group, { bytesPerSecond: 1e9 });
-    expect(wrong).toBeNull();
+    const { problem } = await node.scrub(group, { bytesPerSecond: 1e9 });
+    expect(problem).toBeNull();
   }
 }
 

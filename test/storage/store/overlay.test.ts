@@ -45,18 +45,18 @@ describe('rows of a replica', () => {
     const { state, shard } = await openShard();
     await put(shard, 'a', 'one');
     await state.flush();
-    shard.endRun();
-    shard.endRun();
-    shard.endRun();
-    expect(shard.header(placeOf('a'))).toMatchObject({ size: 3, revision: 1 });
-    expect(shard.head(placeOf('a'))).toBeUndefined();
+    shard.advancePinEpoch();
+    shard.advancePinEpoch();
+    shard.advancePinEpoch();
+    expect(shard.meta(placeOf('a'))).toMatchObject({ size: 3, revision: 1 });
+    expect(shard.keyRecord(placeOf('a'))).toBeUndefined();
     expect(await get(shard, 'a')).toBe('one');
     await state.close();
   });
 
   it('asserts that the old header is known before a key is written', async () => {
     const { state, shard } = await openShard();
-    expect(() => shard.putHead(placeOf('new'), newHead('v', 1))).toThrow(/old header/);
+    expect(() => shard.putKey(placeOf('new'), newHead('v', 1))).toThrow(/old header/);
     await state.close();
   });
 
@@ -64,18 +64,18 @@ describe('rows of a replica', () => {
     const { state, shard } = await openShard({ headerCacheBytes: 4000 });
     for (let i = 0; i < 50; i++) await put(shard, `k${i}`, 'v');
     await state.flush();
-    for (let i = 0; i < 4; i++) shard.endRun();
+    for (let i = 0; i < 4; i++) shard.advancePinEpoch();
     await put(shard, 'dirty', 'v');
     await shard.load([{ ...placeOf('pinned'), need: 'header' }]);
     for (let i = 50; i < 100; i++) await get(shard, `k${i}`);
-    expect(state.stats().rowsInMemory).toBeLessThan(20);
-    expect(state.stats().tabledHeaders).toBeLessThanOrEqual(4000 / SLOT_BYTES);
-    const known = Array.from({ length: 100 }, (_, i) => shard.header(placeOf(`k${i}`)));
+    expect(state.stats().recordsInMemory).toBeLessThan(20);
+    expect(state.stats().metaCacheEntries).toBeLessThanOrEqual(4000 / SLOT_BYTES);
+    const known = Array.from({ length: 100 }, (_, i) => shard.meta(placeOf(`k${i}`)));
     const forgotten = known.filter((header) => header === undefined);
     expect(forgotten.length).toBeGreaterThan(30);
     expect(forgotten.length).toBeLessThan(90);
-    expect(shard.header(placeOf('dirty'))).toMatchObject({ size: 1 });
-    expect(shard.header(placeOf('pinned'))).toBeNull();
+    expect(shard.meta(placeOf('dirty'))).toMatchObject({ size: 1 });
+    expect(shard.meta(placeOf('pinned'))).toBeNull();
     await state.close();
   });
 
@@ -83,12 +83,12 @@ describe('rows of a replica', () => {
     const { state, shard, store } = await openShard();
     await state.flush();
     const rows = async () => [...(await rowsBySpace(store)).values()];
-    shard.putRow('s', 3, 'gone', Buffer.from('x'), true);
-    shard.putRow('s', 3, 'stays', Buffer.from('y'), true);
-    shard.deleteRow('s', 3, 'gone');
+    shard.putRecord('s', 3, 'gone', Buffer.from('x'), true);
+    shard.putRecord('s', 3, 'stays', Buffer.from('y'), true);
+    shard.deleteRecord('s', 3, 'gone');
     await state.flush();
     expect(await rows()).toEqual([1]);
-    shard.deleteRow('s', 3, 'stays');
+    shard.deleteRecord('s', 3, 'stays');
     await state.flush();
     expect(await rows()).toEqual([]);
     await state.close();
@@ -96,15 +96,15 @@ describe('rows of a replica', () => {
 
   it('lists rows of a table in key order, overlay included', async () => {
     const { state, shard } = await openShard();
-    shard.putRow('s', 9, 'b', Buffer.from('1'), true);
-    shard.putRow('s', 2, 'z', Buffer.from('2'), true);
-    shard.putRow('s', 9, 'c', Buffer.from('3'), true);
+    shard.putRecord('s', 9, 'b', Buffer.from('1'), true);
+    shard.putRecord('s', 2, 'z', Buffer.from('2'), true);
+    shard.putRecord('s', 9, 'c', Buffer.from('3'), true);
     await state.flush();
-    shard.putRow('s', 9, 'a', Buffer.from('4'), true);
-    shard.putRow('s', 9, 'b', Buffer.from('5'), false);
-    shard.deleteRow('s', 9, 'c');
+    shard.putRecord('s', 9, 'a', Buffer.from('4'), true);
+    shard.putRecord('s', 9, 'b', Buffer.from('5'), false);
+    shard.deleteRecord('s', 9, 'c');
     const found: [number, string, string][] = [];
-    for await (const { bucket, key, value } of shard.rows('s')) {
+    for await (const { bucket, key, value } of shard.records('s')) {
       found.push([bucket, key, Buffer.from(value).toString()]);
     }
     expect(found).toEqual([
@@ -120,14 +120,14 @@ describe('rows of a replica', () => {
     let asked = 0;
     shard.beforeSeal(() => {
       asked++;
-      shard.putRow('s', 1, `record${asked}`, Buffer.from('r'), false);
+      shard.putRecord('s', 1, `record${asked}`, Buffer.from('r'), false);
     });
     await put(shard, 'a', '1');
     await state.flush();
     await state.flush();
     expect(asked).toBe(1);
     const keys: string[] = [];
-    for await (const { key } of shard.rows('s')) keys.push(key);
+    for await (const { key } of shard.records('s')) keys.push(key);
     expect(keys).toEqual(['record1']);
     await state.close();
   });
@@ -229,7 +229,7 @@ async function born(base: OrderedStore, syncReadBudgetMs: number): Promise<Life>
   expect(state.damage).toBeNull();
   const shard = state.descriptors.has(GROUP)
     ? state.shard(GROUP)
-    : state.create(descriptorOf(state.allocateSpace()));
+    : state.create(descriptorOf(state.allocatePrefix()));
   return new Life(kill, state, shard);
 }
 
@@ -240,11 +240,11 @@ async function expectEqual(shard: ShardState, model: Model): Promise<void> {
   );
   const bytes = sorted.reduce((sum, [key, { value }]) => sum + key.length + value.length, 0);
   expect(shard.counts()).toEqual({ keys: model.size, bytes });
-  const due = await shard.due(100 as never, 1000);
+  const due = await shard.findExpired(100 as never, 1000);
   const expected = sorted.flatMap(([key, { deadline }]) =>
     deadline === undefined ? [] : [`${deadline} ${key}`],
   );
-  expect(due.map(({ place, deadline }) => `${deadline} ${place.key}`).sort()).toEqual(
+  expect(due.map(({ ref, expiresAt }) => `${expiresAt} ${ref.key}`).sort()).toEqual(
     expected.sort(),
   );
 }
@@ -275,7 +275,7 @@ describe('overlay, flush and crash against a model', () => {
             void state.flush();
           } else if (at.kind === 'turn') {
             await new Promise((resolve) => setImmediate(resolve));
-            shard.endRun();
+            shard.advancePinEpoch();
           } else if (at.kind === 'settle') {
             await state.flush();
             settled = shard.descriptor.applied.index;
@@ -293,7 +293,7 @@ describe('overlay, flush and crash against a model', () => {
         await life.state.flush();
         await expectEqual(life.shard, model);
         const scrub = await life.state.scrub(GROUP, { bytesPerSecond: 1e9 });
-        expect(scrub.wrong).toBeNull();
+        expect(scrub.problem).toBeNull();
         await life.state.close();
         await base.close();
       }),

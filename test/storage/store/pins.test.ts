@@ -14,9 +14,9 @@ it('lets the rows of one large run go over many turns', async () => {
   for (let part = 0; part < 100; part++) {
     await shard.load(wants.map((want) => ({ ...want, database: part })));
   }
-  const left = () => state.stats().rowsInMemory;
+  const left = () => state.stats().recordsInMemory;
   expect(left()).toBe(90_000);
-  for (let i = 0; i < 2; i++) shard.endRun();
+  for (let i = 0; i < 2; i++) shard.advancePinEpoch();
   expect(left()).toBeGreaterThan(85_000);
   for (let turn = 1; left() > 0; turn++) {
     const before = left();

@@ -54,7 +54,7 @@ it.each([1, 8])(
       expect(shard.digest()).toBe(from.shard.digest());
       expect((await scanAll(shard)).length).toBe(rows.length);
       const scrubbed = await again.state.scrub(GROUP, { bytesPerSecond: 1e9 });
-      expect(scrubbed.wrong, `seed ${seed}`).toBeNull();
+      expect(scrubbed.problem, `seed ${seed}`).toBeNull();
       await again.state.close();
     }
     await from.state.close();
@@ -98,7 +98,7 @@ it.each(ENDS)(
       const disk = createModelDisk(createPrng(seed), later, { batchesPerLog: 2 });
       const before = await openState({ store: disk.open() });
       const descriptor = await receive(before.state, 1 + (seed % (chunks.length + 1)));
-      before.state.create(descriptorOf(before.state.allocateSpace(), { shard: groupId(2) }));
+      before.state.create(descriptorOf(before.state.allocatePrefix(), { shard: groupId(2) }));
       await before.state.flush();
       row.run(disk);
       const { state, store } = await openState({ store: disk.open() });
@@ -107,14 +107,14 @@ it.each(ENDS)(
         continue;
       }
       const used = Math.max(0, ...(await rowsBySpace(store)).keys());
-      expect(state.allocateSpace()).toBeGreaterThan(used);
+      expect(state.allocatePrefix()).toBeGreaterThan(used);
       const found = descriptor && (await installed(state, descriptor));
       outcomes.add(found === null ? 'nothing' : 'whole');
       const shard = found ?? (await installed(state, must(await receive(state), 'a snapshot')));
       expect(shard?.digest(), `seed ${seed}`).toBe(from.shard.digest());
       await state.sweep();
       expect((await rowsBySpace(store)).size, `seed ${seed}`).toBe(1);
-      expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).wrong).toBeNull();
+      expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
       await state.close();
     }
     expect([...outcomes].sort()).toEqual(row.outcomes);
@@ -216,7 +216,7 @@ it('collections are whole or gone after a power cut, and what went is cleaned up
     for (const key of ['h0', 'h1', 'h2']) {
       expect(await read(found, key), `seed ${seed}`).toEqual(expected[key] ?? null);
     }
-    expect((await again.scrub(GROUP, { bytesPerSecond: 1e9 })).wrong).toBeNull();
+    expect((await again.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
     await until(async () => (await rowsOf(store, TABLE_CODES.b)) === 0);
     const alive = Object.values(expected).reduce((n, of) => n + Object.keys(of).length, 0);
     expect(await rowsOf(store, TABLE_CODES.c), `seed ${seed}`).toBe(alive);

@@ -4,12 +4,12 @@ import { describe, expect, it } from 'vitest';
 import { revision, spaceId } from '../../../src/common/ids.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { StoreRange } from '../../../src/storage/engine/ordered-store.js';
-import { Counts } from '../../../src/storage/store/counts.js';
-import { bucketOfKey, spaceOfKey } from '../../../src/storage/store/keys.js';
-import { OpenViews } from '../../../src/storage/store/open-views.js';
-import { wholeSpace } from '../../../src/storage/store/pieces.js';
+import { BucketCounters } from '../../../src/storage/store/counts.js';
+import { bucketOfKey, prefixOfKey } from '../../../src/storage/store/keys.js';
+import { ReaderTracker } from '../../../src/storage/store/open-views.js';
+import { fullSpan } from '../../../src/storage/store/pieces.js';
 import { Reclaimer } from '../../../src/storage/store/reclaimer.js';
-import type { ShardRows } from '../../../src/storage/store/shard-rows.js';
+import type { ShardStore } from '../../../src/storage/store/shard-rows.js';
 import type { ShardState } from '../../../src/storage/store/types.js';
 import { del, descriptorOf, GROUP, openShard, put } from './helpers.js';
 
@@ -50,7 +50,7 @@ function expectWhole(compacted: readonly StoreRange[], shard: ShardState): void 
   const { space } = shard.descriptor.pieces[0] ?? expect.fail('a piece');
   let next = 0;
   for (const { gte, lt } of compacted) {
-    expect([spaceOfKey(Buffer.from(gte)), bucketOfKey(Buffer.from(gte))]).toEqual([space, next]);
+    expect([prefixOfKey(Buffer.from(gte)), bucketOfKey(Buffer.from(gte))]).toEqual([space, next]);
     next = bucketOfKey(Buffer.from(lt));
   }
   expect(next).toBe(256);
@@ -78,7 +78,7 @@ describe('a store that has lost much', () => {
     await remove(shard, 0, 20);
     await state.flush();
     expect(compacted).toEqual([]);
-    state.setSpaceLow(true);
+    state.setDiskLow(true);
     await expect.poll(() => compacted.length).toBeGreaterThan(0);
     expectWhole(compacted, shard);
     await state.close();
@@ -114,16 +114,16 @@ describe('a store that has lost much', () => {
     const written = new Promise<void>((resolve) => {
       write = resolve;
     });
-    const views = new OpenViews(store, () => reclaimer.look());
+    const views = new ReaderTracker(store, () => reclaimer.maybeCompact());
     const reclaimer = new Reclaimer({
-      views: () => views,
+      readers: () => views,
       shards: () => [],
-      burying: () => false,
+      isCollectionGcPending: () => false,
       flush: () => written,
       stopped: () => false,
-      inBackground: (work) => void work(),
+      runInBackground: (work) => void work(),
     });
-    reclaimer.compact([wholeSpace(spaceId(1))], 20 * MIB);
+    reclaimer.compact([fullSpan(spaceId(1))], 20 * MIB);
     const reader = views.store.snapshot();
     write();
     await endOfTurn();
@@ -134,28 +134,28 @@ describe('a store that has lost much', () => {
 
   it('is compacted for many small keys: who iterates walks over each that was deleted', async () => {
     const { store, compacted } = await watched();
-    const counted = new Counts();
-    const shard = { counted, descriptor: descriptorOf(spaceId(1)) } as ShardRows;
-    const views = new OpenViews(store, () => undefined);
+    const counters = new BucketCounters();
+    const shard = { counters, descriptor: descriptorOf(spaceId(1)) } as ShardStore;
+    const views = new ReaderTracker(store, () => undefined);
     const reclaimer = new Reclaimer({
-      views: () => views,
+      readers: () => views,
       shards: () => [shard],
-      burying: () => false,
+      isCollectionGcPending: () => false,
       flush: async () => undefined,
       stopped: () => false,
-      inBackground: (work) => void work(),
+      runInBackground: (work) => void work(),
     });
-    Object.assign(counted.at(0, 0), { keys: 400_000, bytes: 4 * MIB });
-    reclaimer.look();
-    Object.assign(counted.at(0, 0), { keys: 0, bytes: 0 });
-    reclaimer.look();
+    Object.assign(counters.getOrCreate(0, 0), { keys: 400_000, bytes: 4 * MIB });
+    reclaimer.maybeCompact();
+    Object.assign(counters.getOrCreate(0, 0), { keys: 0, bytes: 0 });
+    reclaimer.maybeCompact();
     await expect.poll(() => compacted.length).toBe(1);
   });
 
   it('is compacted behind a flush of all keys, when their rows are gone', async () => {
     const { state, shard, store, compacted } = await filled(20);
     const at = revision(shard.descriptor.revision + 1);
-    shard.wipe(null, at);
+    shard.clearDatabase(null, at);
     shard.update({ revision: at });
     await expect.poll(() => compacted.length).toBeGreaterThan(0);
     const rows = await store.iterate({ gte: compacted[0]!.gte, lt: compacted.at(-1)!.lt }).next(9);
@@ -171,7 +171,7 @@ describe('a store that has lost much', () => {
     await expect.poll(() => tidied.length).toBe(1);
     expectWhole(compacted, shard);
     const reader = await state.snapshot(GROUP);
-    state.setSpaceLow(true);
+    state.setDiskLow(true);
     await state.flush();
     expect(tidied.length).toBe(1);
     await reader.close();

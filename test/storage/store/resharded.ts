@@ -86,7 +86,7 @@ export class ReshardedNode {
     const { state } = await openState({ store: life.store, headerCacheBytes: CACHE });
     for (const [i, first] of [0, ...borders].entries()) {
       const range = { first, last: (borders[i] ?? 256) - 1 };
-      state.create(descriptorOf(state.allocateSpace(), { shard: groupId(i + 1), range }));
+      state.create(descriptorOf(state.allocatePrefix(), { shard: groupId(i + 1), range }));
     }
     await state.flush();
     all = new ReshardedNode(logs, limits, store, life, state);
@@ -111,7 +111,7 @@ export class ReshardedNode {
     const machine = this.machine(group);
     const { index } = machine.state.descriptor.applied;
     const payload = this.logs.get(group)?.[index - BORN_AT] as EntryPayload;
-    if (payload.kind === 'split') this.node.expect(payload.order.child);
+    if (payload.kind === 'split') this.node.expectSplitChild(payload.order.child);
     const entry = {
       index: (index + 1) as LogIndex,
       term: 5 as Term,
@@ -144,8 +144,8 @@ export class ReshardedNode {
         digest: state.digest(),
         descriptor: { ...state.descriptor, pieces: null },
         sessions: sessions.counts,
-        expiring: state.expiring(0),
-        removed: KEYS.map((key) => state.removedAt(placeOf(key))),
+        expiring: state.expiringKeyCount(0),
+        removed: KEYS.map((key) => state.lastRemovalRevision(placeOf(key))),
       };
     });
   }

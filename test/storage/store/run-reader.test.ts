@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { StoreIterator } from '../../../src/storage/engine/ordered-store.js';
-import { RunReader } from '../../../src/storage/store/run-reader.js';
+import { PrefixReader } from '../../../src/storage/store/run-reader.js';
 
 const bytes = (...values: number[]): Buffer => Buffer.from(values);
 
@@ -42,7 +42,7 @@ describe('a reader of runs', () => {
         async (rows, asked, count) => {
           const store = await filled(rows.map(([run, at]) => bytes(run, at)));
           const iterator = store.iterate(ALL);
-          const reader = new RunReader(iterator, count);
+          const reader = new PrefixReader(iterator, count);
           for (const run of asked) {
             const expected = rows
               .filter(([of]) => of === run)
@@ -67,7 +67,7 @@ describe('a reader of runs', () => {
   it('reads a page once, however many empty runs are asked for', async () => {
     const store = await filled([bytes(3, 1), bytes(90, 1), bytes(90, 2), bytes(200, 7)]);
     const iterator = counting(store.iterate(ALL));
-    const reader = new RunReader(iterator, 100);
+    const reader = new PrefixReader(iterator, 100);
     const found: string[] = [];
     for (let run = 0; run < 255; run++) {
       await reader.read(bytes(run), (key) => void found.push(key.toString('hex')));

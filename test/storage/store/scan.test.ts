@@ -113,7 +113,7 @@ describe('scan', () => {
     const { state } = await openState({ store });
     const shard = state.shard(GROUP);
     expect(await ofOne(shard)).toBeGreaterThan(100);
-    expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).wrong).toBeNull();
+    expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
     expect(await ofOne(shard)).toBeLessThan(12);
     await state.close();
   });

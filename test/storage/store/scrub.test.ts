@@ -3,7 +3,7 @@ import { setImmediate as endOfTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
-import { spaceOfKey, TABLE_CODES, tableOfKey } from '../../../src/storage/store/keys.js';
+import { prefixOfKey, TABLE_CODES, tableOfKey } from '../../../src/storage/store/keys.js';
 import { damage, descriptorOf, GROUP, openShard, openState, put } from './helpers.js';
 
 /** A store that counts the snapshots taken of it. */
@@ -23,7 +23,7 @@ describe('the scrub', () => {
     const store = watched(await openMemoryStore());
     const { state } = await openState({ store });
     const range = { first: 64, last: 127 };
-    const shard = state.create(descriptorOf(state.allocateSpace(), { range }));
+    const shard = state.create(descriptorOf(state.allocatePrefix(), { range }));
     expect(shard.descriptor.range).toEqual(range);
     await state.flush();
     store.snapshots = 0;
@@ -39,7 +39,7 @@ describe('the scrub', () => {
     const { state, shard } = await openShard({ store });
     for (let i = 0; i < 60; i++) await put(shard, `key ${i}`, Buffer.alloc(30_000, i));
     await state.close();
-    const isHead = (key: Buffer) => spaceOfKey(key) > 0 && tableOfKey(key) === TABLE_CODES.d;
+    const isHead = (key: Buffer) => prefixOfKey(key) > 0 && tableOfKey(key) === TABLE_CODES.d;
     for (const target of [0, 29, 59]) {
       let at = 0;
       const pick = (key: Buffer) => isHead(key) && at++ === target;
@@ -54,8 +54,8 @@ describe('the scrub', () => {
       expect(await damage(store, pick, flip)).toBe(1);
       const { state: spoiled } = await openState({ store });
       const result = await spoiled.scrub(GROUP, { bytesPerSecond: 1e9 });
-      expect(result.wrong).toMatch(/fails its check/);
-      expect(result.rows).toBe(target + 1);
+      expect(result.problem).toMatch(/fails its check/);
+      expect(result.records).toBe(target + 1);
       await spoiled.close();
       at = 0;
       expect(await damage(store, pick, flip)).toBe(1);
@@ -70,14 +70,14 @@ describe('the scrub', () => {
     const reading = state.scrub(GROUP, { bytesPerSecond: 30_000 });
     await state.flush();
     await endOfTurn();
-    state.setSpaceLow(true);
+    state.setDiskLow(true);
     expect(await reading).toMatchObject({ wrong: null });
-    expect((await reading).rows).toBeLessThan(60);
+    expect((await reading).records).toBeLessThan(60);
     expect(await state.scrub(GROUP, { bytesPerSecond: 1e9 })).toMatchObject({
       buckets: 0,
       rows: 0,
     });
-    state.setSpaceLow(false);
+    state.setDiskLow(false);
     expect(await state.scrub(GROUP, { bytesPerSecond: 1e9 })).toMatchObject({ rows: 60 });
     await state.close();
   });

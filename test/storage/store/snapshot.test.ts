@@ -6,9 +6,9 @@ import type { Descriptor } from '../../../src/common/shard/descriptor.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
 import {
-  NODE_ROWS,
+  NODE_RECORDS,
   nodeKey,
-  spaceOfKey,
+  prefixOfKey,
   TABLE_CODES,
   tableOfKey,
 } from '../../../src/storage/store/keys.js';
@@ -31,7 +31,7 @@ import {
 async function sender(values = 50, size = 30) {
   const opened = await openShard();
   for (let i = 0; i < values; i++) await put(opened.shard, `k${i}`, Buffer.alloc(size, i), i + 1);
-  opened.shard.putRow('s', 3, 'session', Buffer.from('reply'), true);
+  opened.shard.putRecord('s', 3, 'session', Buffer.from('reply'), true);
   return opened;
 }
 
@@ -69,15 +69,15 @@ describe('snapshots', () => {
     expect(shard.digest()).toBe(from.shard.digest());
     expect(shard.counts()).toEqual(from.shard.counts());
     expect(await scanAll(shard)).toEqual(await scanAll(from.shard));
-    expect(shard.nextDeadline()).toBe(1);
+    expect(shard.nextExpiry()).toBe(1);
     const sessions: string[] = [];
-    for await (const { key } of shard.rows('s')) sessions.push(key);
+    for await (const { key } of shard.records('s')) sessions.push(key);
     expect(sessions).toEqual(['session']);
     await to.state.close();
     const again = await openState({ store: to.store });
     await again.state.sweep();
     expect(again.state.shard(GROUP).digest()).toBe(from.shard.digest());
-    expect((await again.state.scrub(GROUP, { bytesPerSecond: 1e9 })).wrong).toBeNull();
+    expect((await again.state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
     await again.state.close();
     await from.state.close();
   });
@@ -95,7 +95,10 @@ describe('snapshots', () => {
       return received;
     };
     const rows = async (): Promise<number> => {
-      const range = { gte: nodeKey(NODE_ROWS.incoming, 0), lt: nodeKey(NODE_ROWS.incoming + 1, 0) };
+      const range = {
+        gte: nodeKey(NODE_RECORDS.incoming, 0),
+        lt: nodeKey(NODE_RECORDS.incoming + 1, 0),
+      };
       const iterator = store.iterate(range);
       const found = await iterator.next(100);
       await iterator.close();
@@ -118,9 +121,9 @@ describe('snapshots', () => {
 
   it('carry when keys were last removed, which no row tells', async () => {
     const from = await sender(3);
-    const before = from.shard.removedAt(placeOf('k1'));
+    const before = from.shard.lastRemovalRevision(placeOf('k1'));
     await del(from.shard, 'k1');
-    const removed = from.shard.removedAt(placeOf('k1'));
+    const removed = from.shard.lastRemovalRevision(placeOf('k1'));
     expect([before, removed]).toEqual([0, from.shard.descriptor.revision]);
     const snapshot = await from.state.snapshot(GROUP);
     const chunks = await chunksOf(snapshot);
@@ -134,13 +137,13 @@ describe('snapshots', () => {
     await expect(receive(to.state, Buffer.alloc(7))).rejects.toThrow('removals');
     const { removals } = snapshot.summary();
     const shard = await to.state.install(GROUP, await receive(to.state, removals));
-    expect(shard.removedAt(placeOf('k1'))).toBe(removed);
+    expect(shard.lastRemovalRevision(placeOf('k1'))).toBe(removed);
     expect(shard.digest()).toBe(from.shard.digest());
     await snapshot.close();
     await from.state.close();
     await to.state.close();
     const again = await openState({ store: to.store });
-    expect(again.state.shard(GROUP).removedAt(placeOf('k1'))).toBe(removed);
+    expect(again.state.shard(GROUP).lastRemovalRevision(placeOf('k1'))).toBe(removed);
     await again.state.close();
   });
 
@@ -187,7 +190,7 @@ describe('snapshots', () => {
       ['doubled', [first, first], summary],
       ['out of order', [second, first], summary],
       ['empty', [Buffer.alloc(0)], summary],
-      ['rows', chunks, { ...summary, rows: summary.rows + 1 }],
+      ['rows', chunks, { ...summary, records: summary.records + 1 }],
       ['digest', chunks, { ...summary, digest: summary.digest + 1 }],
       ['chunks', chunks, { ...summary, chunks: summary.chunks + 1 }],
     ];
@@ -245,7 +248,7 @@ describe('snapshots', () => {
     await from.state.flush();
     let once = true;
     const pick = (key: Buffer) => {
-      const hit = once && spaceOfKey(key) > 0 && tableOfKey(key) === TABLE_CODES.d;
+      const hit = once && prefixOfKey(key) > 0 && tableOfKey(key) === TABLE_CODES.d;
       if (hit) once = false;
       return hit;
     };
@@ -280,7 +283,7 @@ describe('snapshots', () => {
     const again = await openState({ store: to.store });
     expect(await get(again.state.shard(GROUP), 'new')).toBe('v');
     expect(await get(again.state.shard(GROUP), 'unflushed')).toBeNull();
-    expect((await again.state.scrub(GROUP, { bytesPerSecond: 1e9 })).wrong).toBeNull();
+    expect((await again.state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
     await again.state.close();
     await snapshot.close();
     await from.state.close();
@@ -301,7 +304,7 @@ describe('snapshots', () => {
     const rotten = await receive();
     const space = rotten.pieces[0]?.space;
     const isDeadline = (key: Buffer): boolean =>
-      spaceOfKey(key) === space && tableOfKey(key) === TABLE_CODES.x;
+      prefixOfKey(key) === space && tableOfKey(key) === TABLE_CODES.x;
     await damage(to.store, isDeadline, (value) => Buffer.from(value.map((byte) => byte ^ 1)));
     await expect(to.state.install(GROUP, rotten)).rejects.toMatchObject({ code: 'CORRUPT' });
     const shard = await to.state.install(GROUP, await receive());
@@ -321,16 +324,16 @@ describe('snapshots', () => {
     const half = to.state.receive(GROUP, replicaId(2), encoded);
     await half.chunk(chunks[0] as Uint8Array);
     const whole = to.state.receive(GROUP, replicaId(2), encoded);
-    expect(whole.space).not.toBe(half.space);
+    expect(whole.storagePrefix).not.toBe(half.storagePrefix);
     for (const chunk of chunks) await whole.chunk(chunk);
     const descriptor = await whole.finish(snapshot.summary());
     // The process dies here: neither is closed.
     const { state, store } = await openState({ store: to.store });
     expect(state.descriptors.size).toBe(0);
-    expect(state.allocateSpace()).toBeGreaterThan(whole.space);
+    expect(state.allocatePrefix()).toBeGreaterThan(whole.storagePrefix);
     const shard = await state.install(GROUP, descriptor);
     await state.sweep();
-    expect([...(await rowsIn(state, store)).keys()]).toEqual([whole.space]);
+    expect([...(await rowsIn(state, store)).keys()]).toEqual([whole.storagePrefix]);
     expect(shard.digest()).toBe(from.shard.digest());
     await state.close();
     await snapshot.close();

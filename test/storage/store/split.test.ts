@@ -57,7 +57,7 @@ class Pair {
     const store = await openMemoryStore();
     const life = mortal(store);
     const { state } = await openState({ store: life.store });
-    const rows = state.create(descriptorOf(state.allocateSpace()));
+    const rows = state.create(descriptorOf(state.allocatePrefix()));
     await state.flush();
     const pair = new Pair(store, life, state);
     pair.parent = await createMachine({ state: rows, sessions: LIMITS });
@@ -81,7 +81,7 @@ class Pair {
   async cut(at: number, expected = true): Promise<void> {
     const order = orderSplit(this.parent.state.descriptor, at, CHILD);
     if (order === null) throw new Error('no such split');
-    if (expected) this.node.expect(CHILD);
+    if (expected) this.node.expectSplitChild(CHILD);
     this.split = await this.apply(this.parent, { kind: 'split', stamp: 0 as never, order });
     this.child = (this.split.split?.machine as ShardMachine | null) ?? null;
   }
@@ -111,16 +111,16 @@ class Pair {
       digest: state.digest(),
       descriptor: { ...state.descriptor, pieces: null },
       sessions: sessions.counts,
-      expiring: state.expiring(0),
-      removed: KEYS.map((key) => state.removedAt(placeOf(key))),
+      expiring: state.expiringKeyCount(0),
+      removed: KEYS.map((key) => state.lastRemovalRevision(placeOf(key))),
     }));
   }
 }
 
 async function mustBeWhole(node: OpenState): Promise<void> {
   for (const group of node.descriptors.keys()) {
-    const { wrong } = await node.scrub(group, { bytesPerSecond: 1e9 });
-    expect(wrong).toBeNull();
+    const { problem } = await node.scrub(group, { bytesPerSecond: 1e9 });
+    expect(problem).toBeNull();
   }
 }
 

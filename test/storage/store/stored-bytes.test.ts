@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { storedBytes } from '../../../src/storage/store/stored-bytes.js';
-import type { Header } from '../../../src/storage/store/types.js';
+import type { KeyMeta } from '../../../src/storage/store/types.js';
 import { change } from './collection-helpers.js';
 import { openShard, placeOf, put } from './helpers.js';
 
@@ -19,7 +19,7 @@ async function check(make: (shard: Shard) => Promise<void>, key: string): Promis
   await rows.close();
   const place = placeOf(key);
   await shard.load([{ ...place, need: 'header' }]);
-  expect(storedBytes(place, shard.header(place) as Header)).toBe(bytes);
+  expect(storedBytes(place, shard.meta(place) as KeyMeta)).toBe(bytes);
   await state.close();
 }
 

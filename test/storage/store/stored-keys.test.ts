@@ -4,9 +4,9 @@ import { describe, expect, it } from 'vitest';
 import { replicaId, spaceId } from '../../../src/common/ids.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
-import { MAX_CUTS } from '../../../src/storage/store/key-parts.js';
-import { headKey, rowKey } from '../../../src/storage/store/keys.js';
-import { StoredKeys } from '../../../src/storage/store/stored-keys.js';
+import { MAX_INDEXED_PREFIXES } from '../../../src/storage/store/key-parts.js';
+import { dataKey, recordKey } from '../../../src/storage/store/keys.js';
+import { KeyFilter } from '../../../src/storage/store/stored-keys.js';
 import type { ShardState } from '../../../src/storage/store/types.js';
 import { del, descriptorOf, GROUP, get, openShard, openState, placeOf, put } from './helpers.js';
 
@@ -45,17 +45,17 @@ describe('the filter of stored keys', () => {
     });
     fc.assert(
       fc.property(keys, fc.integer({ min: 0, max: 8000 }), (names, bytes) => {
-        const filter = new StoredKeys(bytes, OWN);
-        const all = names.map((name) => headKey(OWN, name.length, 0, name));
+        const filter = new KeyFilter(bytes, OWN);
+        const all = names.map((name) => dataKey(OWN, name.length, 0, name));
         for (const key of all) filter.add(key);
-        expect(all.every((key) => filter.mayHave(key))).toBe(true);
+        expect(all.every((key) => filter.mayContain(key))).toBe(true);
       }),
     );
-    const filter = new StoredKeys(2 ** 21, OWN);
-    const keyOf = (i: number) => headKey(OWN, i % 256, 0, `bench:${String(i).padStart(12, '0')}`);
+    const filter = new KeyFilter(2 ** 21, OWN);
+    const keyOf = (i: number) => dataKey(OWN, i % 256, 0, `bench:${String(i).padStart(12, '0')}`);
     for (let i = 0; i < 100_000; i++) filter.add(keyOf(i));
     let mistaken = 0;
-    for (let i = 100_000; i < 200_000; i++) if (filter.mayHave(keyOf(i))) mistaken++;
+    for (let i = 100_000; i < 200_000; i++) if (filter.mayContain(keyOf(i))) mistaken++;
     expect(mistaken).toBeLessThan(500);
   });
 
@@ -64,26 +64,26 @@ describe('the filter of stored keys', () => {
     const keys = fc.array(fc.string({ unit, maxLength: 12 }), { minLength: 1, maxLength: 50 });
     fc.assert(
       fc.property(keys, (names) => {
-        const filter = new StoredKeys(2 ** 16, OWN);
-        for (const name of names) filter.add(headKey(OWN, 3, 0, name));
+        const filter = new KeyFilter(2 ** 16, OWN);
+        for (const name of names) filter.add(dataKey(OWN, 3, 0, name));
         for (const name of names) {
-          const cuts = [...name.matchAll(/[:/]/g)].slice(0, MAX_CUTS);
+          const cuts = [...name.matchAll(/[:/]/g)].slice(0, MAX_INDEXED_PREFIXES);
           for (const { index } of cuts) {
-            const beginning = headKey(OWN, 3, 0, name.slice(0, index + 1));
-            expect(filter.mayHave(beginning)).toBe(true);
+            const beginning = dataKey(OWN, 3, 0, name.slice(0, index + 1));
+            expect(filter.mayContain(beginning)).toBe(true);
           }
         }
-        expect(filter.mayHave(headKey(OWN, 3, 0, 'c:'))).toBe(false);
+        expect(filter.mayContain(dataKey(OWN, 3, 0, 'c:'))).toBe(false);
       }),
     );
   });
 
   it('says no of an older space only where it was read', () => {
-    const filter = new StoredKeys(1000, OWN);
-    const keyIn = (bucket: number) => headKey(OLD, bucket, 0, 'a');
-    expect(filter.mayHave(keyIn(3))).toBe(true);
-    filter.markRead({ space: OLD, range: { first: 2, last: 3 } });
-    expect([1, 2, 3, 4].map((bucket) => filter.mayHave(keyIn(bucket)))).toEqual([
+    const filter = new KeyFilter(1000, OWN);
+    const keyIn = (bucket: number) => dataKey(OLD, bucket, 0, 'a');
+    expect(filter.mayContain(keyIn(3))).toBe(true);
+    filter.markScanned({ space: OLD, range: { first: 2, last: 3 } });
+    expect([1, 2, 3, 4].map((bucket) => filter.mayContain(keyIn(bucket)))).toEqual([
       true,
       false,
       false,
@@ -92,9 +92,9 @@ describe('the filter of stored keys', () => {
   });
 
   it('takes rows of other tables for no keys', () => {
-    const filter = new StoredKeys(4, OWN);
-    for (let i = 0; i < 100; i++) filter.add(rowKey(OWN, 0, 's', `row ${i}`));
-    expect(filter.mayHave(headKey(OWN, 0, 0, 'a'))).toBe(false);
+    const filter = new KeyFilter(4, OWN);
+    for (let i = 0; i < 100; i++) filter.add(recordKey(OWN, 0, 's', `row ${i}`));
+    expect(filter.mayContain(dataKey(OWN, 0, 0, 'a'))).toBe(false);
   });
 });
 
@@ -122,11 +122,11 @@ describe('a key that is written for the first time', () => {
     const { state } = await openState({ store });
     const shard = state.shard(GROUP);
     expect(await cost(store, shard, absent)).toBe(3);
-    for (let run = 0; run < 4; run++) shard.endRun();
+    for (let run = 0; run < 4; run++) shard.advancePinEpoch();
     // Written between the start and the scrub, and gone from memory again.
     await put(shard, 'late', 'two');
-    expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).wrong).toBeNull();
-    for (let run = 0; run < 4; run++) shard.endRun();
+    expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
+    for (let run = 0; run < 4; run++) shard.advancePinEpoch();
     expect(await cost(store, shard, ['p', 'q', 'r'])).toBe(0);
     expect(await get(shard, 'a')).toBe('one');
     expect(await get(shard, 'late')).toBe('two');
@@ -150,7 +150,7 @@ describe('a key that is written for the first time', () => {
     expect(await get(shard, 'a')).toBe('one');
     await put(shard, 'b', 'two');
     await state.flush();
-    expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).wrong).toBeNull();
+    expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
     await state.close();
     await from.state.close();
   });
@@ -167,7 +167,7 @@ describe('a key that is written for the first time', () => {
         // One set of the table and no room in the filter: keys are forgotten all the time.
         const options = { store, headerCacheBytes: 600 };
         let { state } = await openState(options);
-        let shard = state.create(descriptorOf(state.allocateSpace()));
+        let shard = state.create(descriptorOf(state.allocatePrefix()));
         const model = new Map<string, string>();
         for (const [at, { act, key, deadline }] of steps.entries()) {
           if (act === 'put') {
@@ -178,7 +178,7 @@ describe('a key that is written for the first time', () => {
             model.delete(key);
           } else if (act === 'wipe') {
             const revision = (shard.descriptor.revision + 1) as never;
-            shard.wipe(0, revision);
+            shard.clearDatabase(0, revision);
             shard.update({ revision });
             model.clear();
           } else if (act === 'flush') await state.flush();
@@ -188,7 +188,7 @@ describe('a key that is written for the first time', () => {
             state = (await openState(options)).state;
             shard = state.shard(GROUP);
           }
-          shard.endRun();
+          shard.advancePinEpoch();
         }
         for (const key of ['a', 'b', 'c', 'd', 'e', 'f']) {
           expect(await get(shard, key)).toBe(model.get(key) ?? null);
@@ -198,7 +198,7 @@ describe('a key that is written for the first time', () => {
         const sent = await state.snapshot(GROUP);
         for await (const _ of sent.chunks);
         await sent.close();
-        expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).wrong).toBeNull();
+        expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
         await state.close();
       }),
       { numRuns: 150 },
@@ -207,10 +207,10 @@ describe('a key that is written for the first time', () => {
 });
 
 it('a place is known by what the store calls it', () => {
-  const filter = new StoredKeys(1000, OWN);
+  const filter = new KeyFilter(1000, OWN);
   const { bucket, key } = placeOf('a');
-  filter.add(headKey(OWN, bucket, 0, key));
-  expect(filter.mayHave(headKey(OWN, bucket, 0, key))).toBe(true);
-  expect(filter.mayHave(headKey(OWN, bucket, 1, key))).toBe(false);
-  expect(filter.mayHave(headKey(spaceId(6), bucket, 0, key))).toBe(false);
+  filter.add(dataKey(OWN, bucket, 0, key));
+  expect(filter.mayContain(dataKey(OWN, bucket, 0, key))).toBe(true);
+  expect(filter.mayContain(dataKey(OWN, bucket, 1, key))).toBe(false);
+  expect(filter.mayContain(dataKey(spaceId(6), bucket, 0, key))).toBe(false);
 });

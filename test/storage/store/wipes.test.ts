@@ -6,7 +6,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Revision, revision } from '../../../src/common/ids.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
-import { Counts, decodeCounts } from '../../../src/storage/store/counts.js';
+import { BucketCounters, decodeCounts } from '../../../src/storage/store/counts.js';
 import { TABLE_CODES, tableOfKey } from '../../../src/storage/store/keys.js';
 import type { ShardState } from '../../../src/storage/store/types.js';
 import { change, read, rowsOf } from './collection-helpers.js';
@@ -27,7 +27,7 @@ const next = (shard: ShardState): Revision => revision(shard.descriptor.revision
 
 function wipe(shard: ShardState, database: number | null = 0): void {
   const at = next(shard);
-  shard.wipe(database, at);
+  shard.clearDatabase(database, at);
   shard.update({
     revision: at,
     applied: { ...shard.descriptor.applied, index: (shard.descriptor.applied.index + 1) as never },
@@ -69,8 +69,8 @@ describe('wiping', () => {
       await state.flush();
       return (await rowsLeft(store)) === 1;
     });
-    expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).wrong).toBeNull();
-    expect(await shard.due(9e6 as never, 100)).toEqual([]);
+    expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
+    expect(await shard.findExpired(9e6 as never, 100)).toEqual([]);
     await state.close();
   });
 
@@ -98,7 +98,7 @@ describe('wiping', () => {
       await until(async () => (await rowsLeft(store)) <= 1);
       await again.state.flush();
       expect(await rowsLeft(store)).toBe(1);
-      expect((await again.state.scrub(GROUP, { bytesPerSecond: 1e9 })).wrong).toBeNull();
+      expect((await again.state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
       await again.state.close();
       const third = await openState({ store });
       expect(await get(third.state.shard(GROUP), 'k7')).toBe('new');
@@ -122,7 +122,7 @@ describe('wiping', () => {
       return elements === 1 && (await rowsOf(store, TABLE_CODES.b)) === 0;
     });
     expect(await read(shard, 'again')).toEqual({ c: '3' });
-    expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).wrong).toBeNull();
+    expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
     await state.close();
   });
 
@@ -147,26 +147,26 @@ describe('wiping', () => {
     await put(shard, 'kept', 'v');
     const snapshot = await state.snapshot(GROUP);
     for await (const _chunk of snapshot.chunks);
-    expect(snapshot.summary().rows).toBe(1);
+    expect(snapshot.summary().records).toBe(1);
     await snapshot.close();
     await state.close();
   });
 
   it('keeps what is packed, also of older builds', () => {
-    const counts = new Counts();
+    const counts = new BucketCounters();
     counts.add(3, 5, 10, 77);
     counts.add(255, 0, 10, 78);
-    counts.wipe(5, 9);
-    const read = decodeCounts(counts.encode()) as Counts;
-    expect([...read.wiped]).toEqual([[(3 << 8) | 5, 9]]);
+    counts.clearDatabase(5, 9);
+    const read = decodeCounts(counts.encode()) as BucketCounters;
+    expect([...read.cleared]).toEqual([[(3 << 8) | 5, 9]]);
     expect(read.total(0)).toEqual({ keys: 1, bytes: 10 });
-    expect(read.isWiped(3, 5, 9)).toBe(true);
-    expect(read.isWiped(3, 5, 10)).toBe(false);
-    expect(read.isWiped(3, 4, 1)).toBe(false);
-    read.cleaned((3 << 8) | 5, 8);
-    expect(read.wiped.size).toBe(1);
-    read.cleaned((3 << 8) | 5, 9);
-    expect(read.wiped.size).toBe(0);
+    expect(read.isCleared(3, 5, 9)).toBe(true);
+    expect(read.isCleared(3, 5, 10)).toBe(false);
+    expect(read.isCleared(3, 4, 1)).toBe(false);
+    read.markPurged((3 << 8) | 5, 8);
+    expect(read.cleared.size).toBe(1);
+    read.markPurged((3 << 8) | 5, 9);
+    expect(read.cleared.size).toBe(0);
   });
 
   it('gives the same digests as a state that deletes key by key, whatever is flushed when', async () => {
@@ -210,9 +210,9 @@ describe('wiping', () => {
         }
         await until(
           async () =>
-            (await state.scrub(GROUP, { bytesPerSecond: 1e9 })).rows > 0 || model.size === 0,
+            (await state.scrub(GROUP, { bytesPerSecond: 1e9 })).records > 0 || model.size === 0,
         );
-        expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).wrong).toBeNull();
+        expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
         await state.close();
         await plain.state.close();
       }),
