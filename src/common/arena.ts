@@ -1,7 +1,6 @@
 /**
- * Memory for many small byte strings that die together: room is cut from chunks that are never
- * handed out twice. One allocation then serves hundreds of records, which an allocator and a
- * garbage collector both notice. Whatever outlives its neighbours keeps a whole chunk alive.
+ * A bump allocator for small buffers with similar lifetimes, which reduces allocation and GC cost.
+ * Memory is never reused, and one long-lived buffer keeps its whole chunk alive.
  */
 export class Arena {
   readonly #chunkBytes: number;
@@ -12,7 +11,7 @@ export class Arena {
     this.#chunkBytes = chunkBytes;
   }
 
-  /** Room for `bytes` or more, not yet given away; follow with `keep` for what was really used. */
+  /** Returns at least `bytes` of free space. Call `commit` with the number of bytes used. */
   take(bytes: number): Buffer {
     this.#reserve(bytes);
     return this.#chunk.subarray(this.#at);
@@ -22,7 +21,7 @@ export class Arena {
     this.#at += bytes;
   }
 
-  /** Exactly so many bytes, of any content. */
+  /** Returns exactly `bytes` of uninitialized memory. */
   cut(bytes: number): Buffer {
     this.#reserve(bytes);
     const from = this.#at;

@@ -1,6 +1,6 @@
 /**
- * Assertions are part of the product: they stay on in production, and a broken one is fatal for
- * the replica (or node) it happens in, because what it guarded can no longer be believed.
+ * Assertions stay enabled in production. A failure is fatal to the replica or node, because its
+ * state can no longer be trusted.
  */
 export class AssertionError extends Error {
   override readonly name = 'AssertionError';
@@ -10,12 +10,12 @@ export function assert(condition: unknown, message: string): asserts condition {
   if (!condition) throw new AssertionError(message);
 }
 
-/** Ends a `switch` over a union: the compiler proves that nothing is left. */
+/** Compile-time exhaustiveness check for a `switch` over a union. */
 export function unreachable(value: never): never {
   throw new AssertionError(`unreachable: ${JSON.stringify(value)}`);
 }
 
-/** `value` when it is there; an assertion error that says what was missing when it is not. */
+/** Returns `value`, asserting that it is neither null nor undefined. */
 export function must<T>(value: T | undefined | null, what: string): T {
   if (value === undefined || value === null) throw new AssertionError(`missing: ${what}`);
   return value;

@@ -1,11 +1,11 @@
 /**
- * Whole-file replacement that survives a crash: written beside, synced, renamed, directory synced.
- * A reader sees the old bytes or the new ones, never a mixture.
+ * Crash-safe file replacement: write a temporary file, sync it, rename it, and sync the directory.
+ * Readers see either the old contents or the new.
  */
 import { open, rename } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
-/** Replaces `path` by `text`, mode 0600. Durable when it resolves. */
+/** Atomically and durably replaces the file at `path` with `text`, using mode 0600. */
 export async function replaceFile(path: string, text: string): Promise<void> {
   const draft = `${path}.tmp`;
   const file = await open(draft, 'w', 0o600);
@@ -19,7 +19,7 @@ export async function replaceFile(path: string, text: string): Promise<void> {
   await syncDirectory(dirname(path));
 }
 
-/** Makes created, renamed and removed names of a directory durable. */
+/** Makes file creations, renames and deletions in a directory durable. */
 export async function syncDirectory(path: string): Promise<void> {
   const handle = await open(path, 'r');
   try {

@@ -1,8 +1,11 @@
-/** What the balancer does next and whether it may, as every door shows it. */
+/** Balancer types exposed by the admin APIs. */
 import { RkvError } from './errors.js';
 
+/**
+ * One balancer action on `shard`. `from` and `to` are node IDs; `why` is a human-readable reason.
+ */
 export type BalanceStep =
-  /** Leadership goes there. */
+  /** Transfer leadership. */
   | {
       readonly do: 'lead';
       readonly shard: number;
@@ -10,7 +13,7 @@ export type BalanceStep =
       readonly to: number;
       readonly why: string;
     }
-  /** A replica goes there. */
+  /** Move a replica. */
   | {
       readonly do: 'move';
       readonly shard: number;
@@ -18,21 +21,21 @@ export type BalanceStep =
       readonly to: number;
       readonly why: string;
     }
-  /** One more replica, to read from. */
+  /** Add a read replica. */
   | {
       readonly do: 'copy';
       readonly shard: number;
       readonly to: number;
       readonly why: string;
     }
-  /** `at`: the first slot of the new shard. */
+  /** Split the shard. `at` is the first slot of the new shard. */
   | {
       readonly do: 'split';
       readonly shard: number;
       readonly at: number;
       readonly why: string;
     }
-  /** It becomes part of its neighbour `into`. */
+  /** Merge the shard into the adjacent shard `into`. */
   | {
       readonly do: 'merge';
       readonly shard: number;
@@ -40,17 +43,22 @@ export type BalanceStep =
       readonly why: string;
     };
 
-/** `run` works also while the balancer is paused: somebody asks for it. */
 export const BALANCE_VERBS = ['plan', 'run', 'pause', 'resume'] as const;
+/**
+ * A balancer operation. `plan` lists the steps without starting them, and `run` starts the next
+ * ones, even while paused. `pause` and `resume` control automatic balancing.
+ */
 export type BalanceVerb = (typeof BALANCE_VERBS)[number];
 
+/** The balancer's state after an operation. */
 export interface BalanceStatus {
+  /** Whether automatic balancing is paused. */
   readonly paused: boolean;
-  /** `plan`: all that is to be done; `run`: what was begun just now. */
+  /** For `plan`, all remaining steps. For `run`, the steps just started. */
   readonly steps: readonly BalanceStep[];
-  /** Its jobs that are not over. */
+  /** IDs of the balancer's unfinished jobs. */
   readonly jobs: readonly number[];
-  /** Shards that are about to be led by another node. */
+  /** IDs of shards with a pending leadership transfer. */
   readonly leaving: readonly number[];
 }
 
@@ -63,5 +71,9 @@ export function parseBalanceCall(value: unknown): {
   if (known !== undefined && typeof timeoutMs === 'number' && timeoutMs >= 0) {
     return { verb: known, timeoutMs };
   }
-  throw new RkvError('USAGE', `balance needs a timeoutMs and one of ${BALANCE_VERBS.join(', ')}`);
+  throw new RkvError(
+    'USAGE',
+    'Invalid balance request: provide timeoutMs and a verb (one of ' +
+      `${BALANCE_VERBS.join(', ')}).`,
+  );
 }

@@ -1,6 +1,6 @@
 /**
- * Branded primitives: a number that has a meaning carries it in its type, so a term can never be
- * passed where an index is wanted. Only the gates in `ids.ts` make one.
+ * Branded primitives prevent mix-ups such as passing a term where a log index is expected. Create
+ * them with the validators in `ids.ts`.
  */
 declare const brand: unique symbol;
 

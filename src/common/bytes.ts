@@ -1,4 +1,4 @@
-/** Byte strings as map keys: latin1 keeps all 256 values apart and costs one byte a character. */
+/** A byte string usable as a Map key. Latin-1 is lossless and takes one byte per character. */
 export type ByteKey = string;
 
 const asBuffer = (bytes: Uint8Array): Buffer =>
@@ -7,7 +7,7 @@ const asBuffer = (bytes: Uint8Array): Buffer =>
 export const toByteKey = (bytes: Uint8Array): ByteKey => asBuffer(bytes).toString('latin1');
 export const fromByteKey = (key: ByteKey): Buffer => Buffer.from(key, 'latin1');
 
-/** A copy of its own memory: what outlives a turn must not pin a socket's or a stream's buffer. */
+/** Copies bytes, so that long-lived data does not pin a socket or stream buffer. */
 export const ownCopy = (bytes: Uint8Array): Buffer => Buffer.from(bytes);
 
 export { asBuffer };

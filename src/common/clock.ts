@@ -1,35 +1,33 @@
-/**
- * The clock port: the only way to time outside pure code, so that tests and the simulator can turn
- * the hands. `systemClock` is the real one.
- */
+/** All access to time goes through `Clock`, so that tests and the simulator can control it. */
 import type { EpochMs, MonoMs } from './ids.js';
 
+/** Handle to a callback scheduled with {@link Clock.after}. */
 export interface Timer {
+  /** Cancels the callback. Does nothing if it has already run. */
   cancel(): void;
 }
 
+/** Source of time and timers. */
 export interface Clock {
-  /** Monotonic milliseconds, fractional; never goes back, says nothing about the date. */
+  /** Returns fractional milliseconds since an arbitrary origin. Never decreases. */
   monotonic(): MonoMs;
-  /** The machine's idea of the date; may jump either way. */
+  /** Returns the system time in Unix milliseconds. May jump in either direction. */
   wall(): EpochMs;
-  /** Calls `run` once after `ms` milliseconds. Never on the way of a request. */
+  /** Runs `callback` once after `ms` milliseconds. Too costly to call per request. */
   after(ms: number, run: () => void): Timer;
-  /**
-   * Calls `run` at the end of this turn of the event loop, after all readable sockets were read.
-   */
+  /** Runs `callback` at the end of this event-loop iteration, after I/O, like `setImmediate`. */
   endOfTurn(run: () => void): void;
 }
 
-/** Resolves after `ms` milliseconds of this clock. */
+/** Resolves after `ms` milliseconds on `clock`. */
 export const elapse = (clock: Clock, ms: number): Promise<void> =>
   new Promise((resolve) => void clock.after(ms, resolve));
 
-/** The end of this turn, as a promise: how long work is cut into slices. */
+/** Resolves at the end of this event-loop iteration. Used to time-slice long work. */
 export const endOfTurn = (clock: Clock): Promise<void> =>
   new Promise((resolve) => clock.endOfTurn(resolve));
 
-/** The longest time of a timer of Node; a longer one would end at once. */
+/** Node's maximum timer delay. A longer timer would fire immediately. */
 const LONGEST_MS = 2 ** 31 - 1;
 
 export const systemClock: Clock = {

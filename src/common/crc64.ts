@@ -1,6 +1,6 @@
 /**
- * CRC-64 as Redis writes it behind dumped values (polynomial of David Jones, reflected, begun at
- * 0). In two halves of 32 bits: big integers would take a second for a large value.
+ * CRC-64/Jones (reflected, initial value 0), which Redis appends to DUMP payloads. Computed in two
+ * 32-bit halves, because BigInt arithmetic would take a second for a large value.
  */
 const POLYNOMIAL_HIGH = 0x95ac9329;
 const POLYNOMIAL_LOW = 0xac4bc9b5;

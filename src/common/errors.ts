@@ -1,11 +1,12 @@
-/**
- * Every error a caller can meet, as rows: kind, whether a retry may help, exit code of the command
- * line (CLI contract). Codes carry meaning; message text never does.
- */
+/** The closed set of error codes. Codes and exit codes are stable API; messages are not. */
 
 /**
- * refused: surely not applied · unknown: may be applied · fatal: this replica stopped · usage:
- * wrong by the words alone.
+ * What an error implies about the request.
+ *
+ * - `refused`: it was not applied.
+ * - `unknown`: it may or may not have been applied.
+ * - `fatal`: the replica or node failed.
+ * - `usage`: it is invalid regardless of the cluster's state.
  */
 export type BadNews = 'refused' | 'unknown' | 'fatal' | 'usage';
 
@@ -25,70 +26,96 @@ const row = (kind: BadNews, retryable: boolean, exitCode: number, help: string):
 
 export const ERRORS = {
   USAGE: row('usage', false, 2, 'an unknown flag or command, or a malformed argument or file'),
-  LIMIT: row('usage', false, 2, 'a key, value or request over its limit'),
-  UNKNOWN_COMMAND: row('usage', false, 2, 'no such command in the catalogue'),
-  SYNTAX: row('usage', false, 2, 'the arguments do not fit the command'),
+  LIMIT: row('usage', false, 2, 'a key, value or request exceeds its size limit'),
+  UNKNOWN_COMMAND: row('usage', false, 2, 'unknown command'),
+  SYNTAX: row('usage', false, 2, 'invalid arguments for the command'),
   NOT_INTEGER: row('refused', false, 1, 'the value is not a 64-bit integer'),
-  OVERFLOW: row('refused', false, 1, 'the result would leave the 64-bit range'),
+  OVERFLOW: row('refused', false, 1, 'the result would overflow a 64-bit integer'),
   NOT_FLOAT: row('refused', false, 1, 'the value is not a number'),
-  NAN_OR_INFINITY: row('refused', false, 1, 'the result would be no number or infinite'),
-  NO_SUCH_KEY: row('refused', false, 1, 'the key that is needed is not there'),
-  BUSY_KEY: row('refused', false, 1, 'the key is there already'),
-  BAD_PAYLOAD: row('refused', false, 1, 'a dumped value of another version, or a damaged one'),
-  BAD_FORMAT: row('refused', false, 1, 'a dumped value that cannot be read'),
-  OUT_OF_RANGE: row('refused', false, 1, 'an offset or index outside what is allowed'),
-  NOT_HLL: row('refused', false, 1, 'the value is no HyperLogLog'),
-  CORRUPT_HLL: row('refused', false, 1, 'the HyperLogLog in the value is damaged'),
-  REPLY_TOO_LARGE: row('refused', false, 2, 'the answer would be over its limit: ask in parts'),
-  CROSS_SHARD: row('refused', false, 2, 'the keys of one atomic command must lie in one shard'),
-  WRONG_TYPE: row('refused', false, 1, 'the key holds another kind of value'),
-  TOO_LARGE: row('refused', false, 2, 'the value would grow over its limit'),
+  NAN_OR_INFINITY: row('refused', false, 1, 'the result would be NaN or infinite'),
+  NO_SUCH_KEY: row('refused', false, 1, 'the key does not exist'),
+  BUSY_KEY: row('refused', false, 1, 'the key already exists'),
+  BAD_PAYLOAD: row(
+    'refused',
+    false,
+    1,
+    'the DUMP payload has an unsupported version or a bad checksum',
+  ),
+  BAD_FORMAT: row('refused', false, 1, 'the DUMP payload is malformed'),
+  OUT_OF_RANGE: row('refused', false, 1, 'an offset or index is out of range'),
+  NOT_HLL: row('refused', false, 1, 'the value is not a HyperLogLog'),
+  CORRUPT_HLL: row('refused', false, 1, 'the HyperLogLog value is corrupt'),
+  REPLY_TOO_LARGE: row(
+    'refused',
+    false,
+    2,
+    'the reply would exceed the size limit; request less data at a time',
+  ),
+  CROSS_SHARD: row(
+    'refused',
+    false,
+    2,
+    'all keys of an atomic command must be in the same shard; use a hash tag',
+  ),
+  WRONG_TYPE: row('refused', false, 1, 'the key holds a value of a different type'),
+  TOO_LARGE: row('refused', false, 2, 'the value would exceed the size limit'),
   NOT_FOUND: row('refused', false, 1, 'no such key, shard, node or job'),
-  CONDITION_FALSE: row('refused', false, 1, 'the condition asked for is false'),
+  CONDITION_FALSE: row('refused', false, 1, 'the condition was not met'),
   UNREACHABLE: row('refused', true, 3, 'no endpoint could be reached'),
   NO_CLUSTER: row('refused', false, 3, 'no such local cluster is running'),
-  NOT_ALLOWED: row('refused', false, 4, 'not allowed'),
+  NOT_ALLOWED: row('refused', false, 4, 'the operation is not allowed'),
   NO_LEADER: row('refused', true, 5, 'the shard has no leader'),
-  NOT_READY: row('refused', true, 5, 'not ready in time'),
-  OVERLOADED: row('refused', true, 5, 'too much is waiting already'),
+  NOT_READY: row('refused', true, 5, 'the node or shard did not become ready in time'),
+  OVERLOADED: row('refused', true, 5, 'too many requests are queued; retry later'),
   FULL: row('refused', true, 5, 'free disk space is below the reserve'),
-  OUTPUT_LOST: row('unknown', false, 5, 'done, but there is no space for the output'),
-  MOVED: row('refused', true, 5, 'the key has left this shard'),
-  STALE: row('refused', true, 5, 'no replica is fresh enough for the bound asked for'),
-  TIMEOUT: row('refused', true, 5, 'a read did not finish inside its deadline'),
-  CANCELLED: row('refused', false, 5, 'the caller gave up before anything was sent'),
-  EXPIRED: row('refused', false, 5, 'a retry came too late for its session record'),
-  SETTLED: row('refused', false, 5, 'a late copy of a request that is settled'),
-  INCONCLUSIVE: row('refused', true, 5, 'nothing could be decided'),
+  OUTPUT_LOST: row(
+    'unknown',
+    false,
+    5,
+    'the command completed, but there is no disk space for its output',
+  ),
+  MOVED: row('refused', true, 5, 'the key has moved to another shard'),
+  STALE: row('refused', true, 5, 'no replica satisfies the requested staleness bound'),
+  TIMEOUT: row('refused', true, 5, 'the read timed out'),
+  CANCELLED: row('refused', false, 5, 'the request was canceled before it was sent'),
+  EXPIRED: row('refused', false, 5, 'the retry arrived after the deduplication window'),
+  SETTLED: row('refused', false, 5, 'a delayed duplicate of a request that has already completed'),
+  INCONCLUSIVE: row('refused', true, 5, 'the check was inconclusive'),
   OUTCOME_UNKNOWN: row(
     'unknown',
     false,
     6,
-    'the deadline passed; the write may or may not be applied',
+    'the write timed out and may or may not have been applied',
   ),
-  CONFLICT: row('refused', false, 7, 'forbidden by the present state'),
-  PORT_TAKEN: row('refused', false, 7, 'a port is taken by another process'),
+  CONFLICT: row('refused', false, 7, 'the operation conflicts with the current state'),
+  PORT_TAKEN: row('refused', false, 7, 'a port is in use by another process'),
   IN_USE: row('refused', false, 7, 'the data directory is in use by another process'),
   WRONG_IDENTITY: row('refused', false, 7, 'the data directory belongs to another cluster or node'),
-  CORRUPT: row('fatal', false, 8, 'stored bytes are not what was written'),
-  STORAGE_FAILED: row('fatal', false, 8, 'a write or sync of log or store failed'),
-  FENCED: row('fatal', true, 5, 'this replica is fenced and will be rebuilt from a snapshot'),
-  INTERNAL: row('fatal', false, 70, 'a bug in rkv: please report it'),
+  CORRUPT: row('fatal', false, 8, 'stored data is corrupt'),
+  STORAGE_FAILED: row('fatal', false, 8, 'a write or sync to the WAL or the store failed'),
+  FENCED: row('fatal', true, 5, 'this replica is quarantined and will be rebuilt from a snapshot'),
+  INTERNAL: row('fatal', false, 70, 'internal error; please report it as a bug in rkv'),
 } as const satisfies Record<string, ErrorRow>;
 
+/** Stable, machine-readable identifier of an {@link RkvError}. */
 export type ErrorCode = keyof typeof ERRORS;
 
-/** Details that doors may add to the error object. */
+/** Optional context attached to an {@link RkvError}. */
 export interface ErrorDetails {
+  /** ID of the affected shard. */
   readonly shard?: number;
+  /** Node ID and `host:port` of the shard's leader, or null if none is known. */
   readonly leader?: { readonly node: number; readonly address: string } | null;
+  /** A suggested next step for the user. */
   readonly hint?: string;
+  /** The underlying error, also available as `Error.cause`. */
   readonly cause?: unknown;
 }
 
-/** The same in every copy of this module that one process has loaded. */
+/** A registered symbol, shared by every copy of this module in the process. */
 const BRAND = Symbol.for('rkv.error');
 
+/** The error type of all rkv APIs. Match on `code`, because messages may change. */
 export class RkvError extends Error {
   override readonly name = 'RkvError';
   readonly [BRAND] = true;
@@ -101,37 +128,47 @@ export class RkvError extends Error {
     this.details = details;
   }
 
-  /** `instanceof` knows those of another copy of this module: a bundle, or a second package. */
+  /** Makes `instanceof` work across copies of this module (bundles, duplicate packages). */
   static override [Symbol.hasInstance](value: unknown): boolean {
     return typeof value === 'object' && value !== null && BRAND in value;
   }
 
+  /** The error's category, which tells whether a write may have been applied. */
   get kind(): BadNews {
     return ERRORS[this.code].kind;
   }
 
+  /** Whether retrying the same request may succeed. */
   get retryable(): boolean {
     return ERRORS[this.code].retryable;
   }
 
+  /** The CLI's exit code for this error. */
   get exitCode(): number {
     return ERRORS[this.code].exitCode;
   }
 }
 
-/** Any thrown value as an RkvError; what is not one is a bug and says so. */
+/** Returns an RkvError unchanged and wraps any other thrown value as `INTERNAL`. */
 export function toRkvError(thrown: unknown): RkvError {
   if (thrown instanceof RkvError) return thrown;
   const message = thrown instanceof Error ? thrown.message : String(thrown);
   return new RkvError('INTERNAL', message, { cause: thrown });
 }
 
-/** What to say when a door cannot listen at its address, by the system's error. */
+/** Converts a system error from binding `address` to a user-facing error. */
 export function cannotListen(address: string, door: string, thrown: unknown): RkvError {
   const { code, message } = thrown as { readonly code?: string; readonly message: string };
   return code === 'EADDRINUSE'
-    ? new RkvError('PORT_TAKEN', `${address} (${door}) is taken by another process`)
-    : new RkvError('USAGE', `cannot listen on ${address} (${door}): ${message}`);
+    ? new RkvError(
+        'PORT_TAKEN',
+        `Cannot listen on ${address} (${door}): the port is in use by another process. Stop that ` +
+          'process or choose another port.',
+      )
+    : new RkvError(
+        'USAGE',
+        `Cannot listen on ${address} (${door}): ${message}. Check the configured address.`,
+      );
 }
 
 export function isErrorCode(text: string): text is ErrorCode {

@@ -1,7 +1,6 @@
 /**
- * What travels between the nodes of a cluster on behalf of a caller: a command for one shard, run
- * on the node it is sent to or not at all (or, relayed, on the one this hands it to), and what
- * became of it.
+ * Single-shard requests that one node forwards to another on behalf of a client, and their results.
+ * The receiver does not forward them further unless `relay` is set.
  */
 
 import type { ErrorCode } from './errors.js';
@@ -14,9 +13,7 @@ export type Forward =
       readonly kind: 'write';
       readonly group: GroupId;
       readonly write: ShardWrite;
-      /**
-       * The sender hears of no leader, the receiver may: it hands on what it cannot run, once.
-       */
+      /** Set if the sender knows no leader. The receiver may forward the write one more hop. */
       readonly relay?: true;
     }
   | {
@@ -24,22 +21,22 @@ export type Forward =
       readonly group: GroupId;
       readonly command: Command;
       readonly mode: Assurance;
-      /** Of a command of all keys: what the sender takes for all of the shard's. */
+      /** For whole-shard commands such as scans: the range epoch the sender expects. */
       readonly rangeEpoch?: Epoch;
     };
 
-/** What one shard answered, here or on another node. */
+/** The result of sending a request to a local or remote replica. */
 export type RouteAnswer =
   | { readonly kind: 'reply'; readonly reply: Reply }
-  /** Surely not applied, and asking here again at once will not help. */
+  /** Not applied. An immediate retry on this replica will not help. */
   | { readonly kind: 'refused'; readonly code: ErrorCode }
-  /** Surely not applied; another replica may lead. */
+  /** Not applied. Another replica may be the leader. */
   | { readonly kind: 'not-leader' }
-  /** May be applied: only the same stamp may be asked again. */
+  /** Outcome unknown. Retry only with the same request ID. */
   | { readonly kind: 'dropped' }
-  /** The key has left this shard: nothing changed. */
+  /** Not applied. The shard no longer owns the key. */
   | { readonly kind: 'moved' }
-  /** The deadline passed while it was under way. */
+  /** The deadline passed while the request was in flight. */
   | { readonly kind: 'late' }
-  /** Surely not delivered. */
+  /** Not delivered. */
   | { readonly kind: 'unreachable' };

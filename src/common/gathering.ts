@@ -1,27 +1,24 @@
 /**
- * When those that wait for a frame or an entry leave. It costs the same whoever rides on it, so
- * beside many on their way a few wait for company until they are as many; with few on their way
- * nobody waits. Answers let them go, not time (Nagle, RFC 896, of requests instead of bytes).
+ * Delays a small batch while many requests are in flight, to amortize the per-batch cost (like
+ * Nagle's algorithm, RFC 896). Under light load nothing is delayed.
  */
 import type { Clock, Timer } from './clock.js';
 
-/** Fewer on their way hold nobody back. */
 const CROWD = 8;
-/** An answer that does not come holds nobody back for longer. */
 const HOLD_MS = 5;
 
-/** Whether so many that wait may leave beside so many on their way. */
+/** Whether to send `queued` requests now, given the number already in flight. */
 export const areEnough = (waiting: number, underWay: number): boolean =>
   underWay < CROWD || waiting >= underWay;
 
-/** For ways on which answers may stay away: those that were held back are called in time. */
+/** Adds a timeout to `isBatchLargeEnough`, for connections where replies may never arrive. */
 export class Gathering {
   readonly #clock: Clock;
   readonly #leave: () => void;
   #timer: Timer | null = null;
   #overdue = false;
 
-  /** `leave`: those that were held back have waited long enough. */
+  /** @param flush - Called when a batch has been delayed for `MAX_DELAY_MS`. */
   constructor(clock: Clock, leave: () => void) {
     this.#clock = clock;
     this.#leave = leave;

@@ -1,34 +1,31 @@
-/**
- * The numbers of rkv and their gates. A gate refuses what is no safe integer in the range, so that
- * a 64-bit wire field is checked once, where it comes in.
- */
+/** Branded numeric types and their validators. Values are range-checked once, at the boundary. */
 import type { Brand } from './brand.js';
 
-/** A node's number, 1 to 65,535; chosen by the operator, never reused for another disk. */
+/** A node ID, 1 to 65,535. Chosen by the operator and never reused for another disk. */
 export type NodeId = Brand<number, 'NodeId'>;
-/** A Raft group: 0 is the meta group, 1 … are shards. Never reused. */
+/** A Raft group ID. 0 is the metadata group; the others are shards. Never reused. */
 export type GroupId = Brand<number, 'GroupId'>;
-/** A shard is named by its Raft group. */
+/** A shard ID is the ID of its Raft group. */
 export type ShardId = GroupId;
-/** One shard's presence on one node; from a counter in the shard's descriptor, never reused. */
+/** Identifies a replica within its group. Allocated from the shard descriptor and never reused. */
 export type ReplicaId = Brand<number, 'ReplicaId'>;
 /** Raft term. */
 export type Term = Brand<number, 'Term'>;
-/** Position in a Raft log; the first entry ever is 1, 0 means "nothing". */
+/** A 1-based position in a Raft log. 0 means no entry. */
 export type LogIndex = Brand<number, 'LogIndex'>;
-/** Logical time of the Raft core: one tick of the host's ticker. */
+/** Logical time in the Raft core. */
 export type Tick = Brand<number, 'Tick'>;
 /** Redis Cluster hash slot, 0 to 16,383. */
 export type Slot = Brand<number, 'Slot'>;
-/** 64 neighbouring slots, 0 to 255. */
+/** A run of 64 consecutive slots, numbered 0 to 255. Shard boundaries fall between buckets. */
 export type Bucket = Brand<number, 'Bucket'>;
-/** A node-local copy of some buckets' data on disk. */
+/** A node-local key prefix under which the store keeps one copy of some buckets' data. */
 export type SpaceId = Brand<number, 'SpaceId'>;
-/** One step per changed key of a shard. */
+/** A key's version, taken from a per-shard counter that increases with every key change. */
 export type Revision = Brand<number, 'Revision'>;
-/** Range or members epoch. */
+/** Version of a shard's range or membership. */
 export type Epoch = Brand<number, 'Epoch'>;
-/** Milliseconds since 1970, cluster or wall clock. */
+/** Milliseconds since the Unix epoch, on the cluster clock or the wall clock. */
 export type EpochMs = Brand<number, 'EpochMs'>;
 /** Milliseconds on this process's monotonic clock. */
 export type MonoMs = Brand<number, 'MonoMs'>;
@@ -36,7 +33,7 @@ export type MonoMs = Brand<number, 'MonoMs'>;
 function gate<T extends number>(name: string, min: number, max: number) {
   return (value: number): T => {
     if (!Number.isSafeInteger(value) || value < min || value > max) {
-      throw new RangeError(`${name} must be a whole number from ${min} to ${max}, not ${value}`);
+      throw new RangeError(`${name} must be an integer from ${min} to ${max}, got ${value}`);
     }
     return value as T;
   };
@@ -44,6 +41,11 @@ function gate<T extends number>(name: string, min: number, max: number) {
 
 const MAX = Number.MAX_SAFE_INTEGER;
 
+/**
+ * Converts a number to a {@link NodeId}.
+ *
+ * @throws {RangeError} Unless the value is an integer from 1 to 65,535.
+ */
 export const nodeId = gate<NodeId>('node id', 1, 65_535);
 export const groupId = gate<GroupId>('group id', 0, 0xffff_ffff);
 export const shardId = gate<ShardId>('shard id', 1, 0xffff_ffff);
@@ -53,13 +55,19 @@ export const logIndex = gate<LogIndex>('log index', 0, MAX);
 export const tick = gate<Tick>('tick', 0, MAX);
 export const slot = gate<Slot>('slot', 0, 16_383);
 export const bucket = gate<Bucket>('bucket', 0, 255);
-export const spaceId = gate<SpaceId>('space id', 1, 0xffff_ffff);
+export const spaceId = gate<SpaceId>('storage prefix', 1, 0xffff_ffff);
 export const revision = gate<Revision>('revision', 0, MAX);
 export const epoch = gate<Epoch>('epoch', 0, MAX);
+/**
+ * Converts Unix milliseconds to an {@link EpochMs}.
+ *
+ * @throws {RangeError} Unless the value is a non-negative safe integer.
+ */
 export const epochMs = gate<EpochMs>('time', 0, MAX);
+/** Converts monotonic milliseconds, which may be fractional, to a {@link MonoMs}. */
 export const monoMs = (value: number): MonoMs => value as MonoMs;
 
-/** The meta group's number. */
+/** ID of the metadata group. */
 export const META_GROUP = groupId(0);
 export const ZERO_INDEX = logIndex(0);
 export const ZERO_TERM = term(0);

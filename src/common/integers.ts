@@ -1,4 +1,4 @@
-/** Fixed-width unsigned integers in the rows of the store, big-endian, safe up to 2^53 − 1. */
+/** Big-endian fixed-width unsigned integers for store records, up to 2^53 − 1. */
 
 const LOW = 0x1_0000_0000;
 
@@ -17,7 +17,7 @@ export function putUint56(to: Uint8Array, at: number, value: number): void {
   to[at + 6] = low;
 }
 
-/** May be more than a safe integer when the bytes were not ours; callers check. */
+/** Corrupt input can yield an unsafe integer, so callers must validate the result. */
 export function getUint56(from: Uint8Array, at: number): number {
   const high =
     ((from[at] as number) << 16) | ((from[at + 1] as number) << 8) | (from[at + 2] as number);
@@ -41,7 +41,7 @@ export function getUint32(from: Uint8Array, at: number): number {
   );
 }
 
-/** Eight bytes, for what is part of a key and must sort as a number. */
+/** For integers inside keys, where byte order must match numeric order. */
 export function putUint64(to: Uint8Array, at: number, value: number): void {
   putUint32(to, at, Math.floor(value / LOW));
   putUint32(to, at + 4, value >>> 0);
@@ -51,7 +51,7 @@ export function getUint64(from: Uint8Array, at: number): number {
   return getUint32(from, at) * LOW + getUint32(from, at + 4);
 }
 
-/** Digests are sums modulo 2^52: two of them still add up to a safe integer. */
+/** Digests are sums modulo 2^52, so adding two of them stays within the safe integer range. */
 export const DIGEST_MODULUS = 2 ** 52;
 
 export function digestPlus(digest: number, crc: number): number {

@@ -1,11 +1,12 @@
-/**
- * Jobs as people ask for them and see them, in slots and on every door alike (CLI contract: never
- * rename). What comes from outside is parsed here once.
- */
+/** Job types exposed by the admin APIs, and their validation. The field names are public API. */
 import { RkvError } from './errors.js';
 
+/**
+ * A long-running cluster operation to start. Shards and nodes are given by ID. `move` relocates one
+ * replica between nodes, and `drain` moves all replicas off a node.
+ */
 export type JobRequest =
-  /** `at`: the first slot of the new shard; null: `into` equal parts. */
+  /** Splits at slot `at` (the new shard's first), or into `into` equal parts if `at` is null. */
   | {
       readonly kind: 'split';
       readonly shard: number;
@@ -13,32 +14,39 @@ export type JobRequest =
       readonly into: number;
     }
   | { readonly kind: 'move'; readonly shard: number; readonly from: number; readonly to: number }
-  /** Neighbours; `source` becomes part of `target`. */
+  /** Merges `source` into the adjacent shard `target`. */
   | { readonly kind: 'merge'; readonly target: number; readonly source: number }
-  /** `nodes`: one for each replica of a shard, or more; null: where the slots are now. */
+  /**
+   * Creates a shard for an inclusive slot range. `nodes` lists at least one node per replica; null
+   * keeps the current placement.
+   */
   | {
       readonly kind: 'create';
       readonly slots: readonly [number, number];
       readonly nodes: readonly number[] | null;
     }
   | { readonly kind: 'drain'; readonly node: number }
-  /** Its disk is lost; it comes again with another one. */
+  /** Rebuilds the replicas of a node that lost its disk and rejoins with an empty one. */
   | { readonly kind: 'replace'; readonly node: number };
 
+/** State and progress of a job. */
 export interface JobStatus {
   readonly id: number;
   readonly kind: 'split' | 'move' | 'drain' | 'replace' | 'create' | 'merge' | 'rebalance';
   readonly state: 'queued' | 'running' | 'done' | 'failed' | 'cancelled';
+  /** Name of the current step. */
   readonly step: string;
-  /** From 0 to 1. */
+  /** Fraction completed, from 0 to 1. */
   readonly progress: number;
+  /** Estimated time remaining in milliseconds, or null if unknown. */
   readonly etaMs: number | null;
   readonly bytesDone: number;
   readonly bytesTotal: number;
-  /** Copies are held to it (`--job-bytes-per-second`); null: it copies nothing now. */
+  /** Copy rate limit (`--job-bytes-per-second`), or null while the job is not copying data. */
   readonly maxBytesPerSecond: number | null;
-  /** Those it works on and those it has made. */
+  /** IDs of the shards the job operates on or has created. */
   readonly shards: readonly number[];
+  /** The reason for failure, or null. */
   readonly error: string | null;
 }
 
@@ -47,20 +55,22 @@ export const isOver = ({ state }: JobStatus): boolean => state !== 'queued' && s
 type Fields = Readonly<Record<string, unknown>>;
 
 const malformed = (what: string): never => {
-  throw new RkvError('USAGE', `a job needs ${what}`);
+  throw new RkvError('USAGE', `Invalid job request: provide ${what}.`);
 };
 
 function whole(value: unknown, what: string): number {
   if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return value;
-  return malformed(`${what}, a whole number`);
+  return malformed(`${what} as a non-negative integer`);
 }
 
 function list(value: unknown, what: string): readonly number[] {
   if (Array.isArray(value) && value.length <= 1000) return value.map((one) => whole(one, what));
-  return malformed(`${what}, a list of numbers`);
+  return malformed(`${what} as a list of at most 1000 integers`);
 }
 
-/** Throws USAGE; whether shards and nodes are there is for the catalogue to say. */
+/**
+ * Validates the shape and throws `USAGE`. The metadata group checks that shards and nodes exist.
+ */
 function parseJobRequest(value: unknown): JobRequest {
   if (typeof value !== 'object' || value === null) return malformed('a kind');
   const fields = value as Fields;
@@ -76,8 +86,8 @@ function parseJobRequest(value: unknown): JobRequest {
       return {
         kind: 'move',
         shard: whole(fields.shard, 'a shard'),
-        from: whole(fields.from, 'a node to leave'),
-        to: whole(fields.to, 'a node to go to'),
+        from: whole(fields.from, 'a source node'),
+        to: whole(fields.to, 'a target node'),
       };
     case 'merge':
       return {
@@ -95,16 +105,16 @@ function parseJobRequest(value: unknown): JobRequest {
     case 'replace':
       return { kind: fields.kind, node: whole(fields.node, 'a node') };
     default:
-      return malformed('a kind this build knows');
+      return malformed('a supported kind (split, move, merge, create, drain or replace)');
   }
 }
 
 export interface JobCall {
-  /** The caller's own word for it: sent twice it starts one job. */
+  /** Client-chosen idempotency key. Duplicate requests start only one job. */
   readonly request: string;
   readonly job: JobRequest;
   readonly timeoutMs: number;
-  /** Nothing is begun: the reply is the job as it would be. */
+  /** Returns the job that would be created, without starting it. */
   readonly dryRun: boolean;
 }
 
@@ -113,7 +123,7 @@ const MAX_REQUEST_LENGTH = 64;
 export function parseJobCall(value: unknown): JobCall {
   const { request, job, timeoutMs, dryRun } = (value ?? {}) as Fields;
   if (typeof request !== 'string' || request === '' || request.length > MAX_REQUEST_LENGTH) {
-    return malformed(`a request id of 1 to ${MAX_REQUEST_LENGTH} letters`);
+    return malformed(`a request ID of 1 to ${MAX_REQUEST_LENGTH} characters`);
   }
   return {
     request,

@@ -1,4 +1,4 @@
-/** A file written line by line, which knows at its end whether all of it is there. */
+/** A line-oriented file writer that reports write errors when it is closed. */
 import { createWriteStream, type WriteStream } from 'node:fs';
 
 export class LineFile {
@@ -13,7 +13,7 @@ export class LineFile {
     });
   }
 
-  /** Rejects with the system's error when the file cannot be written. */
+  /** Rejects with the system error if the file cannot be opened for writing. */
   static async open(path: string): Promise<LineFile> {
     const file = createWriteStream(path);
     await new Promise<void>((resolve, reject) => {
@@ -27,10 +27,10 @@ export class LineFile {
     this.#file.write(`${line}\n`);
   }
 
-  /** Resolves with the reason why lines are missing; null: none is. May be called again. */
+  /** Resolves with the write error's message, or null if every line was written. Idempotent. */
   close(): Promise<string | null> {
     this.#end ??= new Promise((resolve) => {
-      // It hears of a failure before the event tells of it.
+      // This callback receives the error before the 'error' event fires.
       this.#file.end((error?: Error | null) => {
         this.#failure ??= error ?? null;
         resolve(this.#failure?.message ?? null);

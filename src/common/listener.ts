@@ -1,30 +1,30 @@
 /**
- * Listens at host:port and hands over each connection that comes. For the doors of gRPC, whose
- * server tells nobody of its connections: who listens can count them, and close those too many.
+ * A TCP listener for the gRPC servers. grpc-js does not expose its connections, so they are
+ * accepted here, where they can be counted and limited.
  */
 import { lookup } from 'node:dns/promises';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { splitAddress } from './address.js';
 
 export interface Listener {
-  /** The port that is really bound. */
+  /** The bound port. */
   readonly port: number;
-  /** No more connections come; those that are there stay. */
+  /** Stops accepting connections. Existing ones stay open. */
   close(): void;
 }
 
 function listenAt(host: string, port: number, onSocket: (socket: Socket) => void): Promise<Server> {
   return new Promise((resolve, reject) => {
     const server = createServer(onSocket);
-    // Once it listens, an error is a connection that could not be taken: the next one may be.
+    // After listening starts, errors are failed accepts and are ignored (`reject` is then a no-op).
     server.on('error', reject);
     server.listen({ host, port }, () => resolve(server));
   });
 }
 
 /**
- * At every address that the host's name has, as gRPC does it: `localhost` is often two. One that
- * cannot be bound does not matter beside another. Rejects with the system's error of the first.
+ * Listens on every address the host resolves to, as gRPC does (`localhost` often has two). Succeeds
+ * if any address can be bound; otherwise rejects with the first error.
  */
 export async function listen(
   address: string,
@@ -53,6 +53,6 @@ export async function listen(
   };
 }
 
-/** The other end of a connection, in the words of gRPC's `getPeer`. */
+/** Returns the remote address in the format of gRPC's `getPeer`. */
 export const farEnd = ({ remoteAddress, remotePort }: Socket): string =>
   `${remoteAddress}:${remotePort}`;

@@ -1,34 +1,35 @@
 /**
- * A lock file that dies with its process: it names the holder by pid and start time, so that a
- * holder that was killed, or whose pid another process has since, counts as gone. Node has no
- * flock.
+ * A lock file that becomes stale when its process dies (Node has no flock). It identifies the
+ * holder by PID and start time, so PID reuse is detected.
  *
- * How a dead holder's lock changes hands without a race: (1) a file with the new holder's name is
- * written beside it; (2) `link` puts it in place only if nothing is there; (3) if a dead holder's
- * file is there, the right to replace it is itself such a lock (`LOCK.break`); (4) under that right
- * the file is read again, and only if it is still the dead holder's, `rename` replaces it. So no
- * two starters can both believe to have taken over, and a starter that dies in between is itself a
- * dead holder of `LOCK.break`.
+ * Acquisition is race-free:
+ * 1. Write the new holder's identity to a temporary file.
+ * 2. `link` it to the lock path, which fails if a lock exists.
+ * 3. If the existing lock is stale, acquire `LOCK.break` with this same algorithm.
+ * 4. Holding that, read the lock again and, if it is unchanged, replace it with `rename`.
+ *
+ * Only one process can therefore break a stale lock. A crash in between leaves a stale
+ * `LOCK.break`, which is broken in the same way.
  */
 import { randomUUID } from 'node:crypto';
 import { readFileSync, readlinkSync } from 'node:fs';
 import { link, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 
-/** Who holds a lock: enough to tell this process from a later one with the same pid. */
+/** Distinguishes a process from a later one with the same PID. */
 export interface ProcessMark {
   readonly pid: number;
-  /** Start time in the kernel's ticks since boot; null where the system does not tell. */
+  /** Start time in kernel ticks since boot, or null if unavailable. */
   readonly startTicks: number | null;
-  /** Changes with each boot of the machine; null where the system does not tell. */
+  /** The kernel's boot ID, or null if unavailable. */
   readonly machineBoot: string | null;
-  /** Where it was written: a pid says nothing elsewhere. Older marks do not have these. */
+  /** Host name, if known. A PID is meaningless on another host. */
   readonly host?: string;
-  /** Differs between containers of one machine. */
+  /** Distinguishes containers on the same host. */
   readonly pidNamespace?: string;
 }
 
-/** `unseen`: it may run in another container or on another machine that shares the folder. */
+/** `unseen`: the process belongs to another container or host, so its state is unknown. */
 export type Life = 'alive' | 'gone' | 'unseen';
 
 export interface LockHeld {
@@ -40,11 +41,9 @@ export type LockResult =
   | { readonly kind: 'held'; readonly lock: LockHeld }
   | { readonly kind: 'in-use'; readonly holder: ProcessMark };
 
-/** Crashes inside a takeover leave one more level each; more than this is no accident. */
+/** Each crash while breaking a stale lock adds one `.break` level. */
 const MAX_LEVELS = 4;
-/**
- * Others may release or take over between our steps; each round saw progress by another process.
- */
+/** An attempt is retried only if another process released or replaced the lock during it. */
 const MAX_ROUNDS = 100;
 
 function readText(path: string): string | null {
@@ -55,13 +54,11 @@ function readText(path: string): string | null {
   }
 }
 
-/**
- * State and start time of a process, from /proc; null when there is no such process (or no /proc).
- */
+/** Reads a process's state and start time. Returns null if the process or /proc does not exist. */
 function readStat(pid: number): { state: string; startTicks: number } | null {
   const text = readText(`/proc/${pid}/stat`);
   if (text === null) return null;
-  // the command's name, in brackets, may itself contain brackets and spaces
+  // The parenthesized command name may itself contain parentheses and spaces.
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
   const startTicks = Number(fields[19]);
   return Number.isFinite(startTicks) ? { state: fields[0] ?? '', startTicks } : null;
@@ -78,7 +75,7 @@ function pidNamespace(): string | null {
   }
 }
 
-/** The mark of a process that runs now. */
+/** Returns the identity of a running process. */
 export function markOf(pid: number): ProcessMark {
   const startTicks = readStat(pid)?.startTicks ?? null;
   const namespace = pidNamespace();
@@ -91,23 +88,23 @@ export function markOf(pid: number): ProcessMark {
   };
 }
 
-/** Whether a process with this mark would be seen from here if it ran. */
+/** Whether the process would be visible to this one if it were running. */
 function isFromHere({ machineBoot, host, pidNamespace: namespace }: ProcessMark): boolean {
-  // The same machine before its last boot: it is gone. Names change, so they decide nothing else.
+  // A different boot ID with the same host name means this host has rebooted. Host names can
+  // change, so they are used only in this case.
   if (machineBoot !== bootOfMachine()) return host === undefined || host === hostname();
   return namespace === undefined || namespace === (pidNamespace() ?? namespace);
 }
 
-/** What can be known from here of the very process with this mark. */
 export function lifeOf(mark: ProcessMark): Life {
   if (!isFromHere(mark)) return 'unseen';
   return runsHere(mark) ? 'alive' : 'gone';
 }
 
-/** Whether the very process with this mark is seen to run. */
+/** Whether the process is known to be running. */
 export const isAlive = (mark: ProcessMark): boolean => lifeOf(mark) === 'alive';
 
-/** Where /proc is missing the pid must do. */
+/** Without /proc, falls back to checking only the PID. */
 function runsHere(mark: ProcessMark): boolean {
   const boot = bootOfMachine();
   if (boot !== null) {
@@ -145,10 +142,10 @@ function parseHolder(text: string): ProcessMark | null {
   }
 }
 
-/** What a mark at the lock's place means: whether its process holds the lock still. */
+/** Decides whether the process named in a lock file still holds the lock. */
 type IsHeld = (holder: ProcessMark) => boolean;
 
-/** Who holds the lock at `path` right now, without taking it; null: nobody. */
+/** Returns the current holder of the lock at `path`, or null, without acquiring it. */
 export async function lockHolder(
   path: string,
   isHeld: IsHeld = isAlive,
@@ -159,9 +156,10 @@ export async function lockHolder(
 }
 
 /**
- * Takes the lock at `path`, or says who holds it. Rejects on errors of the file system. Holders
- * that cannot be seen from here count as gone unless `isHeld` says otherwise: a container that is
- * made anew must start by itself, so what they guard needs a lock of the kernel's, too.
+ * Acquires the lock at `path`, or returns its holder. Rejects on file system errors.
+ *
+ * By default a holder in another container or host counts as dead, so that a recreated container
+ * starts unattended. The guarded resource therefore also needs a kernel lock.
  */
 export async function takeLock(
   path: string,
@@ -176,7 +174,10 @@ export async function takeLock(
       const outcome = await tryLock({ path, draft, mine, isHeld, level });
       if (outcome !== null) return outcome;
     }
-    throw new Error(`${path}: other processes keep taking and releasing this lock`);
+    throw new Error(
+      `Cannot lock ${path}: other processes keep acquiring and releasing it. Stop them and ` +
+        'retry.',
+    );
   } finally {
     await rm(draft, { force: true });
   }
@@ -190,7 +191,7 @@ interface Attempt {
   readonly level: number;
 }
 
-/** Null: something moved meanwhile, look again. */
+/** Returns null if the lock changed concurrently and the attempt should be retried. */
 async function tryLock(attempt: Attempt): Promise<LockResult | null> {
   const { path, draft, mine, isHeld, level } = attempt;
   const done = await link(draft, path).then(
@@ -205,11 +206,14 @@ async function tryLock(attempt: Attempt): Promise<LockResult | null> {
 
   const theirs = await readOrNull(path);
   if (theirs === null) return null;
-  // `link` puts whole files in place only: what does not parse is no lock of ours, but a dead one
+  // `link` only publishes complete files, so an unparsable lock has no live holder.
   const holder = parseHolder(theirs);
   if (holder !== null && isHeld(holder)) return { kind: 'in-use', holder };
   if (level >= MAX_LEVELS)
-    throw new Error(`${path}: remains of too many crashed starts; remove it`);
+    throw new Error(
+      `Cannot lock ${path}: too many crashed starts left stale lock files. Remove the file and ` +
+        'retry.',
+    );
 
   const right = await takeLock(`${path}.break`, isHeld, level + 1);
   if (right.kind === 'in-use') return right;

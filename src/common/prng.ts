@@ -1,9 +1,9 @@
 /**
- * A small seeded generator (xoshiro128**, Blackman and Vigna 2018): same seed, same numbers, on
- * every machine. For election timeouts, jitter and simulation; never for secrets.
+ * A deterministic seeded generator (xoshiro128**, Blackman and Vigna 2018) for election timeouts,
+ * jitter and simulation. Not cryptographically secure.
  */
 export interface Prng {
-  /** A whole number from 0 to `bound` − 1. */
+  /** Returns an integer in [0, bound). */
   below(bound: number): number;
 }
 

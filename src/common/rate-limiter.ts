@@ -1,13 +1,13 @@
-/** Shares a byte rate among all who send: each takes its turn, nobody saves up while idle. */
+/** A FIFO byte-rate limiter shared by all senders. Idle time earns no burst credit. */
 import type { Clock } from './clock.js';
 
 export interface RateLimiter {
-  /** Resolves when `bytes` may go. */
+  /** Resolves when `bytes` may be sent. */
   take(bytes: number): Promise<void>;
 }
 
 export function createRateLimiter(bytesPerSecond: number, clock: Clock): RateLimiter {
-  /** When the rate has room again, on the monotonic clock. */
+  /** Monotonic time at which the next sender may proceed. */
   let freeAt = 0;
   return {
     take(bytes) {

@@ -1,4 +1,4 @@
-/** A file written line by line whose last line tells that it came to its end. */
+/** A line-oriented file with a trailer line, so that readers can detect truncation. */
 import type { LineFile } from './line-file.js';
 
 export abstract class Recording {
@@ -16,15 +16,16 @@ export abstract class Recording {
   }
 
   /**
-   * To be called when everything that began has its line. Resolves with the reason why lines are
-   * missing; null: none is.
+   * Writes the trailer and closes the file. Call it once every operation has been recorded.
+   *
+   * @returns The write error's message, or null if the file is complete.
    */
   end(): Promise<string | null> {
     this.#file.write(this.#last);
     return this.#file.close();
   }
 
-  /** Leaves a recording that did not come to its end as one that was cut off. */
+  /** Closes the file without a trailer, so an unfinished recording reads as truncated. */
   close(): Promise<string | null> {
     return this.#file.close();
   }

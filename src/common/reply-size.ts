@@ -2,10 +2,10 @@
 import { unreachable } from './assert.js';
 import type { Reply } from './reply.js';
 
-/** What an item takes on its way besides its bytes, at most: kind, length, revision, deadline. */
+/** Upper bound on an item's encoding overhead: kind, length, revision and expiry. */
 export const ITEM_BYTES = 32;
 
-/** Bytes of keys and values in a reply, and `itemBytes` for each item of a list. */
+/** Returns the total size of a reply's keys and values, plus `itemBytes` per list item. */
 export function replyBytes(reply: Reply, itemBytes: number): number {
   switch (reply.kind) {
     case 'null':

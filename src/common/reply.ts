@@ -1,25 +1,32 @@
-/** What a command answers: one closed union for every door, encoded by wire/, printed by doors. */
+/** Protocol-independent command replies, shared by the RESP, gRPC and HTTP servers. */
 import type { EpochMs, Revision } from './ids.js';
 
-/** A value with what is known of its key. `expiresAt` null: it never expires. */
+/** A value and its key's metadata. */
 export interface Item {
   readonly value: Uint8Array;
+  /** Revision of the last change to the key. */
   readonly revision: Revision;
+  /** Expiry time in Unix milliseconds, or null if the key does not expire. */
   readonly expiresAt: EpochMs | null;
 }
 
+/** One key in a page of scan results. */
 export interface PageItem extends Item {
   readonly key: Uint8Array;
-  /** As TYPE names it, of what is no string: its `value` is empty here. Absent: a string. */
+  /** The type as reported by TYPE; absent for strings. For other types `value` is empty. */
   readonly type?: string;
 }
 
+/** The result of a command, discriminated by `kind`. */
 export type Reply =
   | { readonly kind: 'null' }
   | { readonly kind: 'integer'; readonly value: bigint }
   | { readonly kind: 'bytes'; readonly bytes: Uint8Array }
   | ({ readonly kind: 'item' } & Item)
-  /** `applied` false: the condition was false, nothing changed; `revision` is the key's, or 0. */
+  /**
+   * Result of a write. If `applied` is false, its condition failed and `revision` is the key's
+   * current revision (0 if the key does not exist).
+   */
   | {
       readonly kind: 'written';
       readonly applied: boolean;
@@ -28,15 +35,16 @@ export type Reply =
     }
   | { readonly kind: 'list'; readonly items: readonly Reply[] }
   /**
-   * `next` is the last key seen (the cursor), null at the end. Keys-only pages have empty values.
+   * A scan page. `next` is the cursor (the last key visited), or null on the last page. Values are
+   * empty in keys-only scans.
    */
   | { readonly kind: 'page'; readonly items: readonly PageItem[]; readonly next: Uint8Array | null }
-  /** Ran once before, but its reply was too large to keep. */
+  /** Reply to a retry: the command was already applied, but its reply was too large to cache. */
   | { readonly kind: 'applied' }
-  /** The command itself was wrong for the state it met; nothing changed. */
+  /** The command is invalid for the stored data (a type error, for example). Nothing changed. */
   | { readonly kind: 'failed'; readonly code: FailureCode };
 
-/** Each is an error code too (`errors.ts`); its number on disk and wire is in wire/entry/reply. */
+/** Each is also an `ErrorCode`. The reply codec in src/rpc assigns their wire numbers. */
 export const FAILURE_CODES = [
   'NOT_INTEGER',
   'OVERFLOW',
@@ -55,4 +63,5 @@ export const FAILURE_CODES = [
   'REPLY_TOO_LARGE',
 ] as const;
 
+/** Why a command failed during execution. A subset of `ErrorCode`. */
 export type FailureCode = (typeof FAILURE_CODES)[number];

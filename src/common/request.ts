@@ -1,43 +1,52 @@
-/** A request as it travels from a door to the shard that runs it. */
+/** Requests as passed from an API server to the shard that executes them. */
 import type { Epoch, EpochMs } from './ids.js';
 
-/**
- * A command of the catalogue with its arguments as byte strings, keys and option words included,
- * in the order of its row's grammar, which is not that of Redis: the Redis door translates.
- */
+/** A command from the command table, with its arguments. */
 export interface Command {
+  /** Numeric code of the command in the command table. */
   readonly code: number;
-  /** 0 to 15 for users, PROBE_DATABASE for readiness probes. */
+  /** Database number: 0 to 15 for clients, or `PROBE_DATABASE`. */
   readonly database: number;
+  /**
+   * Keys, values and option tokens in the order the command spec defines. This differs from Redis's
+   * grammar; the RESP server translates.
+   */
   readonly args: readonly Uint8Array[];
 }
 
-/**
- * Who asks, so that a copy is known when it comes. `firstAttempt` is the time of the first try,
- * `mark` the lowest sequence its sender waited for then; both travel with every retry.
- */
+/** Identifies a write for deduplication. Every retry carries the same values. */
 export interface SessionStamp {
   /** 16 random bytes as a latin1 string. */
   readonly session: string;
   readonly sequence: number;
+  /** Lowest sequence number the client was still waiting for at the first attempt. */
   readonly mark: number;
+  /** Time of the first attempt. */
   readonly firstAttempt: EpochMs;
 }
 
+/**
+ * Consistency level of a read.
+ *
+ * - `linearizable`: sees every acknowledged write; confirmed with a quorum (ReadIndex).
+ * - `follower`: also linearizable, but served by a follower.
+ * - `lease`: skips the quorum check while the leader's lease is valid. Assumes bounded clock drift.
+ * - `stale`: may miss writes acknowledged in the last `maxStalenessMs` milliseconds.
+ *
+ * @see Raft dissertation, section 6.4
+ */
 export type ReadMode =
   | { readonly kind: 'linearizable' }
-  /** Exact too, but run on a replica that does not lead. */
   | { readonly kind: 'follower' }
   | { readonly kind: 'lease' }
-  /** What a replica has applied, if a leader confirmed at most so long ago that this was all. */
   | { readonly kind: 'stale'; readonly maxStalenessMs: number };
 
-/** What the replica that runs a read makes sure of before; where it runs is the router's matter. */
+/** The guarantee a replica enforces for a read. `follower` only affects routing. */
 export type Assurance = Exclude<ReadMode, { readonly kind: 'follower' }>;
 
 export const LINEARIZABLE = { kind: 'linearizable' } as const satisfies ReadMode;
 
-/** A write bound for one shard. */
+/** A write addressed to one shard. */
 export interface ShardWrite {
   readonly command: Command;
   readonly stamp: SessionStamp;

@@ -1,2 +1,2 @@
-/** Signals by which people and supervisors end a process, and the exit code of each: 128 and n. */
+/** Termination signals and their conventional exit codes (128 + signal number). */
 export const ENDING_SIGNALS = { SIGINT: 130, SIGTERM: 143, SIGHUP: 129 } as const;

@@ -1,5 +1,6 @@
-/** The shapes of status, shards and jobs as every door shows them (CLI contract: never rename). */
+/** Status types returned by the admin APIs and the CLI. The field names are public API. */
 
+/** A node's `host:port` address for each listener, or null if it is disabled or unknown. */
 export interface Addresses {
   readonly grpc: string | null;
   readonly redis: string | null;
@@ -16,6 +17,7 @@ export const NO_ADDRESSES: Addresses = {
   redisCluster: null,
 };
 
+/** A shard's current state. `frozen` is a merge source that has stopped serving requests. */
 export type ShardStateName =
   | 'serving'
   | 'no-leader'
@@ -24,83 +26,106 @@ export type ShardStateName =
   | 'merging'
   | 'moving';
 
+/** Replication status of one replica of a shard. */
 export interface MemberStatus {
   readonly node: number;
   readonly replica: number;
   readonly role: 'voter' | 'learner';
+  /** The leader's Raft progress state for this replica, or `down` if it is unreachable. */
   readonly state: 'replicate' | 'probe' | 'snapshot' | 'down';
+  /** Highest log index known to be replicated to this replica. */
   readonly match: number;
+  /** Highest log index this replica has applied. */
   readonly applied: number;
+  /** Number of log entries by which this replica trails the leader. */
   readonly lag: number;
+  /** Latest consistency-check digest and its log index, or null if none was reported. */
   readonly digest: { readonly index: number; readonly value: string } | null;
-  /** Present when something was wrong with the replica: it logs and votes, but never answers. */
+  /** Set if the replica is quarantined: it still appends and votes, but serves no requests. */
   readonly fenced?: boolean;
 }
 
-/** A key that has a notable part of a shard's requests; by its beginning when it is long. */
+/** A key that receives a significant share of a shard's requests, truncated to 256 bytes. */
 export type HotKey = { readonly database: number; readonly requestsPerSecond: number } & (
   | { readonly key: string }
-  /** It is not UTF-8. */
+  /** Used if the key is not valid UTF-8. */
   | { readonly keyBase64: string }
 );
 
+/** Status of a shard or of the metadata group. */
 export interface ShardStatus {
   readonly id: number;
+  /** First and last hash slot, inclusive. */
   readonly slots: readonly [number, number];
+  /** Increases with splits and merges. */
   readonly rangeEpoch: number;
+  /** Increases with every membership change. */
   readonly membersEpoch: number;
   readonly state: ShardStateName;
+  /** Node ID of the leader, or null if none is known. */
   readonly leader: number | null;
   readonly term: number;
+  /** Raft commit index. */
   readonly commit: number;
+  /** Highest applied log index. */
   readonly applied: number;
   readonly keys: number;
   readonly bytes: number;
   readonly readsPerSecond: number;
   readonly writesPerSecond: number;
   readonly members: readonly MemberStatus[];
-  /** The hottest first; absent when no key stands out. */
+  /** Hot keys, hottest first. Absent if there are none. */
   readonly hottest?: readonly HotKey[];
 }
 
+/** Status of a node. `version`, `pid` and `uptimeMs` are null if unknown. */
 export interface NodeStatus {
   readonly id: number;
   readonly state: 'up' | 'down' | 'draining' | 'joining';
   readonly addresses: Addresses;
   readonly labels: Readonly<Record<string, string>>;
+  /** Number of shards this node leads. */
   readonly leaders: number;
+  /** Number of shard replicas on this node. */
   readonly replicas: number;
   readonly version: string | null;
   readonly pid: number | null;
   readonly uptimeMs: number | null;
+  /** Name of the storage engine. */
   readonly engine?: string;
+  /** Whether WAL writes are synced to disk. */
   readonly sync?: boolean;
-  /** A torn tail was cut at the last start. */
+  /** Set if a torn write was truncated from the WAL at the last start. */
   readonly tornTail?: { readonly segment: string; readonly offset: number };
-  /** Present when free disk space is below the reserve: the node takes no more data. */
+  /** Set while free disk space is below the reserve and writes that add data are rejected. */
   readonly nearlyFull?: { readonly freeBytes: number; readonly reserveBytes: number };
-  /** Present when the node takes injected faults: those it has now. */
+  /** The active injected faults. Present only if fault injection is enabled. */
   readonly faults?: {
     readonly disk: { readonly kind: 'none' | 'slow' | 'hang' | 'error'; readonly delayMs?: number };
     readonly clockOffsetMs: number;
   };
 }
 
+/** Status of the cluster and all its nodes and shards. */
 export interface ClusterStatus {
   readonly cluster: {
     readonly name: string;
     readonly id: string;
     readonly version: number;
     readonly health: 'ok' | 'degraded' | 'unavailable';
-    /** The id of the next node to join; ids of removed ones never come back. */
+    /** ID for the next node that joins. IDs of removed nodes are never reused. */
     readonly nextNode: number;
   };
+  /** Status of the metadata group. */
   readonly meta: ShardStatus;
   readonly nodes: readonly NodeStatus[];
   readonly shards: readonly ShardStatus[];
 }
 
-/** What a client needs to go to the right node; pushed on its stream when it changes. */
+/**
+ * The client's routing table, pushed by the server whenever it changes. Bucket ranges are inclusive
+ * (a bucket is 64 hash slots), and `leader` is a node ID.
+ */
 export interface Topology {
   readonly clusterId: string;
   readonly version: number;

@@ -1,24 +1,22 @@
 /**
- * So much at once and no more: what comes too much waits in order, each for as long as its caller
- * does, and beyond a limit it is refused. Calls back in the caller's turn; no promise, no timer:
- * whoever is late is told when his turn would have come.
+ * A counting semaphore with a bounded FIFO queue and per-waiter deadlines. Callbacks are
+ * synchronous and there are no timers: an expired waiter is rejected only when it reaches the front
+ * of the queue or the queue is full.
  */
 import { assert } from './assert.js';
 import type { MonoMs } from './ids.js';
 
 export interface TurnstileLimits {
-  /** What may be inside at once. */
   readonly atOnce: number;
-  /** What may wait outside. */
   readonly waiting: number;
 }
 
 export interface Entrant {
-  /** Null: it waits for ever. */
+  /** Null waits indefinitely. */
   readonly deadline: MonoMs | null;
-  /** Inside: `leave` must follow, once. */
+  /** Called when a permit is granted. The holder must call `release` exactly once. */
   readonly enter: () => void;
-  /** Its deadline passed outside, or the turnstile closed. */
+  /** Called if the deadline passed while waiting, or the semaphore was closed. */
   readonly refuse: (why: 'late' | 'closed') => void;
 }
 
@@ -27,16 +25,16 @@ export class Turnstile {
   readonly #limits: TurnstileLimits;
   #inside = 0;
   #waiting: Entrant[] = [];
-  /** Of `#waiting`: those before it have gone. */
+  /** Index of the front of the queue in `#waiting`. */
   #head = 0;
 
   constructor(now: () => MonoMs, limits: TurnstileLimits) {
-    assert(limits.atOnce >= 1, 'somebody may enter');
+    assert(limits.atOnce >= 1, 'a semaphore needs at least one permit');
     this.#now = now;
     this.#limits = limits;
   }
 
-  /** False: too many wait already. */
+  /** Grants a permit or queues the waiter. Returns false if the queue is full. */
   add(entrant: Entrant): boolean {
     if (this.#inside < this.#limits.atOnce) {
       this.#inside++;
@@ -50,7 +48,7 @@ export class Turnstile {
   }
 
   leave(): void {
-    assert(this.#inside > 0, 'who leaves was inside');
+    assert(this.#inside > 0, 'release without a matching acquire');
     this.#inside--;
     while (this.#inside < this.#limits.atOnce) {
       const next = this.#waiting[this.#head];
@@ -65,7 +63,7 @@ export class Turnstile {
     }
   }
 
-  /** Those who wait are refused. */
+  /** Rejects all queued waiters. */
   close(): void {
     const waiting = this.#waiting.slice(this.#head);
     this.#waiting = [];
@@ -77,7 +75,6 @@ export class Turnstile {
     return deadline !== null && deadline <= this.#now();
   }
 
-  /** Who is late only keeps a place from others. */
   #dropLate(): void {
     const late: Entrant[] = [];
     const waiting: Entrant[] = [];

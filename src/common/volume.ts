@@ -1,19 +1,19 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** Made by the system in the root of a new volume: whoever holds no more is empty. */
+/** Created by mkfs in the root of a new volume, so it does not count as data. */
 const LOST_AND_FOUND = 'lost+found';
 
-/** Names of a directory that may be a volume of its own, but for what the system put there. */
+/** Filters file system artifacts out of a directory listing. */
 export const putThere = (names: readonly string[]): string[] =>
   names.filter((name) => name !== LOST_AND_FOUND);
 
-/** Where a node keeps its data, below its data directory. */
+/** Subdirectories of the data directory that hold a node's data. */
 export const DATA_FOLDERS = ['wal', 'db', 'incoming'];
 
 /**
- * The first of these folders with anything in it, or that cannot be read; null: the directory may
- * be taken for new. Whoever supervises a node must judge this as the node itself does.
+ * Returns the first data subdirectory that is non-empty or unreadable, or null if `dataDir` is
+ * fresh. Shared by the node and its supervisor so that they agree.
  */
 export function findData(dataDir: string): string | null {
   const holdsAny = (folder: string): boolean => {

@@ -1,7 +1,7 @@
 /**
- * XXH3, 64 bits, seed 0 (Y. Collet, "xxHash fast digest algorithm", xxh3): the digest by which
- * Redis compares values. Short input in big integers; above that in halves of 32 bits, or the
- * largest value would take seconds.
+ * 64-bit XXH3 with seed 0 (Y. Collet, "xxHash fast digest algorithm"), which Redis uses for value
+ * digests. Short inputs use BigInt. Long inputs use 32-bit halves, because BigInt would take
+ * seconds for the largest values.
  */
 const PRIME32_1 = 0x9e3779b1;
 const PRIME32_2 = 0x85ebca77;
@@ -34,7 +34,7 @@ const word = (bytes: Buffer, at: number): bigint => bytes.readBigUInt64LE(at);
 const secret = (at: number): bigint => SECRET.readBigUInt64LE(at);
 const rotate = (n: bigint, by: bigint): bigint => wrap(n << by) | (n >> (64n - by));
 
-/** Both halves of the product of 128 bits, one on the other. */
+/** XORs the two halves of the 128-bit product. */
 function fold(a: bigint, b: bigint): bigint {
   const product = a * b;
   return wrap(product) ^ (product >> 64n);
@@ -45,7 +45,7 @@ function avalanche(hash: bigint): bigint {
   return mixed ^ (mixed >> 32n);
 }
 
-/** Of XXH64, for the shortest input. */
+/** XXH64's finalizer, used for inputs under 4 bytes. */
 function avalancheOld(hash: bigint): bigint {
   let mixed = wrap((hash ^ (hash >> 33n)) * PRIME64_2);
   mixed = wrap((mixed ^ (mixed >> 29n)) * PRIME64_3);
@@ -102,7 +102,7 @@ function middle(bytes: Buffer): bigint {
   return avalanche(wrap(sum + mix16(bytes, length - 16, 119)));
 }
 
-/** Eight sums of 64 bits, each in two halves. */
+/** Eight 64-bit accumulators, stored as 32-bit halves. */
 class Sums {
   readonly low: Uint32Array;
   readonly high: Uint32Array;
@@ -126,7 +126,7 @@ class Sums {
     this.high[lane] = (this.high[lane] as number) + high + (sum > 0xffffffff ? 1 : 0);
   }
 
-  /** 64 bytes, with the secret from `from` on. */
+  /** Consumes one 64-byte stripe. */
   accumulate(bytes: DataView, at: number, from: number): void {
     for (let lane = 0; lane < LANES; lane++) {
       const low = bytes.getUint32(at + 8 * lane, true);
@@ -138,7 +138,7 @@ class Sums {
     }
   }
 
-  /** At the end of a block. */
+  /** Runs at the end of each block. */
   scramble(): void {
     for (let lane = 0; lane < LANES; lane++) {
       const low = this.low[lane] as number;
@@ -153,7 +153,7 @@ class Sums {
 
 const KEYS = new DataView(SECRET.buffer, SECRET.byteOffset, SECRET.length);
 
-/** The upper 32 bits of the product of two numbers of 32 bits. */
+/** Returns the upper 32 bits of a 32 × 32-bit product. */
 function highHalf(a: number, b: number): number {
   const aLow = a & 0xffff;
   const aHigh = a >>> 16;

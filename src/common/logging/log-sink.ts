@@ -1,10 +1,9 @@
 /**
- * Where log lines go: a bounded queue in front of a descriptor, because a reader of stderr that
- * stalls, or a disk that hangs under a log file, must never stop a node. Full: new lines are
- * dropped and counted, and the count is told once the queue moves again.
+ * A bounded queue in front of a file descriptor, so that a stalled reader or disk never blocks the
+ * node. When the queue is full, new lines are dropped; the count is logged once it drains.
  *
- * Pipes and sockets are written by the event loop without blocking; files in the thread pool, one
- * write at a time. (A pipe in the thread pool would hold up the exit of the process.)
+ * Files are written from the thread pool, one write at a time. Pipes and sockets use the event
+ * loop, because a blocked pipe write in the thread pool would prevent the process from exiting.
  */
 import { fstatSync, write } from 'node:fs';
 
@@ -12,13 +11,13 @@ export const MAX_QUEUED_BYTES = 1024 * 1024;
 
 export interface LogSink {
   write(line: string): void;
-  /** Lines dropped since the process began. */
+  /** Total number of lines dropped. */
   dropped(): number;
-  /** Resolves when all is written, or after `timeoutMs`: what is stuck stays behind. */
+  /** Resolves when the queue is empty or after `timeoutMs`, whichever comes first. */
   flush(timeoutMs: number): Promise<void>;
 }
 
-/** How bytes leave; `done` is called once, also after an error: a log that fails is no fault. */
+/** Writes to the destination and calls `done` exactly once. Write errors are ignored. */
 export type WriteBytes = (bytes: string, done: () => void) => void;
 
 function writerOf(fd: number): WriteBytes {
@@ -38,7 +37,7 @@ function writerOf(fd: number): WriteBytes {
   };
 }
 
-/** `describeDropped` makes the line that tells of a gap. */
+/** @param describeDropped - Formats the log line that reports dropped lines. */
 export function createLogSink(
   describeDropped: (lines: number) => string,
   writeBytes: WriteBytes = writerOf(2),

@@ -1,7 +1,4 @@
-/**
- * The log of a process, on stderr: one JSON object a line, or short lines when a person looks. The
- * sink behind it never blocks (log-sink.ts).
- */
+/** Structured, non-blocking logging to stderr, as JSON lines or in a human-readable format. */
 import { type Logger as PinoLogger, pino } from 'pino';
 import { createLogSink, type LogSink } from './log-sink.js';
 
@@ -9,14 +6,14 @@ export type LogLevel = 'trace' | 'debug' | 'info' | 'warn' | 'error' | 'silent';
 
 type Write = (fields: Readonly<Record<string, unknown>>, message: string) => void;
 
-/** Fields first, then a short constant sentence: lines are found by it. */
+/** Keep messages constant so that they are searchable, and put variable data in the fields. */
 export interface Logger {
   readonly trace: Write;
   readonly debug: Write;
   readonly info: Write;
   readonly warn: Write;
   readonly error: Write;
-  /** The same log with fields added to each line. */
+  /** Returns a logger that adds `fields` to every line. */
   child(fields: Readonly<Record<string, unknown>>): Logger;
 }
 
@@ -24,7 +21,7 @@ export interface LogOptions {
   readonly level: LogLevel;
   /** auto: pretty when stderr is a terminal. */
   readonly format: 'auto' | 'json' | 'pretty';
-  /** On every line. */
+  /** Fields added to every line. */
   readonly fields?: Readonly<Record<string, unknown>>;
 }
 
@@ -41,7 +38,7 @@ const LEVELS: Readonly<Record<number, string>> = {
   50: 'ERROR',
 };
 
-/** `write` replaces stderr, for tests. */
+/** Creates a logger that writes to `sink` (stderr by default). */
 export function createLog(options: LogOptions, sink: LogSink = stderrSink()): Log {
   const pretty =
     options.format === 'pretty' || (options.format === 'auto' && process.stderr.isTTY === true);
@@ -57,7 +54,7 @@ export function createLog(options: LogOptions, sink: LogSink = stderrSink()): Lo
   return { logger, sink };
 }
 
-/** A log that keeps nothing, for embedding and tests. */
+/** Discards everything. For embedding and tests. */
 export const silentLogger: Logger = {
   trace: () => undefined,
   debug: () => undefined,
@@ -69,7 +66,7 @@ export const silentLogger: Logger = {
 
 let shared: LogSink | null = null;
 
-/** One queue per process: all its logs share stderr and its limit. */
+/** Returns the process-wide stderr sink. All loggers share its queue and size limit. */
 export function stderrSink(): LogSink {
   shared ??= createLogSink((lines) => {
     const time = new Date().toISOString();
@@ -78,7 +75,7 @@ export function stderrSink(): LogSink {
   return shared;
 }
 
-/** 12:00:00.123 WARN peer lost  peer=2 reason="timeout" */
+/** Formats a JSON log line as `12:00:00.123 WARN peer lost peer=2 reason="timeout"`. */
 function prettify(line: string): string {
   const { level, time, msg, ...fields } = JSON.parse(line) as Record<string, unknown>;
   const pairs = Object.entries(fields).map(([name, value]) => {

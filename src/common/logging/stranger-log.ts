@@ -1,23 +1,22 @@
 /**
- * Lines that those outside cause. Who sends rubbish, or the same mistake again and again, must not
- * fill the log: of an address and a sentence the first of a minute is written, and at its end how
- * many came after it.
+ * Rate-limits warnings that remote clients can trigger, so that they cannot flood the log. Each
+ * (host, message) pair is logged once per minute, followed by a count of suppressed repeats.
  */
 import type { Clock, Timer } from '../clock.js';
 import type { Logger } from './logger.js';
 
 const MINUTE_MS = 60_000;
-/** Addresses with their sentences; what comes from more of them in a minute is counted as one. */
+/** Maximum (host, message) pairs tracked per window. Further hosts are grouped as "others". */
 const MAX_SENDERS = 256;
 
 interface Sender {
   readonly address: string;
   readonly message: string;
-  /** Lines that were not written. */
+  /** Number of suppressed repeats. */
   more: number;
 }
 
-/** `host` of `host:port`: the port is another one with each connection. */
+/** Returns the host of `host:port`. A client's port changes with every connection. */
 export const hostOf = (from: string): string => from.replace(/:\d+$/, '');
 
 export class StrangerLog {
@@ -31,7 +30,7 @@ export class StrangerLog {
     this.#logger = logger;
   }
 
-  /** `from` is host:port. */
+  /** @param from - The remote `host:port`. */
   warn(from: string, fields: Readonly<Record<string, unknown>>, message: string): void {
     const host = hostOf(from);
     const isNew = !this.#senders.has(`${host} ${message}`);
@@ -47,7 +46,7 @@ export class StrangerLog {
     this.#logger.warn(fields, message);
   }
 
-  /** The minute is over, or the door closes: says what was not written. */
+  /** Logs the suppressed counts and resets the window. Also call it on shutdown. */
   end(): void {
     this.#timer?.cancel();
     this.#timer = null;

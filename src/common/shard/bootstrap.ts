@@ -1,13 +1,13 @@
 /**
- * The shards of a new cluster, computed alike on every node that starts it: buckets cut evenly,
- * replicas placed round robin, ReplicaIds given in the order of the members.
+ * The initial shard layout, computed deterministically by every bootstrap node: buckets are divided
+ * evenly, replicas are placed round-robin, and replica IDs follow member order.
  */
 import type { Epoch, GroupId, NodeId } from '../ids.js';
 import { epoch, META_GROUP, replicaId, shardId } from '../ids.js';
 import type { BucketRange, Member } from './descriptor.js';
 import { BUCKETS } from './slot.js';
 
-/** Where every new group's log starts: a floor, so that nothing ever lies before it. */
+/** A new group's log starts as if compacted up to this index (like TiKV's RAFT_INIT_LOG_INDEX). */
 export const BIRTH_INDEX = 10;
 export const BIRTH_TERM = 5;
 
@@ -15,11 +15,11 @@ export interface GroupPlan {
   readonly group: GroupId;
   readonly range: BucketRange;
   readonly members: readonly Member[];
-  /** Where these buckets had an owner before; default: the first. */
+  /** Set if the buckets had a previous owner. Defaults to `FIRST_EPOCH`. */
   readonly rangeEpoch?: Epoch;
 }
 
-/** The replication factor in force: as asked for, at most the largest odd number of nodes. */
+/** Caps the requested replication factor at the largest odd number not above `nodes`. */
 export function effectiveFactor(nodes: number, wanted: number): number {
   const odd = nodes % 2 === 0 ? nodes - 1 : nodes;
   return Math.max(1, Math.min(wanted, odd));
@@ -34,7 +34,7 @@ const members = (nodes: readonly NodeId[], voters: number): Member[] =>
     demoted: false,
   }));
 
-/** The meta group (voters 1, 3 or 5, all others learners) and `shards` shards over `nodes`. */
+/** Plans the metadata group (1, 3 or 5 voters; other nodes are learners) and `shards` shards. */
 export function initialGroups(
   nodes: readonly NodeId[],
   shards: number,

@@ -1,6 +1,6 @@
 /**
- * The descriptor of a replica: what a shard is and how far this copy of it has come. It lives in
- * the store beside the data and changes in the same batch, so the two can never disagree.
+ * A replica's descriptor holds the shard's range and membership and the replica's apply state. It
+ * is written in the same batch as the data, so the two are always consistent.
  */
 import type {
   Epoch,
@@ -14,7 +14,7 @@ import type {
   Term,
 } from '../ids.js';
 
-/** Buckets `first` … `last`, both included. */
+/** An inclusive range of buckets. */
 export interface BucketRange {
   readonly first: number;
   readonly last: number;
@@ -23,7 +23,7 @@ export interface BucketRange {
 export const contains = ({ first, last }: BucketRange, bucket: number): boolean =>
   first <= bucket && bucket <= last;
 
-/** One run of a replica's buckets and the space that holds their data on this node. */
+/** A contiguous range of a replica's buckets and the storage prefix of their data on this node. */
 export interface Piece {
   readonly range: BucketRange;
   readonly space: SpaceId;
@@ -34,24 +34,22 @@ export type MemberRole = 'voter' | 'learner';
 export interface Member {
   readonly replica: ReplicaId;
   readonly node: NodeId;
-  /**
-   * In the incoming half (or the only one). `null`: only in the outgoing half of a joint change.
-   */
+  /** Role in the current (incoming) configuration. Null if only in the outgoing configuration. */
   readonly role: MemberRole | null;
-  /** In the outgoing half of a joint change; `null` when there is none or it was not in it. */
+  /** Role in the outgoing half of a joint configuration, or null. */
   readonly outgoing: MemberRole | null;
-  /** A voter of the outgoing half that becomes a learner when the joint configuration is left. */
+  /** Whether this outgoing voter becomes a learner on leaving the joint configuration. */
   readonly demoted: boolean;
 }
 
 export type ReplicaState = 'live' | 'installing' | 'fenced';
 
-/** What binds a shard that merges; `attempt`: the newest that it has heard of. */
+/** A shard's role in a merge. `attempt` is the latest merge attempt it has seen. */
 export type Pact =
   | { readonly kind: 'none'; readonly attempt: number }
-  /** It waits to take over `partner`: its range and members stay as they are. */
+  /** Merge target, waiting to absorb `partner`. Its range and membership cannot change. */
   | { readonly kind: 'held'; readonly attempt: number; readonly partner: ShardId }
-  /** It waits to become part of `partner`: nothing behind `at` changes anything. */
+  /** Merge source, waiting to be absorbed by `partner`. Entries after `at` change no data. */
   | {
       readonly kind: 'frozen';
       readonly attempt: number;
@@ -65,7 +63,7 @@ export interface Descriptor {
   readonly formatVersion: number;
   readonly shard: ShardId;
   readonly replica: ReplicaId;
-  /** The next ReplicaId to give out. */
+  /** The next replica ID to allocate. */
   readonly nextReplica: ReplicaId;
   readonly range: BucketRange;
   readonly pieces: readonly Piece[];
@@ -74,10 +72,10 @@ export interface Descriptor {
   readonly members: readonly Member[];
   readonly autoLeave: boolean;
   readonly applied: { readonly index: LogIndex; readonly term: Term };
-  /** The revision given out last. */
+  /** The last revision assigned. */
   readonly revision: Revision;
   readonly clusterTime: EpochMs;
-  /** Requests whose first attempt is older than this are answered `expired`, never run. */
+  /** Requests first attempted before this time are rejected as `expired`. */
   readonly sessionHorizon: EpochMs;
   readonly state: ReplicaState;
   readonly pact: Pact;

@@ -6,6 +6,7 @@ import type { GroupId, ReplicaId } from '../ids.js';
 import { epoch, epochMs, replicaId, revision, ZERO_INDEX, ZERO_TERM } from '../ids.js';
 import { type Descriptor, NO_PACT } from './descriptor.js';
 
+/** Placeholder for an uninitialized replica, until a snapshot or a split provides its state. */
 export const emptyDescriptor = (shard: GroupId, replica: ReplicaId): Descriptor => ({
   formatVersion: 0,
   shard,

@@ -1,7 +1,7 @@
 /**
- * Which keys and buckets of a shard are asked for most, from a sample: a space-saving sketch of
- * keys (Metwally et al. 2005) and a count per bucket. One request in 32 is looked at, at random
- * distances, so that the others pay for one subtraction. What is old fades with what comes.
+ * Estimates a shard's hottest keys and buckets with a Space-Saving sketch (Metwally et al. 2005)
+ * and per-bucket counters. On average one request in 32 is sampled; the others cost one decrement.
+ * Counts decay exponentially as new samples arrive.
  */
 import { type ByteKey, toByteKey } from '../bytes.js';
 import { rowByCode } from '../commands/catalog.js';
@@ -13,19 +13,18 @@ import { BUCKETS, bucketOf } from './slot.js';
 
 const MEAN_DISTANCE = 32;
 const MAX_KEYS = 32;
-/** After so many samples each counts half. */
+/** All counts are halved after this many samples. */
 const FADES_AFTER = 512;
-/** Below that nothing is said. */
 const ENOUGH = 64;
-/** A key with less than this part of all requests is as cold as others. */
+/** Minimum fraction of requests for a key to count as hot. */
 const HOT_PART = 0.02;
-/** Longer ones are known by their beginning. */
+/** Longer keys are truncated. */
 const MAX_KEY_BYTES = 256;
 
 export interface HotKey {
   readonly key: ByteKey;
   readonly database: number;
-  /** Of all requests to the shard; at least so much. */
+  /** Lower bound on the key's fraction of the shard's requests. */
   readonly part: number;
 }
 
@@ -35,11 +34,11 @@ interface Named {
 }
 
 export class Heat {
-  /** Where a key is counted. */
+  /** Maps a tracked key to its index in the arrays below. */
   readonly #places = new Map<string, number>();
   readonly #names: Named[] = [];
   readonly #counts = new Float64Array(MAX_KEYS);
-  /** What a count may have taken over from the key whose place it has. */
+  /** Maximum overestimate of each count, inherited from the evicted key. */
   readonly #errors = new Float64Array(MAX_KEYS);
   readonly #buckets = new Float64Array(BUCKETS);
   readonly #prng: Prng;
@@ -51,7 +50,6 @@ export class Heat {
     this.#prng = createPrng(seed);
   }
 
-  /** A request comes by. */
   pass(command: Command): void {
     if (--this.#distance <= 0) this.#look(command);
   }
@@ -83,7 +81,7 @@ export class Heat {
     this.#counts[place] = (this.#counts[place] as number) + 1;
   }
 
-  /** Who takes its place may have had as many requests. */
+  /** Returns the index of the smallest count. */
   #coldest(): number {
     const counts = this.#counts;
     let coldest = 0;
@@ -101,7 +99,7 @@ export class Heat {
     }
   }
 
-  /** The hottest first; none when all are alike or little is known. */
+  /** Returns hot keys, hottest first. Empty if the load is uniform or there are too few samples. */
   hottest(most: number): readonly HotKey[] {
     if (this.#samples < ENOUGH) return [];
     const surely = (place: number): number =>
@@ -113,7 +111,9 @@ export class Heat {
       .slice(0, most);
   }
 
-  /** The border that halves the load of these buckets best, and the part of its lighter side. */
+  /**
+   * Returns the bucket boundary that divides the load most evenly, and the lighter side's fraction.
+   */
   halves({ first, last }: BucketRange): { readonly at: number; readonly part: number } | null {
     let total = 0;
     for (let bucket = first; bucket <= last; bucket++) total += this.#buckets[bucket] as number;

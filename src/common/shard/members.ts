@@ -1,13 +1,13 @@
 /**
- * Members as the descriptor keeps them (who lives on which node) and as Raft reckons with them
- * (ReplicaIds alone). Both halves of a joint configuration are here, so that a replica restarted in
- * the middle of a change goes on in the middle of it.
+ * Converts between descriptor members (replicas with their nodes) and Raft's configuration (replica
+ * IDs only). The descriptor stores both halves of a joint configuration, so a restarted replica can
+ * resume a membership change.
  */
 import { assert, must } from '../assert.js';
 import type { Epoch, NodeId, ReplicaId } from '../ids.js';
 import type { Descriptor, Member } from './descriptor.js';
 
-/** Raft's configuration, by shape: the core is a library of its own. */
+/** Structural copy of the Raft configuration type, since common/ cannot import raft/. */
 export interface RaftMembers {
   readonly voters: readonly ReplicaId[];
   readonly outgoing: readonly ReplicaId[];
@@ -30,7 +30,7 @@ function pick(members: readonly Member[], wanted: (member: Member) => boolean): 
     .sort(ascending);
 }
 
-/** The configuration to start Raft from, as of the descriptor's applied index. */
+/** Returns the Raft configuration as of the descriptor's applied index. */
 export function membersOf({ members, autoLeave }: Descriptor): RaftMembers {
   return {
     voters: pick(members, (member) => member.role === 'voter'),
@@ -42,9 +42,11 @@ export function membersOf({ members, autoLeave }: Descriptor): RaftMembers {
 }
 
 /**
- * What a config entry changes in the descriptor, `raft` being the configuration that Raft says is
- * in force after it. The nodes of new replicas come from the entry; ReplicaIds it gives out are
- * never given out again. The members epoch steps by one.
+ * Returns the descriptor changes for a config entry. Increments the membership epoch and advances
+ * `nextReplica` so that replica IDs are never reused.
+ *
+ * @param payload - The entry's payload, which names the nodes of new replicas.
+ * @param raft - The Raft configuration after the entry.
  */
 export function applyConfigToDescriptor(
   descriptor: Descriptor,
@@ -56,7 +58,7 @@ export function applyConfigToDescriptor(
   let nextReplica = descriptor.nextReplica;
   for (const { replica, node } of payload.placed) {
     const known = nodes.get(replica);
-    assert(known === undefined || known === node, `replica ${replica} does not change its node`);
+    assert(known === undefined || known === node, `replica ${replica} must not change nodes`);
     nodes.set(replica, node);
     if (replica >= nextReplica) nextReplica = (replica + 1) as ReplicaId;
   }

@@ -1,11 +1,10 @@
 /**
- * What the merge of two neighbours is, as their logs decide it (DESIGN section 7): the target is
- * held, the source is frozen, and when the meta group has decided for this attempt, the target
- * takes over all that the source was at its freeze. Pure, and the same on every replica but for
- * where its pieces lie.
+ * Pure logic for merging two adjacent shards. The target is held, the source is frozen, and once
+ * the metadata group commits the attempt, the target absorbs the source's frozen state. Every
+ * replica computes the same result, apart from its node-local spans.
  *
- * Attempts are numbered by the catalogue. A shard knows the newest one it has taken part in, so a
- * late entry of an attempt that is over does nothing, however often it was proposed.
+ * The metadata group numbers the attempts. Each shard records the latest one it has seen, so
+ * delayed or duplicate entries from a finished attempt are no-ops.
  */
 import { assert } from '../assert.js';
 import type { Epoch, LogIndex, ShardId, Term } from '../ids.js';
@@ -20,27 +19,27 @@ export type PactOrder =
       readonly step: 'hold' | 'freeze';
       readonly attempt: number;
       readonly partner: ShardId;
-      /** As the proposer saw them: void if one has moved since. */
+      /** Epochs at proposal time. The request is a no-op if either has changed. */
       readonly rangeEpoch: Epoch;
       readonly membersEpoch: Epoch;
     }
-  /** The attempt is over without a takeover, on either side; no later entry of it does anything. */
+  /** Rolls back the attempt on either shard. Later entries of that attempt are no-ops. */
   | { readonly step: 'release'; readonly attempt: number };
 
-/** All that a replica of the target must know of the source to take over its own node's replica. */
+/** Tells each target replica to absorb the source replica on its node. */
 export interface TakeoverOrder {
   readonly attempt: number;
   readonly source: ShardId;
-  /** The source's replicas: none of them is ever again. */
+  /** The source's replicas, which the merge destroys permanently. */
   readonly placed: readonly Placed[];
-  /** Where the source's log froze: nothing behind it counts. */
+  /** Position of the source's freeze entry. Later entries have no effect. */
   readonly frozenAt: { readonly index: LogIndex; readonly term: Term };
-  /** The source's, as frozen. */
+  /** The source's range and epoch at the freeze. */
   readonly range: BucketRange;
   readonly rangeEpoch: Epoch;
 }
 
-/** The source as it froze, as the catalogue tells of it. */
+/** The frozen source shard, as recorded in the cluster metadata. */
 export interface FrozenSource {
   readonly id: number;
   readonly range: BucketRange;
@@ -49,16 +48,16 @@ export interface FrozenSource {
   readonly pact: Pact;
 }
 
-/** What the target's descriptor says from the takeover on. */
+/** The target's descriptor fields after the merge. */
 export type Merged = Pick<
   Descriptor,
   'range' | 'pieces' | 'rangeEpoch' | 'revision' | 'clusterTime' | 'sessionHorizon' | 'pact'
 >;
 
-/** What applying it has come to on one node. */
+/** The result of applying a commit-merge entry on one node. */
 export interface AppliedMerge {
   readonly order: TakeoverOrder;
-  /** The source's replica as it stood here; it is no more. */
+  /** Final descriptor of the local source replica. */
   readonly source: Descriptor;
 }
 
@@ -68,7 +67,10 @@ const isFree = (shard: Descriptor, attempt: number): boolean =>
 export const areNeighbours = (one: BucketRange, other: BucketRange): boolean =>
   one.last + 1 === other.first || other.last + 1 === one.first;
 
-/** The hold or freeze a leader proposes; null: the shard cannot be bound now, or is already. */
+/**
+ * Builds the hold or freeze request for the leader to propose. Returns null if the shard is already
+ * merging, is in a joint configuration, or has seen this attempt.
+ */
 export function orderPact(
   shard: Descriptor,
   {
@@ -85,7 +87,7 @@ export function orderPact(
   return isFree(shard, attempt) ? { step, attempt, partner, rangeEpoch, membersEpoch } : null;
 }
 
-/** What the order at this place of the log changes; null: it is void. */
+/** Returns the descriptor changes for a request applied at `at`, or null if it is a no-op. */
 export function planPact(
   shard: Descriptor,
   order: PactOrder,
@@ -104,7 +106,7 @@ export function planPact(
   };
 }
 
-/** An attempt that this shard never heard of is barred all the same: its hold may yet come. */
+/** Also records attempts the shard has not seen, because their hold entry may still arrive. */
 function release({ pact, rangeEpoch }: Descriptor, attempt: number): ReturnType<typeof planPact> {
   if (pact.kind === 'none') {
     return attempt > pact.attempt ? { pact: { kind: 'none', attempt } } : null;
@@ -114,10 +116,10 @@ function release({ pact, rangeEpoch }: Descriptor, attempt: number): ReturnType<
   return pact.kind === 'held' ? { pact: over } : { pact: over, rangeEpoch: epoch(rangeEpoch + 1) };
 }
 
-/** The takeover that the target's leader proposes once it is decided. */
+/** Builds the request the target's leader proposes after the metadata group commits the merge. */
 export function orderTakeover(source: FrozenSource): TakeoverOrder {
   const { id, range, rangeEpoch, members, pact } = source;
-  assert(pact.kind === 'frozen', 'a merge is decided when its source is frozen');
+  assert(pact.kind === 'frozen', 'the source must be frozen before the merge commits');
   const placed = members.map(({ replica, node }) => {
     return { replica: replicaId(replica), node: nodeId(node) };
   });
@@ -131,7 +133,7 @@ export function orderTakeover(source: FrozenSource): TakeoverOrder {
   };
 }
 
-/** Whether a takeover does anything: the target alone decides it, alike on all its replicas. */
+/** Whether the request takes effect. Depends only on the target, so all its replicas agree. */
 export const isDue = ({ pact, range }: Descriptor, order: TakeoverOrder): boolean =>
   pact.kind === 'held' &&
   pact.attempt === order.attempt &&
@@ -139,9 +141,9 @@ export const isDue = ({ pact, range }: Descriptor, order: TakeoverOrder): boolea
   areNeighbours(range, order.range);
 
 /**
- * What the order comes to beside a replica of the source that stands at its freeze, or behind it,
- * where nothing changed any more; null: it is void. Revisions, time and horizon go on from the
- * larger, so that no key's revision ever goes back and no settled request runs again.
+ * Computes the merged descriptor, or null if the request is a no-op. `source` must have applied its
+ * freeze entry. Revision, log time and session horizon take the maximum of both shards, so that
+ * revisions never decrease and completed requests never run again.
  */
 export function planMerge(
   target: Descriptor,
@@ -150,10 +152,13 @@ export function planMerge(
 ): Merged | null {
   if (!isDue(target, order)) return null;
   const { pact } = source;
-  assert(source.shard === order.source, 'the source is the one that is named');
-  assert(pact.kind === 'frozen' && pact.attempt === order.attempt, 'it is frozen for this merge');
-  assert(pact.at.index === order.frozenAt.index, 'it is frozen where the order says');
-  assert(pact.at.term === order.frozenAt.term, 'it has the log that the order speaks of');
+  assert(source.shard === order.source, 'the source shard must match the request');
+  assert(
+    pact.kind === 'frozen' && pact.attempt === order.attempt,
+    'the source must be frozen for this merge attempt',
+  );
+  assert(pact.at.index === order.frozenAt.index, 'the freeze index must match the request');
+  assert(pact.at.term === order.frozenAt.term, 'the freeze term must match the request');
   const [low, high] = target.range.first < source.range.first ? [target, source] : [source, target];
   return {
     range: { first: low.range.first, last: high.range.last },
@@ -166,7 +171,9 @@ export function planMerge(
   };
 }
 
-/** Pieces that a split had cut apart are one again, or splits and merges would add up to many. */
+/**
+ * Joins adjacent spans with the same prefix, so repeated splits and merges do not fragment them.
+ */
 function joined(pieces: readonly Piece[]): readonly Piece[] {
   const all: Piece[] = [];
   for (const piece of pieces) {

@@ -26,11 +26,9 @@ export function crc16(bytes: Uint8Array, from = 0, to = bytes.length): number {
 const OPEN = 0x7b;
 const CLOSE = 0x7d;
 
-/**
- * The slot of a key: of what stands between the first `{` and the next `}`, unless that is empty.
- */
+/** Returns the key's hash slot. If the key has a non-empty `{hash tag}`, only the tag is hashed. */
 export function slotOf(key: Uint8Array): Slot {
-  // Most keys have no tag: one pass looks for it and sums up the key; native search costs more.
+  // Most keys have no tag. Looking for it while hashing is faster than a separate `indexOf`.
   let crc = 0;
   for (let i = 0; i < key.length; i++) {
     const byte = key[i] as number;
@@ -40,7 +38,7 @@ export function slotOf(key: Uint8Array): Slot {
   return (crc & (SLOTS - 1)) as Slot;
 }
 
-/** The slot of all keys that begin with this; null: they may lie in different ones. */
+/** Returns the slot shared by all keys with this prefix, or null if it has no complete hash tag. */
 export function slotOfPrefix(prefix: Uint8Array): Slot | null {
   const open = prefix.indexOf(OPEN);
   const close = open < 0 ? -1 : prefix.indexOf(CLOSE, open + 1);

@@ -1,7 +1,7 @@
 /**
- * What the split of a shard is, as its log decides it: the buckets from `at` on leave for a child
- * that lives on the same nodes and in the same spaces; no data moves. Pure, and the same on every
- * replica but for where its pieces lie (DESIGN section 7).
+ * Pure split logic. The buckets from `at` onward go to a child shard on the same nodes and under
+ * the same storage prefixes, so no data moves. Every replica computes the same result, apart from
+ * its node-local spans.
  */
 import type { Bucket, Epoch, NodeId, ReplicaId, ShardId } from '../ids.js';
 import { epoch, logIndex, replicaId, term } from '../ids.js';
@@ -10,30 +10,29 @@ import type { Descriptor, Member, Piece } from './descriptor.js';
 import type { Placed } from './members.js';
 
 export interface SplitOrder {
-  /** The first bucket that leaves. */
+  /** The child's first bucket. */
   readonly at: Bucket;
   readonly child: ShardId;
-  /** The child's replicas, one for each of the parent's members, on the same node. */
+  /** The child's replicas, each colocated with one member of the parent. */
   readonly placed: readonly Placed[];
-  /** As the proposer saw them: void if one has moved since. */
+  /** Epochs at proposal time. The request is a no-op if either has changed. */
   readonly rangeEpoch: Epoch;
   readonly membersEpoch: Epoch;
 }
 
 export interface Split {
   readonly parent: Pick<Descriptor, 'range' | 'pieces' | 'rangeEpoch'>;
-  /** Of the replica that lives where the parent's does. */
+  /** Descriptor of the child's replica on this node. */
   readonly child: Descriptor;
 }
 
-/** Whether its members are between two configurations: nothing else about it may change then. */
+/** Whether the shard is in a joint configuration, which blocks splits and merges. */
 export const isJoint = ({ members }: Pick<Descriptor, 'members'>): boolean =>
   members.some(({ role, outgoing }) => role === null || outgoing !== null);
 
-/** No merge binds it, and its members are not between two configurations. */
 const mayChange = (shard: Descriptor): boolean => shard.pact.kind === 'none' && !isJoint(shard);
 
-/** The order a leader proposes; null: this shard cannot be split there now. */
+/** Builds the request for the leader to propose, or null if the shard cannot split at `at` now. */
 export function orderSplit(parent: Descriptor, at: number, child: ShardId): SplitOrder | null {
   const { range, members, rangeEpoch, membersEpoch } = parent;
   if (at <= range.first || at > range.last || !mayChange(parent)) return null;
@@ -42,8 +41,8 @@ export function orderSplit(parent: Descriptor, at: number, child: ShardId): Spli
 }
 
 /**
- * What the order comes to at its index; null: it is void. Revision counter, time and horizon are
- * the parent's as of that entry: whoever applies it puts them in.
+ * Computes the result of a committed split, or null if it is a no-op. The caller must set the
+ * child's revision, log time and session horizon to the parent's values at that entry.
  */
 export function planSplit(parent: Descriptor, order: SplitOrder): Split | null {
   const { range, pieces, members } = parent;
@@ -77,7 +76,7 @@ export function planSplit(parent: Descriptor, order: SplitOrder): Split | null {
   };
 }
 
-/** The pieces before a bucket, and those from it on. */
+/** Partitions spans into those before bucket `at` and those from `at` onward. */
 function cut(pieces: readonly Piece[], at: number): readonly [Piece[], Piece[]] {
   const before: Piece[] = [];
   const behind: Piece[] = [];

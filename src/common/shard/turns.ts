@@ -1,7 +1,3 @@
-/**
- * Where a shard is led as long as nobody wants it elsewhere: its voters take turns by its number,
- * so that the leaders of a new cluster are spread.
- */
 import type { MemberRole } from './descriptor.js';
 
 interface Voter<Node, Replica> {
@@ -10,7 +6,10 @@ interface Voter<Node, Replica> {
   readonly role: MemberRole | null;
 }
 
-/** Null: nobody votes. `chosen` counts as long as it has a voter. */
+/**
+ * Returns the node that should lead a shard, or null if it has no voters. That is `chosen` if it
+ * hosts a voter. Otherwise voters are picked round-robin by shard ID, which spreads the leaders.
+ */
 export function leaderHome<Node extends number, Replica extends number>(
   shard: number,
   members: readonly Voter<Node, Replica>[],
