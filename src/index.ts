@@ -21,7 +21,12 @@ export type {
 } from './client/types.js';
 export type { BalanceStatus, BalanceStep, BalanceVerb } from './common/balance.js';
 export type { Clock, Timer } from './common/clock.js';
-export { type BadNews, type ErrorCode, type ErrorDetails, RkvError } from './common/errors.js';
+export {
+  type ErrorCode,
+  type ErrorDetails,
+  type ErrorKind as BadNews,
+  RkvError,
+} from './common/errors.js';
 export {
   type EpochMs,
   epochMs,

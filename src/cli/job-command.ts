@@ -7,8 +7,8 @@
 import { type Command, Flags } from '@oclif/core';
 import type { Client } from '../client/client.js';
 import { RkvError } from '../common/errors.js';
-import { isOver, type JobRequest, type JobStatus } from '../common/jobs.js';
-import { ENDING_SIGNALS } from '../common/signals.js';
+import { isFinished, type JobRequest, type JobStatus } from '../common/jobs.js';
+import { TERMINATION_SIGNALS } from '../common/signals.js';
 import { ClientCommand } from './client-command.js';
 import { jobsTable, progressLine } from './job-view.js';
 
@@ -70,7 +70,7 @@ export abstract class JobCommand<T extends typeof Command> extends ClientCommand
     const waitMs = shows ? TERMINAL_WAIT_MS : SCRIPT_WAIT_MS;
     try {
       let job = started;
-      while (!isOver(job)) {
+      while (!isFinished(job)) {
         if (shows) rewrite(progressLine(job));
         job = await this.#patiently(() => client.admin.watchJob(started.id, waitMs));
       }
@@ -126,7 +126,7 @@ function rewrite(line: string): void {
 
 /** Who stops waiting is told that the job does not. Returns how to stop listening. */
 function onSignal(id: number, then: string | null, shows: boolean): () => void {
-  const handlers = Object.entries(ENDING_SIGNALS).map(([signal, code]) => {
+  const handlers = Object.entries(TERMINATION_SIGNALS).map(([signal, code]) => {
     const handler = (): void => {
       if (shows) rewrite('');
       const rest = then === null ? '' : `; then run again: ${then}`;

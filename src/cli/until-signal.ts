@@ -1,5 +1,5 @@
 /** Long work that the first signal ends in order, with what it has by then. */
-import { ENDING_SIGNALS } from '../common/signals.js';
+import { TERMINATION_SIGNALS } from '../common/signals.js';
 
 /**
  * Runs `work`; the first signal aborts it, and it still ends in order. `code` is then the exit code
@@ -10,7 +10,7 @@ export async function runUntilSignal<T>(
 ): Promise<{ readonly result: T; readonly code: number | null }> {
   const controller = new AbortController();
   let code: number | null = null;
-  const listeners = Object.entries(ENDING_SIGNALS).map(([name, exitCode]) => {
+  const listeners = Object.entries(TERMINATION_SIGNALS).map(([name, exitCode]) => {
     const listener = (): void => {
       code = exitCode;
       unlisten();

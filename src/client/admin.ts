@@ -9,7 +9,7 @@ import {
 } from '@grpc/grpc-js';
 import type { BalanceStatus, BalanceVerb } from '../common/balance.js';
 import { RkvError } from '../common/errors.js';
-import type { JobCall, JobRequest, JobStatus } from '../common/jobs.js';
+import type { JobRequest, JobStatus, StartJobRequest } from '../common/jobs.js';
 import type { ClusterStatus } from '../common/status.js';
 import { ADMIN_CALLS, type Call, ERROR_TRAILER } from '../rpc/codec/client-codec/admin.js';
 import { decodeError } from '../rpc/codec/client-codec/error.js';
@@ -135,14 +135,14 @@ export class AdminClient {
   /** Starts a job and returns its initial status. Use {@link watchJob} to wait for it. */
   async startJob(job: JobRequest, options: AdminOptions = {}): Promise<JobStatus> {
     const timeoutMs = this.#resolveTimeout(options);
-    const call: JobCall = { request: randomUUID(), job, timeoutMs, dryRun: false };
+    const call: StartJobRequest = { request: randomUUID(), job, timeoutMs, dryRun: false };
     return (await this.#mutate(ADMIN_CALLS.startJob, call, options)) as JobStatus;
   }
 
   /** Validates and plans a job without starting it. */
   async previewJob(job: JobRequest, options: AdminOptions = {}): Promise<JobStatus> {
     const timeoutMs = this.#resolveTimeout(options);
-    const call: JobCall = { request: randomUUID(), job, timeoutMs, dryRun: true };
+    const call: StartJobRequest = { request: randomUUID(), job, timeoutMs, dryRun: true };
     return (await this.#query(ADMIN_CALLS.startJob, call, options)) as JobStatus;
   }
 

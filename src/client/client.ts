@@ -3,7 +3,7 @@ import type { Buckets } from '../common/commands/buckets.js';
 import { RkvError } from '../common/errors.js';
 import type { Reply } from '../common/reply.js';
 import type { Command } from '../common/request.js';
-import { bucketOf } from '../common/shard/slot.js';
+import { keyBucket } from '../common/shard/slot.js';
 import type { Topology } from '../common/status.js';
 import { AbortListeners } from './abort-listeners.js';
 import { AdminClient } from './admin.js';
@@ -70,7 +70,7 @@ export class Client {
 
   /** Returns the ID of the shard that owns a key, or null if the topology is not known yet. */
   shardOf(key: Bytes): number | null {
-    const bucket = bucketOf(toBytes(key));
+    const bucket = keyBucket(toBytes(key));
     const shards = this.topology?.shards ?? [];
     return (
       shards.find((shard) => shard.firstBucket <= bucket && bucket <= shard.lastBucket)?.id ?? null

@@ -12,7 +12,7 @@ import {
   type ServiceError,
 } from '@grpc/grpc-js';
 import type { Clock, Timer } from '../common/clock.js';
-import { Gathering } from '../common/gathering.js';
+import { AdaptiveBatcher } from '../common/gathering.js';
 import type { EpochMs } from '../common/ids.js';
 import type { Topology } from '../common/status.js';
 import { KV_SESSION_PATH } from '../rpc/codec/client-codec/admin.js';
@@ -100,7 +100,7 @@ export class Connection implements ServerFrameReader {
   readonly #channel: GrpcClient;
   readonly #call: ClientDuplexStream<Buffer, Buffer>;
   readonly #connectTimer: Timer;
-  readonly #batcher: Gathering;
+  readonly #batcher: AdaptiveBatcher;
   #queue: PendingRequest[] = [];
   readonly #inFlight = new Map<number, PendingRequest>();
   #nextId = 1;
@@ -111,7 +111,7 @@ export class Connection implements ServerFrameReader {
   constructor(address: string, owner: ConnectionOwner, connectMs: number) {
     this.address = address;
     this.#owner = owner;
-    this.#batcher = new Gathering(owner.clock, this.#flush);
+    this.#batcher = new AdaptiveBatcher(owner.clock, this.#flush);
     this.#channel = new GrpcClient(address, credentials.createInsecure(), CHANNEL_OPTIONS);
     this.#call = this.#channel.makeBidiStreamRequest(
       KV_SESSION_PATH,
@@ -148,14 +148,14 @@ export class Connection implements ServerFrameReader {
   #schedule(): void {
     if (this.#flushScheduled) return;
     this.#flushScheduled = true;
-    this.#owner.clock.endOfTurn(this.#flush);
+    this.#owner.clock.defer(this.#flush);
   }
 
   #flushQueue(): void {
     this.#flushScheduled = false;
     if (this.broken || this.#blocked || this.#queue.length === 0) return;
     const queue = this.#queue;
-    if (!this.#batcher.mayLeave(queue.length, this.#inFlight.size)) return;
+    if (!this.#batcher.shouldFlush(queue.length, this.#inFlight.size)) return;
     let frame: PendingRequest[] = [];
     let bytes = 0;
     let index = 0;

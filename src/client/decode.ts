@@ -1,6 +1,6 @@
 /** Converts replies to typed results. Bytes are copied so that a value does not pin its frame. */
 import { unreachable } from '../common/assert.js';
-import { ownCopy } from '../common/bytes.js';
+import { copyBytes } from '../common/bytes.js';
 import { ERRORS, RkvError } from '../common/errors.js';
 import type { PageItem, Reply } from '../common/reply.js';
 import type { KeyValue, Page, Value, WriteResult } from './types.js';
@@ -33,7 +33,7 @@ export const toCount = (reply: Reply): number => Number(toInteger(reply));
 export function toValue(reply: Reply): Value | null {
   if (reply.kind === 'null') return null;
   if (reply.kind !== 'item') throw unexpectedReply(reply);
-  return { value: ownCopy(reply.value), revision: reply.revision, expiresAt: reply.expiresAt };
+  return { value: copyBytes(reply.value), revision: reply.revision, expiresAt: reply.expiresAt };
 }
 
 export function toValues(reply: Reply): (Value | null)[] {
@@ -44,12 +44,12 @@ export function toValues(reply: Reply): (Value | null)[] {
 export function toWriteResult(reply: Reply): WriteResult {
   if (reply.kind !== 'written') throw unexpectedReply(reply);
   const { applied, revision, previous } = reply;
-  return { applied, revision, previous: previous === null ? null : ownCopy(previous) };
+  return { applied, revision, previous: previous === null ? null : copyBytes(previous) };
 }
 
 const toKeyValue = (item: PageItem): KeyValue => ({
-  key: ownCopy(item.key),
-  value: ownCopy(item.value),
+  key: copyBytes(item.key),
+  value: copyBytes(item.value),
   revision: item.revision,
   expiresAt: item.expiresAt,
   type: item.type ?? 'string',
@@ -59,7 +59,7 @@ export function toPage(reply: Reply): Page {
   if (reply.kind !== 'page') throw unexpectedReply(reply);
   return {
     items: reply.items.map(toKeyValue),
-    cursor: reply.next === null ? null : ownCopy(reply.next),
+    cursor: reply.next === null ? null : copyBytes(reply.next),
   };
 }
 
@@ -71,7 +71,7 @@ export function toCountPage(reply: Reply): { count: number; cursor: Buffer | nul
     case 'null':
       return { count: toCount(count), cursor: null };
     case 'bytes':
-      return { count: toCount(count), cursor: ownCopy(cursor.bytes) };
+      return { count: toCount(count), cursor: copyBytes(cursor.bytes) };
     case 'integer':
     case 'item':
     case 'written':

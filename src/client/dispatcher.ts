@@ -154,7 +154,7 @@ export class Dispatcher implements ConnectionOwner {
   ): PendingRequest | null {
     const rejection = checkCommand(command) ?? this.#checkCapacity();
     if (rejection !== null) {
-      this.clock.endOfTurn(() => done(rejection));
+      this.clock.defer(() => done(rejection));
       return null;
     }
     const spec = rowByCode(command.code) as CommandRow;
@@ -281,7 +281,7 @@ export class Dispatcher implements ConnectionOwner {
     let next = Number.POSITIVE_INFINITY;
     for (const pending of this.#active) {
       if (pending.deadline > now) next = Math.min(next, pending.deadline);
-      else if (pending.sent) this.clock.endOfTurn(() => this.#expire(pending));
+      else if (pending.sent) this.clock.defer(() => this.#expire(pending));
       else this.#expire(pending);
     }
     return next;

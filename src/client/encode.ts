@@ -1,6 +1,6 @@
 /** Encodes the options of typed calls as command arguments. */
 import { types } from 'node:util';
-import { ownCopy } from '../common/bytes.js';
+import { copyBytes } from '../common/bytes.js';
 import { type Buckets, namesOf } from '../common/commands/buckets.js';
 import { codeOf, rowByName } from '../common/commands/catalog.js';
 import { RkvError } from '../common/errors.js';
@@ -15,7 +15,7 @@ import type { Bytes, ScanOptions, SetOptions } from './types.js';
  */
 export function toBytes(value: Bytes): Uint8Array {
   if (typeof value === 'string') return Buffer.from(value, 'utf8');
-  if (types.isUint8Array(value)) return ownCopy(value);
+  if (types.isUint8Array(value)) return copyBytes(value);
   throw new RkvError('USAGE', 'keys and values must be strings or Uint8Arrays');
 }
 
@@ -96,7 +96,7 @@ export function copyScanOptions(options: ScanOptions): ScanOptions {
   const copy: { -readonly [Name in keyof ScanOptions]: ScanOptions[Name] } = { ...options };
   for (const name of ['prefix', 'from', 'to', 'cursor'] as const) {
     const bytes = options[name];
-    if (types.isUint8Array(bytes)) copy[name] = ownCopy(bytes);
+    if (types.isUint8Array(bytes)) copy[name] = copyBytes(bytes);
   }
   return copy;
 }

@@ -14,7 +14,7 @@ export function setIoTimeout(clock: Clock, ms: number, run: () => void): Timer {
   };
   const half = Math.floor(ms / 2);
   let timer = clock.after(half, () => {
-    timer = clock.after(ms - half, () => clock.endOfTurn(fire));
+    timer = clock.after(ms - half, () => clock.defer(fire));
   });
   return {
     cancel() {

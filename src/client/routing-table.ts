@@ -8,7 +8,7 @@ import { keysOf } from '../common/commands/route.js';
 import type { CommandRow } from '../common/commands/row.js';
 import { decodePosition } from '../common/commands/walk.js';
 import type { Command } from '../common/request.js';
-import { BUCKETS, bucketOf } from '../common/shard/slot.js';
+import { BUCKETS, keyBucket } from '../common/shard/slot.js';
 import type { Topology } from '../common/status.js';
 
 export class RoutingTable {
@@ -76,13 +76,13 @@ export class RoutingTable {
 export function routingBucket(spec: CommandRow, command: Command): number {
   switch (spec.routing) {
     case 'one':
-      return bucketOf(command.args[0] as Uint8Array);
+      return keyBucket(command.args[0] as Uint8Array);
     case 'keys':
       if (command.args.length > spec.positionals.length) return -1;
-      return bucketOf(command.args[0] as Uint8Array);
+      return keyBucket(command.args[0] as Uint8Array);
     case 'together': {
       const [key] = keysOf(spec, command.args);
-      return key === undefined ? -1 : bucketOf(key);
+      return key === undefined ? -1 : keyBucket(key);
     }
     case 'bucket':
       return decodePosition(command.args[0] as Uint8Array)?.bucket ?? -1;

@@ -7,7 +7,7 @@
  */
 import type { Buckets } from '../common/commands/buckets.js';
 import { RkvError } from '../common/errors.js';
-import { BUCKETS, bucketOf } from '../common/shard/slot.js';
+import { BUCKETS, keyBucket } from '../common/shard/slot.js';
 import type { Page, ScanOptions } from './types.js';
 
 const BUCKETS_PER_PARTITION = 16;
@@ -15,7 +15,7 @@ const PARTITIONS = BUCKETS / BUCKETS_PER_PARTITION;
 
 /** Returns the cursor that resumes an unordered scan after `key`. */
 export const cursorAfter = (key: Uint8Array): Buffer =>
-  Buffer.concat([Buffer.of(PARTITIONS + Math.floor(bucketOf(key) / BUCKETS_PER_PARTITION)), key]);
+  Buffer.concat([Buffer.of(PARTITIONS + Math.floor(keyBucket(key) / BUCKETS_PER_PARTITION)), key]);
 
 type FetchPage = (options: ScanOptions, buckets: Buckets) => Promise<Page>;
 

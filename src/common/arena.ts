@@ -5,33 +5,33 @@
 export class Arena {
   readonly #chunkBytes: number;
   #chunk: Buffer = Buffer.alloc(0);
-  #at = 0;
+  #offset = 0;
 
   constructor(chunkBytes: number) {
     this.#chunkBytes = chunkBytes;
   }
 
   /** Returns at least `bytes` of free space. Call `commit` with the number of bytes used. */
-  take(bytes: number): Buffer {
-    this.#reserve(bytes);
-    return this.#chunk.subarray(this.#at);
+  reserve(bytes: number): Buffer {
+    this.#ensureCapacity(bytes);
+    return this.#chunk.subarray(this.#offset);
   }
 
-  keep(bytes: number): void {
-    this.#at += bytes;
+  commit(bytes: number): void {
+    this.#offset += bytes;
   }
 
   /** Returns exactly `bytes` of uninitialized memory. */
-  cut(bytes: number): Buffer {
-    this.#reserve(bytes);
-    const from = this.#at;
-    this.#at += bytes;
-    return this.#chunk.subarray(from, this.#at);
+  allocate(bytes: number): Buffer {
+    this.#ensureCapacity(bytes);
+    const from = this.#offset;
+    this.#offset += bytes;
+    return this.#chunk.subarray(from, this.#offset);
   }
 
-  #reserve(bytes: number): void {
-    if (this.#chunk.length - this.#at >= bytes) return;
+  #ensureCapacity(bytes: number): void {
+    if (this.#chunk.length - this.#offset >= bytes) return;
     this.#chunk = Buffer.allocUnsafeSlow(Math.max(this.#chunkBytes, bytes));
-    this.#at = 0;
+    this.#offset = 0;
   }
 }

@@ -16,7 +16,7 @@ export function unreachable(value: never): never {
 }
 
 /** Returns `value`, asserting that it is neither null nor undefined. */
-export function must<T>(value: T | undefined | null, what: string): T {
-  if (value === undefined || value === null) throw new AssertionError(`missing: ${what}`);
+export function must<T>(value: T | undefined | null, description: string): T {
+  if (value === undefined || value === null) throw new AssertionError(`missing: ${description}`);
   return value;
 }

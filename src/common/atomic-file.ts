@@ -7,15 +7,15 @@ import { dirname } from 'node:path';
 
 /** Atomically and durably replaces the file at `path` with `text`, using mode 0600. */
 export async function replaceFile(path: string, text: string): Promise<void> {
-  const draft = `${path}.tmp`;
-  const file = await open(draft, 'w', 0o600);
+  const tempPath = `${path}.tmp`;
+  const file = await open(tempPath, 'w', 0o600);
   try {
     await file.writeFile(text);
     await file.sync();
   } finally {
     await file.close();
   }
-  await rename(draft, path);
+  await rename(tempPath, path);
   await syncDirectory(dirname(path));
 }
 

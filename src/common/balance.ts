@@ -62,14 +62,14 @@ export interface BalanceStatus {
   readonly leaving: readonly number[];
 }
 
-export function parseBalanceCall(value: unknown): {
+export function parseBalanceRequest(value: unknown): {
   readonly verb: BalanceVerb;
   readonly timeoutMs: number;
 } {
   const { verb, timeoutMs } = (value ?? {}) as Readonly<Record<string, unknown>>;
-  const known = BALANCE_VERBS.find((one) => one === verb);
-  if (known !== undefined && typeof timeoutMs === 'number' && timeoutMs >= 0) {
-    return { verb: known, timeoutMs };
+  const parsed = BALANCE_VERBS.find((candidate) => candidate === verb);
+  if (parsed !== undefined && typeof timeoutMs === 'number' && timeoutMs >= 0) {
+    return { verb: parsed, timeoutMs };
   }
   throw new RkvError(
     'USAGE',

@@ -8,7 +8,7 @@ export const toByteKey = (bytes: Uint8Array): ByteKey => asBuffer(bytes).toStrin
 export const fromByteKey = (key: ByteKey): Buffer => Buffer.from(key, 'latin1');
 
 /** Copies bytes, so that long-lived data does not pin a socket or stream buffer. */
-export const ownCopy = (bytes: Uint8Array): Buffer => Buffer.from(bytes);
+export const copyBytes = (bytes: Uint8Array): Buffer => Buffer.from(bytes);
 
 export { asBuffer };
 

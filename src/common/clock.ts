@@ -14,34 +14,34 @@ export interface Clock {
   /** Returns the system time in Unix milliseconds. May jump in either direction. */
   wall(): EpochMs;
   /** Runs `callback` once after `ms` milliseconds. Too costly to call per request. */
-  after(ms: number, run: () => void): Timer;
+  after(ms: number, callback: () => void): Timer;
   /** Runs `callback` at the end of this event-loop iteration, after I/O, like `setImmediate`. */
-  endOfTurn(run: () => void): void;
+  defer(callback: () => void): void;
 }
 
 /** Resolves after `ms` milliseconds on `clock`. */
-export const elapse = (clock: Clock, ms: number): Promise<void> =>
+export const sleep = (clock: Clock, ms: number): Promise<void> =>
   new Promise((resolve) => void clock.after(ms, resolve));
 
 /** Resolves at the end of this event-loop iteration. Used to time-slice long work. */
-export const endOfTurn = (clock: Clock): Promise<void> =>
-  new Promise((resolve) => clock.endOfTurn(resolve));
+export const yieldToEventLoop = (clock: Clock): Promise<void> =>
+  new Promise((resolve) => clock.defer(resolve));
 
 /** Node's maximum timer delay. A longer timer would fire immediately. */
-const LONGEST_MS = 2 ** 31 - 1;
+const MAX_TIMEOUT_MS = 2 ** 31 - 1;
 
 export const systemClock: Clock = {
   monotonic: () => performance.now() as MonoMs,
   wall: () => Date.now() as EpochMs,
-  after(ms, run) {
-    const next = (left: number): NodeJS.Timeout =>
-      left > LONGEST_MS
+  after(ms, callback) {
+    const schedule = (remainingMs: number): NodeJS.Timeout =>
+      remainingMs > MAX_TIMEOUT_MS
         ? setTimeout(() => {
-            timer = next(left - LONGEST_MS);
-          }, LONGEST_MS)
-        : setTimeout(run, left);
-    let timer = next(ms);
+            timer = schedule(remainingMs - MAX_TIMEOUT_MS);
+          }, MAX_TIMEOUT_MS)
+        : setTimeout(callback, remainingMs);
+    let timer = schedule(ms);
     return { cancel: () => clearTimeout(timer) };
   },
-  endOfTurn: (run) => void setImmediate(run),
+  defer: (callback) => void setImmediate(callback),
 };

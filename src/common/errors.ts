@@ -8,16 +8,16 @@
  * - `fatal`: the replica or node failed.
  * - `usage`: it is invalid regardless of the cluster's state.
  */
-export type BadNews = 'refused' | 'unknown' | 'fatal' | 'usage';
+export type ErrorKind = 'refused' | 'unknown' | 'fatal' | 'usage';
 
-interface ErrorRow {
-  readonly kind: BadNews;
+interface ErrorSpec {
+  readonly kind: ErrorKind;
   readonly retryable: boolean;
   readonly exitCode: number;
   readonly help: string;
 }
 
-const row = (kind: BadNews, retryable: boolean, exitCode: number, help: string): ErrorRow => ({
+const spec = (kind: ErrorKind, retryable: boolean, exitCode: number, help: string): ErrorSpec => ({
   kind,
   retryable,
   exitCode,
@@ -25,77 +25,82 @@ const row = (kind: BadNews, retryable: boolean, exitCode: number, help: string):
 });
 
 export const ERRORS = {
-  USAGE: row('usage', false, 2, 'an unknown flag or command, or a malformed argument or file'),
-  LIMIT: row('usage', false, 2, 'a key, value or request exceeds its size limit'),
-  UNKNOWN_COMMAND: row('usage', false, 2, 'unknown command'),
-  SYNTAX: row('usage', false, 2, 'invalid arguments for the command'),
-  NOT_INTEGER: row('refused', false, 1, 'the value is not a 64-bit integer'),
-  OVERFLOW: row('refused', false, 1, 'the result would overflow a 64-bit integer'),
-  NOT_FLOAT: row('refused', false, 1, 'the value is not a number'),
-  NAN_OR_INFINITY: row('refused', false, 1, 'the result would be NaN or infinite'),
-  NO_SUCH_KEY: row('refused', false, 1, 'the key does not exist'),
-  BUSY_KEY: row('refused', false, 1, 'the key already exists'),
-  BAD_PAYLOAD: row(
+  USAGE: spec('usage', false, 2, 'an unknown flag or command, or a malformed argument or file'),
+  LIMIT: spec('usage', false, 2, 'a key, value or request exceeds its size limit'),
+  UNKNOWN_COMMAND: spec('usage', false, 2, 'unknown command'),
+  SYNTAX: spec('usage', false, 2, 'invalid arguments for the command'),
+  NOT_INTEGER: spec('refused', false, 1, 'the value is not a 64-bit integer'),
+  OVERFLOW: spec('refused', false, 1, 'the result would overflow a 64-bit integer'),
+  NOT_FLOAT: spec('refused', false, 1, 'the value is not a number'),
+  NAN_OR_INFINITY: spec('refused', false, 1, 'the result would be NaN or infinite'),
+  NO_SUCH_KEY: spec('refused', false, 1, 'the key does not exist'),
+  BUSY_KEY: spec('refused', false, 1, 'the key already exists'),
+  BAD_PAYLOAD: spec(
     'refused',
     false,
     1,
     'the DUMP payload has an unsupported version or a bad checksum',
   ),
-  BAD_FORMAT: row('refused', false, 1, 'the DUMP payload is malformed'),
-  OUT_OF_RANGE: row('refused', false, 1, 'an offset or index is out of range'),
-  NOT_HLL: row('refused', false, 1, 'the value is not a HyperLogLog'),
-  CORRUPT_HLL: row('refused', false, 1, 'the HyperLogLog value is corrupt'),
-  REPLY_TOO_LARGE: row(
+  BAD_FORMAT: spec('refused', false, 1, 'the DUMP payload is malformed'),
+  OUT_OF_RANGE: spec('refused', false, 1, 'an offset or index is out of range'),
+  NOT_HLL: spec('refused', false, 1, 'the value is not a HyperLogLog'),
+  CORRUPT_HLL: spec('refused', false, 1, 'the HyperLogLog value is corrupt'),
+  REPLY_TOO_LARGE: spec(
     'refused',
     false,
     2,
     'the reply would exceed the size limit; request less data at a time',
   ),
-  CROSS_SHARD: row(
+  CROSS_SHARD: spec(
     'refused',
     false,
     2,
     'all keys of an atomic command must be in the same shard; use a hash tag',
   ),
-  WRONG_TYPE: row('refused', false, 1, 'the key holds a value of a different type'),
-  TOO_LARGE: row('refused', false, 2, 'the value would exceed the size limit'),
-  NOT_FOUND: row('refused', false, 1, 'no such key, shard, node or job'),
-  CONDITION_FALSE: row('refused', false, 1, 'the condition was not met'),
-  UNREACHABLE: row('refused', true, 3, 'no endpoint could be reached'),
-  NO_CLUSTER: row('refused', false, 3, 'no such local cluster is running'),
-  NOT_ALLOWED: row('refused', false, 4, 'the operation is not allowed'),
-  NO_LEADER: row('refused', true, 5, 'the shard has no leader'),
-  NOT_READY: row('refused', true, 5, 'the node or shard did not become ready in time'),
-  OVERLOADED: row('refused', true, 5, 'too many requests are queued; retry later'),
-  FULL: row('refused', true, 5, 'free disk space is below the reserve'),
-  OUTPUT_LOST: row(
+  WRONG_TYPE: spec('refused', false, 1, 'the key holds a value of a different type'),
+  TOO_LARGE: spec('refused', false, 2, 'the value would exceed the size limit'),
+  NOT_FOUND: spec('refused', false, 1, 'no such key, shard, node or job'),
+  CONDITION_FALSE: spec('refused', false, 1, 'the condition was not met'),
+  UNREACHABLE: spec('refused', true, 3, 'no endpoint could be reached'),
+  NO_CLUSTER: spec('refused', false, 3, 'no such local cluster is running'),
+  NOT_ALLOWED: spec('refused', false, 4, 'the operation is not allowed'),
+  NO_LEADER: spec('refused', true, 5, 'the shard has no leader'),
+  NOT_READY: spec('refused', true, 5, 'the node or shard did not become ready in time'),
+  OVERLOADED: spec('refused', true, 5, 'too many requests are queued; retry later'),
+  FULL: spec('refused', true, 5, 'free disk space is below the reserve'),
+  OUTPUT_LOST: spec(
     'unknown',
     false,
     5,
     'the command completed, but there is no disk space for its output',
   ),
-  MOVED: row('refused', true, 5, 'the key has moved to another shard'),
-  STALE: row('refused', true, 5, 'no replica satisfies the requested staleness bound'),
-  TIMEOUT: row('refused', true, 5, 'the read timed out'),
-  CANCELLED: row('refused', false, 5, 'the request was canceled before it was sent'),
-  EXPIRED: row('refused', false, 5, 'the retry arrived after the deduplication window'),
-  SETTLED: row('refused', false, 5, 'a delayed duplicate of a request that has already completed'),
-  INCONCLUSIVE: row('refused', true, 5, 'the check was inconclusive'),
-  OUTCOME_UNKNOWN: row(
+  MOVED: spec('refused', true, 5, 'the key has moved to another shard'),
+  STALE: spec('refused', true, 5, 'no replica satisfies the requested staleness bound'),
+  TIMEOUT: spec('refused', true, 5, 'the read timed out'),
+  CANCELLED: spec('refused', false, 5, 'the request was canceled before it was sent'),
+  EXPIRED: spec('refused', false, 5, 'the retry arrived after the deduplication window'),
+  SETTLED: spec('refused', false, 5, 'a delayed duplicate of a request that has already completed'),
+  INCONCLUSIVE: spec('refused', true, 5, 'the check was inconclusive'),
+  OUTCOME_UNKNOWN: spec(
     'unknown',
     false,
     6,
     'the write timed out and may or may not have been applied',
   ),
-  CONFLICT: row('refused', false, 7, 'the operation conflicts with the current state'),
-  PORT_TAKEN: row('refused', false, 7, 'a port is in use by another process'),
-  IN_USE: row('refused', false, 7, 'the data directory is in use by another process'),
-  WRONG_IDENTITY: row('refused', false, 7, 'the data directory belongs to another cluster or node'),
-  CORRUPT: row('fatal', false, 8, 'stored data is corrupt'),
-  STORAGE_FAILED: row('fatal', false, 8, 'a write or sync to the WAL or the store failed'),
-  FENCED: row('fatal', true, 5, 'this replica is quarantined and will be rebuilt from a snapshot'),
-  INTERNAL: row('fatal', false, 70, 'internal error; please report it as a bug in rkv'),
-} as const satisfies Record<string, ErrorRow>;
+  CONFLICT: spec('refused', false, 7, 'the operation conflicts with the current state'),
+  PORT_TAKEN: spec('refused', false, 7, 'a port is in use by another process'),
+  IN_USE: spec('refused', false, 7, 'the data directory is in use by another process'),
+  WRONG_IDENTITY: spec(
+    'refused',
+    false,
+    7,
+    'the data directory belongs to another cluster or node',
+  ),
+  CORRUPT: spec('fatal', false, 8, 'stored data is corrupt'),
+  STORAGE_FAILED: spec('fatal', false, 8, 'a write or sync to the WAL or the store failed'),
+  FENCED: spec('fatal', true, 5, 'this replica is quarantined and will be rebuilt from a snapshot'),
+  INTERNAL: spec('fatal', false, 70, 'internal error; please report it as a bug in rkv'),
+} as const satisfies Record<string, ErrorSpec>;
 
 /** Stable, machine-readable identifier of an {@link RkvError}. */
 export type ErrorCode = keyof typeof ERRORS;
@@ -134,7 +139,7 @@ export class RkvError extends Error {
   }
 
   /** The error's category, which tells whether a write may have been applied. */
-  get kind(): BadNews {
+  get kind(): ErrorKind {
     return ERRORS[this.code].kind;
   }
 
@@ -157,17 +162,17 @@ export function toRkvError(thrown: unknown): RkvError {
 }
 
 /** Converts a system error from binding `address` to a user-facing error. */
-export function cannotListen(address: string, door: string, thrown: unknown): RkvError {
+export function listenError(address: string, listener: string, thrown: unknown): RkvError {
   const { code, message } = thrown as { readonly code?: string; readonly message: string };
   return code === 'EADDRINUSE'
     ? new RkvError(
         'PORT_TAKEN',
-        `Cannot listen on ${address} (${door}): the port is in use by another process. Stop that ` +
+        `Cannot listen on ${address} (${listener}): the port is in use by another process. Stop that ` +
           'process or choose another port.',
       )
     : new RkvError(
         'USAGE',
-        `Cannot listen on ${address} (${door}): ${message}. Check the configured address.`,
+        `Cannot listen on ${address} (${listener}): ${message}. Check the configured address.`,
       );
 }
 

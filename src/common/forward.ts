@@ -6,9 +6,9 @@
 import type { ErrorCode } from './errors.js';
 import type { Epoch, GroupId } from './ids.js';
 import type { Reply } from './reply.js';
-import type { Assurance, Command, ShardWrite } from './request.js';
+import type { Command, ReadConsistency, ShardWrite } from './request.js';
 
-export type Forward =
+export type ForwardRequest =
   | {
       readonly kind: 'write';
       readonly group: GroupId;
@@ -20,13 +20,13 @@ export type Forward =
       readonly kind: 'read';
       readonly group: GroupId;
       readonly command: Command;
-      readonly mode: Assurance;
+      readonly mode: ReadConsistency;
       /** For whole-shard commands such as scans: the range epoch the sender expects. */
       readonly rangeEpoch?: Epoch;
     };
 
 /** The result of sending a request to a local or remote replica. */
-export type RouteAnswer =
+export type RouteResult =
   | { readonly kind: 'reply'; readonly reply: Reply }
   /** Not applied. An immediate retry on this replica will not help. */
   | { readonly kind: 'refused'; readonly code: ErrorCode }

@@ -4,38 +4,38 @@
  */
 import type { Clock, Timer } from './clock.js';
 
-const CROWD = 8;
-const HOLD_MS = 5;
+const MIN_IN_FLIGHT_TO_DELAY = 8;
+const MAX_DELAY_MS = 5;
 
 /** Whether to send `queued` requests now, given the number already in flight. */
-export const areEnough = (waiting: number, underWay: number): boolean =>
-  underWay < CROWD || waiting >= underWay;
+export const isBatchLargeEnough = (queued: number, inFlight: number): boolean =>
+  inFlight < MIN_IN_FLIGHT_TO_DELAY || queued >= inFlight;
 
 /** Adds a timeout to `isBatchLargeEnough`, for connections where replies may never arrive. */
-export class Gathering {
+export class AdaptiveBatcher {
   readonly #clock: Clock;
-  readonly #leave: () => void;
+  readonly #flush: () => void;
   #timer: Timer | null = null;
   #overdue = false;
 
   /** @param flush - Called when a batch has been delayed for `MAX_DELAY_MS`. */
-  constructor(clock: Clock, leave: () => void) {
+  constructor(clock: Clock, flush: () => void) {
     this.#clock = clock;
-    this.#leave = leave;
+    this.#flush = flush;
   }
 
-  mayLeave(waiting: number, underWay: number): boolean {
-    if (this.#overdue || areEnough(waiting, underWay)) {
+  shouldFlush(queued: number, inFlight: number): boolean {
+    if (this.#overdue || isBatchLargeEnough(queued, inFlight)) {
       this.stop();
       return true;
     }
-    this.#timer ??= this.#clock.after(HOLD_MS, () => this.#onTime());
+    this.#timer ??= this.#clock.after(MAX_DELAY_MS, () => this.#onTimeout());
     return false;
   }
 
-  #onTime(): void {
+  #onTimeout(): void {
     this.#overdue = true;
-    this.#leave();
+    this.#flush();
   }
 
   stop(): void {

@@ -20,7 +20,7 @@ export type Slot = Brand<number, 'Slot'>;
 /** A run of 64 consecutive slots, numbered 0 to 255. Shard boundaries fall between buckets. */
 export type Bucket = Brand<number, 'Bucket'>;
 /** A node-local key prefix under which the store keeps one copy of some buckets' data. */
-export type SpaceId = Brand<number, 'SpaceId'>;
+export type StoragePrefix = Brand<number, 'SpaceId'>;
 /** A key's version, taken from a per-shard counter that increases with every key change. */
 export type Revision = Brand<number, 'Revision'>;
 /** Version of a shard's range or membership. */
@@ -30,7 +30,7 @@ export type EpochMs = Brand<number, 'EpochMs'>;
 /** Milliseconds on this process's monotonic clock. */
 export type MonoMs = Brand<number, 'MonoMs'>;
 
-function gate<T extends number>(name: string, min: number, max: number) {
+function rangeValidator<T extends number>(name: string, min: number, max: number) {
   return (value: number): T => {
     if (!Number.isSafeInteger(value) || value < min || value > max) {
       throw new RangeError(`${name} must be an integer from ${min} to ${max}, got ${value}`);
@@ -46,24 +46,24 @@ const MAX = Number.MAX_SAFE_INTEGER;
  *
  * @throws {RangeError} Unless the value is an integer from 1 to 65,535.
  */
-export const nodeId = gate<NodeId>('node id', 1, 65_535);
-export const groupId = gate<GroupId>('group id', 0, 0xffff_ffff);
-export const shardId = gate<ShardId>('shard id', 1, 0xffff_ffff);
-export const replicaId = gate<ReplicaId>('replica id', 1, MAX);
-export const term = gate<Term>('term', 0, MAX);
-export const logIndex = gate<LogIndex>('log index', 0, MAX);
-export const tick = gate<Tick>('tick', 0, MAX);
-export const slot = gate<Slot>('slot', 0, 16_383);
-export const bucket = gate<Bucket>('bucket', 0, 255);
-export const spaceId = gate<SpaceId>('storage prefix', 1, 0xffff_ffff);
-export const revision = gate<Revision>('revision', 0, MAX);
-export const epoch = gate<Epoch>('epoch', 0, MAX);
+export const nodeId = rangeValidator<NodeId>('node id', 1, 65_535);
+export const groupId = rangeValidator<GroupId>('group id', 0, 0xffff_ffff);
+export const shardId = rangeValidator<ShardId>('shard id', 1, 0xffff_ffff);
+export const replicaId = rangeValidator<ReplicaId>('replica id', 1, MAX);
+export const term = rangeValidator<Term>('term', 0, MAX);
+export const logIndex = rangeValidator<LogIndex>('log index', 0, MAX);
+export const tick = rangeValidator<Tick>('tick', 0, MAX);
+export const slot = rangeValidator<Slot>('slot', 0, 16_383);
+export const bucket = rangeValidator<Bucket>('bucket', 0, 255);
+export const storagePrefix = rangeValidator<StoragePrefix>('storage prefix', 1, 0xffff_ffff);
+export const revision = rangeValidator<Revision>('revision', 0, MAX);
+export const epoch = rangeValidator<Epoch>('epoch', 0, MAX);
 /**
  * Converts Unix milliseconds to an {@link EpochMs}.
  *
  * @throws {RangeError} Unless the value is a non-negative safe integer.
  */
-export const epochMs = gate<EpochMs>('time', 0, MAX);
+export const epochMs = rangeValidator<EpochMs>('time', 0, MAX);
 /** Converts monotonic milliseconds, which may be fractional, to a {@link MonoMs}. */
 export const monoMs = (value: number): MonoMs => value as MonoMs;
 

@@ -1,54 +1,56 @@
 /** Big-endian fixed-width unsigned integers for store records, up to 2^53 − 1. */
 
-const LOW = 0x1_0000_0000;
+const TWO_POW_32 = 0x1_0000_0000;
 
 /** Seven bytes hold every safe integer with three bits to spare. */
 export const UINT56_BYTES = 7;
 
-export function putUint56(to: Uint8Array, at: number, value: number): void {
-  const high = Math.floor(value / LOW);
+export function putUint56(target: Uint8Array, offset: number, value: number): void {
+  const high = Math.floor(value / TWO_POW_32);
   const low = value >>> 0;
-  to[at] = high >>> 16;
-  to[at + 1] = high >>> 8;
-  to[at + 2] = high;
-  to[at + 3] = low >>> 24;
-  to[at + 4] = low >>> 16;
-  to[at + 5] = low >>> 8;
-  to[at + 6] = low;
+  target[offset] = high >>> 16;
+  target[offset + 1] = high >>> 8;
+  target[offset + 2] = high;
+  target[offset + 3] = low >>> 24;
+  target[offset + 4] = low >>> 16;
+  target[offset + 5] = low >>> 8;
+  target[offset + 6] = low;
 }
 
 /** Corrupt input can yield an unsafe integer, so callers must validate the result. */
-export function getUint56(from: Uint8Array, at: number): number {
+export function getUint56(source: Uint8Array, offset: number): number {
   const high =
-    ((from[at] as number) << 16) | ((from[at + 1] as number) << 8) | (from[at + 2] as number);
-  return high * LOW + getUint32(from, at + 3);
+    ((source[offset] as number) << 16) |
+    ((source[offset + 1] as number) << 8) |
+    (source[offset + 2] as number);
+  return high * TWO_POW_32 + getUint32(source, offset + 3);
 }
 
-export function putUint32(to: Uint8Array, at: number, value: number): void {
-  to[at] = value >>> 24;
-  to[at + 1] = value >>> 16;
-  to[at + 2] = value >>> 8;
-  to[at + 3] = value;
+export function putUint32(target: Uint8Array, offset: number, value: number): void {
+  target[offset] = value >>> 24;
+  target[offset + 1] = value >>> 16;
+  target[offset + 2] = value >>> 8;
+  target[offset + 3] = value;
 }
 
-export function getUint32(from: Uint8Array, at: number): number {
+export function getUint32(source: Uint8Array, offset: number): number {
   return (
-    (((from[at] as number) << 24) |
-      ((from[at + 1] as number) << 16) |
-      ((from[at + 2] as number) << 8) |
-      (from[at + 3] as number)) >>>
+    (((source[offset] as number) << 24) |
+      ((source[offset + 1] as number) << 16) |
+      ((source[offset + 2] as number) << 8) |
+      (source[offset + 3] as number)) >>>
     0
   );
 }
 
 /** For integers inside keys, where byte order must match numeric order. */
-export function putUint64(to: Uint8Array, at: number, value: number): void {
-  putUint32(to, at, Math.floor(value / LOW));
-  putUint32(to, at + 4, value >>> 0);
+export function putUint64(target: Uint8Array, offset: number, value: number): void {
+  putUint32(target, offset, Math.floor(value / TWO_POW_32));
+  putUint32(target, offset + 4, value >>> 0);
 }
 
-export function getUint64(from: Uint8Array, at: number): number {
-  return getUint32(from, at) * LOW + getUint32(from, at + 4);
+export function getUint64(source: Uint8Array, offset: number): number {
+  return getUint32(source, offset) * TWO_POW_32 + getUint32(source, offset + 4);
 }
 
 /** Digests are sums modulo 2^52, so adding two of them stays within the safe integer range. */
@@ -60,6 +62,6 @@ export function digestPlus(digest: number, crc: number): number {
 }
 
 export function digestMinus(digest: number, crc: number): number {
-  const rest = digest - crc;
-  return rest < 0 ? rest + DIGEST_MODULUS : rest;
+  const difference = digest - crc;
+  return difference < 0 ? difference + DIGEST_MODULUS : difference;
 }

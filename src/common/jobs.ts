@@ -50,22 +50,24 @@ export interface JobStatus {
   readonly error: string | null;
 }
 
-export const isOver = ({ state }: JobStatus): boolean => state !== 'queued' && state !== 'running';
+export const isFinished = ({ state }: JobStatus): boolean =>
+  state !== 'queued' && state !== 'running';
 
 type Fields = Readonly<Record<string, unknown>>;
 
-const malformed = (what: string): never => {
-  throw new RkvError('USAGE', `Invalid job request: provide ${what}.`);
+const malformed = (description: string): never => {
+  throw new RkvError('USAGE', `Invalid job request: provide ${description}.`);
 };
 
-function whole(value: unknown, what: string): number {
+function parseInteger(value: unknown, description: string): number {
   if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return value;
-  return malformed(`${what} as a non-negative integer`);
+  return malformed(`${description} as a non-negative integer`);
 }
 
-function list(value: unknown, what: string): readonly number[] {
-  if (Array.isArray(value) && value.length <= 1000) return value.map((one) => whole(one, what));
-  return malformed(`${what} as a list of at most 1000 integers`);
+function parseIntegerList(value: unknown, description: string): readonly number[] {
+  if (Array.isArray(value) && value.length <= 1000)
+    return value.map((item) => parseInteger(item, description));
+  return malformed(`${description} as a list of at most 1000 integers`);
 }
 
 /**
@@ -78,38 +80,41 @@ function parseJobRequest(value: unknown): JobRequest {
     case 'split':
       return {
         kind: 'split',
-        shard: whole(fields.shard, 'a shard'),
-        at: fields.at === null ? null : whole(fields.at, 'a slot'),
-        into: Math.max(2, whole(fields.into, 'a number of parts')),
+        shard: parseInteger(fields.shard, 'a shard'),
+        at: fields.at === null ? null : parseInteger(fields.at, 'a slot'),
+        into: Math.max(2, parseInteger(fields.into, 'a number of parts')),
       };
     case 'move':
       return {
         kind: 'move',
-        shard: whole(fields.shard, 'a shard'),
-        from: whole(fields.from, 'a source node'),
-        to: whole(fields.to, 'a target node'),
+        shard: parseInteger(fields.shard, 'a shard'),
+        from: parseInteger(fields.from, 'a source node'),
+        to: parseInteger(fields.to, 'a target node'),
       };
     case 'merge':
       return {
         kind: 'merge',
-        target: whole(fields.target, 'a target'),
-        source: whole(fields.source, 'a source'),
+        target: parseInteger(fields.target, 'a target'),
+        source: parseInteger(fields.source, 'a source'),
       };
     case 'create': {
-      const [first, last] = list(fields.slots, 'slots');
-      const nodes = fields.nodes === null ? null : list(fields.nodes, 'nodes');
-      const slots = [whole(first, 'a first slot'), whole(last, 'a last slot')] as const;
+      const [first, last] = parseIntegerList(fields.slots, 'slots');
+      const nodes = fields.nodes === null ? null : parseIntegerList(fields.nodes, 'nodes');
+      const slots = [
+        parseInteger(first, 'a first slot'),
+        parseInteger(last, 'a last slot'),
+      ] as const;
       return { kind: 'create', slots, nodes };
     }
     case 'drain':
     case 'replace':
-      return { kind: fields.kind, node: whole(fields.node, 'a node') };
+      return { kind: fields.kind, node: parseInteger(fields.node, 'a node') };
     default:
       return malformed('a supported kind (split, move, merge, create, drain or replace)');
   }
 }
 
-export interface JobCall {
+export interface StartJobRequest {
   /** Client-chosen idempotency key. Duplicate requests start only one job. */
   readonly request: string;
   readonly job: JobRequest;
@@ -118,17 +123,17 @@ export interface JobCall {
   readonly dryRun: boolean;
 }
 
-const MAX_REQUEST_LENGTH = 64;
+const MAX_REQUEST_ID_LENGTH = 64;
 
-export function parseJobCall(value: unknown): JobCall {
+export function parseStartJobRequest(value: unknown): StartJobRequest {
   const { request, job, timeoutMs, dryRun } = (value ?? {}) as Fields;
-  if (typeof request !== 'string' || request === '' || request.length > MAX_REQUEST_LENGTH) {
-    return malformed(`a request ID of 1 to ${MAX_REQUEST_LENGTH} characters`);
+  if (typeof request !== 'string' || request === '' || request.length > MAX_REQUEST_ID_LENGTH) {
+    return malformed(`a request ID of 1 to ${MAX_REQUEST_ID_LENGTH} characters`);
   }
   return {
     request,
     job: parseJobRequest(job),
-    timeoutMs: whole(timeoutMs, 'a timeoutMs'),
+    timeoutMs: parseInteger(timeoutMs, 'a timeoutMs'),
     dryRun: dryRun === true,
   };
 }

@@ -9,7 +9,7 @@ export const MAX_DUMP_BYTES = MAX_VALUE_BYTES + 16;
 /** Maximum length of a collection element's name, such as a hash field. */
 export const MAX_ELEMENT_BYTES = MAX_KEY_BYTES;
 /** Largest collection that one log entry may load in full (COPY, EXEC). */
-export const MAX_WHOLE_BYTES = 8 * 1024 * 1024;
+export const MAX_MATERIALIZED_BYTES = 8 * 1024 * 1024;
 /** Largest reply forwarded between nodes, as measured by `replyBytes`. Must fit in one envelope. */
 export const MAX_FORWARDED_REPLY_BYTES = 20 * 1024 * 1024;
 /** Largest reply to a collection read, a transaction or a multi-shard scan page. */
@@ -21,7 +21,7 @@ export const MAX_REQUEST_BYTES = 16 * 1024 * 1024;
  * request touches, so a larger one is recorded only as "applied". Single values are always cached:
  * after GETDEL, the cached reply is the only copy a retry can return.
  */
-export const MAX_KEPT_LIST_BYTES = 1024 * 1024;
+export const MAX_CACHED_LIST_REPLY_BYTES = 1024 * 1024;
 /** Hidden database used by readiness probes. Databases are numbered 0 to 255. */
 export const PROBE_DATABASE = 255;
 /** Deduplication window. A retry arriving later than this after its first attempt is rejected. */

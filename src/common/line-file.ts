@@ -4,7 +4,7 @@ import { createWriteStream, type WriteStream } from 'node:fs';
 export class LineFile {
   readonly #file: WriteStream;
   #failure: Error | null = null;
-  #end: Promise<string | null> | null = null;
+  #closing: Promise<string | null> | null = null;
 
   private constructor(file: WriteStream) {
     this.#file = file;
@@ -29,13 +29,13 @@ export class LineFile {
 
   /** Resolves with the write error's message, or null if every line was written. Idempotent. */
   close(): Promise<string | null> {
-    this.#end ??= new Promise((resolve) => {
+    this.#closing ??= new Promise((resolve) => {
       // This callback receives the error before the 'error' event fires.
       this.#file.end((error?: Error | null) => {
         this.#failure ??= error ?? null;
         resolve(this.#failure?.message ?? null);
       });
     });
-    return this.#end;
+    return this.#closing;
   }
 }

@@ -30,21 +30,21 @@ export async function listen(
   address: string,
   onSocket: (socket: Socket) => void,
 ): Promise<Listener> {
-  const asked = splitAddress(address);
-  const records = await lookup(asked.host, { all: true });
+  const requested = splitAddress(address);
+  const records = await lookup(requested.host, { all: true });
   const servers: Server[] = [];
-  let { port } = asked;
-  let failed: unknown = null;
+  let { port } = requested;
+  let firstError: unknown = null;
   for (const { address: host } of records) {
     try {
       const server = await listenAt(host, port, onSocket);
       servers.push(server);
       port = (server.address() as AddressInfo).port;
     } catch (error) {
-      failed ??= error;
+      firstError ??= error;
     }
   }
-  if (servers.length === 0) throw failed;
+  if (servers.length === 0) throw firstError;
   return {
     port,
     close() {
@@ -54,5 +54,5 @@ export async function listen(
 }
 
 /** Returns the remote address in the format of gRPC's `getPeer`. */
-export const farEnd = ({ remoteAddress, remotePort }: Socket): string =>
+export const peerAddress = ({ remoteAddress, remotePort }: Socket): string =>
   `${remoteAddress}:${remotePort}`;

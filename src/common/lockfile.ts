@@ -17,7 +17,7 @@ import { link, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 
 /** Distinguishes a process from a later one with the same PID. */
-export interface ProcessMark {
+export interface ProcessIdentity {
   readonly pid: number;
   /** Start time in kernel ticks since boot, or null if unavailable. */
   readonly startTicks: number | null;
@@ -30,21 +30,21 @@ export interface ProcessMark {
 }
 
 /** `unseen`: the process belongs to another container or host, so its state is unknown. */
-export type Life = 'alive' | 'gone' | 'unseen';
+export type Liveness = 'alive' | 'gone' | 'unseen';
 
-export interface LockHeld {
+export interface FileLock {
   /** Removes the lock if it is still ours. */
   release(): Promise<void>;
 }
 
 export type LockResult =
-  | { readonly kind: 'held'; readonly lock: LockHeld }
-  | { readonly kind: 'in-use'; readonly holder: ProcessMark };
+  | { readonly kind: 'held'; readonly lock: FileLock }
+  | { readonly kind: 'in-use'; readonly holder: ProcessIdentity };
 
 /** Each crash while breaking a stale lock adds one `.break` level. */
-const MAX_LEVELS = 4;
+const MAX_BREAK_DEPTH = 4;
 /** An attempt is retried only if another process released or replaced the lock during it. */
-const MAX_ROUNDS = 100;
+const MAX_ATTEMPTS = 100;
 
 function readText(path: string): string | null {
   try {
@@ -64,8 +64,7 @@ function readStat(pid: number): { state: string; startTicks: number } | null {
   return Number.isFinite(startTicks) ? { state: fields[0] ?? '', startTicks } : null;
 }
 
-const bootOfMachine = (): string | null =>
-  readText('/proc/sys/kernel/random/boot_id')?.trim() ?? null;
+const readBootId = (): string | null => readText('/proc/sys/kernel/random/boot_id')?.trim() ?? null;
 
 function pidNamespace(): string | null {
   try {
@@ -76,52 +75,52 @@ function pidNamespace(): string | null {
 }
 
 /** Returns the identity of a running process. */
-export function markOf(pid: number): ProcessMark {
+export function identifyProcess(pid: number): ProcessIdentity {
   const startTicks = readStat(pid)?.startTicks ?? null;
   const namespace = pidNamespace();
   return {
     pid,
     startTicks,
-    machineBoot: bootOfMachine(),
+    machineBoot: readBootId(),
     host: hostname(),
     ...(namespace === null ? {} : { pidNamespace: namespace }),
   };
 }
 
 /** Whether the process would be visible to this one if it were running. */
-function isFromHere({ machineBoot, host, pidNamespace: namespace }: ProcessMark): boolean {
+function isObservable({ machineBoot, host, pidNamespace: namespace }: ProcessIdentity): boolean {
   // A different boot ID with the same host name means this host has rebooted. Host names can
   // change, so they are used only in this case.
-  if (machineBoot !== bootOfMachine()) return host === undefined || host === hostname();
+  if (machineBoot !== readBootId()) return host === undefined || host === hostname();
   return namespace === undefined || namespace === (pidNamespace() ?? namespace);
 }
 
-export function lifeOf(mark: ProcessMark): Life {
-  if (!isFromHere(mark)) return 'unseen';
-  return runsHere(mark) ? 'alive' : 'gone';
+export function checkLiveness(identity: ProcessIdentity): Liveness {
+  if (!isObservable(identity)) return 'unseen';
+  return isRunningLocally(identity) ? 'alive' : 'gone';
 }
 
 /** Whether the process is known to be running. */
-export const isAlive = (mark: ProcessMark): boolean => lifeOf(mark) === 'alive';
+export const isAlive = (identity: ProcessIdentity): boolean => checkLiveness(identity) === 'alive';
 
 /** Without /proc, falls back to checking only the PID. */
-function runsHere(mark: ProcessMark): boolean {
-  const boot = bootOfMachine();
+function isRunningLocally(identity: ProcessIdentity): boolean {
+  const boot = readBootId();
   if (boot !== null) {
-    if (mark.machineBoot !== boot) return false;
-    const stat = readStat(mark.pid);
+    if (identity.machineBoot !== boot) return false;
+    const stat = readStat(identity.pid);
     if (stat === null || stat.state === 'Z' || stat.state === 'X') return false;
-    return mark.startTicks === null || stat.startTicks === mark.startTicks;
+    return identity.startTicks === null || stat.startTicks === identity.startTicks;
   }
   try {
-    process.kill(mark.pid, 0);
+    process.kill(identity.pid, 0);
     return true;
   } catch (error) {
     return (error as NodeJS.ErrnoException).code === 'EPERM';
   }
 }
 
-export function parseMark(value: unknown): ProcessMark | null {
+export function parseProcessIdentity(value: unknown): ProcessIdentity | null {
   if (typeof value !== 'object' || value === null) return null;
   const { pid, startTicks, machineBoot, ...rest } = value as Record<string, unknown>;
   if (!Number.isSafeInteger(pid) || (pid as number) < 1) return null;
@@ -134,22 +133,22 @@ export function parseMark(value: unknown): ProcessMark | null {
   };
 }
 
-function parseHolder(text: string): ProcessMark | null {
+function parseHolder(text: string): ProcessIdentity | null {
   try {
-    return parseMark(JSON.parse(text));
+    return parseProcessIdentity(JSON.parse(text));
   } catch {
     return null;
   }
 }
 
 /** Decides whether the process named in a lock file still holds the lock. */
-type IsHeld = (holder: ProcessMark) => boolean;
+type IsHeld = (holder: ProcessIdentity) => boolean;
 
 /** Returns the current holder of the lock at `path`, or null, without acquiring it. */
 export async function lockHolder(
   path: string,
   isHeld: IsHeld = isAlive,
-): Promise<ProcessMark | null> {
+): Promise<ProcessIdentity | null> {
   const text = await readOrNull(path);
   const holder = text === null ? null : parseHolder(text);
   return holder !== null && isHeld(holder) ? holder : null;
@@ -161,17 +160,17 @@ export async function lockHolder(
  * By default a holder in another container or host counts as dead, so that a recreated container
  * starts unattended. The guarded resource therefore also needs a kernel lock.
  */
-export async function takeLock(
+export async function acquireLock(
   path: string,
   isHeld: IsHeld = isAlive,
-  level = 0,
+  depth = 0,
 ): Promise<LockResult> {
-  const mine = `${JSON.stringify({ ...markOf(process.pid), nonce: randomUUID() })}\n`;
-  const draft = `${path}.${hostname()}.${process.pid}.${randomUUID().slice(0, 8)}`;
+  const contents = `${JSON.stringify({ ...identifyProcess(process.pid), nonce: randomUUID() })}\n`;
+  const tempPath = `${path}.${hostname()}.${process.pid}.${randomUUID().slice(0, 8)}`;
   try {
-    await writeFile(draft, mine, { mode: 0o600, flag: 'wx' });
-    for (let round = 0; round < MAX_ROUNDS; round += 1) {
-      const outcome = await tryLock({ path, draft, mine, isHeld, level });
+    await writeFile(tempPath, contents, { mode: 0o600, flag: 'wx' });
+    for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt += 1) {
+      const outcome = await tryLock({ path, tempPath, contents, isHeld, depth });
       if (outcome !== null) return outcome;
     }
     throw new Error(
@@ -179,50 +178,50 @@ export async function takeLock(
         'retry.',
     );
   } finally {
-    await rm(draft, { force: true });
+    await rm(tempPath, { force: true });
   }
 }
 
 interface Attempt {
   readonly path: string;
-  readonly draft: string;
-  readonly mine: string;
+  readonly tempPath: string;
+  readonly contents: string;
   readonly isHeld: IsHeld;
-  readonly level: number;
+  readonly depth: number;
 }
 
 /** Returns null if the lock changed concurrently and the attempt should be retried. */
 async function tryLock(attempt: Attempt): Promise<LockResult | null> {
-  const { path, draft, mine, isHeld, level } = attempt;
-  const done = await link(draft, path).then(
+  const { path, tempPath, contents, isHeld, depth } = attempt;
+  const linked = await link(tempPath, path).then(
     () => true,
     (error: NodeJS.ErrnoException) => {
       if (error.code === 'EEXIST') return false;
       throw error;
     },
   );
-  const held: LockResult = { kind: 'held', lock: { release: () => release(path, mine) } };
-  if (done) return held;
+  const held: LockResult = { kind: 'held', lock: { release: () => release(path, contents) } };
+  if (linked) return held;
 
-  const theirs = await readOrNull(path);
-  if (theirs === null) return null;
+  const existing = await readOrNull(path);
+  if (existing === null) return null;
   // `link` only publishes complete files, so an unparsable lock has no live holder.
-  const holder = parseHolder(theirs);
+  const holder = parseHolder(existing);
   if (holder !== null && isHeld(holder)) return { kind: 'in-use', holder };
-  if (level >= MAX_LEVELS)
+  if (depth >= MAX_BREAK_DEPTH)
     throw new Error(
       `Cannot lock ${path}: too many crashed starts left stale lock files. Remove the file and ` +
         'retry.',
     );
 
-  const right = await takeLock(`${path}.break`, isHeld, level + 1);
-  if (right.kind === 'in-use') return right;
+  const breakLock = await acquireLock(`${path}.break`, isHeld, depth + 1);
+  if (breakLock.kind === 'in-use') return breakLock;
   try {
-    if ((await readOrNull(path)) !== theirs) return null;
-    await rename(draft, path);
+    if ((await readOrNull(path)) !== existing) return null;
+    await rename(tempPath, path);
     return held;
   } finally {
-    await right.lock.release();
+    await breakLock.lock.release();
   }
 }
 
@@ -232,6 +231,6 @@ const readOrNull = (path: string): Promise<string | null> =>
     throw error;
   });
 
-async function release(path: string, mine: string): Promise<void> {
-  if ((await readOrNull(path)) === mine) await rm(path, { force: true });
+async function release(path: string, contents: string): Promise<void> {
+  if ((await readOrNull(path)) === contents) await rm(path, { force: true });
 }

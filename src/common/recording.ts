@@ -3,12 +3,12 @@ import type { LineFile } from './line-file.js';
 
 export abstract class Recording {
   readonly #file: LineFile;
-  readonly #last: string;
+  readonly #trailer: string;
 
-  constructor(file: LineFile, marks: { readonly first: string; readonly last: string }) {
+  constructor(file: LineFile, markers: { readonly first: string; readonly last: string }) {
     this.#file = file;
-    this.#last = marks.last;
-    file.write(marks.first);
+    this.#trailer = markers.last;
+    file.write(markers.first);
   }
 
   protected write(line: string): void {
@@ -21,7 +21,7 @@ export abstract class Recording {
    * @returns The write error's message, or null if the file is complete.
    */
   end(): Promise<string | null> {
-    this.#file.write(this.#last);
+    this.#file.write(this.#trailer);
     return this.#file.close();
   }
 

@@ -3,7 +3,7 @@ import { unreachable } from './assert.js';
 import type { Reply } from './reply.js';
 
 /** Upper bound on an item's encoding overhead: kind, length, revision and expiry. */
-export const ITEM_BYTES = 32;
+export const ITEM_OVERHEAD_BYTES = 32;
 
 /** Returns the total size of a reply's keys and values, plus `itemBytes` per list item. */
 export function replyBytes(reply: Reply, itemBytes: number): number {
@@ -20,7 +20,7 @@ export function replyBytes(reply: Reply, itemBytes: number): number {
     case 'written':
       return reply.previous === null ? 0 : reply.previous.length;
     case 'list':
-      return reply.items.reduce((sum, one) => sum + itemBytes + replyBytes(one, itemBytes), 0);
+      return reply.items.reduce((sum, item) => sum + itemBytes + replyBytes(item, itemBytes), 0);
     case 'page':
       return reply.items.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
     default:

@@ -15,12 +15,12 @@ export interface Command {
 }
 
 /** Identifies a write for deduplication. Every retry carries the same values. */
-export interface SessionStamp {
+export interface RequestId {
   /** 16 random bytes as a latin1 string. */
   readonly session: string;
   readonly sequence: number;
   /** Lowest sequence number the client was still waiting for at the first attempt. */
-  readonly mark: number;
+  readonly ackWatermark: number;
   /** Time of the first attempt. */
   readonly firstAttempt: EpochMs;
 }
@@ -42,13 +42,13 @@ export type ReadMode =
   | { readonly kind: 'stale'; readonly maxStalenessMs: number };
 
 /** The guarantee a replica enforces for a read. `follower` only affects routing. */
-export type Assurance = Exclude<ReadMode, { readonly kind: 'follower' }>;
+export type ReadConsistency = Exclude<ReadMode, { readonly kind: 'follower' }>;
 
 export const LINEARIZABLE = { kind: 'linearizable' } as const satisfies ReadMode;
 
 /** A write addressed to one shard. */
 export interface ShardWrite {
   readonly command: Command;
-  readonly stamp: SessionStamp;
+  readonly requestId: RequestId;
   readonly rangeEpoch: Epoch;
 }

@@ -1,2 +1,2 @@
 /** Termination signals and their conventional exit codes (128 + signal number). */
-export const ENDING_SIGNALS = { SIGINT: 130, SIGTERM: 143, SIGHUP: 129 } as const;
+export const TERMINATION_SIGNALS = { SIGINT: 130, SIGTERM: 143, SIGHUP: 129 } as const;

@@ -6,59 +6,59 @@
 import { assert } from './assert.js';
 import type { MonoMs } from './ids.js';
 
-export interface TurnstileLimits {
-  readonly atOnce: number;
-  readonly waiting: number;
+export interface SemaphoreLimits {
+  readonly permits: number;
+  readonly maxWaiters: number;
 }
 
-export interface Entrant {
+export interface SemaphoreWaiter {
   /** Null waits indefinitely. */
   readonly deadline: MonoMs | null;
   /** Called when a permit is granted. The holder must call `release` exactly once. */
-  readonly enter: () => void;
+  readonly onAcquired: () => void;
   /** Called if the deadline passed while waiting, or the semaphore was closed. */
-  readonly refuse: (why: 'late' | 'closed') => void;
+  readonly onRejected: (reason: 'late' | 'closed') => void;
 }
 
-export class Turnstile {
+export class Semaphore {
   readonly #now: () => MonoMs;
-  readonly #limits: TurnstileLimits;
-  #inside = 0;
-  #waiting: Entrant[] = [];
+  readonly #limits: SemaphoreLimits;
+  #acquired = 0;
+  #waiting: SemaphoreWaiter[] = [];
   /** Index of the front of the queue in `#waiting`. */
   #head = 0;
 
-  constructor(now: () => MonoMs, limits: TurnstileLimits) {
-    assert(limits.atOnce >= 1, 'a semaphore needs at least one permit');
+  constructor(now: () => MonoMs, limits: SemaphoreLimits) {
+    assert(limits.permits >= 1, 'a semaphore needs at least one permit');
     this.#now = now;
     this.#limits = limits;
   }
 
   /** Grants a permit or queues the waiter. Returns false if the queue is full. */
-  add(entrant: Entrant): boolean {
-    if (this.#inside < this.#limits.atOnce) {
-      this.#inside++;
-      entrant.enter();
+  acquire(waiter: SemaphoreWaiter): boolean {
+    if (this.#acquired < this.#limits.permits) {
+      this.#acquired++;
+      waiter.onAcquired();
       return true;
     }
-    if (this.#waiting.length - this.#head >= this.#limits.waiting) this.#dropLate();
-    if (this.#waiting.length - this.#head >= this.#limits.waiting) return false;
-    this.#waiting.push(entrant);
+    if (this.#waiting.length - this.#head >= this.#limits.maxWaiters) this.#rejectExpired();
+    if (this.#waiting.length - this.#head >= this.#limits.maxWaiters) return false;
+    this.#waiting.push(waiter);
     return true;
   }
 
-  leave(): void {
-    assert(this.#inside > 0, 'release without a matching acquire');
-    this.#inside--;
-    while (this.#inside < this.#limits.atOnce) {
+  release(): void {
+    assert(this.#acquired > 0, 'release without a matching acquire');
+    this.#acquired--;
+    while (this.#acquired < this.#limits.permits) {
       const next = this.#waiting[this.#head];
       if (next === undefined) break;
       this.#head++;
       this.#compact();
-      if (this.#isLate(next)) next.refuse('late');
+      if (this.#isExpired(next)) next.onRejected('late');
       else {
-        this.#inside++;
-        next.enter();
+        this.#acquired++;
+        next.onAcquired();
       }
     }
   }
@@ -68,26 +68,26 @@ export class Turnstile {
     const waiting = this.#waiting.slice(this.#head);
     this.#waiting = [];
     this.#head = 0;
-    for (const { refuse } of waiting) refuse('closed');
+    for (const { onRejected } of waiting) onRejected('closed');
   }
 
-  #isLate({ deadline }: Entrant): boolean {
+  #isExpired({ deadline }: SemaphoreWaiter): boolean {
     return deadline !== null && deadline <= this.#now();
   }
 
-  #dropLate(): void {
-    const late: Entrant[] = [];
-    const waiting: Entrant[] = [];
-    for (const entrant of this.#waiting.slice(this.#head)) {
-      (this.#isLate(entrant) ? late : waiting).push(entrant);
+  #rejectExpired(): void {
+    const expired: SemaphoreWaiter[] = [];
+    const waiting: SemaphoreWaiter[] = [];
+    for (const waiter of this.#waiting.slice(this.#head)) {
+      (this.#isExpired(waiter) ? expired : waiting).push(waiter);
     }
     this.#waiting = waiting;
     this.#head = 0;
-    for (const entrant of late) entrant.refuse('late');
+    for (const waiter of expired) waiter.onRejected('late');
   }
 
   #compact(): void {
-    if (this.#head < this.#waiting.length && this.#head < this.#limits.waiting) return;
+    if (this.#head < this.#waiting.length && this.#head < this.#limits.maxWaiters) return;
     this.#waiting = this.#waiting.slice(this.#head);
     this.#head = 0;
   }

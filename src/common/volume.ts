@@ -5,7 +5,7 @@ import { join } from 'node:path';
 const LOST_AND_FOUND = 'lost+found';
 
 /** Filters file system artifacts out of a directory listing. */
-export const putThere = (names: readonly string[]): string[] =>
+export const withoutSystemEntries = (names: readonly string[]): string[] =>
   names.filter((name) => name !== LOST_AND_FOUND);
 
 /** Subdirectories of the data directory that hold a node's data. */
@@ -16,12 +16,12 @@ export const DATA_FOLDERS = ['wal', 'db', 'incoming'];
  * fresh. Shared by the node and its supervisor so that they agree.
  */
 export function findData(dataDir: string): string | null {
-  const holdsAny = (folder: string): boolean => {
+  const isNonEmpty = (folder: string): boolean => {
     try {
-      return putThere(readdirSync(join(dataDir, folder))).length > 0;
+      return withoutSystemEntries(readdirSync(join(dataDir, folder))).length > 0;
     } catch (error) {
       return !['ENOENT', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code ?? '');
     }
   };
-  return DATA_FOLDERS.find(holdsAny) ?? null;
+  return DATA_FOLDERS.find(isNonEmpty) ?? null;
 }

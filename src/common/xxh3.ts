@@ -30,12 +30,12 @@ const BLOCK_STRIPES = 16;
 const LANES = 8;
 
 const wrap = (n: bigint): bigint => BigInt.asUintN(64, n);
-const word = (bytes: Buffer, at: number): bigint => bytes.readBigUInt64LE(at);
+const readUint64 = (bytes: Buffer, at: number): bigint => bytes.readBigUInt64LE(at);
 const secret = (at: number): bigint => SECRET.readBigUInt64LE(at);
 const rotate = (n: bigint, by: bigint): bigint => wrap(n << by) | (n >> (64n - by));
 
 /** XORs the two halves of the 128-bit product. */
-function fold(a: bigint, b: bigint): bigint {
+function mulFold64(a: bigint, b: bigint): bigint {
   const product = a * b;
   return wrap(product) ^ (product >> 64n);
 }
@@ -46,28 +46,28 @@ function avalanche(hash: bigint): bigint {
 }
 
 /** XXH64's finalizer, used for inputs under 4 bytes. */
-function avalancheOld(hash: bigint): bigint {
+function avalancheXxh64(hash: bigint): bigint {
   let mixed = wrap((hash ^ (hash >> 33n)) * PRIME64_2);
   mixed = wrap((mixed ^ (mixed >> 29n)) * PRIME64_3);
   return mixed ^ (mixed >> 32n);
 }
 
-function swap(n: bigint): bigint {
+function byteSwap64(n: bigint): bigint {
   const bytes = Buffer.allocUnsafe(8);
   bytes.writeBigUInt64LE(n);
   return bytes.readBigUInt64BE();
 }
 
 /** Up to 16 bytes. */
-function short(bytes: Buffer): bigint {
+function hashShort(bytes: Buffer): bigint {
   const { length } = bytes;
   const size = BigInt(length);
-  if (length === 0) return avalancheOld(secret(56) ^ secret(64));
+  if (length === 0) return avalancheXxh64(secret(56) ^ secret(64));
   if (length < 4) {
-    const [first, middle, last] = [0, length >> 1, length - 1].map((at) => BigInt(bytes[at] ?? 0));
-    const mixed = ((first ?? 0n) << 16n) | ((middle ?? 0n) << 24n) | (last ?? 0n) | (size << 8n);
+    const [first, mid, last] = [0, length >> 1, length - 1].map((at) => BigInt(bytes[at] ?? 0));
+    const mixed = ((first ?? 0n) << 16n) | ((mid ?? 0n) << 24n) | (last ?? 0n) | (size << 8n);
     const flip = BigInt((SECRET.readUInt32LE(0) ^ SECRET.readUInt32LE(4)) >>> 0);
-    return avalancheOld(mixed ^ flip);
+    return avalancheXxh64(mixed ^ flip);
   }
   if (length <= 8) {
     const high = BigInt(bytes.readUInt32LE(0));
@@ -78,16 +78,19 @@ function short(bytes: Buffer): bigint {
     hash = wrap((hash ^ ((hash >> 35n) + size)) * MIX_2);
     return hash ^ (hash >> 28n);
   }
-  const low = word(bytes, 0) ^ secret(24) ^ secret(32);
-  const high = word(bytes, length - 8) ^ secret(40) ^ secret(48);
-  return avalanche(wrap(size + swap(low) + high + fold(low, high)));
+  const low = readUint64(bytes, 0) ^ secret(24) ^ secret(32);
+  const high = readUint64(bytes, length - 8) ^ secret(40) ^ secret(48);
+  return avalanche(wrap(size + byteSwap64(low) + high + mulFold64(low, high)));
 }
 
-const mix16 = (bytes: Buffer, at: number, from: number): bigint =>
-  fold(word(bytes, at) ^ secret(from), word(bytes, at + 8) ^ secret(from + 8));
+const mix16 = (bytes: Buffer, at: number, secretOffset: number): bigint =>
+  mulFold64(
+    readUint64(bytes, at) ^ secret(secretOffset),
+    readUint64(bytes, at + 8) ^ secret(secretOffset + 8),
+  );
 
 /** 17 to 240 bytes. */
-function middle(bytes: Buffer): bigint {
+function hashMedium(bytes: Buffer): bigint {
   const { length } = bytes;
   let sum = BigInt(length) * PRIME64_1;
   if (length <= 128) {
@@ -103,7 +106,7 @@ function middle(bytes: Buffer): bigint {
 }
 
 /** Eight 64-bit accumulators, stored as 32-bit halves. */
-class Sums {
+class Accumulators {
   readonly low: Uint32Array;
   readonly high: Uint32Array;
 
@@ -127,14 +130,14 @@ class Sums {
   }
 
   /** Consumes one 64-byte stripe. */
-  accumulate(bytes: DataView, at: number, from: number): void {
+  accumulate(bytes: DataView, at: number, secretOffset: number): void {
     for (let lane = 0; lane < LANES; lane++) {
       const low = bytes.getUint32(at + 8 * lane, true);
       const high = bytes.getUint32(at + 8 * lane + 4, true);
-      const a = (low ^ KEYS.getUint32(from + 8 * lane, true)) >>> 0;
-      const b = (high ^ KEYS.getUint32(from + 8 * lane + 4, true)) >>> 0;
+      const a = (low ^ SECRET_VIEW.getUint32(secretOffset + 8 * lane, true)) >>> 0;
+      const b = (high ^ SECRET_VIEW.getUint32(secretOffset + 8 * lane + 4, true)) >>> 0;
       this.#add(lane ^ 1, low, high);
-      this.#add(lane, Math.imul(a, b) >>> 0, highHalf(a, b));
+      this.#add(lane, Math.imul(a, b) >>> 0, mulHigh32(a, b));
     }
   }
 
@@ -143,18 +146,18 @@ class Sums {
     for (let lane = 0; lane < LANES; lane++) {
       const low = this.low[lane] as number;
       const high = this.high[lane] as number;
-      const a = (low ^ (high >>> 15) ^ KEYS.getUint32(128 + 8 * lane, true)) >>> 0;
-      const b = (high ^ KEYS.getUint32(132 + 8 * lane, true)) >>> 0;
+      const a = (low ^ (high >>> 15) ^ SECRET_VIEW.getUint32(128 + 8 * lane, true)) >>> 0;
+      const b = (high ^ SECRET_VIEW.getUint32(132 + 8 * lane, true)) >>> 0;
       this.low[lane] = Math.imul(a, PRIME32_1);
-      this.high[lane] = highHalf(a, PRIME32_1) + (Math.imul(b, PRIME32_1) >>> 0);
+      this.high[lane] = mulHigh32(a, PRIME32_1) + (Math.imul(b, PRIME32_1) >>> 0);
     }
   }
 }
 
-const KEYS = new DataView(SECRET.buffer, SECRET.byteOffset, SECRET.length);
+const SECRET_VIEW = new DataView(SECRET.buffer, SECRET.byteOffset, SECRET.length);
 
 /** Returns the upper 32 bits of a 32 × 32-bit product. */
-function highHalf(a: number, b: number): number {
+function mulHigh32(a: number, b: number): number {
   const aLow = a & 0xffff;
   const aHigh = a >>> 16;
   const bLow = b & 0xffff;
@@ -163,26 +166,30 @@ function highHalf(a: number, b: number): number {
   return aHigh * bHigh + Math.floor(carried / 0x10000);
 }
 
-function long(bytes: Buffer): bigint {
+function hashLong(bytes: Buffer): bigint {
   const { length } = bytes;
   const view = new DataView(bytes.buffer, bytes.byteOffset, length);
-  const sums = new Sums();
+  const accumulators = new Accumulators();
   const stripes = Math.floor((length - 1) / STRIPE);
   for (let i = 0; i < stripes; i++) {
-    sums.accumulate(view, STRIPE * i, 8 * (i % BLOCK_STRIPES));
-    if (i % BLOCK_STRIPES === BLOCK_STRIPES - 1 && STRIPE * (i + 1) < length) sums.scramble();
+    accumulators.accumulate(view, STRIPE * i, 8 * (i % BLOCK_STRIPES));
+    if (i % BLOCK_STRIPES === BLOCK_STRIPES - 1 && STRIPE * (i + 1) < length)
+      accumulators.scramble();
   }
-  sums.accumulate(view, length - STRIPE, 121);
+  accumulators.accumulate(view, length - STRIPE, 121);
   let sum = BigInt(length) * PRIME64_1;
   for (let lane = 0; lane < LANES; lane += 2) {
-    const from = 11 + 8 * lane;
-    sum += fold(sums.at(lane) ^ secret(from), sums.at(lane + 1) ^ secret(from + 8));
+    const secretOffset = 11 + 8 * lane;
+    sum += mulFold64(
+      accumulators.at(lane) ^ secret(secretOffset),
+      accumulators.at(lane + 1) ^ secret(secretOffset + 8),
+    );
   }
   return avalanche(wrap(sum));
 }
 
 export function xxh3(input: Uint8Array): bigint {
   const bytes = Buffer.from(input.buffer, input.byteOffset, input.length);
-  if (bytes.length <= 16) return short(bytes);
-  return bytes.length <= 240 ? middle(bytes) : long(bytes);
+  if (bytes.length <= 16) return hashShort(bytes);
+  return bytes.length <= 240 ? hashMedium(bytes) : hashLong(bytes);
 }

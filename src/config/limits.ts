@@ -5,8 +5,8 @@
 import { isLoopback, isWildcard, splitAddress } from '../common/address.js';
 import { RkvError } from '../common/errors.js';
 import {
+  MAX_CACHED_LIST_REPLY_BYTES,
   MAX_FORWARDED_REPLY_BYTES,
-  MAX_KEPT_LIST_BYTES,
   MAX_KEY_BYTES,
   MAX_REPLY_BYTES,
   MAX_REQUEST_BYTES,
@@ -59,7 +59,7 @@ export function checkLimits(o: Options): readonly Limit[] {
     ),
     limit(
       'MAX_KEPT_LIST_BYTES <= MAX_VALUE_BYTES',
-      MAX_KEPT_LIST_BYTES <= MAX_VALUE_BYTES,
+      MAX_CACHED_LIST_REPLY_BYTES <= MAX_VALUE_BYTES,
       'a kept reply is a part of a value at most',
     ),
     limit(

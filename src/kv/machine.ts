@@ -8,8 +8,13 @@ import { assert, must, unreachable } from '../common/assert.js';
 import { fromByteKey } from '../common/bytes.js';
 import type { EpochMs, GroupId, LogIndex, MonoMs } from '../common/ids.js';
 import type { Command } from '../common/request.js';
-import { isDue, planMerge, planPact, type TakeoverOrder } from '../common/shard/merge.js';
-import { planSplit, type SplitOrder } from '../common/shard/split.js';
+import {
+  type CommitMergeRequest,
+  canCommitMerge,
+  planMerge,
+  planMergeStep,
+} from '../common/shard/merge.js';
+import { planSplit, type SplitRequest } from '../common/shard/split.js';
 import type { Due, EntryPayload } from '../rpc/codec/entry/types.js';
 import type { KeyRef, ShardState } from '../storage/store/types.js';
 import { MAX_MADE_BYTES, MAX_SEEN_BYTES } from './apply/effort.js';
@@ -191,7 +196,7 @@ export class ShardMachine implements Machine {
         return { outcomes: NO_OUTCOMES, payload, ...this.#split(payload.order) };
       case 'pact': {
         const { index, term } = entry;
-        const change = planPact(this.state.descriptor, payload.order, { index, term });
+        const change = planMergeStep(this.state.descriptor, payload.order, { index, term });
         if (change !== null) this.state.update(change);
         return { outcomes: NO_OUTCOMES, payload };
       }
@@ -214,7 +219,7 @@ export class ShardMachine implements Machine {
   }
 
   /** The child goes on from here: revisions, time, and what it knows of its buckets' requests. */
-  #split(order: SplitOrder): Pick<AppliedEntry, 'split'> {
+  #split(order: SplitRequest): Pick<AppliedEntry, 'split'> {
     const { state, sessions } = this;
     const plan = planSplit(state.descriptor, order);
     if (plan === null) return {};
@@ -234,17 +239,20 @@ export class ShardMachine implements Machine {
   }
 
   /** All that the frozen neighbour was goes on here: rows, revisions, time, answered requests. */
-  #takeOver(order: TakeoverOrder): Pick<AppliedEntry, 'merge'> {
+  #takeOver(request: CommitMergeRequest): Pick<AppliedEntry, 'merge'> {
     const { state, sessions } = this;
-    if (!isDue(state.descriptor, order)) return {};
-    const partner = must(this.#partner(order.source), 'the source of a merge, frozen on this node');
+    if (!canCommitMerge(state.descriptor, request)) return {};
+    const partner = must(
+      this.#partner(request.source),
+      'the source of a merge, frozen on this node',
+    );
     const source = { ...partner.state.descriptor };
-    const merged = must(planMerge(state.descriptor, source, order), 'a takeover that is due');
+    const merged = must(planMerge(state.descriptor, source, request), 'a takeover that is due');
     sessions.beforeMerge(partner.sessions);
-    state.merge(order.source, merged);
+    state.merge(request.source, merged);
     this.#rows.goOnFrom(merged);
     sessions.afterMerge(partner.sessions, this.#rows.time);
-    return { merge: { order, source } };
+    return { merge: { request, source } };
   }
 
   /** Rows stay pinned for entries that were prefetched and wait. */

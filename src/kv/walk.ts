@@ -17,7 +17,7 @@ import type { MonoMs } from '../common/ids.js';
 import type { PageItem, Reply } from '../common/reply.js';
 import type { Command } from '../common/request.js';
 import { type BucketRange, contains } from '../common/shard/descriptor.js';
-import { BUCKETS, slotOf } from '../common/shard/slot.js';
+import { BUCKETS, keySlot } from '../common/shard/slot.js';
 import type { ScanPage, ShardState } from '../storage/store/types.js';
 import type { Call } from './apply/call.js';
 import type { VisibleRows } from './apply/visible-rows.js';
@@ -147,7 +147,7 @@ export async function walk(
         if (rows.isDead(meta)) continue;
         if (!time.settled && expiresAt !== null && expiresAt <= time.now) return NEEDS_TIME;
         if (type !== null && meta.type !== type) continue;
-        if (slot !== null && slotOf(key) !== slot) continue;
+        if (slot !== null && keySlot(key) !== slot) continue;
         items.push({ key, value: EMPTY_BYTES, revision, expiresAt });
       }
       if (!page.done) {

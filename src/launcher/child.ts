@@ -5,7 +5,7 @@
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { appendFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { markOf, type ProcessMark } from '../common/lockfile.js';
+import { identifyProcess, type ProcessIdentity } from '../common/lockfile.js';
 import type { ChildOrder, ChildReport, FaultHits, NodeFaults } from '../config/child.js';
 import { toFlags } from '../config/load.js';
 import { defaultOptions, type Options } from '../config/options.js';
@@ -56,7 +56,7 @@ export interface ChildExit {
 
 export interface Child {
   readonly pid: number;
-  readonly mark: ProcessMark;
+  readonly mark: ProcessIdentity;
   /** Resolves at the ready report; never rejects, stays open when the process ends first. */
   readonly ready: Promise<Extract<ChildReport, { kind: 'ready' }>>;
   readonly exit: Promise<ChildExit>;
@@ -172,7 +172,7 @@ export function startChild(execa: Spawn, spec: ChildSpec): Child {
   const pid = process.pid ?? 0;
   return {
     pid,
-    mark: markOf(pid),
+    mark: identifyProcess(pid),
     ready,
     exit,
     signal: (signal) => void process.kill(signal),

@@ -5,11 +5,11 @@
 
 import { RkvError } from '../common/errors.js';
 import {
-  type LockHeld,
-  lifeOf,
+  acquireLock,
+  checkLiveness,
+  type FileLock,
   lockHolder,
-  type ProcessMark,
-  takeLock,
+  type ProcessIdentity,
 } from '../common/lockfile.js';
 import { clusterLock, makeClusterDir } from './home.js';
 import type { ClusterPlan } from './plan.js';
@@ -20,10 +20,10 @@ import { mustBeLeft, runsElsewhere } from './stores.js';
  * For a new supervisor; makes the folder. Rejects with IN_USE when another runs the cluster, and
  * with CONFLICT when its record is not that of the plan any more.
  */
-export async function lockToRun({ home, name, previous }: ClusterPlan): Promise<LockHeld> {
+export async function lockToRun({ home, name, previous }: ClusterPlan): Promise<FileLock> {
   makeClusterDir(home, name);
   if (previous !== null) await mustBeLeft(previous);
-  const result = await takeLock(clusterLock(home, name));
+  const result = await acquireLock(clusterLock(home, name));
   if (result.kind === 'in-use') {
     const { pid } = result.holder;
     throw new RkvError('IN_USE', `cluster '${name}' is already run by process ${pid}`);
@@ -35,16 +35,16 @@ export async function lockToRun({ home, name, previous }: ClusterPlan): Promise<
   });
 }
 
-const mayLive = (mark: ProcessMark): boolean => lifeOf(mark) !== 'gone';
+const mayLive = (mark: ProcessIdentity): boolean => checkLiveness(mark) !== 'gone';
 
 /**
  * Null: another process has the lock, or there is no such cluster any more. Rejects with IN_USE
  * when its holder cannot be seen from here: what is removed does not come back.
  */
-export async function lockToWipe(home: string, name: string): Promise<LockHeld | null> {
+export async function lockToWipe(home: string, name: string): Promise<FileLock | null> {
   const path = clusterLock(home, name);
   try {
-    const result = await takeLock(path, mayLive);
+    const result = await acquireLock(path, mayLive);
     if (result.kind === 'held') return result.lock;
     mustBeSeen(name, result.holder);
     return null;
@@ -58,8 +58,8 @@ export async function lockToWipe(home: string, name: string): Promise<LockHeld |
 }
 
 /** Throws IN_USE for a supervisor of which nothing can be known from here. */
-export function mustBeSeen(cluster: string, supervisor: ProcessMark | null): void {
-  if (supervisor === null || lifeOf(supervisor) !== 'unseen') return;
+export function mustBeSeen(cluster: string, supervisor: ProcessIdentity | null): void {
+  if (supervisor === null || checkLiveness(supervisor) !== 'unseen') return;
   const where = supervisor.host === undefined ? '' : ` of ${supervisor.host}`;
   throw runsElsewhere(cluster, `process ${supervisor.pid}${where} cannot be seen from here`);
 }

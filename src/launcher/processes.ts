@@ -1,7 +1,7 @@
 /** Ending processes that the record of a cluster names. */
 
 import { RkvError } from '../common/errors.js';
-import { isAlive, type ProcessMark } from '../common/lockfile.js';
+import { isAlive, type ProcessIdentity } from '../common/lockfile.js';
 import { STOP_GRACE_MS } from './node.js';
 import type { ClusterRecord } from './record.js';
 
@@ -21,12 +21,12 @@ const KILLED_MS = 5000;
 const STOPPED_MS = 2 * STOP_GRACE_MS;
 
 /** One that was stopped, as by Ctrl-Z, could not be asked to end, nor end by itself. */
-export function resume(mark: ProcessMark): void {
+export function resume(mark: ProcessIdentity): void {
   if (isAlive(mark)) send(mark, 'SIGCONT');
 }
 
 /** Has a supervisor stop its nodes that cannot be asked to. Rejects with NOT_READY. */
-export async function endSupervisor(mark: ProcessMark): Promise<void> {
+export async function endSupervisor(mark: ProcessIdentity): Promise<void> {
   if (await end([mark], 'SIGTERM', STOPPED_MS)) return;
   throw new RkvError('NOT_READY', `process ${mark.pid}, which runs the cluster, does not end`, {
     hint: `kill -9 ${mark.pid}; its nodes end with it`,
@@ -35,7 +35,7 @@ export async function endSupervisor(mark: ProcessMark): Promise<void> {
 
 /** True when all of them are gone. */
 async function end(
-  marks: readonly ProcessMark[],
+  marks: readonly ProcessIdentity[],
   signal: NodeJS.Signals,
   timeoutMs: number,
 ): Promise<boolean> {
@@ -47,7 +47,7 @@ async function end(
   return !marks.some(isAlive);
 }
 
-function send({ pid }: ProcessMark, signal: NodeJS.Signals): void {
+function send({ pid }: ProcessIdentity, signal: NodeJS.Signals): void {
   try {
     process.kill(pid, signal);
   } catch {

@@ -6,7 +6,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { replaceFile } from '../common/atomic-file.js';
 import { RkvError } from '../common/errors.js';
-import { isAlive, type ProcessMark } from '../common/lockfile.js';
+import { isAlive, type ProcessIdentity } from '../common/lockfile.js';
 import type { Addresses } from '../common/status.js';
 import type { OptionValue } from '../config/row.js';
 import type { OptionName } from '../config/rows.js';
@@ -31,7 +31,7 @@ export interface NodeRecord {
   /** As reported by its process when it was last ready. */
   readonly addresses: Addresses | null;
   /** Its process, so that one that outlived everything can be found. */
-  readonly process: ProcessMark | null;
+  readonly process: ProcessIdentity | null;
   /** It came after the cluster was born. */
   readonly joined?: true;
   /** It has not been up yet, or not with its new disk: its directory may be empty. */
@@ -49,7 +49,7 @@ export interface ClusterRecord {
   /** All nodes were up once: from here on ports and cluster id stay. */
   readonly born: boolean;
   readonly state: 'running' | 'starting' | 'stopped' | 'failed';
-  readonly supervisor: ProcessMark | null;
+  readonly supervisor: ProcessIdentity | null;
   /** Path of the supervisor's socket. */
   readonly control: string | null;
   /** Its present or last run goes through proxies and takes faults. */

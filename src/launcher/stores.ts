@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import { RkvError } from '../common/errors.js';
-import { lifeOf } from '../common/lockfile.js';
+import { checkLiveness } from '../common/lockfile.js';
 import { endProcesses } from './processes.js';
 import type { ClusterRecord } from './record.js';
 
@@ -46,7 +46,7 @@ export async function holdStores(cluster: string, dirs: readonly string[]): Prom
  * a node of it runs where it is not seen; those that are seen have outlived it and are ended.
  */
 export async function mustBeLeft(record: ClusterRecord): Promise<void> {
-  if (record.supervisor === null || lifeOf(record.supervisor) === 'alive') return;
+  if (record.supervisor === null || checkLiveness(record.supervisor) === 'alive') return;
   await endProcesses(record);
   const dirs = record.nodes.map(({ dataDir }) => dataDir);
   await (await holdStores(record.name, dirs)).release();

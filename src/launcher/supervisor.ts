@@ -6,7 +6,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { RkvError } from '../common/errors.js';
-import { type LockHeld, markOf } from '../common/lockfile.js';
+import { type FileLock, identifyProcess } from '../common/lockfile.js';
 import { loadSpawn, type Program, type Spawn, startChild } from './child.js';
 import { type ControlDoor, type ControlRequest, openControl } from './control.js';
 import { Faults } from './faults.js';
@@ -43,7 +43,7 @@ export class Supervisor {
   #record: ClusterRecord;
   readonly #readyFiles: Set<string | null>;
   #spawn: Spawn | null = null;
-  #lock: LockHeld | null = null;
+  #lock: FileLock | null = null;
   #door: ControlDoor | null = null;
   #writing: Promise<void> = Promise.resolve();
   #changing: Promise<void> = Promise.resolve();
@@ -101,7 +101,7 @@ export class Supervisor {
       }
       await this.#put({
         state: 'starting',
-        supervisor: markOf(process.pid),
+        supervisor: identifyProcess(process.pid),
         control: this.#door.path,
       });
       await this.#startNodes(deadline);

@@ -3,7 +3,7 @@ import { openSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { type ErrorCode, isErrorCode, RkvError, toRkvError } from '../common/errors.js';
 import { lockHolder } from '../common/lockfile.js';
-import { ENDING_SIGNALS } from '../common/signals.js';
+import { TERMINATION_SIGNALS } from '../common/signals.js';
 import { loadSpawn, type Program } from './child.js';
 import { askControl } from './control.js';
 import { clusterLock, makeClusterDir } from './home.js';
@@ -134,7 +134,7 @@ interface Signalled {
 /** The first signal stops in order, the second kills. */
 function stopOnSignal(supervisor: Supervisor): Signalled {
   let first: number | null = null;
-  const listeners = Object.entries(ENDING_SIGNALS).map(([signal, code]) => {
+  const listeners = Object.entries(TERMINATION_SIGNALS).map(([signal, code]) => {
     const onSignal = (): void => {
       if (first !== null) supervisor.killAll();
       first ??= code;

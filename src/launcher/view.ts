@@ -1,5 +1,5 @@
 /** `cluster status`: the shape of the CLI contract, from a live supervisor or from the record. */
-import { isAlive, type ProcessMark } from '../common/lockfile.js';
+import { isAlive, type ProcessIdentity } from '../common/lockfile.js';
 import type { Addresses } from '../common/status.js';
 import { clusterDir } from './home.js';
 import type { LastExit, SupervisedNode } from './node.js';
@@ -58,7 +58,7 @@ export function recordedView(home: string, record: ClusterRecord): ClusterView {
   return { ...view, state, supervisor: null };
 }
 
-const runningNode = (node: NodeView, mark: ProcessMark | null | undefined): NodeView =>
+const runningNode = (node: NodeView, mark: ProcessIdentity | null | undefined): NodeView =>
   mark && isAlive(mark) ? { ...node, state: 'up', pid: mark.pid } : node;
 
 function liveNode(entry: NodeRecord, node: SupervisedNode): NodeView {

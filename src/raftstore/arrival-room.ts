@@ -4,7 +4,7 @@
  * it is refused before, as soon as what is yet to come does not fit. One that brings much less than
  * it replaces is the way out of such a level, and may go below it.
  */
-import { type Clock, elapse } from '../common/clock.js';
+import { type Clock, sleep } from '../common/clock.js';
 import { RkvError } from '../common/errors.js';
 
 /** Other snapshots and logs take room meanwhile, and the size that was told is about right only. */
@@ -47,7 +47,7 @@ export class ArrivalRoom {
       const shrinks = 2 * (this.#came + this.#toCome) < this.#replacedBytes;
       const spare = await this.#parts.spareBytes(shrinks);
       if (spare < this.#toCome) {
-        await elapse(this.#parts.clock, PAUSE_MS);
+        await sleep(this.#parts.clock, PAUSE_MS);
         throw new RkvError('FULL', 'the disk has no room for the snapshot');
       }
       this.#untilLook = LOOK_EVERY_BYTES;

@@ -93,7 +93,7 @@ export class Beats {
     this.#leadsChanged = true;
     if (this.#asked) return;
     this.#asked = true;
-    this.#parts.clock.endOfTurn(() => {
+    this.#parts.clock.defer(() => {
       this.#asked = false;
       this.#send();
     });

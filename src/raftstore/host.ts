@@ -13,7 +13,7 @@ import {
 } from '../common/ids.js';
 import { createPrng } from '../common/prng.js';
 import { createRateLimiter } from '../common/rate-limiter.js';
-import type { Placed } from '../common/shard/members.js';
+import type { ReplicaLocation } from '../common/shard/members.js';
 import type { ConfigChange, Proposal, SoftState } from '../raft/types.js';
 import type {
   NodeBeat,
@@ -208,7 +208,7 @@ export class Host implements Omit<TransportHandler, 'onCall'> {
   #schedule(): void {
     if (this.#scheduled || this.#stopped) return;
     this.#scheduled = true;
-    this.#parts.clock.endOfTurn(() => this.#turn());
+    this.#parts.clock.defer(() => this.#turn());
   }
 
   #turn(): void {
@@ -352,7 +352,11 @@ export class Host implements Omit<TransportHandler, 'onCall'> {
   }
 
   /** The entry may yet be overwritten: the descriptor tells. `placed`: where new ones live. */
-  changeMembers(group: GroupId, change: ConfigChange, placed: readonly Placed[] = []): Proposal {
+  changeMembers(
+    group: GroupId,
+    change: ConfigChange,
+    placed: readonly ReplicaLocation[] = [],
+  ): Proposal {
     const replica = this.replicas.get(group);
     return replica?.changeMembers(change, placed) ?? { ok: false, reason: 'not-leader' };
   }

@@ -5,7 +5,7 @@
  */
 import type { GroupId, LogIndex, MonoMs, NodeId, ReplicaId } from '../common/ids.js';
 import type { Descriptor } from '../common/shard/descriptor.js';
-import { leaderHome } from '../common/shard/turns.js';
+import { preferredLeader } from '../common/shard/turns.js';
 import type { RaftView } from '../raft/types.js';
 
 /** How long the preferred replica must have kept up. */
@@ -21,7 +21,7 @@ const MAX_LAG = 64;
 export const preferredNode = (
   descriptor: Pick<Descriptor, 'shard' | 'members'>,
   chosen: NodeId | null,
-): NodeId | null => leaderHome(descriptor.shard, descriptor.members, chosen);
+): NodeId | null => preferredLeader(descriptor.shard, descriptor.members, chosen);
 
 export class Leadership {
   readonly #steadySince = new Map<GroupId, MonoMs>();

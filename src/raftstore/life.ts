@@ -124,7 +124,7 @@ export class Life {
       if (!this.isGone({ group, replica })) continue;
       if (node === this.#host.node) {
         // Not in the midst of its own entries.
-        this.#parts.clock.endOfTurn(() => this.remove(group, replica, 'it is no member any more'));
+        this.#parts.clock.defer(() => this.remove(group, replica, 'it is no member any more'));
       } else if (leads) this.#parts.peers.tellGone(node, { group, replica });
     }
   }

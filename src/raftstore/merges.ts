@@ -10,8 +10,8 @@
  * Nothing is remembered but for since when: who leads next goes on from what the logs say.
  */
 import type { GroupId, MonoMs } from '../common/ids.js';
-import type { Descriptor, Pact } from '../common/shard/descriptor.js';
-import { orderPact } from '../common/shard/merge.js';
+import type { Descriptor, MergeState } from '../common/shard/descriptor.js';
+import { createPrepareMergeRequest } from '../common/shard/merge.js';
 import { isJoint } from '../common/shard/split.js';
 import type { EntryPayload } from '../rpc/codec/entry/types.js';
 import type { Host } from './host.js';
@@ -88,7 +88,7 @@ export class Merges {
 
   /** What they waited for may have happened: they look at once, not at the next tick. */
   onNews(): void {
-    this.#parts.clock.endOfTurn(() => this.onTick());
+    this.#parts.clock.defer(() => this.onTick());
   }
 
   /** A replica of a group that is led here has told what it holds. */
@@ -150,7 +150,7 @@ export class Merges {
       return;
     }
     const { attempt, partner } = wish;
-    const order = orderPact(descriptor, { step, attempt, partner });
+    const order = createPrepareMergeRequest(descriptor, { step, attempt, partner });
     if (order === null) return;
     // Another shard may soon answer for these keys: no lease may outlive that.
     if (step === 'freeze') core.setLeaseAllowed(false);
@@ -207,5 +207,5 @@ export class Merges {
 }
 
 /** Nothing of this attempt can bind the shard any more. */
-export const isPast = (pact: Pact, attempt: number): boolean =>
+export const isPast = (pact: MergeState, attempt: number): boolean =>
   pact.attempt > attempt || (pact.kind === 'none' && pact.attempt === attempt);

@@ -7,7 +7,7 @@ import { assert } from '../common/assert.js';
 import { type GroupId, META_GROUP, type ReplicaId, ZERO_INDEX, ZERO_TERM } from '../common/ids.js';
 import type { Prng } from '../common/prng.js';
 import type { Descriptor } from '../common/shard/descriptor.js';
-import { membersOf } from '../common/shard/members.js';
+import { toRaftMembers } from '../common/shard/members.js';
 import type { Machine } from '../kv/types.js';
 import type { RaftConfig } from '../raft/config.js';
 import { createRaft } from '../raft/core.js';
@@ -70,7 +70,7 @@ export class ReplicaFactory {
       floor: held.floor,
       entries: held.entries,
       applied: storeLost ? held.floor.index : descriptor.applied.index,
-      members: membersOf(descriptor),
+      members: toRaftMembers(descriptor),
     };
     const replica = this.#make({ group, self: descriptor.replica }, restored, machine);
     if (descriptor.state === 'fenced' || storeLost) replica.fence();

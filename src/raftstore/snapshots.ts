@@ -5,7 +5,7 @@
 import { type GroupId, META_GROUP, type NodeId, type ReplicaId } from '../common/ids.js';
 import type { RateLimiter } from '../common/rate-limiter.js';
 import type { Descriptor } from '../common/shard/descriptor.js';
-import { membersOf } from '../common/shard/members.js';
+import { toRaftMembers } from '../common/shard/members.js';
 import type { Machine } from '../kv/types.js';
 import type { MessageOf } from '../raft/types.js';
 import type { SnapshotHeader, SnapshotSink, Transport } from '../rpc/transport/transport.js';
@@ -210,7 +210,7 @@ export class Snapshots {
         to: header.to,
         term: header.term,
         floor: { index, term: indexTerm },
-        members: membersOf(descriptor),
+        members: toRaftMembers(descriptor),
       };
       replica.offer(received, message);
     });

@@ -12,7 +12,7 @@
  */
 import type { GroupId, MonoMs, NodeId } from '../common/ids.js';
 import type { Descriptor } from '../common/shard/descriptor.js';
-import { orderSplit, planSplit } from '../common/shard/split.js';
+import { createSplitRequest, planSplit } from '../common/shard/split.js';
 import type { AppliedSplit, CommittedEntry, Machine } from '../kv/types.js';
 import { decodeEntry } from '../rpc/codec/entry/codec.js';
 import type { PeerMessage } from '../rpc/transport/transport.js';
@@ -76,7 +76,7 @@ export class Splits {
     this.#host.replicas.set(group, replica);
     if (kept.length === 0) return;
     // Not in the midst of its parent's entries.
-    this.#parts.clock.endOfTurn(() => {
+    this.#parts.clock.defer(() => {
       for (const { from, message } of kept) this.#host.onMessages(from, [message]);
     });
   }
@@ -92,7 +92,7 @@ export class Splits {
     const { group, core, descriptor } = replica;
     const cut = this.#host.wishes.cut(group);
     const isOld = cut === null || descriptor.pact.attempt >= cut.attempt;
-    const order = isOld ? null : orderSplit(descriptor, cut.at, cut.child);
+    const order = isOld ? null : createSplitRequest(descriptor, cut.at, cut.child);
     if (order === null) {
       if (this.#proposed.delete(group)) core.setLeaseAllowed(true);
       return;
@@ -141,7 +141,7 @@ export class Splits {
     await new Promise<void>((resolve) => this.#host.write(records, true, resolve));
     if (!state.descriptors.has(group)) state.expectSplitChild(group);
     // Not applied by then: a snapshot has taken the parent past the split, or it was removed.
-    this.#parts.clock.endOfTurn(() => {
+    this.#parts.clock.defer(() => {
       if (this.#births.get(group)?.opens === false) this.#bornAlone(group);
     });
   }

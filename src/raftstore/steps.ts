@@ -10,7 +10,7 @@
  */
 import type { NodeId, ReplicaId } from '../common/ids.js';
 import type { Descriptor, MemberRole } from '../common/shard/descriptor.js';
-import type { Placed } from '../common/shard/members.js';
+import type { ReplicaLocation } from '../common/shard/members.js';
 import { isJoint } from '../common/shard/split.js';
 import type { ConfigChange, ConfigStep, RaftView } from '../raft/types.js';
 
@@ -27,7 +27,7 @@ export interface Situation {
 
 export interface Step {
   readonly change: ConfigChange;
-  readonly placed: readonly Placed[];
+  readonly placed: readonly ReplicaLocation[];
 }
 
 /** Null: nothing is to be done, or not now. */
@@ -39,7 +39,7 @@ export function nextStep(wanted: readonly Placement[], situation: Situation): St
   return add(wanted, situation) ?? swap(wanted, situation) ?? remove(wanted, situation);
 }
 
-const changeOf = (steps: readonly ConfigStep[], placed: readonly Placed[] = []): Step => ({
+const changeOf = (steps: readonly ConfigStep[], placed: readonly ReplicaLocation[] = []): Step => ({
   change: { kind: 'change', steps, autoLeave: true },
   placed,
 });
@@ -48,7 +48,7 @@ function add(wanted: readonly Placement[], { descriptor, alive }: Situation): St
   const { members, nextReplica } = descriptor;
   const placed = wanted
     .filter(({ node }) => alive(node) && !members.some((member) => member.node === node))
-    .map(({ node }, i): Placed => ({ node, replica: (nextReplica + i) as ReplicaId }));
+    .map(({ node }, i): ReplicaLocation => ({ node, replica: (nextReplica + i) as ReplicaId }));
   if (placed.length === 0) return null;
   const steps = placed.map(({ replica }): ConfigStep => ({ op: 'add-learner', replica }));
   return changeOf(steps, placed);

@@ -11,7 +11,11 @@
  */
 import type { GroupId, LogIndex, MonoMs, ReplicaId } from '../common/ids.js';
 import type { Descriptor } from '../common/shard/descriptor.js';
-import { type AppliedMerge, isDue, type TakeoverOrder } from '../common/shard/merge.js';
+import {
+  type AppliedMerge,
+  type CommitMergeRequest,
+  canCommitMerge,
+} from '../common/shard/merge.js';
 import type { CommittedEntry } from '../kv/types.js';
 import { decodeEntry } from '../rpc/codec/entry/codec.js';
 import type { Host } from './host.js';
@@ -32,7 +36,7 @@ const PATIENCE_MS = 2_000;
 const LOOK_EVERY_MS = 1_000;
 
 interface Waiting {
-  readonly order: TakeoverOrder;
+  readonly order: CommitMergeRequest;
   readonly since: MonoMs;
 }
 
@@ -68,7 +72,7 @@ export class Takeovers {
     const { shard: group } = target;
     const payload = entry.payload ?? decodeEntry(entry.bytes);
     const order =
-      payload.kind === 'takeover' && isDue(target, payload.order) ? payload.order : null;
+      payload.kind === 'takeover' && canCommitMerge(target, payload.order) ? payload.order : null;
     if (order === null || this.#isReady(order)) {
       this.#goOn(group);
       return false;
@@ -85,7 +89,7 @@ export class Takeovers {
     this.#host.replicas.get(group)?.core.setMayLead(this.#host.duties.mayLead);
   }
 
-  #isReady({ source, attempt }: TakeoverOrder): boolean {
+  #isReady({ source, attempt }: CommitMergeRequest): boolean {
     const replica = this.#host.replicas.get(source);
     if (replica === undefined || replica.silent) return false;
     const { pact } = replica.descriptor;
@@ -100,8 +104,8 @@ export class Takeovers {
   }
 
   /** Runs right behind the entry: nothing of the source runs any more. */
-  after(target: Replica, { order, source }: AppliedMerge): void {
-    const { source: group } = order;
+  after(target: Replica, { request, source }: AppliedMerge): void {
+    const { source: group } = request;
     const { replicas, life } = this.#host;
     const { group: heir, descriptor, leads } = target;
     this.#parts.say('shards merged', { group: heir, source: group });
@@ -155,7 +159,7 @@ export class Takeovers {
       return;
     }
     // A snapshot has brought it past the takeover, and no entry came after it that would tell.
-    if (!isDue(target.descriptor, order)) {
+    if (!canCommitMerge(target.descriptor, order)) {
       this.#goOn(group);
       return;
     }

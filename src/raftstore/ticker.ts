@@ -78,7 +78,7 @@ export class Ticker {
 
   #onTimer(): void {
     const late = this.#clock.monotonic() - this.#last > this.#waitMs + this.#tickMs;
-    if (late) this.#clock.endOfTurn(() => this.#tick());
+    if (late) this.#clock.defer(() => this.#tick());
     else this.#tick();
   }
 

@@ -3,7 +3,7 @@
  * words. Each of its changes brings new ones; before the first, nothing is wanted.
  */
 import type { GroupId, NodeId, ReplicaId, ShardId } from '../common/ids.js';
-import type { TakeoverOrder } from '../common/shard/merge.js';
+import type { CommitMergeRequest } from '../common/shard/merge.js';
 import type { Placement } from './steps.js';
 
 /** Null everywhere: nothing is said of this group. */
@@ -52,7 +52,7 @@ export type MergeWish = {
   /** The partner is held. */
   | { readonly phase: 'freeze' }
   | { readonly phase: 'release' }
-  | { readonly phase: 'take-over'; readonly order: TakeoverOrder }
+  | { readonly phase: 'take-over'; readonly order: CommitMergeRequest }
   /** It is for the partner to act, or to be heard of. */
   | { readonly phase: 'wait' }
 );

@@ -144,10 +144,10 @@ describe('wal commands', () => {
   });
 
   it('refuse the log of a running node', async () => {
-    const { takeLock } = await import('../../src/common/lockfile.js');
+    const { acquireLock } = await import('../../src/common/lockfile.js');
     await mkdir(join(home, 'wal'));
     await writeFile(join(home, 'wal', '000000000001.wal'), '');
-    const lock = await takeLock(join(home, 'LOCK'));
+    const lock = await acquireLock(join(home, 'LOCK'));
     const ran = await runCommand(WalVerify, [home]);
     if (lock.kind === 'held') await lock.lock.release();
     expect(ran).toMatchObject({ code: 7, stdout: '' });

@@ -212,7 +212,7 @@ describe('sessions', () => {
     await client.set('e', '5');
     const watermarks = node.requests.map(({ stamp: requestId }) => [
       requestId?.sequence,
-      requestId?.mark,
+      requestId?.ackWatermark,
     ]);
     expect(watermarks).toEqual([
       [1, 1],
@@ -250,7 +250,7 @@ describe('sessions', () => {
     await second;
     const watermarks = node.requests.map(({ stamp: requestId }) => [
       requestId?.sequence,
-      requestId?.mark,
+      requestId?.ackWatermark,
     ]);
     expect(watermarks).toEqual([
       [1, 1],
@@ -276,7 +276,9 @@ describe('sessions', () => {
     await client.set('b', '2');
     await pushClusterTime(ahead + 300_000);
     await client.set('c', '3');
-    const watermarks = node.requests.flatMap(({ stamp: requestId }) => requestId?.mark ?? []);
+    const watermarks = node.requests.flatMap(
+      ({ stamp: requestId }) => requestId?.ackWatermark ?? [],
+    );
     expect(watermarks).toEqual([1, 1, 3]);
   });
 
@@ -291,7 +293,7 @@ describe('sessions', () => {
     node.setTopology(oneNodeTopology(node.address, 2));
     await client.get('k');
     await client.set('b', '2');
-    expect(node.requests.at(-1)?.stamp?.mark).toBe(2);
+    expect(node.requests.at(-1)?.stamp?.ackWatermark).toBe(2);
   });
 
   it('attaches request IDs to writes only, using cluster time', async () => {

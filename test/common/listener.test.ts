@@ -2,12 +2,12 @@ import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { expect, it } from 'vitest';
-import { farEnd, listen } from '../../src/common/listener.js';
+import { listen, peerAddress } from '../../src/common/listener.js';
 
 it('takes connections at every address of a name, and says when a port is taken', async () => {
   const came: string[] = [];
   const onSocket = (socket: Socket): void => {
-    came.push(farEnd(socket));
+    came.push(peerAddress(socket));
     socket.end();
   };
   const listener = await listen('localhost:0', onSocket);

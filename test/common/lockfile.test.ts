@@ -5,7 +5,7 @@ import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { isAlive, lifeOf, markOf, takeLock } from '../../src/common/lockfile.js';
+import { acquireLock, checkLiveness, identifyProcess, isAlive } from '../../src/common/lockfile.js';
 
 let dir: string;
 let path: string;
@@ -16,10 +16,10 @@ beforeEach(async () => {
 afterEach(() => rm(dir, { recursive: true }));
 
 /** The mark of a process that has ended. */
-async function deadMark(): Promise<ReturnType<typeof markOf>> {
+async function deadMark(): Promise<ReturnType<typeof identifyProcess>> {
   const child = spawn(process.execPath, ['-e', 'setInterval(() => {}, 1000)']);
   await once(child, 'spawn');
-  const mark = markOf(child.pid as number);
+  const mark = identifyProcess(child.pid as number);
   expect(isAlive(mark)).toBe(true);
   child.kill('SIGKILL');
   await once(child, 'exit');
@@ -27,7 +27,7 @@ async function deadMark(): Promise<ReturnType<typeof markOf>> {
 }
 
 async function mustTake() {
-  const result = await takeLock(path);
+  const result = await acquireLock(path);
   if (result.kind !== 'held') throw new Error(`held by ${result.holder.pid}`);
   return result.lock;
 }
@@ -35,7 +35,7 @@ async function mustTake() {
 describe('lock file', () => {
   it('is refused while the holder lives, even to the holder itself, and free after release', async () => {
     const lock = await mustTake();
-    expect(await takeLock(path)).toMatchObject({ kind: 'in-use', holder: { pid: process.pid } });
+    expect(await acquireLock(path)).toMatchObject({ kind: 'in-use', holder: { pid: process.pid } });
     await lock.release();
     await (await mustTake()).release();
     expect(await readdir(dir)).toEqual([]);
@@ -44,7 +44,7 @@ describe('lock file', () => {
   it('is taken over from a killed process, by exactly one of many starters', async () => {
     for (let round = 0; round < 5; round += 1) {
       await writeFile(path, JSON.stringify({ ...(await deadMark()), nonce: 'x' }));
-      const results = await Promise.all(Array.from({ length: 20 }, () => takeLock(path)));
+      const results = await Promise.all(Array.from({ length: 20 }, () => acquireLock(path)));
       const held = results.filter((result) => result.kind === 'held');
       expect(held).toHaveLength(1);
       if (held[0]?.kind === 'held') await held[0].lock.release();
@@ -53,7 +53,7 @@ describe('lock file', () => {
   });
 
   it('does not believe a pid that another process has since', async () => {
-    const mark = markOf(process.pid);
+    const mark = identifyProcess(process.pid);
     if (mark.startTicks === null) return;
     expect(isAlive({ ...mark, startTicks: mark.startTicks - 1 })).toBe(false);
     expect(isAlive({ ...mark, machineBoot: 'an earlier boot' })).toBe(false);
@@ -62,16 +62,16 @@ describe('lock file', () => {
   });
 
   it('knows what it cannot know: of another container, and of another machine', async () => {
-    const mark = markOf(process.pid);
+    const mark = identifyProcess(process.pid);
     if (mark.startTicks === null) return;
-    expect(lifeOf(mark)).toBe('alive');
-    expect(lifeOf({ ...mark, host: 'renamed since' })).toBe('alive');
-    expect(lifeOf({ ...mark, pidNamespace: 'pid:[1]' })).toBe('unseen');
-    expect(lifeOf({ ...mark, machineBoot: 'another' })).toBe('gone');
+    expect(checkLiveness(mark)).toBe('alive');
+    expect(checkLiveness({ ...mark, host: 'renamed since' })).toBe('alive');
+    expect(checkLiveness({ ...mark, pidNamespace: 'pid:[1]' })).toBe('unseen');
+    expect(checkLiveness({ ...mark, machineBoot: 'another' })).toBe('gone');
     const foreign = { ...mark, machineBoot: 'another', host: 'another' };
-    expect(lifeOf(foreign)).toBe('unseen');
+    expect(checkLiveness(foreign)).toBe('unseen');
     await writeFile(path, JSON.stringify(foreign));
-    const held = await takeLock(path, (holder) => lifeOf(holder) !== 'gone');
+    const held = await acquireLock(path, (holder) => checkLiveness(holder) !== 'gone');
     expect(held).toEqual({ kind: 'in-use', holder: foreign });
     await (await mustTake()).release();
   });
@@ -94,7 +94,7 @@ describe('lock file', () => {
 
   it('never removes a lock that has become another holder', async () => {
     const lock = await mustTake();
-    await writeFile(path, JSON.stringify({ ...markOf(process.pid), nonce: 'other' }));
+    await writeFile(path, JSON.stringify({ ...identifyProcess(process.pid), nonce: 'other' }));
     await lock.release();
     expect(await readdir(dir)).toEqual(['LOCK']);
   });

@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest';
 import type { MonoMs } from '../../src/common/ids.js';
-import { Turnstile } from '../../src/common/turnstile.js';
+import { Semaphore } from '../../src/common/turnstile.js';
 
-function setup(atOnce: number, waiting: number) {
+function setup(permits: number, maxWaiters: number) {
   const state = { now: 0, log: [] as string[] };
-  const turnstile = new Turnstile(() => state.now as MonoMs, { atOnce, waiting });
+  const turnstile = new Semaphore(() => state.now as MonoMs, { permits, maxWaiters });
   const add = (name: string, deadline: number | null = null): boolean =>
-    turnstile.add({
+    turnstile.acquire({
       deadline: deadline as MonoMs | null,
-      enter: () => void state.log.push(name),
-      refuse: (why) => void state.log.push(`${name} ${why}`),
+      onAcquired: () => void state.log.push(name),
+      onRejected: (why) => void state.log.push(`${name} ${why}`),
     });
   return { state, turnstile, add };
 }
@@ -19,12 +19,12 @@ describe('a turnstile', () => {
     const { state, turnstile, add } = setup(2, 9);
     for (const name of ['a', 'b', 'c', 'd', 'e']) expect(add(name)).toBe(true);
     expect(state.log).toEqual(['a', 'b']);
-    turnstile.leave();
-    turnstile.leave();
+    turnstile.release();
+    turnstile.release();
     expect(state.log).toEqual(['a', 'b', 'c', 'd']);
-    for (let i = 0; i < 3; i++) turnstile.leave();
+    for (let i = 0; i < 3; i++) turnstile.release();
     expect(state.log).toEqual(['a', 'b', 'c', 'd', 'e']);
-    expect(() => turnstile.leave()).toThrow('who leaves was inside');
+    expect(() => turnstile.release()).toThrow('who leaves was inside');
   });
 
   it('passes over who is late, and tells him', () => {
@@ -33,7 +33,7 @@ describe('a turnstile', () => {
     add('b', 10);
     add('c');
     state.now = 10;
-    turnstile.leave();
+    turnstile.release();
     expect(state.log).toEqual(['a', 'b late', 'c']);
   });
 
@@ -44,8 +44,8 @@ describe('a turnstile', () => {
     state.now = 11;
     expect(add('e')).toBe(true);
     expect(state.log).toEqual(['a', 'b late']);
-    turnstile.leave();
-    turnstile.leave();
+    turnstile.release();
+    turnstile.release();
     expect(state.log).toEqual(['a', 'b late', 'c', 'e']);
   });
 
@@ -54,7 +54,7 @@ describe('a turnstile', () => {
     for (const name of ['a', 'b', 'c']) add(name);
     turnstile.close();
     expect(state.log).toEqual(['a', 'b closed', 'c closed']);
-    turnstile.leave();
+    turnstile.release();
     add('d');
     expect(state.log.at(-1)).toBe('d');
   });
@@ -64,18 +64,19 @@ describe('a turnstile', () => {
     let inside = 0;
     let most = 0;
     const ends: (() => void)[] = [];
-    const turnstile = new Turnstile(() => 0 as MonoMs, { atOnce: 3, waiting: 1000 });
-    const enter = (): void => {
+    const turnstile = new Semaphore(() => 0 as MonoMs, { permits: 3, maxWaiters: 1000 });
+    const onAcquired = (): void => {
       inside += 1;
       most = Math.max(most, inside);
       const end = (): void => {
         inside -= 1;
-        turnstile.leave();
+        turnstile.release();
       };
       if (++entered % 7 === 3) end();
       else ends.push(end);
     };
-    for (let i = 0; i < 900; i++) turnstile.add({ deadline: null, enter, refuse: () => undefined });
+    for (let i = 0; i < 900; i++)
+      turnstile.acquire({ deadline: null, onAcquired, onRejected: () => undefined });
     for (let at = 0; at < ends.length; at++) ends[at]?.();
     expect([entered, inside, most]).toEqual([900, 0, 3]);
   });

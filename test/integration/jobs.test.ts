@@ -5,7 +5,7 @@ import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
 import { RkvError } from '../../src/common/errors.js';
 import type { JobStatus } from '../../src/common/jobs.js';
-import { slotOf } from '../../src/common/shard/slot.js';
+import { keySlot } from '../../src/common/shard/slot.js';
 import type { ShardStatus } from '../../src/common/status.js';
 import { fakeJob } from '../client/support/fake-jobs.js';
 import { startFakeNode } from '../client/support/fake-node.js';
@@ -37,7 +37,7 @@ it('whoever stops waiting for a job is told that it goes on', async () => {
 /** Its hash tag brings every key that begins with it into this shard. */
 function keyIn({ slots: [first, last] }: Pick<ShardStatus, 'slots'>): string {
   for (let i = 0; ; i++) {
-    const slot = slotOf(Buffer.from(`${i}`));
+    const slot = keySlot(Buffer.from(`${i}`));
     if (slot >= first && slot <= last) return `{${i}}`;
   }
 }

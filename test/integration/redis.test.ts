@@ -7,7 +7,7 @@ import { cpus, loadavg } from 'node:os';
 import { Cluster, Redis } from 'ioredis';
 import { createClient, createCluster } from 'redis';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { slotOf } from '../../src/common/shard/slot.js';
+import { keySlot } from '../../src/common/shard/slot.js';
 import { type Plain, RespClient } from '../server/resp/support/resp-client.js';
 import { kill, type LocalCluster, useSandbox, waitFor } from './support.js';
 
@@ -31,7 +31,7 @@ const shardsNow = async () =>
   (await sandbox.json<Shards>(['shard', 'list', '--cluster', cluster.name])).shards;
 
 async function shardOf(key: string) {
-  const slot = slotOf(Buffer.from(key));
+  const slot = keySlot(Buffer.from(key));
   const found = (await shardsNow()).find(({ slots }) => slots[0] <= slot && slot <= slots[1]);
   if (found === undefined) throw new Error(`no shard has slot ${slot}`);
   return found;
@@ -249,7 +249,7 @@ describe('the loop', () => {
     expect(await client.ask('SET', 'big', Buffer.alloc(64 * 1024 * 1024))).toMatch(/^-ERR .*limit/);
     expect(await client.ask('SET', 'big', Buffer.alloc(8 * 1024 * 1024, 1))).toBe('+OK');
     expect(String(await client.ask('GET', 'big')).length).toBe(8 * 1024 * 1024);
-    const slot = slotOf(Buffer.from('many:1'));
+    const slot = keySlot(Buffer.from('many:1'));
     const here = await client.ask('CLUSTER', 'GETKEYSINSLOT', `${slot}`, '100000');
     expect(here).toContain('many:1');
     const count = Array.isArray(here) ? here.length : -1;

@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { encodeExec } from '../../src/common/commands/exec.js';
 import type { Epoch, EpochMs, Revision, Term } from '../../src/common/ids.js';
-import type { Command, SessionStamp, ShardWrite } from '../../src/common/request.js';
+import type { Command, RequestId, ShardWrite } from '../../src/common/request.js';
 import { dumpHash } from '../../src/kv/values/dump.js';
 import type { Due, DueFields, Effect, EntryPayload } from '../../src/rpc/codec/entry/types.js';
 import { anyCommand } from './any-row.js';
@@ -104,7 +104,7 @@ const anyWrite = anyCommand({ key, value, time }, 'write');
 /** Of several shards, or of ranges: a transaction with one of these is refused, always alike. */
 const anyRead = anyCommand({ key, value, time }, 'read');
 
-const stamp: fc.Arbitrary<SessionStamp> = fc.record({
+const stamp: fc.Arbitrary<RequestId> = fc.record({
   session: fc.constantFrom('one', 'two', 'three').map(session),
   sequence: fc.integer({ min: 0, max: 12 }),
   mark: fc.oneof(fc.integer({ min: 0, max: 6 }), fc.constant(Number.MAX_SAFE_INTEGER - 1)),
@@ -176,7 +176,7 @@ function commands(at: fc.Arbitrary<EpochMs>) {
     stamp: at,
     commands: fc.array(write, { maxLength: 5 }),
   };
-  return fc.oneof(fc.record(all), fc.record({ ...all, rules: fc.constant(2) }));
+  return fc.record(all);
 }
 
 function effects(at: fc.Arbitrary<EpochMs>) {

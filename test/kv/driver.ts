@@ -3,13 +3,13 @@
 import { codeOf } from '../../src/common/commands/catalog.js';
 import type { Epoch, EpochMs, LogIndex, Term } from '../../src/common/ids.js';
 import type { Reply } from '../../src/common/reply.js';
-import type { Command, SessionStamp } from '../../src/common/request.js';
+import type { Command, RequestId } from '../../src/common/request.js';
 import type { Descriptor } from '../../src/common/shard/descriptor.js';
 import { createMachine, type MachineOptions, type ShardMachine } from '../../src/kv/machine.js';
 import type { AppliedEntry, CommittedEntry, Outcome, ReadResult } from '../../src/kv/types.js';
 import type { EntryKind } from '../../src/raft/types.js';
 import { encodeEntry } from '../../src/rpc/codec/entry/codec.js';
-import { ENTRY_VERSION, type EntryPayload } from '../../src/rpc/codec/entry/types.js';
+import type { EntryPayload } from '../../src/rpc/codec/entry/types.js';
 import { descriptorWith } from '../support/descriptor.js';
 import { FakeState } from './fake-state.js';
 
@@ -67,8 +67,6 @@ export class Driver {
   readonly machine: ShardMachine;
   time: number;
   term = 1 as Term;
-  /** By which commands run. */
-  rules = ENTRY_VERSION;
   #sequence = 0;
 
   private constructor(state: FakeState, machine: ShardMachine, time: number) {
@@ -115,23 +113,22 @@ export class Driver {
     return this.applyEntry(this.entry(payload, kind));
   }
 
-  stamp(change: Partial<SessionStamp> = {}): SessionStamp {
+  stamp(change: Partial<RequestId> = {}): RequestId {
     this.#sequence++;
     return {
       session: session('driver'),
       sequence: this.#sequence,
-      mark: this.#sequence,
+      ackWatermark: this.#sequence,
       firstAttempt: at(this.time),
       ...change,
     };
   }
 
-  async send(one: Command, stamp: SessionStamp = this.stamp()): Promise<string> {
+  async send(one: Command, requestId: RequestId = this.stamp()): Promise<string> {
     const { outcomes } = await this.apply({
       kind: 'commands',
       stamp: at(this.time),
-      commands: [{ command: one, stamp, rangeEpoch: 1 as Epoch }],
-      rules: this.rules,
+      commands: [{ command: one, requestId, rangeEpoch: 1 as Epoch }],
     });
     return outcome(outcomes[0]);
   }

@@ -1,16 +1,16 @@
 /** A frozen shard: whatever its log brings behind the freeze, it stays what it was. */
 import { describe, expect, it } from 'vitest';
 import type { EpochMs, Revision, ShardId, Term } from '../../src/common/ids.js';
-import { orderPact, type PactOrder } from '../../src/common/shard/merge.js';
+import { createPrepareMergeRequest, type MergeStepRequest } from '../../src/common/shard/merge.js';
 import type { EntryPayload } from '../../src/rpc/codec/entry/types.js';
 import { at, bytes, command, Driver, session } from './driver.js';
 
 const freeze = async (one: Driver, attempt: number): Promise<void> => {
-  const order = orderPact(one.state.descriptor, {
+  const order = createPrepareMergeRequest(one.state.descriptor, {
     step: 'freeze',
     attempt,
     partner: 2 as ShardId,
-  }) as PactOrder;
+  }) as MergeStepRequest;
   await one.apply({ kind: 'pact', stamp: at(one.time), order });
 };
 

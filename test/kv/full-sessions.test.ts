@@ -1,14 +1,14 @@
 /** What a shard remembers for retries when one second brings more than its table holds. */
 import { describe, expect, it } from 'vitest';
 import { encodeExec } from '../../src/common/commands/exec.js';
-import type { SessionStamp } from '../../src/common/request.js';
-import { bucketOf } from '../../src/common/shard/slot.js';
+import type { RequestId } from '../../src/common/request.js';
+import { keyBucket } from '../../src/common/shard/slot.js';
 import { at, bytes, command, Driver, session } from './driver.js';
 
-const stamp = (sequence: number, mark: number, firstAttempt = 1_000_000): SessionStamp => ({
+const stamp = (sequence: number, ackWatermark: number, firstAttempt = 1_000_000): RequestId => ({
   session: session('s'),
   sequence,
-  mark,
+  ackWatermark,
   firstAttempt: at(firstAttempt),
 });
 const incr = command('incr', 'n', 1);
@@ -85,7 +85,7 @@ it('buckets of one request share the copy of its reply', async () => {
   await one.send(encodeExec({ watched: [], commands }, 0), stamp(1, 1));
   const sender = one.machine.sessions.admit(stamp(1, 1), at(one.time));
   if (typeof sender === 'string') throw new Error(sender);
-  const [first, second] = ['a', 'b'].map((key) => sender.find(1, bucketOf(bytes(key))));
+  const [first, second] = ['a', 'b'].map((key) => sender.find(1, keyBucket(bytes(key))));
   expect(first).toMatchObject({ kind: 'list' });
   expect(second).toBe(first);
 });

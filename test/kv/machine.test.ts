@@ -11,7 +11,9 @@ const oneWrite = (one: Driver) =>
   one.entry({
     kind: 'commands',
     stamp: at(one.time),
-    commands: [{ command: command('set', 'k', 'v'), stamp: one.stamp(), rangeEpoch: 1 as Epoch }],
+    commands: [
+      { command: command('set', 'k', 'v'), requestId: one.stamp(), rangeEpoch: 1 as Epoch },
+    ],
   });
 
 describe('apply', () => {
@@ -81,7 +83,7 @@ describe('apply', () => {
       commands: [
         {
           command: { code: 250, database: 0, args: [] },
-          stamp: one.stamp(),
+          requestId: one.stamp(),
           rangeEpoch: 1 as Epoch,
         },
       ],

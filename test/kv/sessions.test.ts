@@ -3,15 +3,15 @@ import { describe, expect, it } from 'vitest';
 import { must } from '../../src/common/assert.js';
 import type { Epoch, EpochMs, Term } from '../../src/common/ids.js';
 import { MAX_VALUE_BYTES, SESSION_WINDOW_MS } from '../../src/common/limits.js';
-import type { SessionStamp } from '../../src/common/request.js';
-import { bucketOf } from '../../src/common/shard/slot.js';
+import type { RequestId } from '../../src/common/request.js';
+import { keyBucket } from '../../src/common/shard/slot.js';
 import type { EntryPayload } from '../../src/rpc/codec/entry/types.js';
 import { at, bytes, command, Driver, session } from './driver.js';
 
-const stamp = (sequence: number, mark: number, firstAttempt = 1_000_000): SessionStamp => ({
+const stamp = (sequence: number, ackWatermark: number, firstAttempt = 1_000_000): RequestId => ({
   session: session('s'),
   sequence,
-  mark,
+  ackWatermark,
   firstAttempt: at(firstAttempt),
 });
 const incr = command('incr', 'n', 1);
@@ -154,10 +154,10 @@ describe('session horizon', () => {
   it('rises when the table is full: refused, never run twice', async () => {
     const limits = { maxRecords: 3, maxBytes: 1 << 20, maxSessions: 100 };
     const one = await Driver.open({ machine: { sessions: limits } });
-    const shell = (i: number): SessionStamp => ({
+    const shell = (i: number): RequestId => ({
       session: session(`shell ${i}`),
       sequence: 1,
-      mark: 1,
+      ackWatermark: 1,
       firstAttempt: at(1_000_000 + i * 1_000),
     });
     for (let i = 0; i < 6; i++) {
@@ -190,7 +190,7 @@ describe('session horizon', () => {
 
 describe('sessions and buckets', () => {
   const byBucket = ['a', 'b', 'c', 'd']
-    .map((key) => ({ key, bucket: bucketOf(bytes(key)) }))
+    .map((key) => ({ key, bucket: keyBucket(bytes(key)) }))
     .sort((x, y) => x.bucket - y.bucket);
   const low = must(byBucket[0], 'lowest');
   const high = must(byBucket[3], 'highest');
@@ -246,13 +246,13 @@ describe('sessions and buckets', () => {
     one.state.flush();
     const [record, mark] = one.state.sessionRows();
     expect([record, mark].map((row) => row?.split(' ')[0]).sort()).toEqual([
-      String(bucketOf(bytes('foo'))),
+      String(keyBucket(bytes('foo'))),
       '5',
     ]);
     // The other shard's rows: a smaller mark and a record below the larger one.
     const other = await Driver.open({ descriptor: { range: { first: 0, last: 4 } } });
     const key = Array.from({ length: 2_000 }, (_, i) => `k${i}`).find(
-      (name) => bucketOf(bytes(name)) < 5,
+      (name) => keyBucket(bytes(name)) < 5,
     ) as string;
     await other.send(command('set', key, 1), stamp(4, 2));
     other.state.flush();
@@ -367,7 +367,7 @@ describe('effects', () => {
   });
 
   it('are refused like commands: moved, settled, expired', async () => {
-    const range = { first: bucketOf(bytes('a')), last: bucketOf(bytes('a')) };
+    const range = { first: keyBucket(bytes('a')), last: keyBucket(bytes('a')) };
     const one = await Driver.open({ descriptor: { range } });
     expect(await apply(one, effects({ effects: [put('b', 'x')] }))).toBe('moved');
     expect(await apply(one, effects({ effects: [put('a', 'x')], session: stamp(3, 3) }))).toBe(

@@ -177,7 +177,9 @@ describe('reads in general', () => {
     const entry = one.entry({
       kind: 'commands',
       stamp: at(one.time),
-      commands: [{ command: command('incr', 'n', 1), stamp: one.stamp(), rangeEpoch: 1 as never }],
+      commands: [
+        { command: command('incr', 'n', 1), requestId: one.stamp(), rangeEpoch: 1 as never },
+      ],
     });
     expect(one.machine.prefetch(entry)).toBeUndefined();
     await one.read('get', 'other');

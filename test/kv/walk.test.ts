@@ -13,7 +13,7 @@ import {
   keyHash,
 } from '../../src/common/commands/walk.js';
 import type { PageItem } from '../../src/common/reply.js';
-import { bucketOf, slotOf } from '../../src/common/shard/slot.js';
+import { keyBucket, keySlot } from '../../src/common/shard/slot.js';
 import { createMachine, type ShardMachine } from '../../src/kv/machine.js';
 import { descriptorOf, openState, placeOf, put } from '../storage/store/helpers.js';
 import { type Arg, at, bytes, command, Driver } from './driver.js';
@@ -80,11 +80,11 @@ describe('a walk', () => {
     await one.write('set', 'gone', 1, 'PXAT', 5);
     const all = (await page(machine, place(0))) as Page;
     const order = ['a', 'b', '{a}x', '{a}y'].sort(
-      (x, y) => bucketOf(bytes(x)) - bucketOf(bytes(y)) || (x < y ? -1 : 1),
+      (x, y) => keyBucket(bytes(x)) - keyBucket(bytes(y)) || (x < y ? -1 : 1),
     );
     expect(texts(all.items)).toEqual(order);
     expect(all.next).toBeNull();
-    const bucket = bucketOf(bytes('a'));
+    const bucket = keyBucket(bytes('a'));
     const first = (await page(machine, place(bucket), 'LIMIT', 2)) as Page;
     expect(texts(first.items)).toEqual(['a', '{a}x']);
     expect(decodePosition(first.next as Uint8Array)?.bucket).toBe(bucket);
@@ -101,7 +101,7 @@ describe('a walk', () => {
     const behind = (await page(machine, place(bucket, '{a}x'), 'PREFIX', '{a}')) as Page;
     expect(texts(behind.items)).toEqual(['{a}y']);
     expect(((await page(machine, place(bucket, '{b'), 'PREFIX', '{a}')) as Page).items).toEqual([]);
-    const slot = slotOf(bytes('a'));
+    const slot = keySlot(bytes('a'));
     const ofSlot = (await page(machine, place(bucket), 'SLOT', slot)) as Page;
     expect(ofSlot).toEqual({ kind: 'page', items: expect.any(Array), next: null });
     expect(texts(ofSlot.items)).toEqual(['a', '{a}x', '{a}y']);

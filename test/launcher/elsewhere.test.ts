@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { markOf } from '../../src/common/lockfile.js';
+import { identifyProcess } from '../../src/common/lockfile.js';
 import { clusterLock } from '../../src/launcher/home.js';
 import { down, prune } from '../../src/launcher/local.js';
 import { readRecord, writeRecord } from '../../src/launcher/record.js';
@@ -22,7 +22,7 @@ async function runElsewhere(engine = 'level'): Promise<void> {
   await (await home.up({ nodes: 2, engine })).stop();
   const record = readRecord(home.path, 't');
   if (record === null) throw new Error('no record');
-  const supervisor = { ...markOf(process.pid), pidNamespace: 'pid:[1]' };
+  const supervisor = { ...identifyProcess(process.pid), pidNamespace: 'pid:[1]' };
   await writeRecord(home.path, { ...record, state: 'running', supervisor });
   await writeFile(clusterLock(home.path, 't'), JSON.stringify({ ...supervisor, nonce: 'x' }));
 }

@@ -3,7 +3,7 @@ import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { markOf } from '../../src/common/lockfile.js';
+import { identifyProcess } from '../../src/common/lockfile.js';
 import { resolveEndpoints } from '../../src/launcher/endpoints.js';
 import { rkvHome } from '../../src/launcher/home.js';
 import { portsOf } from '../../src/launcher/ports.js';
@@ -34,7 +34,7 @@ async function record(name: string, base: number, changes: Partial<ClusterRecord
     })),
     born: true,
     state: 'running',
-    supervisor: markOf(process.pid),
+    supervisor: identifyProcess(process.pid),
     control: null,
     readyFile: null,
     ...changes,
@@ -64,7 +64,9 @@ describe('finding a cluster', () => {
 
   it('takes the lone node when no supervisor of `default` lives', async () => {
     expect(await resolve()).toEqual(['127.0.0.1:7410']);
-    await record('default', 7700, { supervisor: { ...markOf(process.pid), startTicks: 1 } });
+    await record('default', 7700, {
+      supervisor: { ...identifyProcess(process.pid), startTicks: 1 },
+    });
     expect(await resolve()).toEqual(['127.0.0.1:7410']);
     await record('default', 7700, { supervisor: null });
     expect(await resolve()).toEqual(['127.0.0.1:7410']);

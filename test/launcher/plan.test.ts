@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { RkvError } from '../../src/common/errors.js';
-import { markOf } from '../../src/common/lockfile.js';
+import { identifyProcess } from '../../src/common/lockfile.js';
 import { firstRecord } from '../../src/launcher/first-record.js';
 import { layouts, planCluster } from '../../src/launcher/plan.js';
 import { bind, portsAt } from '../../src/launcher/ports.js';
@@ -68,7 +68,7 @@ describe('a recorded cluster', () => {
     const record = await born(null, { nodes: 4 });
     const hint = `rkv cluster up -d --name default && ${command}`;
     await expect(plan(null, flags, record)).rejects.toMatchObject({ details: { hint } });
-    const running = { ...record, supervisor: markOf(process.pid) };
+    const running = { ...record, supervisor: identifyProcess(process.pid) };
     await expect(plan(null, flags, running)).rejects.toMatchObject({ details: { hint: command } });
   });
 

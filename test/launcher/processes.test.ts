@@ -5,7 +5,7 @@ import { mkdir, readlink, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { isAlive, markOf } from '../../src/common/lockfile.js';
+import { identifyProcess, isAlive } from '../../src/common/lockfile.js';
 import { down, killNode, listAll, prune, statusOf, waitFor } from '../../src/launcher/local.js';
 import { readRecord } from '../../src/launcher/record.js';
 import type { ClusterView } from '../../src/launcher/view.js';
@@ -62,7 +62,7 @@ describe('detached', () => {
   it('runs on after `up` has ended, and `down` ends all of it', async () => {
     const view = await upDetached();
     expect(view).toMatchObject({ state: 'running', nodes: [{ state: 'up' }, { state: 'up' }] });
-    const supervisor = markOf(view.supervisor?.pid ?? 0);
+    const supervisor = identifyProcess(view.supervisor?.pid ?? 0);
     expect(isAlive(supervisor)).toBe(true);
     await down(cluster(), false);
     expect(isAlive(supervisor)).toBe(false);
@@ -137,7 +137,7 @@ describe('detached', () => {
 
   it('is seen and stopped though its socket was deleted', async () => {
     const { supervisor, nodes } = await upDetached();
-    const mark = markOf(supervisor?.pid ?? 0);
+    const mark = identifyProcess(supervisor?.pid ?? 0);
     const socket = readRecord(home.path, 't')?.control ?? '';
     await rm(dirname(socket), { recursive: true });
     const [seen] = await listAll(home.path);

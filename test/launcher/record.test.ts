@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { markOf } from '../../src/common/lockfile.js';
+import { identifyProcess } from '../../src/common/lockfile.js';
 import { down, listAll } from '../../src/launcher/local.js';
 import { readRecord, writeRecord } from '../../src/launcher/record.js';
 import { Home } from './support.js';
@@ -37,7 +37,7 @@ it('the ready file of a killed supervisor goes with the next `down`, that of ano
   await writeRecord(home.path, { ...record, readyFile });
   await down(home.cluster, false);
   expect(existsSync(readyFile)).toBe(true);
-  const killed = { ...markOf(process.pid), startTicks: 1 };
+  const killed = { ...identifyProcess(process.pid), startTicks: 1 };
   await writeRecord(home.path, { ...record, readyFile, supervisor: killed });
   await down(home.cluster, false);
   expect(existsSync(readyFile)).toBe(false);

@@ -4,7 +4,7 @@ import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { createServer, type Server } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { RkvError } from '../../src/common/errors.js';
-import { takeLock } from '../../src/common/lockfile.js';
+import { acquireLock } from '../../src/common/lockfile.js';
 import { askControl } from '../../src/launcher/control.js';
 import { clusterLock } from '../../src/launcher/home.js';
 import {
@@ -367,7 +367,7 @@ describe('the whole cluster', () => {
 
   it('is wiped by nobody while somebody is about to start it', async () => {
     await (await home.up({ nodes: 1 })).stop();
-    const lock = await takeLock(clusterLock(home.path, 't'));
+    const lock = await acquireLock(clusterLock(home.path, 't'));
     expect((await prune(home.path, ['t'])).removed).toEqual([]);
     await expect(down(home.cluster, true)).rejects.toMatchObject({ code: 'IN_USE', exitCode: 7 });
     expect(await home.startsOf(1)).toBe(1);

@@ -3,7 +3,7 @@ import { rm } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { afterEach, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
-import { leaderHome } from '../../src/common/shard/turns.js';
+import { preferredLeader } from '../../src/common/shard/turns.js';
 import { injectFault, killNode } from '../../src/launcher/local.js';
 import type { Direction } from '../../src/launcher/proxies.js';
 import { lookAll } from '../../src/tools/recover/apply.js';
@@ -91,7 +91,7 @@ it('two of five are left, and only one of them has seen the merge', async () => 
     const status = await client.admin.status();
     const leaders = [status.meta, ...status.shards].map(({ leader }) => leader);
     const homes = [status.meta, ...status.shards].map(({ id, members }) =>
-      leaderHome(id, members, null),
+      preferredLeader(id, members, null),
     );
     const nodes = status.shards[0]?.members.map(({ node }) => node) ?? [];
     const others = nodes.filter((node) => !leaders.includes(node));

@@ -2,7 +2,7 @@
 import { cp, rm } from 'node:fs/promises';
 import { afterEach, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
-import { slotOf } from '../../src/common/shard/slot.js';
+import { keySlot } from '../../src/common/shard/slot.js';
 import type { ClusterStatus } from '../../src/common/status.js';
 import type { RecoveryPlan } from '../../src/tools/recover/plan.js';
 import { dyingAgainAndAgain, mustStayAway, written } from '../integration/recoveries.js';
@@ -86,7 +86,7 @@ it('a copy from before splits goes on as all that nobody newer has', async () =>
   client = await clientOf(cluster);
   const missing = (await lost(client, after)).map((key) => ({
     key,
-    slot: slotOf(Buffer.from(key)),
+    slot: keySlot(Buffer.from(key)),
   }));
   expect(missing.length).toBeGreaterThan(0);
   const isSaved = (slot: number): boolean => slot > 4095 && slot < 8192;
@@ -123,7 +123,7 @@ it('two of five are left: what a majority had is whole, what nobody has begins a
   cluster = await sandbox.up([], cluster.name);
   client = await clientOf(cluster);
   const missing = await lost(client, acknowledged);
-  const slots = missing.map((key) => slotOf(Buffer.from(key)));
+  const slots = missing.map((key) => keySlot(Buffer.from(key)));
   expect(slots.filter((slot) => slot < first || slot > last)).toEqual([]);
   expect(missing.length).toBeGreaterThan(0);
   for (const key of missing) await client.set(key, acknowledged.get(key) ?? '');

@@ -1,7 +1,13 @@
 /** What becomes of a child whose snapshot was here before its birth. */
 import { expect, it, vi } from 'vitest';
-import { type Bucket, nodeId, replicaId, type SpaceId, shardId } from '../../src/common/ids.js';
-import { orderSplit, planSplit } from '../../src/common/shard/split.js';
+import {
+  type Bucket,
+  nodeId,
+  replicaId,
+  type StoragePrefix,
+  shardId,
+} from '../../src/common/ids.js';
+import { createSplitRequest, planSplit } from '../../src/common/shard/split.js';
 import type { CommittedEntry, Machine } from '../../src/kv/types.js';
 import type { Host } from '../../src/raftstore/host.js';
 import type { Replica } from '../../src/raftstore/replica/replica.js';
@@ -13,13 +19,13 @@ import { descriptorWith } from '../support/descriptor.js';
 const CHILD = shardId(9);
 const PARENT = descriptorWith({
   range: { first: 0, last: 255 },
-  pieces: [{ range: { first: 0, last: 255 }, space: 3 as SpaceId }],
+  pieces: [{ range: { first: 0, last: 255 }, space: 3 as StoragePrefix }],
   members: [
     { replica: replicaId(1), node: nodeId(1), role: 'voter', outgoing: null, demoted: false },
   ],
 });
 
-const order = orderSplit(PARENT, 128 as Bucket, CHILD) ?? expect.fail('no such split');
+const order = createSplitRequest(PARENT, 128 as Bucket, CHILD) ?? expect.fail('no such split');
 const plan = planSplit(PARENT, order) ?? expect.fail('it is void');
 const ENTRY = { payload: { kind: 'split', stamp: 0, order } } as unknown as CommittedEntry;
 

@@ -100,7 +100,7 @@ export class Cluster {
 
   readonly #mergers: Watcher = {
     onApplied: (_node, _group, { result: { merge, split } }) => {
-      if (merge !== undefined) this.merged.add(merge.order.source);
+      if (merge !== undefined) this.merged.add(merge.request.source);
       if (split !== undefined && this.plan.balanced) this.#onBorn(split.child.shard);
     },
   };

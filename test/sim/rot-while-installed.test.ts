@@ -5,8 +5,8 @@
 import { expect, it } from 'vitest';
 import { must } from '../../src/common/assert.js';
 import { RkvError } from '../../src/common/errors.js';
-import { groupId, type LogIndex, spaceId } from '../../src/common/ids.js';
-import { membersOf } from '../../src/common/shard/members.js';
+import { groupId, type LogIndex, storagePrefix } from '../../src/common/ids.js';
+import { toRaftMembers } from '../../src/common/shard/members.js';
 import type { Received } from '../../src/raftstore/replica/installation.js';
 import type { Replica } from '../../src/raftstore/replica/replica.js';
 import { encodeDescriptor } from '../../src/storage/store/descriptor-codec.js';
@@ -98,7 +98,7 @@ it('what a snapshot record has settled no older snapshot takes back', async () =
         replica: replica.self,
         index,
         term,
-        space: spaceId(4_000),
+        space: storagePrefix(4_000),
         keepsAbove: false,
         descriptor: encodeDescriptor(replica.descriptor),
       },
@@ -113,7 +113,7 @@ it('what a snapshot record has settled no older snapshot takes back', async () =
       to: replica.self,
       term,
       floor: { index, term },
-      members: membersOf(replica.descriptor),
+      members: toRaftMembers(replica.descriptor),
     });
   };
   offer(commit);

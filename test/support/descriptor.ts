@@ -6,11 +6,11 @@ import {
   nodeId,
   replicaId,
   revision,
-  type SpaceId,
+  type StoragePrefix,
   ZERO_INDEX,
   ZERO_TERM,
 } from '../../src/common/ids.js';
-import { type Descriptor, NO_PACT } from '../../src/common/shard/descriptor.js';
+import { type Descriptor, NOT_MERGING } from '../../src/common/shard/descriptor.js';
 
 export function descriptorWith(change: Partial<Descriptor> = {}): Descriptor {
   const range = { first: 0, last: 255 };
@@ -20,7 +20,7 @@ export function descriptorWith(change: Partial<Descriptor> = {}): Descriptor {
     replica: replicaId(1),
     nextReplica: replicaId(2),
     range,
-    pieces: [{ range, space: 1 as SpaceId }],
+    pieces: [{ range, space: 1 as StoragePrefix }],
     rangeEpoch: epoch(1),
     membersEpoch: epoch(1),
     members: [
@@ -32,7 +32,7 @@ export function descriptorWith(change: Partial<Descriptor> = {}): Descriptor {
     clusterTime: epochMs(0),
     sessionHorizon: epochMs(0),
     state: 'live',
-    pact: NO_PACT,
+    pact: NOT_MERGING,
     ...change,
   };
 }

@@ -18,7 +18,7 @@ export interface ManualClock extends Clock {
 /** With another `endOfTurn`, such as `setImmediate`, turns need no `endTurns`. */
 export function manualClock(
   wallStart = 1_000_000,
-  endOfTurn: Clock['endOfTurn'] | null = null,
+  endOfTurn: Clock['defer'] | null = null,
 ): ManualClock {
   let now = 0;
   let wall = wallStart;
@@ -32,7 +32,7 @@ export function manualClock(
       timers.add(timer);
       return { cancel: () => void timers.delete(timer) };
     },
-    endOfTurn: endOfTurn ?? ((run) => void turns.push(run)),
+    defer: endOfTurn ?? ((run) => void turns.push(run)),
     advance(ms) {
       const end = now + ms;
       for (;;) {

@@ -4,7 +4,7 @@ import type { ClusterMetadata } from '../../src/cluster/metadata/cluster-metadat
 import { groupId, META_GROUP, type NodeId, nodeId, replicaId } from '../../src/common/ids.js';
 import type { Descriptor, Member } from '../../src/common/shard/descriptor.js';
 import { emptyDescriptor } from '../../src/common/shard/empty.js';
-import { membersOf } from '../../src/common/shard/members.js';
+import { toRaftMembers } from '../../src/common/shard/members.js';
 import type { Identity } from '../../src/server/node/identity-file.js';
 import { assess, RESERVE } from '../../src/tools/recover/assess.js';
 import { aloneFrom, recordsOf } from '../../src/tools/recover/force.js';
@@ -150,7 +150,7 @@ describe('a group that goes on from one copy', () => {
   ])('has no other member any more: from %s', (_, members) => {
     const left = copy(1, 1, [0, 255], { change: { members } });
     const { descriptor, payloads } = aloneFrom({ copy: left, cuts: [] });
-    expect(membersOf(descriptor)).toMatchObject({ voters: [1], outgoing: [], learners: [] });
+    expect(toRaftMembers(descriptor)).toMatchObject({ voters: [1], outgoing: [], learners: [] });
     expect(descriptor.nextReplica).toBeGreaterThan(RESERVE);
     expect(descriptor.membersEpoch).toBeGreaterThan(left.descriptor.membersEpoch);
     const [append, state] = recordsOf(left, payloads);

@@ -1,5 +1,5 @@
 /** Where shards shall be led: away from who leaves, in the preferred zone, evenly. Pure. */
-import { leaderHome } from '../../common/shard/turns.js';
+import { preferredLeader } from '../../common/shard/turns.js';
 import type { ShardRecord } from '../metadata/cluster-metadata.js';
 import { Ground } from './ground.js';
 import { type Sight, sizeOf } from './sight.js';
@@ -9,7 +9,7 @@ import { type Change, type Piece, spread } from './spread.js';
 export const NOT_THERE = 10;
 
 export const homeOf = ({ id, members, leaderWish }: ShardRecord): number | null =>
-  leaderHome(id, members, leaderWish?.node ?? null);
+  preferredLeader(id, members, leaderWish?.node ?? null);
 
 function pieceOf(sight: Sight, ground: Ground, shard: ShardRecord): Piece | null {
   const node = homeOf(shard);

@@ -3,8 +3,8 @@
  * that has happened shows there, so nothing is done twice and nothing depends on who asks.
  */
 import { assert } from '../../common/assert.js';
-import { effectiveFactor } from '../../common/shard/bootstrap.js';
-import { areNeighbours } from '../../common/shard/merge.js';
+import { effectiveReplicationFactor } from '../../common/shard/bootstrap.js';
+import { areAdjacent } from '../../common/shard/merge.js';
 import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
 import {
   type ClusterMetadata,
@@ -247,7 +247,7 @@ const replace: KindRules<'replace'> = {
 function isWhole(metadata: ClusterMetadata, { members }: ShardRecord): boolean {
   const voters = members.filter(({ role }) => role === 'voter').length;
   const voting = metadata.nodes.filter((node) => node.duty === 'serving' && mayVote(node));
-  return voters % 2 === 1 && voters >= effectiveFactor(voting.length, metadata.factor);
+  return voters % 2 === 1 && voters >= effectiveReplicationFactor(voting.length, metadata.factor);
 }
 
 const without = (shard: ShardRecord, node: number): readonly Placement[] =>
@@ -324,7 +324,7 @@ const merge: KindRules<'merge'> = {
     const [into, from] = [shardOf(metadata, target), shardOf(metadata, source)];
     if (into === undefined) return absent(`shard ${target}`);
     if (from === undefined) return absent(`shard ${source}`);
-    if (areNeighbours(into.range, from.range)) return null;
+    if (areAdjacent(into.range, from.range)) return null;
     const have = `they have slots ${slots(into.range)} and ${slots(from.range)}`;
     return conflict(`shards ${target} and ${source} are no neighbours: ${have}`);
   },

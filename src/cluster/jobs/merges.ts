@@ -4,8 +4,8 @@
  * asks later finds it settled. It is forgotten when the reports show that both have acted on it.
  * Pure.
  */
-import type { Pact } from '../../common/shard/descriptor.js';
-import { areNeighbours } from '../../common/shard/merge.js';
+import type { MergeState } from '../../common/shard/descriptor.js';
+import { areAdjacent } from '../../common/shard/merge.js';
 import {
   type ClusterMetadata,
   jobOf,
@@ -88,12 +88,12 @@ export function commitMerge(
   return changed(settle(known, attempt, { phase: 'commit', frozen: source }));
 }
 
-const isBound = (pact: Pact, kind: Pact['kind'], attempt: number): boolean =>
+const isBound = (pact: MergeState, kind: MergeState['kind'], attempt: number): boolean =>
   pact.kind === kind && pact.attempt === attempt;
 
 /** What bound them could not see of each other: a change decided just before. */
 function obstacle(target: ShardFacts, source: ShardFacts): string | null {
-  if (!areNeighbours(target.range, source.range)) return 'they are no neighbours any more';
+  if (!areAdjacent(target.range, source.range)) return 'they are no neighbours any more';
   const places = ({ members }: ShardFacts): string =>
     members
       .map(({ node, role }) => `${node} ${role}`)

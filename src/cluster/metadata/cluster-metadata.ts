@@ -3,7 +3,7 @@
  * replica holds the same one, so the routing table is local everywhere (DESIGN section 1).
  */
 
-import type { BucketRange, MemberRole, Pact } from '../../common/shard/descriptor.js';
+import type { BucketRange, MemberRole, MergeState } from '../../common/shard/descriptor.js';
 import type { Addresses } from '../../common/status.js';
 import type { JobRecord } from '../jobs/job.js';
 import { byId } from './result.js';
@@ -71,7 +71,7 @@ export interface ShardRecord {
   /** Null: its voters take turns (`leaderHome`). */
   readonly leaderWish: LeaderWish | null;
   /** What binds it to a neighbour while they merge. */
-  readonly pact: Pact;
+  readonly pact: MergeState;
   /** Where its replicas shall live; null: as they are. The shard's leader works towards it. */
   readonly wanted: readonly Placement[] | null;
   /** The first bucket that shall leave for a new shard of this id; null: none. */

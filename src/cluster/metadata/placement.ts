@@ -3,7 +3,7 @@
  * everywhere. 1, 3 or 5 of them vote, spread over zones; who votes already is preferred, so that a
  * node that comes or flaps moves nobody.
  */
-import { effectiveFactor } from '../../common/shard/bootstrap.js';
+import { effectiveReplicationFactor } from '../../common/shard/bootstrap.js';
 import { mayVote, type NodeRecord, type Placement } from './cluster-metadata.js';
 
 const MAX_VOTERS = 5;
@@ -26,10 +26,10 @@ export interface Standing {
 export function metaPlacement(known: readonly NodeRecord[], standing: Standing): Placement[] {
   const nodes = known.filter(({ duty }) => duty !== 'lost');
   const staying = known.filter(({ duty }) => duty !== 'draining');
-  const willing = effectiveFactor(staying.filter(mayVote).length, MAX_VOTERS);
+  const willing = effectiveReplicationFactor(staying.filter(mayVote).length, MAX_VOTERS);
   // A vote too many is better than a catalogue that is lost with one node.
   const unasked = staying.filter((node) => mayVote(node) || standing.votes(node.id)).length;
-  const count = Math.max(willing, effectiveFactor(unasked, FEWEST_SAFE));
+  const count = Math.max(willing, effectiveReplicationFactor(unasked, FEWEST_SAFE));
   const voters = new Set(chooseVoters(nodes, standing, count).map(({ id }) => id));
   return nodes.map(({ id }) => ({ node: id, role: voters.has(id) ? 'voter' : 'learner' }));
 }

@@ -1,5 +1,5 @@
 /** Where replicas live and shall live: comparisons and choices. Pure. */
-import { effectiveFactor } from '../../common/shard/bootstrap.js';
+import { effectiveReplicationFactor } from '../../common/shard/bootstrap.js';
 import { isBeingReplaced } from '../jobs/job.js';
 import {
   type ClusterMetadata,
@@ -105,7 +105,7 @@ export const votingHomes = ({ nodes, jobs }: ClusterMetadata): readonly NodeReco
 
 /** So many voters each shard gets, whatever it was made with. */
 export const factorInForce = (metadata: ClusterMetadata): number =>
-  effectiveFactor(votingHomes(metadata).length, metadata.factor);
+  effectiveReplicationFactor(votingHomes(metadata).length, metadata.factor);
 
 /**
  * The node to take over a replica from `from`: one that serves, is heard of and has none of this

@@ -2,7 +2,7 @@
  * Shards in the catalogue: a copy of what their own logs decided, put together bucket by bucket,
  * the larger range epoch wins. Pure.
  */
-import type { BucketRange, Pact } from '../../common/shard/descriptor.js';
+import type { BucketRange, MergeState } from '../../common/shard/descriptor.js';
 import {
   type ClusterMetadata,
   type LeaderWish,
@@ -14,7 +14,7 @@ import {
 import { byId, changed, type MetaResult, refuse, unchanged } from './result.js';
 
 /** Along a shard's log its pacts only go up in this number. */
-const pactStep = ({ kind, attempt }: Pact): number => 2 * attempt - (kind === 'none' ? 0 : 1);
+const pactStep = ({ kind, attempt }: MergeState): number => 2 * attempt - (kind === 'none' ? 0 : 1);
 
 type Epochs = Pick<ShardFacts, 'rangeEpoch' | 'membersEpoch'>;
 

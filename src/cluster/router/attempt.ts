@@ -6,14 +6,9 @@
 import { unreachable } from '../../common/assert.js';
 import { naming } from '../../common/commands/buckets.js';
 import { ERRORS, RkvError } from '../../common/errors.js';
-import type { Forward, RouteAnswer } from '../../common/forward.js';
+import type { ForwardRequest, RouteResult } from '../../common/forward.js';
 import type { GroupId, MonoMs, NodeId } from '../../common/ids.js';
-import {
-  type Command,
-  LINEARIZABLE,
-  type ReadMode,
-  type SessionStamp,
-} from '../../common/request.js';
+import { type Command, LINEARIZABLE, type ReadMode, type RequestId } from '../../common/request.js';
 import type { Before, Part } from './parts.js';
 import type { LocalShard, RouterPorts, ShardPlace } from './ports.js';
 import type { Relays } from './relays.js';
@@ -47,7 +42,7 @@ export interface AttemptRequest {
   readonly access: 'read' | 'write';
   /** It is of all the shard's keys. */
   readonly whole: boolean;
-  readonly stamp: SessionStamp | null;
+  readonly stamp: RequestId | null;
   readonly read: ReadMode;
   readonly deadline: MonoMs;
   /** What became of the whole that this was a part of. */
@@ -68,7 +63,7 @@ function commandOf(part: Part | undefined, { command }: AttemptRequest): Command
 export class Attempt {
   readonly #parts: AttemptParts;
   readonly #request: AttemptRequest;
-  #own: { readonly group: GroupId; readonly stamp: SessionStamp } | null = null;
+  #own: { readonly group: GroupId; readonly stamp: RequestId } | null = null;
   #mayBeApplied = false;
   /** As the shard that is asked must understand it. */
   #command: Command;
@@ -162,7 +157,7 @@ export class Attempt {
   }
 
   /** By another node, if one knows the leader that is not known here. */
-  #relay(place: ShardPlace, forward: Forward): void {
+  #relay(place: ShardPlace, forward: ForwardRequest): void {
     const { ports, relays } = this.#parts;
     const node = relays.next(place);
     if (node === null) {
@@ -176,7 +171,7 @@ export class Attempt {
   }
 
   /** The caller's stamp, or one of the node's own that stays the same for every try. */
-  #stamp(group: GroupId): SessionStamp {
+  #stamp(group: GroupId): RequestId {
     if (this.#request.stamp !== null) return this.#request.stamp;
     if (this.#own === null || (this.#own.group !== group && !this.#mayBeApplied)) {
       this.#endOwn();
@@ -234,7 +229,7 @@ export class Attempt {
     return leader ?? here;
   }
 
-  readonly #onAnswer = (answer: RouteAnswer): void => {
+  readonly #onAnswer = (answer: RouteResult): void => {
     switch (answer.kind) {
       case 'reply':
         this.#finish(answer.reply);

@@ -8,9 +8,9 @@ import { bytesOption, isProblem, parseOptions } from '../../common/commands/gram
 import { keysOf, splitCommand } from '../../common/commands/route.js';
 import type { CommandRow } from '../../common/commands/row.js';
 import { decodePosition } from '../../common/commands/walk.js';
-import type { Command, SessionStamp } from '../../common/request.js';
+import type { Command, RequestId } from '../../common/request.js';
 import { contains } from '../../common/shard/descriptor.js';
-import { BUCKETS, bucketOf, bucketOfSlot, slotOfPrefix } from '../../common/shard/slot.js';
+import { BUCKETS, keyBucket, prefixSlot, slotToBucket } from '../../common/shard/slot.js';
 import type { RouterPorts } from './ports.js';
 import type { RoutedRequest } from './types.js';
 
@@ -32,7 +32,7 @@ export interface Part {
 /** What became of the whole before it was cut. */
 export interface Before {
   /** It may be applied under this stamp, which then knows it, bucket by bucket. */
-  readonly stamp: SessionStamp | null;
+  readonly stamp: RequestId | null;
   readonly mayBeApplied: boolean;
   /** Nobody waits for this part any more. */
   readonly end: () => void;
@@ -57,7 +57,7 @@ export function partsOf(
 ): readonly Part[] {
   switch (row.routing) {
     case 'one':
-      return [whole(bucketOf(command.args[0] as Uint8Array), command)];
+      return [whole(keyBucket(command.args[0] as Uint8Array), command)];
     case 'keys':
       return partsByKey(ports, row, command);
     case 'shards': {
@@ -67,7 +67,7 @@ export function partsOf(
     case 'bucket':
       return [whole(decodePosition(command.args[0] as Uint8Array)?.bucket ?? 0, command)];
     case 'together': {
-      const [first = 0, ...others] = new Set<number>(keysOf(row, command.args).map(bucketOf));
+      const [first = 0, ...others] = new Set<number>(keysOf(row, command.args).map(keyBucket));
       return [whole(first, command, others)];
     }
     default:
@@ -87,9 +87,9 @@ export function partsOfPart(ports: RouterPorts, row: CommandRow, part: Part): re
 function bucketsOfPrefix(row: CommandRow, { args }: Command, buckets: Buckets): Buckets {
   const options = parseOptions(row, args);
   const prefix = isProblem(options) ? undefined : bytesOption(options, 'PREFIX');
-  const slot = prefix === undefined ? null : slotOfPrefix(prefix);
+  const slot = prefix === undefined ? null : prefixSlot(prefix);
   if (slot === null) return buckets;
-  const bucket = bucketOfSlot(slot);
+  const bucket = slotToBucket(slot);
   return contains(buckets, bucket) ? { first: bucket, last: bucket } : buckets;
 }
 
@@ -114,7 +114,7 @@ function partsOfRange(
 function partsByKey(ports: RouterPorts, row: CommandRow, command: Command): readonly Part[] {
   const bucketByGroup = new Map<number, number>();
   const split = splitCommand(row, command, (key) => {
-    const bucket = bucketOf(key);
+    const bucket = keyBucket(key);
     const group = ports.place(bucket)?.group ?? -1;
     if (!bucketByGroup.has(group)) bucketByGroup.set(group, bucket);
     return group;

@@ -3,7 +3,7 @@
  * pieces, one after the other: no shard's apply or read holds its node's loop for long (scenario 97
  * of docs/testing.md). What lies in one shard stays whole.
  */
-import { bucketOf } from '../../common/shard/slot.js';
+import { keyBucket } from '../../common/shard/slot.js';
 import type { Part } from './parts.js';
 
 /** Keys of one piece, unless one bucket has more. */
@@ -18,7 +18,7 @@ function cut(part: Part, stride: number): readonly Part[] {
   if (positions === null || positions.length <= PIECE_KEYS) return [part];
   const byBucket = new Map<number, number[]>();
   for (let i = 0; i < positions.length; i++) {
-    const bucket = bucketOf(command.args[i * stride] as Uint8Array);
+    const bucket = keyBucket(command.args[i * stride] as Uint8Array);
     const keys = byBucket.get(bucket);
     if (keys === undefined) byBucket.set(bucket, [i]);
     else keys.push(i);
@@ -39,7 +39,7 @@ function cut(part: Part, stride: number): readonly Part[] {
     }
     return {
       ...part,
-      bucket: bucketOf(args[0] as Uint8Array),
+      bucket: keyBucket(args[0] as Uint8Array),
       command: { ...command, args },
       positions: keys.map((i) => positions[i] as number),
     };

@@ -1,8 +1,8 @@
 /** What the router needs: where shards are, the replicas of this node, and the other nodes. */
 
-import type { Forward, RouteAnswer } from '../../common/forward.js';
+import type { ForwardRequest, RouteResult } from '../../common/forward.js';
 import type { Epoch, EpochMs, GroupId, MonoMs, NodeId } from '../../common/ids.js';
-import type { Assurance, Command, ShardWrite } from '../../common/request.js';
+import type { Command, ReadConsistency, ShardWrite } from '../../common/request.js';
 
 export interface ShardPlace {
   readonly group: GroupId;
@@ -19,15 +19,15 @@ export interface LocalShard {
   write(pending: {
     readonly write: ShardWrite;
     readonly deadline: MonoMs;
-    readonly done: (answer: RouteAnswer) => void;
+    readonly done: (answer: RouteResult) => void;
   }): void;
   read(pending: {
     readonly command: Command;
-    readonly mode: Assurance;
+    readonly mode: ReadConsistency;
     readonly rangeEpoch?: Epoch;
     readonly deadline: MonoMs;
     readonly waitUntil?: MonoMs;
-    readonly done: (answer: RouteAnswer) => void;
+    readonly done: (answer: RouteResult) => void;
   }): void;
 }
 
@@ -48,9 +48,9 @@ export interface RouterPorts {
   local(group: GroupId): LocalShard | null;
   forward(
     node: NodeId,
-    forward: Forward,
+    forward: ForwardRequest,
     timeoutMs: number,
-    done: (answer: RouteAnswer) => void,
+    done: (answer: RouteResult) => void,
   ): void;
   /** Calls back when a leader, a shard's place or a node's life changed. */
   onChange(listener: () => void): void;

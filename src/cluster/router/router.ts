@@ -8,8 +8,8 @@ import { rowOf } from '../../common/commands/route.js';
 import type { CommandRow } from '../../common/commands/row.js';
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/ids.js';
-import { bucketOf } from '../../common/shard/slot.js';
-import { Turnstile, type TurnstileLimits } from '../../common/turnstile.js';
+import { keyBucket } from '../../common/shard/slot.js';
+import { Semaphore, type SemaphoreLimits } from '../../common/turnstile.js';
 import { Attempt, type AttemptParts, type AttemptRequest } from './attempt.js';
 import { type Each, gather, piecesOf } from './gather.js';
 import { type Part, partsOf, partsOfPart, whole } from './parts.js';
@@ -23,13 +23,13 @@ import type { RoutedAnswer, RoutedRequest, Router } from './types.js';
  * here. Two keep this thread busy; with eight, pages live long enough to be taken for old by the
  * collector, memory grows four times as fast, and a third of the puts go through.
  */
-const SCANS: TurnstileLimits = { atOnce: 2, waiting: 1024 };
+const SCANS: SemaphoreLimits = { permits: 2, maxWaiters: 1024 };
 /** A retry comes when something changed since the last try, or after this long. */
 const RETRY_MS = 25;
 
 export function createRouter(ports: RouterPorts): Router {
   const sessions = new OwnSessions(() => ports.newSession());
-  const scans = new Turnstile(() => ports.monotonic(), SCANS);
+  const scans = new Semaphore(() => ports.monotonic(), SCANS);
   let waiting: Attempt[] = [];
   let armed = false;
   let changes = 0;
@@ -72,7 +72,7 @@ export function createRouter(ports: RouterPorts): Router {
       const { command } = request;
       const row = rowOf(command);
       if (row.routing === 'one') {
-        attempt(request, row, whole(bucketOf(command.args[0] as Uint8Array), command), done);
+        attempt(request, row, whole(keyBucket(command.args[0] as Uint8Array), command), done);
         return;
       }
       const split = partsOf(ports, row, request);
@@ -98,19 +98,19 @@ export function createRouter(ports: RouterPorts): Router {
 
 /** Runs `work` when its turn comes; its answer makes room for the next. */
 function inTurn(
-  turnstile: Turnstile,
+  turnstile: Semaphore,
   deadline: MonoMs,
   done: (answer: RoutedAnswer) => void,
   work: (done: (answer: RoutedAnswer) => void) => void,
 ): void {
-  const entered = turnstile.add({
+  const entered = turnstile.acquire({
     deadline,
-    enter: () =>
+    onAcquired: () =>
       work((answer) => {
-        turnstile.leave();
+        turnstile.release();
         done(answer);
       }),
-    refuse: () => done(new RkvError('TIMEOUT', 'the scan waited until its deadline')),
+    onRejected: () => done(new RkvError('TIMEOUT', 'the scan waited until its deadline')),
   });
   if (!entered) done(new RkvError('OVERLOADED', 'too many scans wait already'));
 }

@@ -3,7 +3,7 @@
  * retry inside the cluster is applied once all the same. One session per shard and node start.
  */
 import type { EpochMs, GroupId } from '../../common/ids.js';
-import type { SessionStamp } from '../../common/request.js';
+import type { RequestId } from '../../common/request.js';
 
 class OwnSession {
   readonly #session: string;
@@ -15,10 +15,10 @@ class OwnSession {
     this.#session = session;
   }
 
-  begin(now: EpochMs): SessionStamp {
+  begin(now: EpochMs): RequestId {
     const sequence = this.#next++;
     this.#open.add(sequence);
-    return { session: this.#session, sequence, mark: this.#mark, firstAttempt: now };
+    return { session: this.#session, sequence, ackWatermark: this.#mark, firstAttempt: now };
   }
 
   end(sequence: number): void {
@@ -35,7 +35,7 @@ export class OwnSessions {
     this.#newSession = newSession;
   }
 
-  begin(group: GroupId, now: EpochMs): SessionStamp {
+  begin(group: GroupId, now: EpochMs): RequestId {
     let session = this.#sessions.get(group);
     if (session === undefined) {
       session = new OwnSession(this.#newSession());
@@ -45,7 +45,7 @@ export class OwnSessions {
   }
 
   /** Nobody waits for this one any more: its record may go. */
-  end(group: GroupId, stamp: SessionStamp): void {
+  end(group: GroupId, stamp: RequestId): void {
     this.#sessions.get(group)?.end(stamp.sequence);
   }
 }

@@ -4,12 +4,12 @@ import type { Buckets } from '../../common/commands/buckets.js';
 import type { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/ids.js';
 import type { Reply } from '../../common/reply.js';
-import type { Command, ReadMode, SessionStamp } from '../../common/request.js';
+import type { Command, ReadMode, RequestId } from '../../common/request.js';
 
 export interface RoutedRequest {
   readonly command: Command;
   /** Null: the node's own session is used, so a retry inside the cluster is exact all the same. */
-  readonly stamp: SessionStamp | null;
+  readonly stamp: RequestId | null;
   readonly read: ReadMode;
   /** On the node's monotonic clock. */
   readonly deadline: MonoMs;

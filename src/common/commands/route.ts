@@ -6,7 +6,7 @@
 import { must } from '../assert.js';
 import { MAX_REPLY_BYTES, PROBE_DATABASE } from '../limits.js';
 import type { PageItem, Reply } from '../reply.js';
-import { ITEM_BYTES } from '../reply-size.js';
+import { ITEM_OVERHEAD_BYTES } from '../reply-size.js';
 import type { Command } from '../request.js';
 import { rowByCode } from './catalog.js';
 import { decodeExec, transactionOf } from './exec.js';
@@ -124,7 +124,7 @@ function inOrder(parts: readonly ReplyPart[]): Reply {
 function fitting(items: readonly PageItem[]): number {
   let bytes = 0;
   const over = items.findIndex(({ key, value }, i) => {
-    bytes += ITEM_BYTES + key.length + value.length;
+    bytes += ITEM_OVERHEAD_BYTES + key.length + value.length;
     return i > 0 && bytes > MAX_REPLY_BYTES;
   });
   return over === -1 ? items.length : over;

@@ -20,41 +20,41 @@ export interface LogSink {
 /** Writes to the destination and calls `done` exactly once. Write errors are ignored. */
 export type WriteBytes = (bytes: string, done: () => void) => void;
 
-function writerOf(fd: number): WriteBytes {
+function createWriter(fd: number): WriteBytes {
   if (fd === 2 && !fstatSync(fd).isFile()) {
     process.stderr.on('error', () => undefined);
     return (bytes, done) => void process.stderr.write(bytes, () => done());
   }
   return (bytes, done) => {
     const buffer = Buffer.from(bytes);
-    const from = (offset: number): void => {
+    const writeFrom = (offset: number): void => {
       write(fd, buffer, offset, buffer.length - offset, null, (error, written) => {
         if (error !== null || written === 0 || offset + written >= buffer.length) done();
-        else from(offset + written);
+        else writeFrom(offset + written);
       });
     };
-    from(0);
+    writeFrom(0);
   };
 }
 
 /** @param describeDropped - Formats the log line that reports dropped lines. */
 export function createLogSink(
   describeDropped: (lines: number) => string,
-  writeBytes: WriteBytes = writerOf(2),
+  writeBytes: WriteBytes = createWriter(2),
 ): LogSink {
   let queue: string[] = [];
   let queuedBytes = 0;
   let writing = false;
   let dropped = 0;
-  let untold = 0;
-  let waiting: (() => void)[] = [];
+  let unreportedDrops = 0;
+  let flushWaiters: (() => void)[] = [];
 
   const pump = (): void => {
     if (writing) return;
     if (queue.length === 0) {
-      const idle = waiting;
-      waiting = [];
-      for (const resolve of idle) resolve();
+      const waiters = flushWaiters;
+      flushWaiters = [];
+      for (const resolve of waiters) resolve();
       return;
     }
     writing = true;
@@ -63,9 +63,9 @@ export function createLogSink(
     writeBytes(bytes, () => {
       writing = false;
       queuedBytes -= bytes.length;
-      if (untold > 0) {
-        const lines = untold;
-        untold = 0;
+      if (unreportedDrops > 0) {
+        const lines = unreportedDrops;
+        unreportedDrops = 0;
         push(describeDropped(lines));
       }
       pump();
@@ -81,7 +81,7 @@ export function createLogSink(
     write(line) {
       if (queuedBytes + line.length > MAX_QUEUED_BYTES) {
         dropped += 1;
-        untold += 1;
+        unreportedDrops += 1;
         return;
       }
       push(line);
@@ -92,7 +92,7 @@ export function createLogSink(
       if (!writing && queue.length === 0) return Promise.resolve();
       return new Promise((resolve) => {
         const timer = setTimeout(resolve, timeoutMs);
-        waiting.push(() => {
+        flushWaiters.push(() => {
           clearTimeout(timer);
           resolve();
         });

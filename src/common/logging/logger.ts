@@ -4,15 +4,15 @@ import { createLogSink, type LogSink } from './log-sink.js';
 
 export type LogLevel = 'trace' | 'debug' | 'info' | 'warn' | 'error' | 'silent';
 
-type Write = (fields: Readonly<Record<string, unknown>>, message: string) => void;
+type LogMethod = (fields: Readonly<Record<string, unknown>>, message: string) => void;
 
 /** Keep messages constant so that they are searchable, and put variable data in the fields. */
 export interface Logger {
-  readonly trace: Write;
-  readonly debug: Write;
-  readonly info: Write;
-  readonly warn: Write;
-  readonly error: Write;
+  readonly trace: LogMethod;
+  readonly debug: LogMethod;
+  readonly info: LogMethod;
+  readonly warn: LogMethod;
+  readonly error: LogMethod;
   /** Returns a logger that adds `fields` to every line. */
   child(fields: Readonly<Record<string, unknown>>): Logger;
 }
@@ -64,15 +64,15 @@ export const silentLogger: Logger = {
   child: () => silentLogger,
 };
 
-let shared: LogSink | null = null;
+let sharedSink: LogSink | null = null;
 
 /** Returns the process-wide stderr sink. All loggers share its queue and size limit. */
 export function stderrSink(): LogSink {
-  shared ??= createLogSink((lines) => {
+  sharedSink ??= createLogSink((lines) => {
     const time = new Date().toISOString();
     return `${JSON.stringify({ level: 40, time, lines, msg: 'log lines were dropped' })}\n`;
   });
-  return shared;
+  return sharedSink;
 }
 
 /** Formats a JSON log line as `12:00:00.123 WARN peer lost peer=2 reason="timeout"`. */
@@ -83,6 +83,6 @@ function prettify(line: string): string {
     return `${name}=${plain ? value : JSON.stringify(value)}`;
   });
   const clock = String(time).slice(11, 23);
-  const head = `${clock} ${(LEVELS[level as number] ?? String(level)).padEnd(5)} ${String(msg)}`;
-  return `${pairs.length === 0 ? head : `${head}  ${pairs.join(' ')}`}\n`;
+  const prefix = `${clock} ${(LEVELS[level as number] ?? String(level)).padEnd(5)} ${String(msg)}`;
+  return `${pairs.length === 0 ? prefix : `${prefix}  ${pairs.join(' ')}`}\n`;
 }

@@ -5,7 +5,7 @@
 import type { Clock, Timer } from '../clock.js';
 import type { Logger } from './logger.js';
 
-const MINUTE_MS = 60_000;
+const WINDOW_MS = 60_000;
 /** Maximum (host, message) pairs tracked per window. Further hosts are grouped as "others". */
 const MAX_SENDERS = 256;
 
@@ -17,9 +17,9 @@ interface Sender {
 }
 
 /** Returns the host of `host:port`. A client's port changes with every connection. */
-export const hostOf = (from: string): string => from.replace(/:\d+$/, '');
+export const stripPort = (from: string): string => from.replace(/:\d+$/, '');
 
-export class StrangerLog {
+export class RateLimitedLog {
   readonly #clock: Clock;
   readonly #logger: Pick<Logger, 'warn'>;
   readonly #senders = new Map<string, Sender>();
@@ -32,7 +32,7 @@ export class StrangerLog {
 
   /** @param from - The remote `host:port`. */
   warn(from: string, fields: Readonly<Record<string, unknown>>, message: string): void {
-    const host = hostOf(from);
+    const host = stripPort(from);
     const isNew = !this.#senders.has(`${host} ${message}`);
     const address = isNew && this.#senders.size >= MAX_SENDERS ? 'others' : host;
     const key = `${address} ${message}`;
@@ -42,12 +42,12 @@ export class StrangerLog {
       return;
     }
     this.#senders.set(key, { address, message, more: 0 });
-    this.#timer ??= this.#clock.after(MINUTE_MS, () => this.end());
+    this.#timer ??= this.#clock.after(WINDOW_MS, () => this.flush());
     this.#logger.warn(fields, message);
   }
 
   /** Logs the suppressed counts and resets the window. Also call it on shutdown. */
-  end(): void {
+  flush(): void {
     this.#timer?.cancel();
     this.#timer = null;
     for (const { address, message, more } of this.#senders.values()) {

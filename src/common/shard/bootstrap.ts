@@ -8,8 +8,8 @@ import type { BucketRange, Member } from './descriptor.js';
 import { BUCKETS } from './slot.js';
 
 /** A new group's log starts as if compacted up to this index (like TiKV's RAFT_INIT_LOG_INDEX). */
-export const BIRTH_INDEX = 10;
-export const BIRTH_TERM = 5;
+export const INITIAL_LOG_INDEX = 10;
+export const INITIAL_LOG_TERM = 5;
 
 export interface GroupPlan {
   readonly group: GroupId;
@@ -20,9 +20,9 @@ export interface GroupPlan {
 }
 
 /** Caps the requested replication factor at the largest odd number not above `nodes`. */
-export function effectiveFactor(nodes: number, wanted: number): number {
+export function effectiveReplicationFactor(nodes: number, requestedFactor: number): number {
   const odd = nodes % 2 === 0 ? nodes - 1 : nodes;
-  return Math.max(1, Math.min(wanted, odd));
+  return Math.max(1, Math.min(requestedFactor, odd));
 }
 
 const members = (nodes: readonly NodeId[], voters: number): Member[] =>
@@ -38,14 +38,14 @@ const members = (nodes: readonly NodeId[], voters: number): Member[] =>
 export function initialGroups(
   nodes: readonly NodeId[],
   shards: number,
-  wanted: number,
+  requestedFactor: number,
 ): readonly GroupPlan[] {
   const sorted = [...nodes].sort((a, b) => a - b);
-  const metaVoters = effectiveFactor(sorted.length, 5);
+  const metaVoters = effectiveReplicationFactor(sorted.length, 5);
   const plans: GroupPlan[] = [
     { group: META_GROUP, range: { first: 0, last: 0 }, members: members(sorted, metaVoters) },
   ];
-  const factor = effectiveFactor(sorted.length, wanted);
+  const factor = effectiveReplicationFactor(sorted.length, requestedFactor);
   for (let i = 0; i < shards; i++) {
     const first = Math.floor((i * BUCKETS) / shards);
     const last = Math.floor(((i + 1) * BUCKETS) / shards) - 1;

@@ -10,7 +10,7 @@ import type {
   ReplicaId,
   Revision,
   ShardId,
-  SpaceId,
+  StoragePrefix,
   Term,
 } from '../ids.js';
 
@@ -24,9 +24,9 @@ export const contains = ({ first, last }: BucketRange, bucket: number): boolean 
   first <= bucket && bucket <= last;
 
 /** A contiguous range of a replica's buckets and the storage prefix of their data on this node. */
-export interface Piece {
+export interface Span {
   readonly range: BucketRange;
-  readonly space: SpaceId;
+  readonly space: StoragePrefix;
 }
 
 export type MemberRole = 'voter' | 'learner';
@@ -45,7 +45,7 @@ export interface Member {
 export type ReplicaState = 'live' | 'installing' | 'fenced';
 
 /** A shard's role in a merge. `attempt` is the latest merge attempt it has seen. */
-export type Pact =
+export type MergeState =
   | { readonly kind: 'none'; readonly attempt: number }
   /** Merge target, waiting to absorb `partner`. Its range and membership cannot change. */
   | { readonly kind: 'held'; readonly attempt: number; readonly partner: ShardId }
@@ -57,7 +57,7 @@ export type Pact =
       readonly at: { readonly index: LogIndex; readonly term: Term };
     };
 
-export const NO_PACT: Pact = { kind: 'none', attempt: 0 };
+export const NOT_MERGING: MergeState = { kind: 'none', attempt: 0 };
 
 export interface Descriptor {
   readonly formatVersion: number;
@@ -66,7 +66,7 @@ export interface Descriptor {
   /** The next replica ID to allocate. */
   readonly nextReplica: ReplicaId;
   readonly range: BucketRange;
-  readonly pieces: readonly Piece[];
+  readonly pieces: readonly Span[];
   readonly rangeEpoch: Epoch;
   readonly membersEpoch: Epoch;
   readonly members: readonly Member[];
@@ -78,5 +78,5 @@ export interface Descriptor {
   /** Requests first attempted before this time are rejected as `expired`. */
   readonly sessionHorizon: EpochMs;
   readonly state: ReplicaState;
-  readonly pact: Pact;
+  readonly pact: MergeState;
 }

@@ -4,7 +4,7 @@
  */
 import type { GroupId, ReplicaId } from '../ids.js';
 import { epoch, epochMs, replicaId, revision, ZERO_INDEX, ZERO_TERM } from '../ids.js';
-import { type Descriptor, NO_PACT } from './descriptor.js';
+import { type Descriptor, NOT_MERGING } from './descriptor.js';
 
 /** Placeholder for an uninitialized replica, until a snapshot or a split provides its state. */
 export const emptyDescriptor = (shard: GroupId, replica: ReplicaId): Descriptor => ({
@@ -23,5 +23,5 @@ export const emptyDescriptor = (shard: GroupId, replica: ReplicaId): Descriptor 
   clusterTime: epochMs(0),
   sessionHorizon: epochMs(0),
   state: 'installing',
-  pact: NO_PACT,
+  pact: NOT_MERGING,
 });

@@ -9,15 +9,15 @@ import { keysOf } from '../commands/route.js';
 import { createPrng, type Prng } from '../prng.js';
 import type { Command } from '../request.js';
 import type { BucketRange } from './descriptor.js';
-import { BUCKETS, bucketOf } from './slot.js';
+import { BUCKETS, keyBucket } from './slot.js';
 
-const MEAN_DISTANCE = 32;
+const MEAN_SAMPLE_INTERVAL = 32;
 const MAX_KEYS = 32;
 /** All counts are halved after this many samples. */
-const FADES_AFTER = 512;
-const ENOUGH = 64;
+const DECAY_INTERVAL = 512;
+const MIN_SAMPLES = 64;
 /** Minimum fraction of requests for a key to count as hot. */
-const HOT_PART = 0.02;
+const MIN_HOT_SHARE = 0.02;
 /** Longer keys are truncated. */
 const MAX_KEY_BYTES = 256;
 
@@ -28,71 +28,72 @@ export interface HotKey {
   readonly part: number;
 }
 
-interface Named {
+interface TrackedKey {
   readonly key: ByteKey;
   readonly database: number;
 }
 
-export class Heat {
+export class LoadSampler {
   /** Maps a tracked key to its index in the arrays below. */
-  readonly #places = new Map<string, number>();
-  readonly #names: Named[] = [];
+  readonly #indexByKey = new Map<string, number>();
+  readonly #keys: TrackedKey[] = [];
   readonly #counts = new Float64Array(MAX_KEYS);
   /** Maximum overestimate of each count, inherited from the evicted key. */
   readonly #errors = new Float64Array(MAX_KEYS);
   readonly #buckets = new Float64Array(BUCKETS);
   readonly #prng: Prng;
-  #distance = 1;
+  #untilSample = 1;
   #samples = 0;
-  #untilFades = FADES_AFTER;
+  #untilDecay = DECAY_INTERVAL;
 
   constructor(seed: number) {
     this.#prng = createPrng(seed);
   }
 
-  pass(command: Command): void {
-    if (--this.#distance <= 0) this.#look(command);
+  record(command: Command): void {
+    if (--this.#untilSample <= 0) this.#sample(command);
   }
 
-  #look({ code, database, args }: Command): void {
-    this.#distance = 1 + this.#prng.below(2 * MEAN_DISTANCE - 1);
-    const row = rowByCode(code);
-    const keys = row === undefined ? [] : keysOf(row, args);
+  #sample({ code, database, args }: Command): void {
+    this.#untilSample = 1 + this.#prng.below(2 * MEAN_SAMPLE_INTERVAL - 1);
+    const spec = rowByCode(code);
+    const keys = spec === undefined ? [] : keysOf(spec, args);
     const key = keys[keys.length > 1 ? this.#prng.below(keys.length) : 0];
     if (key === undefined) return;
     this.#samples++;
-    const bucket = bucketOf(key);
+    const bucket = keyBucket(key);
     this.#buckets[bucket] = (this.#buckets[bucket] as number) + 1;
     this.#count(toByteKey(key.subarray(0, MAX_KEY_BYTES)), database);
-    if (--this.#untilFades <= 0) this.#fade();
+    if (--this.#untilDecay <= 0) this.#decay();
   }
 
   #count(key: ByteKey, database: number): void {
-    const name = nameOf(key, database);
-    let place = this.#places.get(name);
-    if (place === undefined) {
-      place = this.#places.size < MAX_KEYS ? this.#places.size : this.#coldest();
-      const before = this.#names[place];
-      if (before !== undefined) this.#places.delete(nameOf(before.key, before.database));
-      this.#errors[place] = this.#counts[place] as number;
-      this.#places.set(name, place);
-      this.#names[place] = { key, database };
+    const name = qualifiedKey(key, database);
+    let index = this.#indexByKey.get(name);
+    if (index === undefined) {
+      index = this.#indexByKey.size < MAX_KEYS ? this.#indexByKey.size : this.#coldest();
+      const evicted = this.#keys[index];
+      if (evicted !== undefined)
+        this.#indexByKey.delete(qualifiedKey(evicted.key, evicted.database));
+      this.#errors[index] = this.#counts[index] as number;
+      this.#indexByKey.set(name, index);
+      this.#keys[index] = { key, database };
     }
-    this.#counts[place] = (this.#counts[place] as number) + 1;
+    this.#counts[index] = (this.#counts[index] as number) + 1;
   }
 
   /** Returns the index of the smallest count. */
   #coldest(): number {
     const counts = this.#counts;
     let coldest = 0;
-    for (let place = 1; place < MAX_KEYS; place++) {
-      if ((counts[place] as number) < (counts[coldest] as number)) coldest = place;
+    for (let index = 1; index < MAX_KEYS; index++) {
+      if ((counts[index] as number) < (counts[coldest] as number)) coldest = index;
     }
     return coldest;
   }
 
-  #fade(): void {
-    this.#untilFades = FADES_AFTER;
+  #decay(): void {
+    this.#untilDecay = DECAY_INTERVAL;
     this.#samples /= 2;
     for (const counts of [this.#buckets, this.#counts, this.#errors]) {
       for (let i = 0; i < counts.length; i++) counts[i] = (counts[i] as number) / 2;
@@ -100,24 +101,27 @@ export class Heat {
   }
 
   /** Returns hot keys, hottest first. Empty if the load is uniform or there are too few samples. */
-  hottest(most: number): readonly HotKey[] {
-    if (this.#samples < ENOUGH) return [];
-    const surely = (place: number): number =>
-      (this.#counts[place] as number) - (this.#errors[place] as number);
-    return this.#names
-      .map((name, place) => ({ ...name, part: surely(place) / this.#samples }))
-      .filter(({ part }) => part >= HOT_PART)
+  hottest(limit: number): readonly HotKey[] {
+    if (this.#samples < MIN_SAMPLES) return [];
+    const minCount = (index: number): number =>
+      (this.#counts[index] as number) - (this.#errors[index] as number);
+    return this.#keys
+      .map((name, index) => ({ ...name, part: minCount(index) / this.#samples }))
+      .filter(({ part }) => part >= MIN_HOT_SHARE)
       .sort((a, b) => b.part - a.part)
-      .slice(0, most);
+      .slice(0, limit);
   }
 
   /**
    * Returns the bucket boundary that divides the load most evenly, and the lighter side's fraction.
    */
-  halves({ first, last }: BucketRange): { readonly at: number; readonly part: number } | null {
+  bestSplitPoint({
+    first,
+    last,
+  }: BucketRange): { readonly at: number; readonly part: number } | null {
     let total = 0;
     for (let bucket = first; bucket <= last; bucket++) total += this.#buckets[bucket] as number;
-    if (total < ENOUGH) return null;
+    if (total < MIN_SAMPLES) return null;
     let best: { at: number; part: number } | null = null;
     let before = 0;
     for (let at = first + 1; at <= last; at++) {
@@ -129,4 +133,4 @@ export class Heat {
   }
 }
 
-const nameOf = (key: ByteKey, database: number): string => `${database}:${key}`;
+const qualifiedKey = (key: ByteKey, database: number): string => `${database}:${key}`;

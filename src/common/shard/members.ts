@@ -16,27 +16,30 @@ export interface RaftMembers {
   readonly autoLeave: boolean;
 }
 
-export interface Placed {
+export interface ReplicaLocation {
   readonly replica: ReplicaId;
   readonly node: NodeId;
 }
 
 const ascending = (a: ReplicaId, b: ReplicaId): number => a - b;
 
-function pick(members: readonly Member[], wanted: (member: Member) => boolean): ReplicaId[] {
+function selectReplicas(
+  members: readonly Member[],
+  predicate: (member: Member) => boolean,
+): ReplicaId[] {
   return members
-    .filter(wanted)
+    .filter(predicate)
     .map((member) => member.replica)
     .sort(ascending);
 }
 
 /** Returns the Raft configuration as of the descriptor's applied index. */
-export function membersOf({ members, autoLeave }: Descriptor): RaftMembers {
+export function toRaftMembers({ members, autoLeave }: Descriptor): RaftMembers {
   return {
-    voters: pick(members, (member) => member.role === 'voter'),
-    outgoing: pick(members, (member) => member.outgoing === 'voter'),
-    learners: pick(members, (member) => member.role === 'learner'),
-    learnersNext: pick(members, (member) => member.demoted),
+    voters: selectReplicas(members, (member) => member.role === 'voter'),
+    outgoing: selectReplicas(members, (member) => member.outgoing === 'voter'),
+    learners: selectReplicas(members, (member) => member.role === 'learner'),
+    learnersNext: selectReplicas(members, (member) => member.demoted),
     autoLeave,
   };
 }
@@ -50,7 +53,7 @@ export function membersOf({ members, autoLeave }: Descriptor): RaftMembers {
  */
 export function applyConfigToDescriptor(
   descriptor: Descriptor,
-  payload: { readonly placed: readonly Placed[] },
+  payload: { readonly placed: readonly ReplicaLocation[] },
   raft: RaftMembers,
 ): Pick<Descriptor, 'members' | 'autoLeave' | 'membersEpoch' | 'nextReplica'> {
   const nodes = new Map<ReplicaId, NodeId>();

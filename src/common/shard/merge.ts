@@ -9,11 +9,11 @@
 import { assert } from '../assert.js';
 import type { Epoch, LogIndex, ShardId, Term } from '../ids.js';
 import { epoch, epochMs, nodeId, replicaId, revision, shardId } from '../ids.js';
-import type { BucketRange, Descriptor, Pact, Piece } from './descriptor.js';
-import type { Placed } from './members.js';
+import type { BucketRange, Descriptor, MergeState, Span } from './descriptor.js';
+import type { ReplicaLocation } from './members.js';
 import { isJoint } from './split.js';
 
-export type PactOrder =
+export type MergeStepRequest =
   | {
       /** `hold` for the target, `freeze` for the source. */
       readonly step: 'hold' | 'freeze';
@@ -27,11 +27,11 @@ export type PactOrder =
   | { readonly step: 'release'; readonly attempt: number };
 
 /** Tells each target replica to absorb the source replica on its node. */
-export interface TakeoverOrder {
+export interface CommitMergeRequest {
   readonly attempt: number;
   readonly source: ShardId;
   /** The source's replicas, which the merge destroys permanently. */
-  readonly placed: readonly Placed[];
+  readonly placed: readonly ReplicaLocation[];
   /** Position of the source's freeze entry. Later entries have no effect. */
   readonly frozenAt: { readonly index: LogIndex; readonly term: Term };
   /** The source's range and epoch at the freeze. */
@@ -45,33 +45,33 @@ export interface FrozenSource {
   readonly range: BucketRange;
   readonly rangeEpoch: number;
   readonly members: readonly { readonly replica: number; readonly node: number }[];
-  readonly pact: Pact;
+  readonly pact: MergeState;
 }
 
 /** The target's descriptor fields after the merge. */
-export type Merged = Pick<
+export type MergePlan = Pick<
   Descriptor,
   'range' | 'pieces' | 'rangeEpoch' | 'revision' | 'clusterTime' | 'sessionHorizon' | 'pact'
 >;
 
 /** The result of applying a commit-merge entry on one node. */
 export interface AppliedMerge {
-  readonly order: TakeoverOrder;
+  readonly request: CommitMergeRequest;
   /** Final descriptor of the local source replica. */
   readonly source: Descriptor;
 }
 
-const isFree = (shard: Descriptor, attempt: number): boolean =>
+const canPrepareMerge = (shard: Descriptor, attempt: number): boolean =>
   shard.pact.kind === 'none' && attempt > shard.pact.attempt && !isJoint(shard);
 
-export const areNeighbours = (one: BucketRange, other: BucketRange): boolean =>
-  one.last + 1 === other.first || other.last + 1 === one.first;
+export const areAdjacent = (a: BucketRange, b: BucketRange): boolean =>
+  a.last + 1 === b.first || b.last + 1 === a.first;
 
 /**
  * Builds the hold or freeze request for the leader to propose. Returns null if the shard is already
  * merging, is in a joint configuration, or has seen this attempt.
  */
-export function orderPact(
+export function createPrepareMergeRequest(
   shard: Descriptor,
   {
     step,
@@ -82,23 +82,25 @@ export function orderPact(
     readonly attempt: number;
     readonly partner: ShardId;
   },
-): PactOrder | null {
+): MergeStepRequest | null {
   const { rangeEpoch, membersEpoch } = shard;
-  return isFree(shard, attempt) ? { step, attempt, partner, rangeEpoch, membersEpoch } : null;
+  return canPrepareMerge(shard, attempt)
+    ? { step, attempt, partner, rangeEpoch, membersEpoch }
+    : null;
 }
 
 /** Returns the descriptor changes for a request applied at `at`, or null if it is a no-op. */
-export function planPact(
+export function planMergeStep(
   shard: Descriptor,
-  order: PactOrder,
+  request: MergeStepRequest,
   at: Descriptor['applied'],
 ): Partial<Pick<Descriptor, 'pact' | 'rangeEpoch'>> | null {
-  const { attempt, step } = order;
+  const { attempt, step } = request;
   if (step === 'release') return release(shard, attempt);
-  const isAsSeen =
-    shard.rangeEpoch === order.rangeEpoch && shard.membersEpoch === order.membersEpoch;
-  if (!isAsSeen || !isFree(shard, attempt)) return null;
-  const { partner } = order;
+  const epochsMatch =
+    shard.rangeEpoch === request.rangeEpoch && shard.membersEpoch === request.membersEpoch;
+  if (!epochsMatch || !canPrepareMerge(shard, attempt)) return null;
+  const { partner } = request;
   if (step === 'hold') return { pact: { kind: 'held', attempt, partner } };
   return {
     pact: { kind: 'frozen', attempt, partner, at },
@@ -107,17 +109,22 @@ export function planPact(
 }
 
 /** Also records attempts the shard has not seen, because their hold entry may still arrive. */
-function release({ pact, rangeEpoch }: Descriptor, attempt: number): ReturnType<typeof planPact> {
+function release(
+  { pact, rangeEpoch }: Descriptor,
+  attempt: number,
+): ReturnType<typeof planMergeStep> {
   if (pact.kind === 'none') {
     return attempt > pact.attempt ? { pact: { kind: 'none', attempt } } : null;
   }
   if (pact.attempt !== attempt) return null;
-  const over: Pact = { kind: 'none', attempt };
-  return pact.kind === 'held' ? { pact: over } : { pact: over, rangeEpoch: epoch(rangeEpoch + 1) };
+  const released: MergeState = { kind: 'none', attempt };
+  return pact.kind === 'held'
+    ? { pact: released }
+    : { pact: released, rangeEpoch: epoch(rangeEpoch + 1) };
 }
 
 /** Builds the request the target's leader proposes after the metadata group commits the merge. */
-export function orderTakeover(source: FrozenSource): TakeoverOrder {
+export function createCommitMergeRequest(source: FrozenSource): CommitMergeRequest {
   const { id, range, rangeEpoch, members, pact } = source;
   assert(pact.kind === 'frozen', 'the source must be frozen before the merge commits');
   const placed = members.map(({ replica, node }) => {
@@ -134,11 +141,11 @@ export function orderTakeover(source: FrozenSource): TakeoverOrder {
 }
 
 /** Whether the request takes effect. Depends only on the target, so all its replicas agree. */
-export const isDue = ({ pact, range }: Descriptor, order: TakeoverOrder): boolean =>
+export const canCommitMerge = ({ pact, range }: Descriptor, request: CommitMergeRequest): boolean =>
   pact.kind === 'held' &&
-  pact.attempt === order.attempt &&
-  pact.partner === order.source &&
-  areNeighbours(range, order.range);
+  pact.attempt === request.attempt &&
+  pact.partner === request.source &&
+  areAdjacent(range, request.range);
 
 /**
  * Computes the merged descriptor, or null if the request is a no-op. `source` must have applied its
@@ -148,39 +155,39 @@ export const isDue = ({ pact, range }: Descriptor, order: TakeoverOrder): boolea
 export function planMerge(
   target: Descriptor,
   source: Descriptor,
-  order: TakeoverOrder,
-): Merged | null {
-  if (!isDue(target, order)) return null;
+  request: CommitMergeRequest,
+): MergePlan | null {
+  if (!canCommitMerge(target, request)) return null;
   const { pact } = source;
-  assert(source.shard === order.source, 'the source shard must match the request');
+  assert(source.shard === request.source, 'the source shard must match the request');
   assert(
-    pact.kind === 'frozen' && pact.attempt === order.attempt,
+    pact.kind === 'frozen' && pact.attempt === request.attempt,
     'the source must be frozen for this merge attempt',
   );
-  assert(pact.at.index === order.frozenAt.index, 'the freeze index must match the request');
-  assert(pact.at.term === order.frozenAt.term, 'the freeze term must match the request');
+  assert(pact.at.index === request.frozenAt.index, 'the freeze index must match the request');
+  assert(pact.at.term === request.frozenAt.term, 'the freeze term must match the request');
   const [low, high] = target.range.first < source.range.first ? [target, source] : [source, target];
   return {
     range: { first: low.range.first, last: high.range.last },
-    pieces: joined([...low.pieces, ...high.pieces]),
+    pieces: coalesceSpans([...low.pieces, ...high.pieces]),
     rangeEpoch: epoch(Math.max(target.rangeEpoch, source.rangeEpoch) + 1),
     revision: revision(Math.max(target.revision, source.revision)),
     clusterTime: epochMs(Math.max(target.clusterTime, source.clusterTime)),
     sessionHorizon: epochMs(Math.max(target.sessionHorizon, source.sessionHorizon)),
-    pact: { kind: 'none', attempt: order.attempt },
+    pact: { kind: 'none', attempt: request.attempt },
   };
 }
 
 /**
  * Joins adjacent spans with the same prefix, so repeated splits and merges do not fragment them.
  */
-function joined(pieces: readonly Piece[]): readonly Piece[] {
-  const all: Piece[] = [];
-  for (const piece of pieces) {
-    const last = all.at(-1);
-    const goesOn = last?.space === piece.space && last.range.last + 1 === piece.range.first;
-    if (!goesOn) all.push(piece);
-    else all[all.length - 1] = { ...last, range: { ...last.range, last: piece.range.last } };
+function coalesceSpans(spans: readonly Span[]): readonly Span[] {
+  const result: Span[] = [];
+  for (const span of spans) {
+    const last = result.at(-1);
+    const isContiguous = last?.space === span.space && last.range.last + 1 === span.range.first;
+    if (!isContiguous) result.push(span);
+    else result[result.length - 1] = { ...last, range: { ...last.range, last: span.range.last } };
   }
-  return all;
+  return result;
 }

@@ -23,33 +23,33 @@ export function crc16(bytes: Uint8Array, from = 0, to = bytes.length): number {
   return crc;
 }
 
-const OPEN = 0x7b;
-const CLOSE = 0x7d;
+const OPEN_BRACE = 0x7b;
+const CLOSE_BRACE = 0x7d;
 
 /** Returns the key's hash slot. If the key has a non-empty `{hash tag}`, only the tag is hashed. */
-export function slotOf(key: Uint8Array): Slot {
+export function keySlot(key: Uint8Array): Slot {
   // Most keys have no tag. Looking for it while hashing is faster than a separate `indexOf`.
   let crc = 0;
   for (let i = 0; i < key.length; i++) {
     const byte = key[i] as number;
-    if (byte === OPEN) return slotOfTag(key, i);
+    if (byte === OPEN_BRACE) return hashTagSlot(key, i);
     crc = ((crc << 8) & 0xffff) ^ (TABLE[((crc >> 8) ^ byte) & 0xff] as number);
   }
   return (crc & (SLOTS - 1)) as Slot;
 }
 
 /** Returns the slot shared by all keys with this prefix, or null if it has no complete hash tag. */
-export function slotOfPrefix(prefix: Uint8Array): Slot | null {
-  const open = prefix.indexOf(OPEN);
-  const close = open < 0 ? -1 : prefix.indexOf(CLOSE, open + 1);
-  return close > open + 1 ? slotOf(prefix) : null;
+export function prefixSlot(prefix: Uint8Array): Slot | null {
+  const open = prefix.indexOf(OPEN_BRACE);
+  const close = open < 0 ? -1 : prefix.indexOf(CLOSE_BRACE, open + 1);
+  return close > open + 1 ? keySlot(prefix) : null;
 }
 
-function slotOfTag(key: Uint8Array, open: number): Slot {
-  const close = key.indexOf(CLOSE, open + 1);
+function hashTagSlot(key: Uint8Array, open: number): Slot {
+  const close = key.indexOf(CLOSE_BRACE, open + 1);
   const crc = close > open + 1 ? crc16(key, open + 1, close) : crc16(key);
   return (crc & (SLOTS - 1)) as Slot;
 }
 
-export const bucketOfSlot = (slot: Slot): Bucket => Math.floor(slot / SLOTS_PER_BUCKET) as Bucket;
-export const bucketOf = (key: Uint8Array): Bucket => bucketOfSlot(slotOf(key));
+export const slotToBucket = (slot: Slot): Bucket => Math.floor(slot / SLOTS_PER_BUCKET) as Bucket;
+export const keyBucket = (key: Uint8Array): Bucket => slotToBucket(keySlot(key));

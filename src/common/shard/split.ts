@@ -5,22 +5,22 @@
  */
 import type { Bucket, Epoch, NodeId, ReplicaId, ShardId } from '../ids.js';
 import { epoch, logIndex, replicaId, term } from '../ids.js';
-import { BIRTH_INDEX, BIRTH_TERM, FIRST_EPOCH } from './bootstrap.js';
-import type { Descriptor, Member, Piece } from './descriptor.js';
-import type { Placed } from './members.js';
+import { FIRST_EPOCH, INITIAL_LOG_INDEX, INITIAL_LOG_TERM } from './bootstrap.js';
+import type { Descriptor, Member, Span } from './descriptor.js';
+import type { ReplicaLocation } from './members.js';
 
-export interface SplitOrder {
+export interface SplitRequest {
   /** The child's first bucket. */
   readonly at: Bucket;
   readonly child: ShardId;
   /** The child's replicas, each colocated with one member of the parent. */
-  readonly placed: readonly Placed[];
+  readonly placed: readonly ReplicaLocation[];
   /** Epochs at proposal time. The request is a no-op if either has changed. */
   readonly rangeEpoch: Epoch;
   readonly membersEpoch: Epoch;
 }
 
-export interface Split {
+export interface SplitPlan {
   readonly parent: Pick<Descriptor, 'range' | 'pieces' | 'rangeEpoch'>;
   /** Descriptor of the child's replica on this node. */
   readonly child: Descriptor;
@@ -30,12 +30,16 @@ export interface Split {
 export const isJoint = ({ members }: Pick<Descriptor, 'members'>): boolean =>
   members.some(({ role, outgoing }) => role === null || outgoing !== null);
 
-const mayChange = (shard: Descriptor): boolean => shard.pact.kind === 'none' && !isJoint(shard);
+const isSplittable = (shard: Descriptor): boolean => shard.pact.kind === 'none' && !isJoint(shard);
 
 /** Builds the request for the leader to propose, or null if the shard cannot split at `at` now. */
-export function orderSplit(parent: Descriptor, at: number, child: ShardId): SplitOrder | null {
+export function createSplitRequest(
+  parent: Descriptor,
+  at: number,
+  child: ShardId,
+): SplitRequest | null {
   const { range, members, rangeEpoch, membersEpoch } = parent;
-  if (at <= range.first || at > range.last || !mayChange(parent)) return null;
+  if (at <= range.first || at > range.last || !isSplittable(parent)) return null;
   const placed = members.map(({ node }, i) => ({ replica: replicaId(i + 1), node }));
   return { at: at as Bucket, child, placed, rangeEpoch, membersEpoch };
 }
@@ -44,46 +48,46 @@ export function orderSplit(parent: Descriptor, at: number, child: ShardId): Spli
  * Computes the result of a committed split, or null if it is a no-op. The caller must set the
  * child's revision, log time and session horizon to the parent's values at that entry.
  */
-export function planSplit(parent: Descriptor, order: SplitOrder): Split | null {
-  const { range, pieces, members } = parent;
-  const { at, placed } = order;
-  const isAsSeen =
-    parent.rangeEpoch === order.rangeEpoch && parent.membersEpoch === order.membersEpoch;
-  if (!isAsSeen || !mayChange(parent) || at <= range.first || at > range.last) return null;
+export function planSplit(parent: Descriptor, request: SplitRequest): SplitPlan | null {
+  const { range, pieces: spans, members } = parent;
+  const { at, placed } = request;
+  const epochsMatch =
+    parent.rangeEpoch === request.rangeEpoch && parent.membersEpoch === request.membersEpoch;
+  if (!epochsMatch || !isSplittable(parent) || at <= range.first || at > range.last) return null;
   const replicas = new Map<NodeId, ReplicaId>(placed.map(({ node, replica }) => [node, replica]));
-  const own = members.find(({ replica }) => replica === parent.replica);
-  const replica = own === undefined ? undefined : replicas.get(own.node);
+  const localMember = members.find(({ replica }) => replica === parent.replica);
+  const replica = localMember === undefined ? undefined : replicas.get(localMember.node);
   if (replica === undefined) return null;
   const rangeEpoch = epoch(parent.rangeEpoch + 1);
-  const [stay, leave] = cut(pieces, at);
+  const [parentSpans, childSpans] = splitSpans(spans, at);
   return {
-    parent: { range: { first: range.first, last: at - 1 }, pieces: stay, rangeEpoch },
+    parent: { range: { first: range.first, last: at - 1 }, pieces: parentSpans, rangeEpoch },
     child: {
       ...parent,
-      shard: order.child,
+      shard: request.child,
       replica,
       nextReplica: replicaId(Math.max(...replicas.values()) + 1),
       range: { first: at, last: range.last },
-      pieces: leave,
+      pieces: childSpans,
       rangeEpoch,
       membersEpoch: FIRST_EPOCH,
       members: members.map((member): Member => {
         return { ...member, replica: replicas.get(member.node) as ReplicaId };
       }),
-      applied: { index: logIndex(BIRTH_INDEX), term: term(BIRTH_TERM) },
+      applied: { index: logIndex(INITIAL_LOG_INDEX), term: term(INITIAL_LOG_TERM) },
       state: 'live',
     },
   };
 }
 
 /** Partitions spans into those before bucket `at` and those from `at` onward. */
-function cut(pieces: readonly Piece[], at: number): readonly [Piece[], Piece[]] {
-  const before: Piece[] = [];
-  const behind: Piece[] = [];
-  for (const { range, space } of pieces) {
+function splitSpans(spans: readonly Span[], at: number): readonly [Span[], Span[]] {
+  const before: Span[] = [];
+  const after: Span[] = [];
+  for (const { range, space } of spans) {
     const { first, last } = range;
     if (first < at) before.push({ range: { first, last: Math.min(last, at - 1) }, space });
-    if (last >= at) behind.push({ range: { first: Math.max(first, at), last }, space });
+    if (last >= at) after.push({ range: { first: Math.max(first, at), last }, space });
   }
-  return [before, behind];
+  return [before, after];
 }

@@ -17,7 +17,7 @@ import { keyAt, keyCount, keysOf, splitCommand } from '../../common/commands/rou
 import type { CommandRow } from '../../common/commands/row.js';
 import { relativeTimeAt } from '../../common/commands/times.js';
 import type { Command } from '../../common/request.js';
-import { bucketOf } from '../../common/shard/slot.js';
+import { keyBucket } from '../../common/shard/slot.js';
 import { UnknownEntry } from '../../rpc/codec/entry/unknown.js';
 import type { PrefetchRequest } from '../../storage/store/types.js';
 import { memberName } from '../collections/names.js';
@@ -48,7 +48,7 @@ export const wantOf = (
   key: Uint8Array,
   need: PrefetchRequest['need'],
 ): PrefetchRequest => ({
-  bucket: bucketOf(key),
+  bucket: keyBucket(key),
   database,
   key: toByteKey(key),
   need,

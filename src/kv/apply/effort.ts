@@ -5,7 +5,7 @@
  */
 import { MAX_REPLY_BYTES } from '../../common/limits.js';
 import type { Reply } from '../../common/reply.js';
-import { ITEM_BYTES, replyBytes } from '../../common/reply-size.js';
+import { ITEM_OVERHEAD_BYTES, replyBytes } from '../../common/reply-size.js';
 import type { KeyMeta } from '../../storage/store/types.js';
 
 /** Of a command, or of a transaction in all: about two tenths of a second. */
@@ -68,7 +68,7 @@ export class Effort {
 
   /** So many commands of one transaction, which share what they may take. */
   together<T>(commands: number, work: () => T): T {
-    this.#together = { steps: 0, made: 0, told: commands * ITEM_BYTES };
+    this.#together = { steps: 0, made: 0, told: commands * ITEM_OVERHEAD_BYTES };
     try {
       return work();
     } finally {
@@ -96,12 +96,12 @@ export class Effort {
    * answer would be too large to arrive, so the command shall fail, and do nothing.
    */
   mayTell(bytes: number, items = 0): boolean {
-    return (this.#together?.told ?? 0) + bytes + items * ITEM_BYTES <= MAX_REPLY_BYTES;
+    return (this.#together?.told ?? 0) + bytes + items * ITEM_OVERHEAD_BYTES <= MAX_REPLY_BYTES;
   }
 
   /** An answer of the transaction. False: it is too large beside those before it. */
   tell(reply: Reply): boolean {
-    const bytes = replyBytes(reply, ITEM_BYTES);
+    const bytes = replyBytes(reply, ITEM_OVERHEAD_BYTES);
     if (!this.mayTell(bytes)) return false;
     if (this.#together !== null) this.#together.told += bytes;
     return true;

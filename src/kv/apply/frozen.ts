@@ -4,7 +4,7 @@
  * must be the same then.
  */
 import type { Descriptor } from '../../common/shard/descriptor.js';
-import { planPact } from '../../common/shard/merge.js';
+import { planMergeStep } from '../../common/shard/merge.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
 import type { Outcome } from '../types.js';
 import { MOVED } from './write.js';
@@ -13,7 +13,7 @@ import { MOVED } from './write.js';
 export function isFrozenFor(shard: Descriptor, payload: EntryPayload | null): boolean {
   const { pact, applied } = shard;
   if (pact.kind !== 'frozen') return false;
-  return payload?.kind !== 'pact' || planPact(shard, payload.order, applied) === null;
+  return payload?.kind !== 'pact' || planMergeStep(shard, payload.order, applied) === null;
 }
 
 /** Whoever waits for it asks again, and finds whose the keys are by then. */

@@ -9,7 +9,7 @@ import { bucketsNamed } from '../../common/commands/buckets.js';
 import { mergeReplies } from '../../common/commands/route.js';
 import type { Epoch, EpochMs } from '../../common/ids.js';
 import type { Reply } from '../../common/reply.js';
-import type { SessionStamp, ShardWrite } from '../../common/request.js';
+import type { RequestId, ShardWrite } from '../../common/request.js';
 import { type BucketRange, contains } from '../../common/shard/descriptor.js';
 import { failed, ZERO } from '../commands/replies.js';
 import { handlerOf } from '../commands/table.js';
@@ -41,7 +41,7 @@ export interface Shard {
  * Keys that belong together: run once, the whole reply under each bucket touched; any of them
  * knows it again.
  */
-function runTogether(shard: Shard, session: Session, stamp: SessionStamp, call: Call): Reply {
+function runTogether(shard: Shard, session: Session, stamp: RequestId, call: Call): Reply {
   const buckets = new Set(call.wants.map(({ bucket }) => bucket));
   for (const bucket of buckets) {
     const known = session.find(stamp.sequence, bucket);
@@ -57,7 +57,7 @@ function runTogether(shard: Shard, session: Session, stamp: SessionStamp, call: 
  * since. Those that run together have their sum under the first of them, so that any shards that
  * are asked again come to the same in all.
  */
-function runOnAll(shard: Shard, session: Session, stamp: SessionStamp, call: Call): Reply {
+function runOnAll(shard: Shard, session: Session, stamp: RequestId, call: Call): Reply {
   const { first, last } = bucketsNamed(call.options, shard.range) ?? shard.range;
   const find = (bucket: number): Reply | undefined => session.find(stamp.sequence, bucket);
   const replies: Reply[] = [];
@@ -79,7 +79,7 @@ function runOnAll(shard: Shard, session: Session, stamp: SessionStamp, call: Cal
   return mergeReplies(call.row, call.command, parts);
 }
 
-function runOnce(shard: Shard, session: Session, stamp: SessionStamp, call: Call): Reply {
+function runOnce(shard: Shard, session: Session, stamp: RequestId, call: Call): Reply {
   const bucket = (call.wants[0] as Call['wants'][number]).bucket;
   const known = session.find(stamp.sequence, bucket);
   if (known !== undefined) return known;
@@ -91,7 +91,7 @@ function runOnce(shard: Shard, session: Session, stamp: SessionStamp, call: Call
 /** The session of a request that may run, or the outcome that says why it may not. */
 export function admit(
   sessions: Sessions,
-  stamp: SessionStamp,
+  stamp: RequestId,
   time: EpochMs,
 ): { session: Session } | { refusal: Outcome } {
   const session = sessions.admit(stamp, time);
@@ -103,21 +103,21 @@ export function admit(
 export function applyWrite(shard: Shard, call: Call | null, write: ShardWrite): Outcome {
   if (call === null || call.row.access !== 'write') return MALFORMED;
   if (shard.rows.effort.isSpent) return MOVED;
-  const { stamp, rangeEpoch } = write;
+  const { requestId, rangeEpoch } = write;
   // Of all keys: the caller must know which buckets that is, or the others would be left out.
   if (call.wants.length === 0) {
     const isAll = rangeEpoch === shard.rangeEpoch;
     if (!isAll || bucketsNamed(call.options, shard.range) === null) return MOVED;
   }
   for (const want of call.wants) if (!contains(shard.range, want.bucket)) return MOVED;
-  const admitted = admit(shard.sessions, stamp, shard.rows.time);
+  const admitted = admit(shard.sessions, requestId, shard.rows.time);
   if ('refusal' in admitted) return admitted.refusal;
-  const reply = replyTo(shard, admitted.session, stamp, call);
+  const reply = replyTo(shard, admitted.session, requestId, call);
   shard.sessions.settle();
   return { kind: 'reply', reply };
 }
 
-function replyTo(shard: Shard, session: Session, stamp: SessionStamp, call: Call): Reply {
+function replyTo(shard: Shard, session: Session, stamp: RequestId, call: Call): Reply {
   const { routing } = call.row;
   if (routing === 'together') return runTogether(shard, session, stamp, call);
   if (routing === 'shards') return runOnAll(shard, session, stamp, call);

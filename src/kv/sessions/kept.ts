@@ -3,8 +3,8 @@
  * when the table is full, only that the command was applied. What is kept owns its bytes, so that
  * no entry or row stays for its sake.
  */
-import { ownCopy } from '../../common/bytes.js';
-import { MAX_KEPT_LIST_BYTES, MAX_VALUE_BYTES } from '../../common/limits.js';
+import { copyBytes } from '../../common/bytes.js';
+import { MAX_CACHED_LIST_REPLY_BYTES, MAX_VALUE_BYTES } from '../../common/limits.js';
 import type { Reply } from '../../common/reply.js';
 import { replyBytes } from '../../common/reply-size.js';
 import { decodeReply, encodeReply } from '../../rpc/codec/entry/reply.js';
@@ -21,8 +21,8 @@ const APPLIED: Reply = { kind: 'applied' };
 export function keptReply(reply: Reply, full: boolean): Reply {
   const bytes = replyBytes(reply, RECORD_BYTES);
   if (bytes === 0) return reply;
-  const most = reply.kind === 'list' ? MAX_KEPT_LIST_BYTES : MAX_VALUE_BYTES;
+  const most = reply.kind === 'list' ? MAX_CACHED_LIST_REPLY_BYTES : MAX_VALUE_BYTES;
   if (full || bytes > most) return APPLIED;
   if (reply.kind !== 'written' || reply.previous === null) return decodeReply(encodeReply(reply));
-  return { ...reply, previous: ownCopy(reply.previous) };
+  return { ...reply, previous: copyBytes(reply.previous) };
 }

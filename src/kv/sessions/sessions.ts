@@ -14,7 +14,7 @@
 import type { EpochMs } from '../../common/ids.js';
 import { SESSION_WINDOW_MS } from '../../common/limits.js';
 import type { Reply } from '../../common/reply.js';
-import type { SessionStamp } from '../../common/request.js';
+import type { RequestId } from '../../common/request.js';
 import type { ShardState } from '../../storage/store/types.js';
 import { keptReply } from './kept.js';
 import type { Session } from './session.js';
@@ -109,24 +109,24 @@ export class Sessions {
    * The session of a request that may run, its mark raised. `expired` also for a first attempt more
    * than a window ahead of cluster time: its record would outlive every bound.
    */
-  admit(stamp: SessionStamp, time: EpochMs): Session | 'settled' | 'expired' {
-    const { firstAttempt, mark } = stamp;
+  admit(stamp: RequestId, time: EpochMs): Session | 'settled' | 'expired' {
+    const { firstAttempt, ackWatermark } = stamp;
     if (firstAttempt < this.#horizon || firstAttempt > time + SESSION_WINDOW_MS) return 'expired';
     const table = this.#table;
     this.#isFull = table.counts.bytes > this.#limits.maxBytes;
     let session = table.get(stamp.session);
     if (session === undefined) {
-      session = table.create(stamp.session, mark, firstAttempt);
+      session = table.create(stamp.session, ackWatermark, firstAttempt);
       table.list(session, firstAttempt);
       table.touch(session);
-    } else if (mark > session.mark) {
-      this.#raiseMark(session, mark, firstAttempt);
+    } else if (ackWatermark > session.mark) {
+      this.#raiseMark(session, ackWatermark, firstAttempt);
     }
     return stamp.sequence < session.mark ? 'settled' : session;
   }
 
   /** Remembers the reply of one bucket's part; `settle` follows when the request is through. */
-  record(session: Session, stamp: SessionStamp, bucket: number, reply: Reply): void {
+  record(session: Session, stamp: RequestId, bucket: number, reply: Reply): void {
     const { sequence, firstAttempt } = stamp;
     const next = session.get(sequence) ?? null;
     const part = { bucket, firstAttempt, reply: this.#keep(reply), saved: false, next };

@@ -5,14 +5,13 @@
 
 import { growsData } from '../../common/commands/route.js';
 import { resolveTimes } from '../../common/commands/times.js';
-import { areEnough } from '../../common/gathering.js';
+import { isBatchLargeEnough } from '../../common/gathering.js';
 import type { GroupId, LogIndex, MonoMs } from '../../common/ids.js';
 import type { ShardWrite } from '../../common/request.js';
-import { Heat } from '../../common/shard/heat.js';
-import { neededRules } from '../../kv/apply/needed-rules.js';
+import { LoadSampler } from '../../common/shard/heat.js';
 import type { AppliedEntry, CommittedEntry, Machine } from '../../kv/types.js';
 import type { Raft, ReadState } from '../../raft/types.js';
-import { ENTRY_VERSION, type EntryPayload } from '../../rpc/codec/entry/types.js';
+import type { EntryPayload } from '../../rpc/codec/entry/types.js';
 import { Housekeeping } from './housekeeping.js';
 import { isFrozen, ReadQueue } from './reads.js';
 import type {
@@ -48,13 +47,13 @@ export class Callers {
   readonly #writes: WriteQueue;
   readonly #reads: ReadQueue;
   readonly #house = new Housekeeping();
-  readonly heat: Heat;
+  readonly heat: LoadSampler;
   #writeCount = 0;
   #readCount = 0;
 
   constructor(parts: CallersParts) {
     this.#parts = parts;
-    this.heat = new Heat(parts.group);
+    this.heat = new LoadSampler(parts.group);
     const { core, host, limits, standing } = parts;
     this.#writes = new WriteQueue(limits, () => host.clusterVersion());
     this.#reads = new ReadQueue(limits, {
@@ -91,10 +90,6 @@ export class Callers {
       pending.done({ kind: 'refused', code: 'FULL' });
       return;
     }
-    if (!this.#isKnownToAll(pending.write)) {
-      pending.done({ kind: 'refused', code: 'NOT_READY' });
-      return;
-    }
     const write = this.#settleTimes(pending.write, machine);
     // A time from now on, and nobody here knows when that is: another node may, or this one soon.
     if (write !== pending.write && !this.#parts.host.clockTrusted()) {
@@ -102,16 +97,10 @@ export class Callers {
       return;
     }
     this.#writeCount++;
-    this.heat.pass(pending.write.command);
+    this.heat.record(pending.write.command);
     const settled = write === pending.write ? pending : { ...pending, write };
     if (this.#writes.add(settled)) this.#parts.wake();
     else pending.done({ kind: 'refused', code: 'OVERLOADED' });
-  }
-
-  /** Followers of an older build would come to another result. */
-  #isKnownToAll({ command }: ShardWrite): boolean {
-    const version = this.#parts.host.clusterVersion();
-    return version >= ENTRY_VERSION || neededRules(command) <= version;
   }
 
   /** Relative times become deadlines before they are proposed, so that the log holds a fact. */
@@ -128,7 +117,7 @@ export class Callers {
       return;
     }
     this.#readCount++;
-    this.heat.pass(pending.command);
+    this.heat.record(pending.command);
     if (this.#reads.runFresh(pending)) return;
     if (this.#reads.add(pending)) this.#parts.wake();
     else pending.done({ kind: 'refused', code: 'OVERLOADED' });
@@ -181,7 +170,7 @@ export class Callers {
     const { waiting, waitingBytes, inFlight, underWay } = this.#writes;
     if (waitingBytes >= limits.maxBatchBytes) return true;
     if (host.logBusy() || inFlight >= limits.maxEntriesInFlight) return false;
-    return areEnough(waiting, underWay);
+    return isBatchLargeEnough(waiting, underWay);
   }
 
   /** Somebody waits for a turn. */

@@ -6,7 +6,7 @@
  */
 import type { LogIndex, ReplicaId, Term } from '../../common/ids.js';
 import type { Descriptor } from '../../common/shard/descriptor.js';
-import { applyConfigToDescriptor, type Placed } from '../../common/shard/members.js';
+import { applyConfigToDescriptor, type ReplicaLocation } from '../../common/shard/members.js';
 import type { ConfigChange, Proposal, Raft } from '../../raft/types.js';
 import { encodeEntry } from '../../rpc/codec/entry/codec.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
@@ -22,7 +22,7 @@ export function proposeMembers(
   core: Raft,
   descriptor: Descriptor,
   change: ConfigChange,
-  placed: readonly Placed[],
+  placed: readonly ReplicaLocation[],
   keep: KeepConfig,
 ): Proposal {
   if (descriptor.pact.kind !== 'none') return { ok: false, reason: 'config-pending' };
@@ -43,7 +43,7 @@ export function proposeMembers(
 function isPlaced(
   { members, nextReplica }: Descriptor,
   change: ConfigChange,
-  placed: readonly Placed[],
+  placed: readonly ReplicaLocation[],
 ): boolean {
   const known = new Set<ReplicaId>(members.map(({ replica }) => replica));
   const nodes = new Set(members.map(({ node }) => node));

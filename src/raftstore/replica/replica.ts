@@ -7,8 +7,8 @@ import { must } from '../../common/assert.js';
 import type { GroupId, LogIndex, ReplicaId, Term } from '../../common/ids.js';
 import type { Descriptor } from '../../common/shard/descriptor.js';
 import { emptyDescriptor } from '../../common/shard/empty.js';
-import type { Heat } from '../../common/shard/heat.js';
-import { membersOf, type Placed } from '../../common/shard/members.js';
+import type { LoadSampler } from '../../common/shard/heat.js';
+import { type ReplicaLocation, toRaftMembers } from '../../common/shard/members.js';
 import type { AppliedEntry, CommittedEntry, Machine } from '../../kv/types.js';
 import type {
   ConfigChange,
@@ -154,7 +154,7 @@ export class Replica implements Standing {
   }
 
   /** Of the requests that came here. */
-  get heat(): Heat {
+  get heat(): LoadSampler {
     return this.#callers.heat;
   }
 
@@ -180,7 +180,7 @@ export class Replica implements Standing {
   }
 
   /** Proposes a change of the members (one at a time); `placed`: where new ones live. */
-  changeMembers(change: ConfigChange, placed: readonly Placed[] = []): Proposal {
+  changeMembers(change: ConfigChange, placed: readonly ReplicaLocation[] = []): Proposal {
     if (!this.#leads || this.silent) return { ok: false, reason: 'not-leader' };
     const keep: Keep = (index, term, bytes, payload) => {
       this.#cache.put({ index, term, kind: 'config', bytes, payload });
@@ -281,7 +281,7 @@ export class Replica implements Standing {
     this.#fenced = false;
     this.late = false;
     // Who votes may have changed in what was logged, but is not applied one by one.
-    this.core.adoptMembers(membersOf(machine.state.descriptor), index);
+    this.core.adoptMembers(toRaftMembers(machine.state.descriptor), index);
     this.core.setMayLead(this.#host.mayLead());
     this.#applier.restart(index);
     this.#callers.onRun(this.#applier.applied);

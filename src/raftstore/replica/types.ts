@@ -1,6 +1,6 @@
 /** What a replica answers its callers, and what it needs from the host around it. */
 
-import type { RouteAnswer } from '../../common/forward.js';
+import type { RouteResult } from '../../common/forward.js';
 import type {
   Epoch,
   EpochMs,
@@ -10,7 +10,7 @@ import type {
   NodeId,
   ReplicaId,
 } from '../../common/ids.js';
-import type { Assurance, Command, ShardWrite } from '../../common/request.js';
+import type { Command, ReadConsistency, ShardWrite } from '../../common/request.js';
 import type { Descriptor, Member } from '../../common/shard/descriptor.js';
 import type { AppliedMerge } from '../../common/shard/merge.js';
 import type { AppliedSplit, CommittedEntry, Machine } from '../../kv/types.js';
@@ -19,7 +19,7 @@ import type { LogRecord } from '../../storage/wal/log.js';
 import type { ReadLog, RecentLog } from './shipping.js';
 
 /** Never `unreachable`: the replica is here. */
-export type ShardAnswer = Exclude<RouteAnswer, { readonly kind: 'unreachable' }>;
+export type ShardAnswer = Exclude<RouteResult, { readonly kind: 'unreachable' }>;
 
 export type Answer = (answer: ShardAnswer) => void;
 
@@ -31,7 +31,7 @@ export interface PendingWrite {
 
 export interface PendingRead {
   readonly command: Command;
-  readonly mode: Assurance;
+  readonly mode: ReadConsistency;
   /** Of a command of all keys: refused once the shard has others than its sender believes. */
   readonly rangeEpoch?: Epoch;
   readonly deadline: MonoMs;

@@ -4,10 +4,10 @@
  */
 import { unreachable } from '../../common/assert.js';
 import { type ErrorCode, isErrorCode } from '../../common/errors.js';
-import type { Forward, RouteAnswer } from '../../common/forward.js';
+import type { ForwardRequest, RouteResult } from '../../common/forward.js';
 import { epoch, type GroupId, groupId } from '../../common/ids.js';
 import type { PageItem, Reply } from '../../common/reply.js';
-import { type Assurance, type Command, LINEARIZABLE } from '../../common/request.js';
+import { type Command, LINEARIZABLE, type ReadConsistency } from '../../common/request.js';
 import { ByteReader, malformed } from './entry/reader.js';
 import { readReply, writeReply } from './entry/reply.js';
 import { SessionReader, writeStamp } from './entry/stamps.js';
@@ -49,20 +49,20 @@ function readCommand(from: ByteReader): Command {
   return { code, database, args };
 }
 
-function kindOf(forward: Forward): number {
+function kindOf(forward: ForwardRequest): number {
   if (forward.kind === 'write') return forward.relay ? RELAYED_WRITE : WRITE;
   return READ_KINDS[forward.mode.kind];
 }
 
 /** `timeoutMs`: what is left of the caller's deadline. */
-export function encodeForward(forward: Forward, timeoutMs: number): Buffer {
+export function encodeForward(forward: ForwardRequest, timeoutMs: number): Buffer {
   writer.restart();
   writer.byte(kindOf(forward));
   writer.varint(forward.group);
   writer.varint(Math.max(0, Math.ceil(timeoutMs)));
   if (forward.kind === 'write') {
-    const { command, stamp, rangeEpoch } = forward.write;
-    writeStamp(writer, stamp);
+    const { command, requestId, rangeEpoch } = forward.write;
+    writeStamp(writer, requestId);
     writer.varint(rangeEpoch);
     writeCommand(writer, command);
   } else {
@@ -73,7 +73,7 @@ export function encodeForward(forward: Forward, timeoutMs: number): Buffer {
   return writer.finish();
 }
 
-export function decodeForward(bytes: Uint8Array): { forward: Forward; timeoutMs: number } {
+export function decodeForward(bytes: Uint8Array): { forward: ForwardRequest; timeoutMs: number } {
   const from = new ByteReader(bytes);
   const kind = from.byte();
   const group = groupId(from.varint());
@@ -102,7 +102,7 @@ export function decodeForward(bytes: Uint8Array): { forward: Forward; timeoutMs:
 }
 
 /** Epochs begin at 1. */
-function readRead(from: ByteReader, group: GroupId, mode: Assurance): Forward {
+function readRead(from: ByteReader, group: GroupId, mode: ReadConsistency): ForwardRequest {
   const rangeEpoch = epoch(from.varint());
   const command = readCommand(from);
   const read = { kind: 'read', group, command, mode } as const;
@@ -137,7 +137,7 @@ function readTypes(from: ByteReader, reply: Reply): Reply {
   return { ...reply, items };
 }
 
-export function encodeAnswer(answer: RouteAnswer): Buffer {
+export function encodeAnswer(answer: RouteResult): Buffer {
   writer.restart();
   writer.byte(ANSWERS.indexOf(answer.kind));
   if (answer.kind === 'reply') {
@@ -148,7 +148,7 @@ export function encodeAnswer(answer: RouteAnswer): Buffer {
   return writer.finish();
 }
 
-export function decodeAnswer(bytes: Uint8Array): RouteAnswer {
+export function decodeAnswer(bytes: Uint8Array): RouteResult {
   const from = new ByteReader(bytes);
   const kind = ANSWERS[from.byte()];
   switch (kind) {

@@ -16,7 +16,7 @@ import {
   type ServiceDefinition,
   status,
 } from '@grpc/grpc-js';
-import { cannotListen } from '../../common/errors.js';
+import { listenError } from '../../common/errors.js';
 import { type Listener, listen } from '../../common/listener.js';
 import { jsonCodec } from '../codec/client-codec/admin.js';
 import type { TransportLimits } from './limits.js';
@@ -76,7 +76,7 @@ export async function bindPeerServer(
       injector.injectConnection(socket);
     });
   } catch (error) {
-    throw cannotListen(address, 'peers', error);
+    throw listenError(address, 'peers', error);
   }
 }
 

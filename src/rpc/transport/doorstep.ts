@@ -6,8 +6,8 @@
  * not counted: the first hello that is accepted takes a connection from here.
  */
 import type { Socket } from 'node:net';
-import { farEnd } from '../../common/listener.js';
-import { hostOf } from '../../common/logging/stranger-log.js';
+import { peerAddress } from '../../common/listener.js';
+import { stripPort } from '../../common/logging/stranger-log.js';
 
 /** A cluster that starts meets at once; what open files leave beside clients is for more. */
 export const MAX_STRANGERS = 64;
@@ -17,7 +17,7 @@ export class Doorstep {
   private readonly waiting = new Map<string, Socket>();
 
   arrive(socket: Socket): void {
-    const from = farEnd(socket);
+    const from = peerAddress(socket);
     if (this.waiting.size >= MAX_STRANGERS) this.sendAway();
     this.waiting.set(from, socket);
     socket.on('close', () => {
@@ -34,7 +34,7 @@ export class Doorstep {
   private sendAway(): void {
     const byHost = new Map<string, string[]>();
     for (const from of this.waiting.keys()) {
-      const host = hostOf(from);
+      const host = stripPort(from);
       byHost.set(host, [...(byHost.get(host) ?? []), from]);
     }
     const [most = []] = [...byHost.values()].sort((a, b) => b.length - a.length);

@@ -13,7 +13,7 @@ import { withPort } from '../../common/address.js';
 import { assert } from '../../common/assert.js';
 import type { NodeId } from '../../common/ids.js';
 import type { Listener } from '../../common/listener.js';
-import { StrangerLog } from '../../common/logging/stranger-log.js';
+import { RateLimitedLog } from '../../common/logging/stranger-log.js';
 import { decodeHello, encodeWelcome, type HelloFrame } from '../codec/peer-codec.js';
 import type { SnapshotTotals } from '../codec/snapshot-codec.js';
 import { WireError } from '../codec/wire-error.js';
@@ -43,7 +43,7 @@ class GrpcNode implements PeerHost {
   private readonly peers = new Map<NodeId, Peer>();
   private readonly offers: SnapshotOffers;
   private readonly fetches = new Set<SnapshotFetch>();
-  private readonly strangers: StrangerLog;
+  private readonly strangers: RateLimitedLog;
   private readonly doorstep = new Doorstep();
   private listener: Listener | null = null;
   private advertise = '';
@@ -55,7 +55,7 @@ class GrpcNode implements PeerHost {
   constructor(options: GrpcTransportOptions) {
     checkTransportLimits(options.limits);
     this.options = options;
-    this.strangers = new StrangerLog(options.clock, options.logger);
+    this.strangers = new RateLimitedLog(options.clock, options.logger);
     this.server = createPeerServer(options.limits);
     this.offers = new SnapshotOffers({
       options,
@@ -96,7 +96,7 @@ class GrpcNode implements PeerHost {
   wantsFlush(): void {
     if (this.flushWanted) return;
     this.flushWanted = true;
-    this.options.clock.endOfTurn(() => {
+    this.options.clock.defer(() => {
       this.flushWanted = false;
       this.flush();
     });
@@ -199,7 +199,7 @@ class GrpcNode implements PeerHost {
     for (const fetch of [...this.fetches]) fetch.abort('the transport closes');
     this.listener?.close();
     this.server.forceShutdown();
-    this.strangers.end();
+    this.strangers.flush();
   }
 
   // Streams that peers dial.

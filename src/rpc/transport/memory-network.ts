@@ -113,7 +113,7 @@ export class MemoryNetwork {
     this.queue.push(delivery);
     if (this.running || this.held) return;
     this.running = true;
-    clock.endOfTurn(() => {
+    clock.defer(() => {
       this.running = false;
       if (!this.held) this.deliverAll();
     });

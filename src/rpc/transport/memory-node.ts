@@ -219,7 +219,7 @@ export class MemoryNode implements MemoryTransport {
   private wantsFlush(): void {
     if (this.flushWanted) return;
     this.flushWanted = true;
-    this.clock.endOfTurn(() => {
+    this.clock.defer(() => {
       this.flushWanted = false;
       this.flush();
     });

@@ -8,9 +8,9 @@ import {
   status,
   type UntypedServiceImplementation,
 } from '@grpc/grpc-js';
-import { parseBalanceCall } from '../../common/balance.js';
+import { parseBalanceRequest } from '../../common/balance.js';
 import { type ErrorCode, RkvError, toRkvError } from '../../common/errors.js';
-import { parseJobCall } from '../../common/jobs.js';
+import { parseStartJobRequest } from '../../common/jobs.js';
 import { MAX_KEY_BYTES } from '../../common/limits.js';
 import {
   ADMIN_CALLS,
@@ -116,7 +116,7 @@ export function adminHandlers(admin: Admin, limits: GrpcDoorLimits): UntypedServ
     options: handlerOf(ADMIN_CALLS.options, async () => admin.options()),
     ...jobHandlers(admin.jobs, bounded),
     balance: handlerOf(ADMIN_CALLS.balance, async (call) => {
-      const { verb, timeoutMs } = parseBalanceCall(call);
+      const { verb, timeoutMs } = parseBalanceRequest(call);
       return admin.balance(verb, bounded(timeoutMs));
     }),
     serveNode: handlerOf(ADMIN_CALLS.serveNode, async ({ node, timeoutMs }) => {
@@ -139,7 +139,7 @@ export function adminHandlers(admin: Admin, limits: GrpcDoorLimits): UntypedServ
 function jobHandlers(jobs: JobsAdmin, bounded: (timeoutMs: number) => number) {
   return {
     startJob: handlerOf(ADMIN_CALLS.startJob, async (call) => {
-      const { request, job, timeoutMs, dryRun } = parseJobCall(call);
+      const { request, job, timeoutMs, dryRun } = parseStartJobRequest(call);
       if (dryRun) return jobs.preview(job);
       return jobs.start(request, job, bounded(timeoutMs));
     }),

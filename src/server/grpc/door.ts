@@ -12,9 +12,9 @@ import {
 } from '@grpc/grpc-js';
 import { withPort } from '../../common/address.js';
 import type { Clock } from '../../common/clock.js';
-import { cannotListen } from '../../common/errors.js';
-import { farEnd, type Listener, listen as openListener } from '../../common/listener.js';
-import { StrangerLog } from '../../common/logging/stranger-log.js';
+import { listenError } from '../../common/errors.js';
+import { type Listener, listen as openListener, peerAddress } from '../../common/listener.js';
+import { RateLimitedLog } from '../../common/logging/stranger-log.js';
 import { KV_SESSION_PATH } from '../../rpc/codec/client-codec/admin.js';
 import { ADMIN_SERVICE, adminHandlers } from './admin-service.js';
 import { SessionStream } from './session-stream.js';
@@ -70,7 +70,7 @@ async function listenFor(server: Server, listen: string, sessions: Sessions): Pr
       if (sessions.admit(socket)) injector.injectConnection(socket);
     });
   } catch (error) {
-    throw cannotListen(listen, 'gRPC', error);
+    throw listenError(listen, 'gRPC', error);
   }
 }
 
@@ -92,18 +92,18 @@ class Sessions {
   /** By the other end. */
   readonly #connections = new Map<string, Connection>();
   readonly #streams = new Set<SessionStream>();
-  readonly #strangers: StrangerLog;
+  readonly #strangers: RateLimitedLog;
   #ending = false;
 
   constructor(door: GrpcDoorOptions, limits: GrpcDoorLimits) {
     this.#door = door;
     this.#limits = limits;
-    this.#strangers = new StrangerLog(door.clock, door.logger);
+    this.#strangers = new RateLimitedLog(door.clock, door.logger);
   }
 
   /** False: one too many, and closed. Clients take that for a node they cannot reach. */
   admit(socket: Socket): boolean {
-    const peer = farEnd(socket);
+    const peer = peerAddress(socket);
     if (this.#connections.size >= this.#limits.connections) {
       this.#strangers.warn(peer, { peer }, 'too many client connections');
       socket.destroy();
@@ -161,7 +161,7 @@ class Sessions {
       await new Promise<void>((resolve) => clock.after(CLOSE_POLL_MS, resolve));
     }
     for (const stream of this.#streams) stream.finish();
-    this.#strangers.end();
+    this.#strangers.flush();
   }
 }
 

@@ -10,7 +10,7 @@ import { rowByCode } from '../../common/commands/catalog.js';
 import { requestBytes } from '../../common/commands/grammar.js';
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/ids.js';
-import type { SessionStamp } from '../../common/request.js';
+import type { RequestId } from '../../common/request.js';
 import type { Topology } from '../../common/status.js';
 import { ClientFrameReader, type WireRequest } from '../../rpc/codec/client-codec/request.js';
 import {
@@ -186,7 +186,7 @@ export class SessionStream {
   #schedule(): void {
     if (this.#flushing || this.#closed) return;
     this.#flushing = true;
-    this.#door.clock.endOfTurn(this.#flush);
+    this.#door.clock.defer(this.#flush);
   }
 
   #onEndOfTurn(): void {
@@ -277,9 +277,9 @@ export class SessionStream {
   }
 }
 
-const stampOf = (session: string, request: WireRequest): SessionStamp => ({
+const stampOf = (session: string, request: WireRequest): RequestId => ({
   session,
   sequence: request.sequence,
-  mark: request.mark,
+  ackWatermark: request.mark,
   firstAttempt: request.firstAttempt,
 });

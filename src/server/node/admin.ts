@@ -5,7 +5,7 @@ import { shardOf } from '../../cluster/metadata/cluster-metadata.js';
 import type { MetaState } from '../../cluster/metadata/meta-state.js';
 import type { Router } from '../../cluster/router/types.js';
 import { must } from '../../common/assert.js';
-import { type Clock, elapse } from '../../common/clock.js';
+import { type Clock, sleep } from '../../common/clock.js';
 import { codeOf } from '../../common/commands/catalog.js';
 import { RkvError } from '../../common/errors.js';
 import { META_GROUP, type MonoMs, type NodeId, nodeId, shardId } from '../../common/ids.js';
@@ -13,7 +13,7 @@ import { PROBE_DATABASE } from '../../common/limits.js';
 import type { Reply } from '../../common/reply.js';
 import type { Command } from '../../common/request.js';
 import { contains } from '../../common/shard/descriptor.js';
-import { bucketOf } from '../../common/shard/slot.js';
+import { keyBucket } from '../../common/shard/slot.js';
 import type { Topology } from '../../common/status.js';
 import type { Options } from '../../config/options.js';
 import type { Host } from '../../raftstore/host.js';
@@ -53,7 +53,7 @@ export function createAdmin(parts: AdminParts): Admin {
     version++;
     if (told) return;
     told = true;
-    parts.clock.endOfTurn(() => {
+    parts.clock.defer(() => {
       told = false;
       for (const watcher of watchers) watcher(topology());
     });
@@ -147,7 +147,7 @@ async function transfer(
     const leader = parts.host.leaders.of(group);
     if (leader === parts.node) parts.host.transfer(group, nodeId(to));
     else if (leader !== null) parts.calls.transfer(leader, group, nodeId(to));
-    await elapse(parts.clock, POLL_MS);
+    await sleep(parts.clock, POLL_MS);
   }
 }
 
@@ -158,7 +158,7 @@ const PROBE_OPTIONS = ['PX', '60000'].map((word) => Buffer.from(word));
 function probeKey(firstBucket: number, lastBucket: number, token: string): Uint8Array {
   for (let n = 0; ; n++) {
     const key = Buffer.from(`probe:${token}:${n}`);
-    const bucket = bucketOf(key);
+    const bucket = keyBucket(key);
     if (bucket >= firstBucket && bucket <= lastBucket) return key;
   }
 }
@@ -202,7 +202,7 @@ async function localRead(
   database: number,
   key: Uint8Array,
 ): Promise<Uint8Array | null> {
-  const bucket = bucketOf(key);
+  const bucket = keyBucket(key);
   const shard = shardAt(parts.meta.metadata, bucket);
   const replica = parts.host.replicas.get(shardId(shard.id));
   if (replica === undefined || replica.machine === null || replica.fenced) {

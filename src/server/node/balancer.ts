@@ -27,7 +27,7 @@ import type { MetaCommand } from '../../cluster/metadata/commands.js';
 import { placementOf, replaceNode } from '../../cluster/metadata/places.js';
 import { must } from '../../common/assert.js';
 import type { BalanceStatus, BalanceStep, BalanceVerb } from '../../common/balance.js';
-import { type Clock, elapse, type Timer } from '../../common/clock.js';
+import { type Clock, sleep, type Timer } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import { META_GROUP, type MonoMs, type NodeId, nodeId, shardId } from '../../common/ids.js';
 import type { Logger } from '../../common/logging/logger.js';
@@ -115,7 +115,7 @@ export class Balancer {
     for (const step of planAll(sight)) {
       plan.push(step);
       // Requests go first.
-      await elapse(this.#parts.clock, 0);
+      await sleep(this.#parts.clock, 0);
     }
     return plan;
   }

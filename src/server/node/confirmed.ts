@@ -5,10 +5,10 @@
 
 import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
 import type { MetaState } from '../../cluster/metadata/meta-state.js';
-import { type Clock, elapse } from '../../common/clock.js';
+import { type Clock, sleep } from '../../common/clock.js';
 import { codeOf } from '../../common/commands/catalog.js';
 import { RkvError } from '../../common/errors.js';
-import type { RouteAnswer } from '../../common/forward.js';
+import type { RouteResult } from '../../common/forward.js';
 import { type GroupId, META_GROUP, type MonoMs, type NodeId } from '../../common/ids.js';
 import { LINEARIZABLE } from '../../common/request.js';
 import type { Host } from '../../raftstore/host.js';
@@ -49,7 +49,7 @@ export async function confirmedMetadata(
     if (clock.monotonic() + RETRY_MS >= deadline) {
       throw new RkvError('NO_LEADER', 'the meta group has no leader', { shard: META_GROUP });
     }
-    await elapse(clock, RETRY_MS);
+    await sleep(clock, RETRY_MS);
   }
 }
 
@@ -62,7 +62,7 @@ export async function whoKnows(
   group: GroupId,
   deadline: MonoMs,
 ): Promise<NodeId | null> {
-  const here = await new Promise<RouteAnswer>((done) => {
+  const here = await new Promise<RouteResult>((done) => {
     const replica = host.replicas.get(group);
     if (replica === undefined) done({ kind: 'not-leader' });
     else replica.read({ ...ANY_READ, deadline, done });
@@ -72,7 +72,7 @@ export async function whoKnows(
   const leader = host.leaders.of(group);
   if (leader === null || leader === host.node) return null;
   const timeoutMs = patience(clock, deadline);
-  const there = await new Promise<RouteAnswer>((done) => {
+  const there = await new Promise<RouteResult>((done) => {
     calls.forward(leader, { kind: 'read', group, ...ANY_READ }, timeoutMs, done);
   });
   return there.kind === 'reply' ? leader : null;

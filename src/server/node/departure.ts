@@ -4,7 +4,7 @@
  */
 
 import { nodeOf, shardOf } from '../../cluster/metadata/cluster-metadata.js';
-import { elapse } from '../../common/clock.js';
+import { sleep } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import { META_GROUP, nodeId } from '../../common/ids.js';
 import { type ConfirmedParts, confirmedMetadata } from './confirmed.js';
@@ -71,7 +71,7 @@ export async function removeNode(
     if (clock.monotonic() >= deadline) {
       throw new RkvError('NOT_READY', `node ${id} ${found.why}`, { hint: found.hint });
     }
-    await elapse(clock, POLL_MS);
+    await sleep(clock, POLL_MS);
   }
   const left = Math.max(POLL_MS, deadline - clock.monotonic());
   const reply = await metaClient.propose({ op: 'remove-node', node: id }, left);

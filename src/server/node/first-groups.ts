@@ -8,14 +8,14 @@ import { type ClusterMetadata, METADATA_VERSION } from '../../cluster/metadata/c
 import type { MetaState } from '../../cluster/metadata/meta-state.js';
 import { must } from '../../common/assert.js';
 import type { EpochMs, GroupId, NodeId } from '../../common/ids.js';
-import { logIndex, META_GROUP, replicaId, spaceId, term } from '../../common/ids.js';
+import { logIndex, META_GROUP, replicaId, storagePrefix, term } from '../../common/ids.js';
 import {
-  BIRTH_INDEX,
-  BIRTH_TERM,
   FIRST_EPOCH,
   type GroupPlan,
+  INITIAL_LOG_INDEX,
+  INITIAL_LOG_TERM,
 } from '../../common/shard/bootstrap.js';
-import { type Descriptor, NO_PACT } from '../../common/shard/descriptor.js';
+import { type Descriptor, NOT_MERGING } from '../../common/shard/descriptor.js';
 import { NO_ADDRESSES } from '../../common/status.js';
 import type { NodeState } from '../../storage/store/types.js';
 import type { Log, LogRecord } from '../../storage/wal/log.js';
@@ -56,7 +56,7 @@ export function initialMetadata(
         role: must(role, 'role at birth'),
       })),
       nextReplica: plan.members.length + 1,
-      pact: NO_PACT,
+      pact: NOT_MERGING,
       leaderWish: null,
       wanted: null,
       cut: null,
@@ -87,17 +87,17 @@ function descriptorOf(plan: GroupPlan, node: NodeId, state: NodeState): Descript
     replica: self.replica,
     nextReplica: replicaId(plan.members.length + 1),
     range: plan.range,
-    pieces: [{ range: plan.range, space: spaceId(state.allocatePrefix()) }],
+    pieces: [{ range: plan.range, space: storagePrefix(state.allocatePrefix()) }],
     rangeEpoch: plan.rangeEpoch ?? FIRST_EPOCH,
     membersEpoch: FIRST_EPOCH,
     members: plan.members,
     autoLeave: false,
-    applied: { index: logIndex(BIRTH_INDEX), term: term(BIRTH_TERM) },
+    applied: { index: logIndex(INITIAL_LOG_INDEX), term: term(INITIAL_LOG_TERM) },
     revision: 0 as Descriptor['revision'],
     clusterTime: 0 as EpochMs,
     sessionHorizon: 0 as EpochMs,
     state: 'live',
-    pact: NO_PACT,
+    pact: NOT_MERGING,
   };
 }
 
@@ -121,8 +121,8 @@ export async function createFirstGroups(
 }
 
 function writeFloors(node: NodeId, plans: readonly GroupPlan[], log: Log): Promise<void> {
-  const index = logIndex(BIRTH_INDEX);
-  const birth = term(BIRTH_TERM);
+  const index = logIndex(INITIAL_LOG_INDEX);
+  const birth = term(INITIAL_LOG_TERM);
   const records: LogRecord[] = [];
   for (const plan of plans) {
     if (log.restored.groups.has(plan.group)) continue;

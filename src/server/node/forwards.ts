@@ -4,7 +4,7 @@
  * one. The stamp is the same, so a write that had arrived after all is not applied twice.
  */
 import type { Clock } from '../../common/clock.js';
-import type { Forward, RouteAnswer } from '../../common/forward.js';
+import type { ForwardRequest, RouteResult } from '../../common/forward.js';
 import type { GroupId, NodeId } from '../../common/ids.js';
 import type { Leaders } from '../../raftstore/leaders.js';
 import { lost, type PeerCalls } from './peer-calls.js';
@@ -14,8 +14,8 @@ const LAST_WORDS_MS = 200;
 
 interface Waiting {
   readonly to: NodeId;
-  readonly forward: Forward;
-  readonly done: (answer: RouteAnswer) => void;
+  readonly forward: ForwardRequest;
+  readonly done: (answer: RouteResult) => void;
 }
 
 export class Forwards {

@@ -1,14 +1,14 @@
 /** The hottest keys of a shard, from the samples of all nodes that serve it. */
 import { isUtf8 } from 'node:buffer';
 import { fromByteKey } from '../../common/bytes.js';
-import type { Heat } from '../../common/shard/heat.js';
+import type { LoadSampler } from '../../common/shard/heat.js';
 import type { HotKey, ShardStatus } from '../../common/status.js';
 
 const MOST = 5;
 /** A shard with fewer requests a second is not hot, whatever they ask for. */
 const LEAST_LOAD = 20;
 
-export function hottestOf(heat: Heat, requestsPerSecond: number): readonly HotKey[] {
+export function hottestOf(heat: LoadSampler, requestsPerSecond: number): readonly HotKey[] {
   if (requestsPerSecond < LEAST_LOAD) return [];
   return heat.hottest(MOST).map(({ key, database, part }) => {
     const bytes = fromByteKey(key);

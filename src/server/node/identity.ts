@@ -12,9 +12,9 @@ import { must } from '../../common/assert.js';
 import { replaceFile, syncDirectory } from '../../common/atomic-file.js';
 import { RkvError } from '../../common/errors.js';
 import type { NodeId } from '../../common/ids.js';
-import { lockHolder, takeLock } from '../../common/lockfile.js';
+import { acquireLock, lockHolder } from '../../common/lockfile.js';
 import type { Logger } from '../../common/logging/logger.js';
-import { DATA_FOLDERS, findData, putThere } from '../../common/volume.js';
+import { DATA_FOLDERS, findData, withoutSystemEntries } from '../../common/volume.js';
 import type { HardOptions } from '../../config/options.js';
 import { isNoRoom, systemCodeOf } from '../../storage/wal/errors.js';
 import { BALLAST_NAME } from '../../storage/wal/space.js';
@@ -120,7 +120,7 @@ const isFull = (error: unknown): boolean => isNoRoom(systemCodeOf(error));
 async function openWithin(request: OpenDataDir): Promise<DataDir> {
   const { dir } = request;
   await takeDirectory(request);
-  const result = await takeLock(join(dir, LOCK_FILE));
+  const result = await acquireLock(join(dir, LOCK_FILE));
   if (result.kind === 'in-use') {
     throw new RkvError(
       'IN_USE',
@@ -181,7 +181,7 @@ async function shutOutOthers(dir: string): Promise<boolean> {
   }
 }
 
-const namesIn = async (dir: string): Promise<string[]> => putThere(await readdir(dir));
+const namesIn = async (dir: string): Promise<string[]> => withoutSystemEntries(await readdir(dir));
 
 /** A typing error must not turn somebody's home directory into a data directory. */
 async function mustBeDataDir(dir: string): Promise<void> {

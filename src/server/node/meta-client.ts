@@ -6,7 +6,7 @@
 import { decodeMetaReply, encodeMetaCommand } from '../../cluster/metadata/codec.js';
 import type { MetaCommand } from '../../cluster/metadata/commands.js';
 import type { MetaReply } from '../../cluster/metadata/result.js';
-import { type Clock, elapse } from '../../common/clock.js';
+import { type Clock, sleep } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import { META_GROUP, type MonoMs, type NodeId } from '../../common/ids.js';
 import type { Host } from '../../raftstore/host.js';
@@ -52,7 +52,7 @@ export class MetaClient {
       if (this.#clock.monotonic() + RETRY_MS >= deadline) {
         throw new RkvError('NO_LEADER', 'the meta group has no leader', { shard: META_GROUP });
       }
-      await elapse(this.#clock, RETRY_MS);
+      await sleep(this.#clock, RETRY_MS);
     }
   }
 

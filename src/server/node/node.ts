@@ -6,7 +6,7 @@
 
 import type { MetaState } from '../../cluster/metadata/meta-state.js';
 import { createRouter } from '../../cluster/router/router.js';
-import { elapse } from '../../common/clock.js';
+import { sleep } from '../../common/clock.js';
 import type { GroupId, ReplicaId } from '../../common/ids.js';
 import { groupId, META_GROUP, nodeId } from '../../common/ids.js';
 import { type Logger, silentLogger } from '../../common/logging/logger.js';
@@ -318,7 +318,7 @@ async function stop({ clock, dataDir }: Assembly, parts: Stopping): Promise<void
   host.handOver();
   const until = clock.monotonic() + HAND_OVER_MS;
   while (host.handsOver && clock.monotonic() < until) {
-    await elapse(clock, HAND_OVER_POLL_MS);
+    await sleep(clock, HAND_OVER_POLL_MS);
   }
   await Promise.all(parts.doors.map((door) => door.close()));
   host.stop();

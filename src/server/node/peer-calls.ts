@@ -7,7 +7,7 @@ import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js
 import { decodeMetadata, encodeMetadata } from '../../cluster/metadata/codec.js';
 import type { Clock } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
-import type { Forward, RouteAnswer } from '../../common/forward.js';
+import type { ForwardRequest, RouteResult } from '../../common/forward.js';
 import {
   type GroupId,
   groupId,
@@ -18,7 +18,7 @@ import {
   term as termOf,
 } from '../../common/ids.js';
 import { MAX_FORWARDED_REPLY_BYTES } from '../../common/limits.js';
-import { ITEM_BYTES, replyBytes } from '../../common/reply-size.js';
+import { ITEM_OVERHEAD_BYTES, replyBytes } from '../../common/reply-size.js';
 import type { AppliedGroup, DigestReport, HostPeers, ReplicaName } from '../../raftstore/types.js';
 import { UnknownEntry } from '../../rpc/codec/entry/unknown.js';
 import {
@@ -60,7 +60,7 @@ const namesOf = (bytes: Uint8Array): ReplicaName[] =>
 
 /** What a node does for its peers. */
 export interface PeerServices {
-  forward(forward: Forward, deadline: MonoMs, done: (answer: RouteAnswer) => void): void;
+  forward(forward: ForwardRequest, deadline: MonoMs, done: (answer: RouteResult) => void): void;
   digest(report: DigestReport): void;
   fence(group: number, replica: number, reason: string): void;
   snapshot(group: number, replica: number): void;
@@ -88,10 +88,14 @@ const NO_ROOM = encodeAnswer({ kind: 'refused', code: 'OVERLOADED' });
 const SHORT_BYTES = 256;
 
 /** Measured before it is encoded: a few small commands can ask for gigabytes. */
-function answerForward(kind: Forward['kind'], result: RouteAnswer, answer: AnswerCall): void {
+function answerForward(
+  kind: ForwardRequest['kind'],
+  result: RouteResult,
+  answer: AnswerCall,
+): void {
   const isWrite = kind === 'write';
   if (result.kind !== 'reply') answer(encodeAnswer(result));
-  else if (replyBytes(result.reply, ITEM_BYTES) > MAX_FORWARDED_REPLY_BYTES) {
+  else if (replyBytes(result.reply, ITEM_OVERHEAD_BYTES) > MAX_FORWARDED_REPLY_BYTES) {
     answer(isWrite ? APPLIED : TOO_LARGE);
   } else {
     const body = encodeAnswer(result);
@@ -153,7 +157,7 @@ function taskOf(
     }
     case METHOD.status:
       return (answer) => answer(toJson(services.status()));
-    case METHOD.catalogue:
+    case METHOD.metadata:
       return (answer) => answer(encodeMetadata(services.metadata()));
     case METHOD.meta:
       return (answer) =>
@@ -183,14 +187,15 @@ export function serveCall(
   task?.(answer);
 }
 
-const UNREACHABLE: RouteAnswer = { kind: 'unreachable' };
-const DROPPED: RouteAnswer = { kind: 'dropped' };
+const UNREACHABLE: RouteResult = { kind: 'unreachable' };
+const DROPPED: RouteResult = { kind: 'dropped' };
 
 /** What becomes of a forward that was sent and is not answered. */
-export const lost = ({ kind }: Forward): RouteAnswer => (kind === 'read' ? UNREACHABLE : DROPPED);
+export const lost = ({ kind }: ForwardRequest): RouteResult =>
+  kind === 'read' ? UNREACHABLE : DROPPED;
 
 /** Null: the answer cannot be read, so nobody knows what became of the request. */
-function answerOf(body: Uint8Array): RouteAnswer | null {
+function answerOf(body: Uint8Array): RouteResult | null {
   try {
     return decodeAnswer(body);
   } catch (error) {
@@ -211,9 +216,9 @@ export class PeerCalls implements HostPeers {
 
   forward(
     to: NodeId,
-    forward: Forward,
+    forward: ForwardRequest,
     timeoutMs: number,
-    done: (answer: RouteAnswer) => void,
+    done: (answer: RouteResult) => void,
   ): void {
     this.forwarded++;
     const body = encodeForward(forward, timeoutMs);
@@ -234,7 +239,7 @@ export class PeerCalls implements HostPeers {
   /** Null: no answer, or one of a newer build. */
   metadata(to: NodeId, timeoutMs: number): Promise<ClusterMetadata | null> {
     return this.#transport
-      .call(to, METHOD.catalogue, NOTHING, timeoutMs)
+      .call(to, METHOD.metadata, NOTHING, timeoutMs)
       .then(decodeMetadata)
       .catch(() => null);
   }

@@ -2,7 +2,7 @@
  * How a node comes back when another process has got one of its ports meanwhile: it waits, for who
  * has it is mostly an outgoing connection. A first start does not, so that its user hears at once.
  */
-import { elapse, systemClock } from '../../common/clock.js';
+import { sleep, systemClock } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { Logger } from '../../common/logging/logger.js';
 import type { Options } from '../../config/options.js';
@@ -32,6 +32,6 @@ export async function startWithPorts<T>(start: () => Promise<T>, wait: PortWait)
       if (!isTaken || systemClock.monotonic() >= until) throw thrown;
       if (tries === 0) logger.warn({ error: thrown.message, waitMs }, 'waiting for a port');
     }
-    await elapse(systemClock, PAUSE_MS);
+    await sleep(systemClock, PAUSE_MS);
   }
 }

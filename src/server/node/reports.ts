@@ -132,7 +132,7 @@ export class Reporter {
       bytes: counts.bytes,
       readsPerSecond: rates.reads,
       writesPerSecond: rates.writes,
-      halves: replica.leads ? replica.heat.halves(descriptor.range) : null,
+      halves: replica.leads ? replica.heat.bestSplitPoint(descriptor.range) : null,
       hottest: hottestOf(replica.heat, rates.reads + rates.writes),
       rangeEpoch: descriptor.rangeEpoch,
       membersEpoch: descriptor.membersEpoch,

@@ -102,7 +102,7 @@ export function createRouting(parts: RoutingParts): RouterPorts {
     monotonic: () => clock.monotonic(),
     clusterNow: () => host.clusterClock.now(),
     after: (ms, run) => void clock.after(ms, run),
-    endOfTurn: (run) => clock.endOfTurn(run),
+    endOfTurn: (run) => clock.defer(run),
     // Before the time of day is known no request can be stamped: it waits.
     place: (bucket) => (host.clusterClock.trusted ? (table.places[bucket] ?? null) : null),
     firstBuckets: () => table.firstBuckets,

@@ -11,7 +11,7 @@ import {
 } from '../../cluster/metadata/cluster-metadata.js';
 import { metaPlacement } from '../../cluster/metadata/placement.js';
 import { type GroupId, groupId, META_GROUP, nodeId, replicaId, shardId } from '../../common/ids.js';
-import { orderTakeover } from '../../common/shard/merge.js';
+import { createCommitMergeRequest } from '../../common/shard/merge.js';
 import type { Host } from '../../raftstore/host.js';
 import type { Placement } from '../../raftstore/steps.js';
 import type { MergeWish, Wishes } from '../../raftstore/wishes.js';
@@ -64,7 +64,7 @@ function mergeWishOf(metadata: ClusterMetadata, merge: MergeRecord, group: Group
   if (phase === 'abort') return { ...wish, phase: 'release' };
   if (phase === 'commit') {
     return isTarget && frozen !== null
-      ? { ...wish, phase: 'take-over', order: orderTakeover(frozen) }
+      ? { ...wish, phase: 'take-over', order: createCommitMergeRequest(frozen) }
       : { ...wish, phase: 'wait' };
   }
   if (isTarget) return { ...wish, phase: 'hold', tries };

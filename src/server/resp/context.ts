@@ -3,7 +3,7 @@
 import type { RoutedAnswer, RoutedRequest, Router } from '../../cluster/router/types.js';
 import type { Clock } from '../../common/clock.js';
 import type { MonoMs } from '../../common/ids.js';
-import { StrangerLog } from '../../common/logging/stranger-log.js';
+import { RateLimitedLog } from '../../common/logging/stranger-log.js';
 import { type Command, LINEARIZABLE } from '../../common/request.js';
 import type { Gate } from '../gate.js';
 import type { Client } from './client.js';
@@ -31,7 +31,7 @@ export interface DoorContext {
   readonly clock: Clock;
   readonly logger: DoorLogger;
   /** For lines that clients cause. */
-  readonly strangers: StrangerLog;
+  readonly strangers: RateLimitedLog;
   readonly node: DoorNode;
   readonly limits: RespLimits;
   readonly registry: Registry;
@@ -70,7 +70,7 @@ export function createContext(options: RespDoorOptions): DoorContext {
     for (const flush of flushes) flush();
   };
   const atTurnEnd = (flush: () => void): void => {
-    if (waiting.push(flush) === 1) clock.endOfTurn(flushAll);
+    if (waiting.push(flush) === 1) clock.defer(flushAll);
   };
   const limits = { ...DEFAULT_RESP_LIMITS, ...options.limits };
   const clients = new Clients();
@@ -82,7 +82,7 @@ export function createContext(options: RespDoorOptions): DoorContext {
     gate,
     clock,
     logger,
-    strangers: new StrangerLog(clock, logger),
+    strangers: new RateLimitedLog(clock, logger),
     node,
     limits,
     registry: new Registry(ROWS),

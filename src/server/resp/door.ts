@@ -5,8 +5,8 @@
 
 import { createServer, type Server, type Socket } from 'node:net';
 import { splitAddress, withPort } from '../../common/address.js';
-import { elapse } from '../../common/clock.js';
-import { cannotListen } from '../../common/errors.js';
+import { sleep } from '../../common/clock.js';
+import { listenError } from '../../common/errors.js';
 import type { Mode } from './client.js';
 import { Connection } from './connection.js';
 import { createContext, type DoorContext } from './context.js';
@@ -57,7 +57,7 @@ class Listener {
   listen(address: string, door: string): Promise<string> {
     const asked = splitAddress(address);
     return new Promise((resolve, reject) => {
-      this.#server.once('error', (error) => reject(cannotListen(address, door, error)));
+      this.#server.once('error', (error) => reject(listenError(address, door, error)));
       this.#server.listen(asked, () => {
         const bound = this.#server.address();
         const port = typeof bound === 'object' && bound !== null ? bound.port : asked.port;
@@ -87,12 +87,12 @@ export async function startRespDoor(options: RespDoorOptions): Promise<RespDoor>
     const until = clock.monotonic() + graceMs;
     const open = (): boolean => listeners.some((listener) => listener.connections.size > 0);
     while (open() && clock.monotonic() < until) {
-      await elapse(clock, CLOSE_POLL_MS);
+      await sleep(clock, CLOSE_POLL_MS);
     }
     for (const listener of listeners) {
       for (const connection of listener.connections) connection.destroy();
     }
-    context.strangers.end();
+    context.strangers.flush();
   };
   const { listen, listenCluster } = options;
   try {

@@ -2,20 +2,20 @@
  * Cluster clients (base + 4) go to the leader of a key themselves: a key that is led elsewhere is
  * answered with MOVED. Keys of several slots are served here, as on the plain listener.
  */
-import { bucketOfSlot, slotOf } from '../../common/shard/slot.js';
+import { keySlot, slotToBucket } from '../../common/shard/slot.js';
 import type { Client } from './client.js';
 import { type Entry, keyIndexes } from './registry.js';
 import { endpointOf } from './topology.js';
 import type { DoorNode } from './types.js';
 
 /** The slot of all keys; null: none, or several. */
-function slotOfAll(entry: Entry, args: readonly Uint8Array[]): ReturnType<typeof slotOf> | null {
-  if (entry.onlyKey >= 0) return slotOf(args[entry.onlyKey] as Uint8Array);
+function slotOfAll(entry: Entry, args: readonly Uint8Array[]): ReturnType<typeof keySlot> | null {
+  if (entry.onlyKey >= 0) return keySlot(args[entry.onlyKey] as Uint8Array);
   const indexes = keyIndexes(entry, args);
   const first = indexes?.[0];
   if (indexes === null || first === undefined) return null;
-  const slot = slotOf(args[first] as Uint8Array);
-  return indexes.every((i) => slotOf(args[i] as Uint8Array) === slot) ? slot : null;
+  const slot = keySlot(args[first] as Uint8Array);
+  return indexes.every((i) => keySlot(args[i] as Uint8Array) === slot) ? slot : null;
 }
 
 /**
@@ -32,7 +32,7 @@ export function misdirected(
   if (client.mode === 'standalone' || client.watched !== null) return null;
   const slot = slotOfAll(entry, args);
   if (slot === null) return null;
-  const bucket = bucketOfSlot(slot);
+  const bucket = slotToBucket(slot);
   const leader = node.leaderOf(bucket);
   // without a known leader the request waits for one inside its deadline
   if (leader === null || leader === node.nodeId) return null;

@@ -4,7 +4,7 @@
  * Where the child has state already, or must not live again, the split only narrows its parent.
  */
 import type { GroupId } from '../../common/ids.js';
-import type { Descriptor, Piece } from '../../common/shard/descriptor.js';
+import type { Descriptor, Span } from '../../common/shard/descriptor.js';
 import type { StoreContext } from './context.js';
 import { BucketCounters } from './counts.js';
 import { ShardStore } from './shard-rows.js';
@@ -13,7 +13,7 @@ export interface SplitChildrenDeps {
   readonly context: () => StoreContext;
   readonly hasReplica: (group: GroupId) => boolean;
   readonly register: (shard: ShardStore) => void;
-  readonly remove: (spans: readonly Piece[]) => Promise<void>;
+  readonly remove: (spans: readonly Span[]) => Promise<void>;
   readonly runInBackground: (work: () => Promise<void>) => void;
 }
 
@@ -39,7 +39,7 @@ export class SplitChildren {
   }
 
   /** All rows have changed hands; `heir` null: nobody has taken these pieces over. */
-  onSplit(child: ShardStore | null, spans: readonly Piece[]): void {
+  onSplit(child: ShardStore | null, spans: readonly Span[]): void {
     const { context, remove, runInBackground } = this.deps;
     if (child === null) {
       runInBackground(() => remove(spans));

@@ -3,7 +3,7 @@
  * many buckets share: whoever reads seeks first. Rows are checked as they come in.
  */
 import { asBuffer, type ByteKey } from '../../common/bytes.js';
-import type { SpaceId } from '../../common/ids.js';
+import type { StoragePrefix } from '../../common/ids.js';
 import type { StoreIterator } from '../engine/ordered-store.js';
 import { reportCorruption } from './context.js';
 import { countIndex } from './counts.js';
@@ -18,7 +18,7 @@ export interface StoredKey {
   /** Null: not wanted, or too large to wait in memory for its turn. */
   readonly value: Buffer | null;
   readonly bucket: number;
-  readonly storagePrefix: SpaceId;
+  readonly storagePrefix: StoragePrefix;
 }
 
 /** Sixty-four buckets may each hold a page at once; larger values are read again when emitted. */
@@ -29,7 +29,7 @@ export class BucketCursor {
   private readonly shard: ShardStore;
   private readonly range: ScanRange;
   /** As of the instant this was made: the bucket may leave the shard while it is read. */
-  readonly storagePrefix: SpaceId;
+  readonly storagePrefix: StoragePrefix;
   private readonly keyPrefix: Buffer;
   private readonly from: ByteKey;
   private readonly to: ByteKey | null;

@@ -1,8 +1,8 @@
 /** What all replicas' rows on one node share; made once by `openNodeState`. */
 import type { Clock } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
-import type { GroupId, SpaceId } from '../../common/ids.js';
-import type { Descriptor, Piece } from '../../common/shard/descriptor.js';
+import type { GroupId, StoragePrefix } from '../../common/ids.js';
+import type { Descriptor, Span } from '../../common/shard/descriptor.js';
 import type { OrderedStore } from '../engine/ordered-store.js';
 import type { KeyMetaCache } from './header-table.js';
 import type { ReadBudget } from './read-budget.js';
@@ -39,11 +39,11 @@ export interface StoreContext {
   /** Makes the rows of a split's child; null: its state is here already, or must not be. */
   readonly createSplitChild: (child: Descriptor, salt: number) => ShardStore | null;
   /** It has them all by now; `heir` null: nobody has taken these pieces over. */
-  readonly onSplit: (child: ShardStore | null, spans: readonly Piece[]) => void;
+  readonly onSplit: (child: ShardStore | null, spans: readonly Span[]) => void;
   /** Takes a replica away from this node, for another one that goes on with its rows. */
   readonly detachReplica: (group: GroupId) => ShardStore | undefined;
   /** Whose rows those of a bucket of a space are by now. */
-  readonly findOwner: (storagePrefix: SpaceId, bucket: number) => ShardStore | undefined;
+  readonly findOwner: (storagePrefix: StoragePrefix, bucket: number) => ShardStore | undefined;
   /** Keys of a database are gone; what the store has of them is to be cleaned up. */
   readonly onCleared: (shard: ShardStore) => void;
 }

@@ -4,8 +4,8 @@
  * behind it.
  */
 import { asBuffer } from '../../common/bytes.js';
-import type { SpaceId } from '../../common/ids.js';
-import { contains, type Piece } from '../../common/shard/descriptor.js';
+import type { StoragePrefix } from '../../common/ids.js';
+import { contains, type Span } from '../../common/shard/descriptor.js';
 import type { OrderedStore, StoreRange } from '../engine/ordered-store.js';
 import type { BatchWriter } from './batch-writer.js';
 import {
@@ -25,13 +25,13 @@ export interface SpanGcDeps {
   readonly store: OrderedStore;
   readonly writer: BatchWriter;
   /** What must not be deleted, as of now. */
-  readonly liveSpans: () => readonly Piece[];
+  readonly liveSpans: () => readonly Span[];
   /** Descriptors are on the disk as they are now when it resolves. */
   readonly flush: () => Promise<void>;
   /** The node closes: what is left is found by the next sweep. */
   readonly stopped: () => boolean;
   /** So many bytes of this space were deleted. */
-  readonly onRemoved: (storagePrefix: SpaceId, bytes: number) => void;
+  readonly onRemoved: (storagePrefix: StoragePrefix, bytes: number) => void;
 }
 
 export class SpanGc {
@@ -46,7 +46,7 @@ export class SpanGc {
    * the disk that still lists them: a parent that has not written its split yet applies it again
    * after a crash, and the entries before it, on these rows.
    */
-  async remove(spans: readonly Piece[]): Promise<void> {
+  async remove(spans: readonly Span[]): Promise<void> {
     await this.deps.flush();
     for (const { space: storagePrefix, range } of spans) {
       const from = bucketStart(storagePrefix, range.first);
@@ -97,9 +97,9 @@ export class SpanGc {
   private async removeBetween(
     from: Buffer,
     to: Buffer,
-    excluded: readonly Piece[] = [],
+    excluded: readonly Span[] = [],
   ): Promise<void> {
-    const removed = new Map<SpaceId, number>();
+    const removed = new Map<StoragePrefix, number>();
     let cursor = from;
     for (;;) {
       const found = await this.firstNonEmptyBucket(cursor, to);
@@ -114,15 +114,15 @@ export class SpanGc {
 
   /** Tells how many bytes went. */
   private async removeBucket(
-    storagePrefix: SpaceId,
+    storagePrefix: StoragePrefix,
     bucket: number,
-    excluded: readonly Piece[],
+    excluded: readonly Span[],
   ): Promise<number> {
     const range = {
       gte: bucketStart(storagePrefix, bucket),
       lt: bucketStart(storagePrefix, bucket + 1),
     };
-    const coversBucket = (span: Piece): boolean =>
+    const coversBucket = (span: Span): boolean =>
       span.space === storagePrefix && contains(span.range, bucket);
     let removed = 0;
     for (;;) {
@@ -161,7 +161,7 @@ export class SpanGc {
       const [pair] = await iterator.next(1);
       if (pair === undefined) return null;
       const key = asBuffer(pair[0]);
-      return { space: prefixOfKey(key) as SpaceId, bucket: bucketOfKey(key) };
+      return { space: prefixOfKey(key) as StoragePrefix, bucket: bucketOfKey(key) };
     } finally {
       await iterator.close();
     }

@@ -5,22 +5,22 @@
  */
 
 import { RkvError } from '../../common/errors.js';
-import type { NodeId, ReplicaId, SpaceId } from '../../common/ids.js';
+import type { NodeId, ReplicaId, StoragePrefix } from '../../common/ids.js';
 import { getUint32, getUint56, putUint32, putUint56 } from '../../common/integers.js';
 import type {
   BucketRange,
   Descriptor,
   Member,
   MemberRole,
-  Pact,
-  Piece,
+  MergeState,
   ReplicaState,
+  Span,
 } from '../../common/shard/descriptor.js';
 
 export const DESCRIPTOR_VERSION = 1;
 
 const STATES: readonly ReplicaState[] = ['live', 'installing', 'fenced'];
-const MERGE_STATE_KINDS: readonly Pact['kind'][] = ['none', 'held', 'frozen'];
+const MERGE_STATE_KINDS: readonly MergeState['kind'][] = ['none', 'held', 'frozen'];
 const ROLES: readonly (MemberRole | null)[] = [null, 'voter', 'learner'];
 
 const NUMERIC_FIELD_COUNT = 14;
@@ -77,7 +77,7 @@ const numericFields = (d: Descriptor): readonly number[] => [
 ];
 
 /** Kind, attempt, partner, index and term of the freeze; 0 where there is none. */
-export function mergeStateFields(mergeState: Pact): readonly number[] {
+export function mergeStateFields(mergeState: MergeState): readonly number[] {
   const { index, term } = mergeState.kind === 'frozen' ? mergeState.at : { index: 0, term: 0 };
   const partner = mergeState.kind === 'none' ? 0 : mergeState.partner;
   return [MERGE_STATE_KINDS.indexOf(mergeState.kind), mergeState.attempt, partner, index, term];
@@ -119,12 +119,15 @@ export function decodeDescriptor(encoded: Uint8Array): Descriptor {
   let offset = 11;
   for (; numbers.length < NUMERIC_FIELD_COUNT; offset += 7) numbers.push(getUint56(bytes, offset));
   if (!numbers.every(Number.isSafeInteger)) throwMalformed('a number is out of range');
-  const spans: Piece[] = [];
+  const spans: Span[] = [];
   const spanCount = bytes.readUInt16BE(offset);
   offset += 2;
   if (bytes.length < offset + spanCount * SPAN_BYTES + 2) throwMalformed('its pieces are cut off');
   for (; spans.length < spanCount; offset += SPAN_BYTES) {
-    spans.push({ range: rangeAt(bytes, offset), space: getUint32(bytes, offset + 4) as SpaceId });
+    spans.push({
+      range: rangeAt(bytes, offset),
+      space: getUint32(bytes, offset + 4) as StoragePrefix,
+    });
   }
   const memberCount = bytes.readUInt16BE(offset);
   offset += 2;
@@ -145,18 +148,18 @@ function memberAt(bytes: Buffer, offset: number): Member {
   };
 }
 
-function decodeMergeState(numbers: readonly number[]): Pact {
+function decodeMergeState(numbers: readonly number[]): MergeState {
   const [number, attempt, partner, index, term] = numbers;
   const kind = decodeEnum(MERGE_STATE_KINDS, number, 'pact');
-  if (kind === 'none') return { kind, attempt } as Pact;
-  if (kind === 'held') return { kind, attempt, partner } as Pact;
-  return { kind, attempt, partner, at: { index, term } } as Pact;
+  if (kind === 'none') return { kind, attempt } as MergeState;
+  if (kind === 'held') return { kind, attempt, partner } as MergeState;
+  return { kind, attempt, partner, at: { index, term } } as MergeState;
 }
 
 function assemble(
   bytes: Buffer,
   numbers: readonly number[],
-  spans: readonly Piece[],
+  spans: readonly Span[],
   members: readonly Member[],
 ): Descriptor {
   const [replica, nextReplica, rangeEpoch, membersEpoch, index, term, revision, time, horizon] =

@@ -6,7 +6,7 @@
  */
 import type { ByteKey } from '../../common/bytes.js';
 import { crc32 } from '../../common/checksum.js';
-import type { SpaceId } from '../../common/ids.js';
+import type { StoragePrefix } from '../../common/ids.js';
 import { putUint56, UINT56_BYTES } from '../../common/integers.js';
 import type { OriginKey } from './collection-stats.js';
 import { putTablePrefix, STORAGE_PREFIX_BYTES, TABLE_CODES, TABLE_PREFIX_BYTES } from './keys.js';
@@ -28,7 +28,11 @@ export function generationName({ database, key }: OriginKey, generation: number)
 }
 
 /** The beginning of the store keys of a generation's elements. */
-export function generationPrefix(storagePrefix: SpaceId, bucket: number, name: ByteKey): Buffer {
+export function generationPrefix(
+  storagePrefix: StoragePrefix,
+  bucket: number,
+  name: ByteKey,
+): Buffer {
   const prefix = Buffer.allocUnsafe(TABLE_PREFIX_BYTES + name.length);
   putTablePrefix(prefix, storagePrefix, bucket, TABLE_CODES.c);
   prefix.write(name, TABLE_PREFIX_BYTES, 'latin1');

@@ -4,8 +4,8 @@
  * or in a microtask, so always between two entries: what it writes is an exact prefix of the apply
  * order.
  */
-import { endOfTurn, type Timer } from '../../common/clock.js';
-import type { GroupId, LogIndex, SpaceId, Term } from '../../common/ids.js';
+import { type Timer, yieldToEventLoop } from '../../common/clock.js';
+import type { GroupId, LogIndex, StoragePrefix, Term } from '../../common/ids.js';
 import type { BatchWriter, CountingBatch } from './batch-writer.js';
 import type { Overlay, StoreContext } from './context.js';
 import type { CachedElement } from './element-rows.js';
@@ -81,7 +81,7 @@ export class Flusher {
     if (this.overlay.activeBytes >= this.options.flushBytes) {
       this.scheduled = true;
       // Not here: we are in the middle of an entry.
-      clock.endOfTurn(() => this.flushInBackground());
+      clock.defer(() => this.flushInBackground());
     } else if (this.timer === null) {
       this.timer = clock.after(this.options.flushAgeMs, () => this.flushInBackground());
     }
@@ -205,7 +205,7 @@ export class Flusher {
         index % RECORDS_PER_CLOCK_CHECK === RECORDS_PER_CLOCK_CHECK - 1 &&
         clock.monotonic() >= until
       ) {
-        await endOfTurn(clock);
+        await yieldToEventLoop(clock);
         until = clock.monotonic() + SLICE_MS;
       }
     }
@@ -244,13 +244,13 @@ interface WriteJob extends ReleaseJob {
 
 /** Whose a row is by now. */
 function findOwner({ shard, prefixes }: ReleaseJob, bucket: number): ShardStore {
-  const storagePrefix = prefixes[bucket] as SpaceId;
+  const storagePrefix = prefixes[bucket] as StoragePrefix;
   if (shard.prefixForBucket(bucket) === storagePrefix) return shard;
   return shard.context.findOwner(storagePrefix, bucket) ?? shard;
 }
 
 const writeAux = ({ shard, flush, batch, prefixes }: WriteJob, item: AuxRecord): void => {
-  shard.aux.writeTo(item, flush, prefixes[item.bucket] as SpaceId, batch);
+  shard.aux.writeTo(item, flush, prefixes[item.bucket] as StoragePrefix, batch);
 };
 const writeCachedElement = ({ flush, batch }: WriteJob, item: CachedElement): void =>
   writeElement(item, flush, batch);
@@ -267,7 +267,7 @@ function writeKey({ prefixes, flush, batch }: WriteJob, item: CachedKey): void {
   item.frozen = null;
   item.batchedInFlush = flush;
   const { bucket, database, key } = item;
-  const storagePrefix = prefixes[bucket] as SpaceId;
+  const storagePrefix = prefixes[bucket] as StoragePrefix;
   const expiresAt = earliestExpiry(meta);
   if (record !== null) {
     const keyLength = dataKeyLength(key.length);

@@ -5,7 +5,7 @@
  * for what is left, and the next start goes on. Not replicated: each store has its own pace.
  */
 import { asBuffer, type ByteKey } from '../../common/bytes.js';
-import type { SpaceId } from '../../common/ids.js';
+import type { StoragePrefix } from '../../common/ids.js';
 import type { OrderedStore, StoreBatch } from '../engine/ordered-store.js';
 import type { BatchWriter } from './batch-writer.js';
 import { generationEnd, generationPrefix } from './element-codec.js';
@@ -24,7 +24,7 @@ const MAX_SORT_BATCH = 8192;
 
 /** A generation to be deleted; `name` as in `element-codec.ts`. */
 export interface GcMarker {
-  readonly storagePrefix: SpaceId;
+  readonly storagePrefix: StoragePrefix;
   readonly bucket: number;
   readonly name: ByteKey;
 }
@@ -38,7 +38,7 @@ export interface CollectionGcDeps {
   readonly store: OrderedStore;
   readonly writer: BatchWriter;
   /** False: the bucket's rows in this space are going to be deleted as a whole. */
-  readonly isOwned: (storagePrefix: SpaceId, bucket: number) => boolean;
+  readonly isOwned: (storagePrefix: StoragePrefix, bucket: number) => boolean;
   /** The node closes: what is left is found at the next start. */
   readonly stopped: () => boolean;
   readonly runInBackground: (work: () => Promise<void>) => void;

@@ -4,9 +4,9 @@
  * throws an unfinished one away, so it is made safe once, at the end. A chunk, a row or a sum that
  * is not what it says refuses the whole.
  */
-import { endOfTurn } from '../../common/clock.js';
+import { yieldToEventLoop } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
-import type { GroupId, ReplicaId, SpaceId } from '../../common/ids.js';
+import type { GroupId, ReplicaId, StoragePrefix } from '../../common/ids.js';
 import { putUint32 } from '../../common/integers.js';
 import { type BucketRange, contains, type Descriptor } from '../../common/shard/descriptor.js';
 import { RecordVerifier } from './auditor.js';
@@ -28,13 +28,13 @@ export interface IncomingDeps {
   readonly writer: BatchWriter;
   readonly group: GroupId;
   readonly replica: ReplicaId;
-  readonly storagePrefix: SpaceId;
+  readonly storagePrefix: StoragePrefix;
   /** The sender's, as it came. */
   readonly descriptor: Uint8Array;
   /** All rows are durable and right. */
-  readonly onComplete: (storagePrefix: SpaceId, counts: BucketCounters) => void;
+  readonly onComplete: (storagePrefix: StoragePrefix, counts: BucketCounters) => void;
   /** Deletes the space, unless it has been installed. */
-  readonly onAbort: (storagePrefix: SpaceId) => Promise<void>;
+  readonly onAbort: (storagePrefix: StoragePrefix) => Promise<void>;
 }
 
 /**
@@ -44,7 +44,7 @@ export interface IncomingDeps {
 export function readIncomingCounts(
   context: StoreContext,
   group: GroupId,
-  storagePrefix: SpaceId,
+  storagePrefix: StoragePrefix,
 ): BucketCounters | null {
   const key = nodeKey(NODE_RECORDS.incoming, storagePrefix);
   const stored = context.store.getSync(key);
@@ -166,7 +166,7 @@ function writeRecords(
         index % RECORDS_PER_CLOCK_CHECK === RECORDS_PER_CLOCK_CHECK - 1 &&
         context.clock.monotonic() >= until
       ) {
-        await endOfTurn(context.clock);
+        await yieldToEventLoop(context.clock);
         until = context.clock.monotonic() + SLICE_MS;
       }
     }
@@ -177,7 +177,7 @@ function writeRecords(
 const toLocalDescriptor = (
   sent: Descriptor,
   replica: ReplicaId,
-  storagePrefix: SpaceId,
+  storagePrefix: StoragePrefix,
 ): Descriptor => ({
   ...sent,
   replica,
@@ -194,7 +194,7 @@ function verifySummary(summary: Summary, reader: ChunkReader, verifier: RecordVe
   if (verifier.digest !== summary.digest) rejectSnapshot('its digest is another');
 }
 
-function withPrefix(storagePrefix: SpaceId, key: Buffer): Buffer {
+function withPrefix(storagePrefix: StoragePrefix, key: Buffer): Buffer {
   const storeKey = Buffer.allocUnsafe(STORAGE_PREFIX_BYTES + key.length);
   putUint32(storeKey, 0, storagePrefix);
   storeKey.set(key, STORAGE_PREFIX_BYTES);

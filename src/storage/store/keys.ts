@@ -3,7 +3,7 @@
  * is one run. Space 0 is the node's own: `0 | kind u8 | number u64`. See docs/formats.md, "Store".
  */
 import type { ByteKey } from '../../common/bytes.js';
-import type { SpaceId } from '../../common/ids.js';
+import type { StoragePrefix } from '../../common/ids.js';
 import { getUint32, getUint64, putUint32, putUint64 } from '../../common/integers.js';
 import { BUCKETS } from '../../common/shard/slot.js';
 import type { Table } from './types.js';
@@ -30,7 +30,7 @@ const EXPIRY_KEY_BYTES = TABLE_PREFIX_BYTES + 8 + 1;
 
 export function putTablePrefix(
   to: Uint8Array,
-  storagePrefix: SpaceId,
+  storagePrefix: StoragePrefix,
   bucket: number,
   code: number,
 ): void {
@@ -43,7 +43,7 @@ export function putTablePrefix(
 /** Writes the key of a head to the front of `to`, which has at least its room. */
 export function putDataKey(
   to: Buffer,
-  storagePrefix: SpaceId,
+  storagePrefix: StoragePrefix,
   bucket: number,
   database: number,
   key: ByteKey,
@@ -54,7 +54,7 @@ export function putDataKey(
 }
 
 export function dataKey(
-  storagePrefix: SpaceId,
+  storagePrefix: StoragePrefix,
   bucket: number,
   database: number,
   key: ByteKey,
@@ -68,7 +68,7 @@ export const expiryKeyLength = (key: ByteKey): number => EXPIRY_KEY_BYTES + key.
 
 /** Where a deadline row lies; sorts by deadline inside its bucket. */
 export function expiryKey(
-  storagePrefix: SpaceId,
+  storagePrefix: StoragePrefix,
   bucket: number,
   expiresAt: number,
   database: number,
@@ -98,7 +98,7 @@ export function decodeExpiryKey(bytes: Buffer): ExpiryKey {
 }
 
 export function recordKey(
-  storagePrefix: SpaceId,
+  storagePrefix: StoragePrefix,
   bucket: number,
   table: Table,
   key: ByteKey,
@@ -112,7 +112,7 @@ export const recordKeyLength = (key: ByteKey): number => TABLE_PREFIX_BYTES + ke
 
 export function putRecordKey(
   bytes: Buffer,
-  storagePrefix: SpaceId,
+  storagePrefix: StoragePrefix,
   bucket: number,
   table: Table,
   key: ByteKey,
@@ -122,14 +122,14 @@ export function putRecordKey(
 }
 
 /** The first possible key of a table; with `code` + 1 the end of it. */
-export function tableStart(storagePrefix: SpaceId, bucket: number, code: number): Buffer {
+export function tableStart(storagePrefix: StoragePrefix, bucket: number, code: number): Buffer {
   const bytes = Buffer.allocUnsafe(TABLE_PREFIX_BYTES);
   putTablePrefix(bytes, storagePrefix, bucket, code);
   return bytes;
 }
 
 /** The first possible key of a bucket; bucket 256 gives the end of the space's data. */
-export function bucketStart(storagePrefix: SpaceId, bucket: number): Buffer {
+export function bucketStart(storagePrefix: StoragePrefix, bucket: number): Buffer {
   const bytes = Buffer.allocUnsafe(6);
   putUint32(bytes, 0, storagePrefix);
   bytes[4] = bucket >>> 8;
@@ -139,8 +139,8 @@ export function bucketStart(storagePrefix: SpaceId, bucket: number): Buffer {
 
 /** The rows of all replicas. */
 export const ALL_PREFIXES = {
-  gte: bucketStart(1 as SpaceId, 0),
-  lt: bucketStart(0xffff_ffff as SpaceId, BUCKETS),
+  gte: bucketStart(1 as StoragePrefix, 0),
+  lt: bucketStart(0xffff_ffff as StoragePrefix, BUCKETS),
 };
 
 export const prefixOfKey = (key: Uint8Array): number => getUint32(key, 0);

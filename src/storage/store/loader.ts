@@ -4,7 +4,7 @@
  * wanted answers, and every row that came from the store has passed its CRC.
  */
 import { asBuffer } from '../../common/bytes.js';
-import { endOfTurn } from '../../common/clock.js';
+import { yieldToEventLoop } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import { reportCorruption } from './context.js';
 import { ElementLoader, needsElements } from './element-loader.js';
@@ -210,7 +210,7 @@ export class Prefetcher {
       } else this.cacheResult(request, key, undefined, valueBudget);
     }
     // What reads nothing lets others have their turn, too.
-    if (keys.length === 0) await endOfTurn(context.clock);
+    if (keys.length === 0) await yieldToEventLoop(context.clock);
     const values = keys.length === 0 ? [] : await context.store.getMany(keys);
     if (this.shard.detached) {
       throw new RkvError('NOT_READY', 'the replica was replaced while a key was read');

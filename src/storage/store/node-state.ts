@@ -11,13 +11,13 @@ import {
   type LogIndex,
   META_GROUP,
   type ReplicaId,
-  type SpaceId,
-  spaceId,
+  type StoragePrefix,
+  storagePrefix,
   type Term,
   ZERO_INDEX,
   ZERO_TERM,
 } from '../../common/ids.js';
-import type { Descriptor, Piece } from '../../common/shard/descriptor.js';
+import type { Descriptor, Span } from '../../common/shard/descriptor.js';
 import type { OrderedStore } from '../engine/ordered-store.js';
 import { BatchWriter, type PrefixCounter } from './batch-writer.js';
 import { SplitChildren } from './births.js';
@@ -111,7 +111,7 @@ class StoreBackedState implements OpenedNodeState {
   private readonly replicas = new ReplicaRegistry();
   private readonly prefixes: PrefixCounter;
   /** Spaces that are being received or wait for their descriptor; counts once whole. */
-  private readonly incoming = new Map<SpaceId, BucketCounters | null>();
+  private readonly incoming = new Map<StoragePrefix, BucketCounters | null>();
   private readonly backgroundTasks = new Set<Promise<void>>();
   private readonly reclaimer = new Reclaimer({
     readers: () => this.readers,
@@ -244,8 +244,8 @@ class StoreBackedState implements OpenedNodeState {
     this.splitChildren.expect(group);
   }
 
-  allocatePrefix(): SpaceId {
-    return spaceId(this.prefixes.next++);
+  allocatePrefix(): StoragePrefix {
+    return storagePrefix(this.prefixes.next++);
   }
 
   flush(): Promise<void> {
@@ -397,7 +397,7 @@ class StoreBackedState implements OpenedNodeState {
   }
 
   /** What must not be deleted. */
-  private liveSpans(): readonly Piece[] {
+  private liveSpans(): readonly Span[] {
     return [...this.incoming.keys()].map(fullSpan).concat(this.replicas.spans);
   }
 

@@ -5,10 +5,10 @@
  */
 
 import { asBuffer } from '../../common/bytes.js';
-import { endOfTurn } from '../../common/clock.js';
+import { yieldToEventLoop } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { GroupId } from '../../common/ids.js';
-import type { Descriptor, Piece } from '../../common/shard/descriptor.js';
+import type { Descriptor, Span } from '../../common/shard/descriptor.js';
 import type { StoreSnapshot } from '../engine/ordered-store.js';
 import { RecordVerifier } from './auditor.js';
 import { ChunkWriter } from './chunk-codec.js';
@@ -45,7 +45,7 @@ export async function readReplica(
 /** All rows of a piece under a snapshot, page by page, with their keys in the store. */
 export async function* spanPages(
   snapshot: StoreSnapshot,
-  span: Piece,
+  span: Span,
 ): AsyncGenerator<readonly (readonly [Buffer, Buffer])[]> {
   const iterator = snapshot.iterate({
     gte: bucketStart(span.space, span.range.first),
@@ -114,7 +114,7 @@ async function* streamChunks(source: {
         if (problem !== null) throw reportCorruption(context, group, problem);
         yield* writer.add(key.subarray(STORAGE_PREFIX_BYTES), value);
       }
-      await endOfTurn(context.clock);
+      await yieldToEventLoop(context.clock);
     }
   }
   const problem = verifier.findMismatch(source.counts);

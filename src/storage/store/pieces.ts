@@ -1,18 +1,18 @@
 /** Pieces of the store: bucket ranges of spaces. */
-import type { SpaceId } from '../../common/ids.js';
-import type { Piece } from '../../common/shard/descriptor.js';
+import type { StoragePrefix } from '../../common/ids.js';
+import type { Span } from '../../common/shard/descriptor.js';
 import { BUCKETS } from '../../common/shard/slot.js';
 
-export const fullSpan = (storagePrefix: SpaceId): Piece => ({
+export const fullSpan = (storagePrefix: StoragePrefix): Span => ({
   space: storagePrefix,
   range: { first: 0, last: BUCKETS - 1 },
 });
 
-export const spansOverlap = (a: Piece, b: Piece): boolean =>
+export const spansOverlap = (a: Span, b: Span): boolean =>
   a.space === b.space && a.range.first <= b.range.last && b.range.first <= a.range.last;
 
 /** The space of each bucket; 0: none. */
-export function prefixesByBucket(spans: readonly Piece[]): Uint32Array {
+export function prefixesByBucket(spans: readonly Span[]): Uint32Array {
   const prefixes = new Uint32Array(BUCKETS);
   for (const { range, space: storagePrefix } of spans)
     prefixes.fill(storagePrefix, range.first, range.last + 1);

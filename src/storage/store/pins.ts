@@ -78,7 +78,7 @@ export class Pins {
     if (after === 'read') {
       if (this.advancedByRead) return;
       this.advancedByRead = true;
-      this.shard.context.clock.endOfTurn(() => {
+      this.shard.context.clock.defer(() => {
         this.advancedByRead = false;
       });
     }
@@ -120,7 +120,7 @@ export class Pins {
     }
     if (this.releaseScheduled) return;
     this.releaseScheduled = true;
-    this.shard.context.clock.endOfTurn(() => {
+    this.shard.context.clock.defer(() => {
       this.releaseScheduled = false;
       this.releaseSome();
     });

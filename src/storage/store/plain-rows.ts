@@ -5,7 +5,7 @@
  */
 import { assert } from '../../common/assert.js';
 import type { ByteKey } from '../../common/bytes.js';
-import type { SpaceId } from '../../common/ids.js';
+import type { StoragePrefix } from '../../common/ids.js';
 import type { StoreBatch } from '../engine/ordered-store.js';
 import type { Overlay } from './context.js';
 import type { BucketCounters } from './counts.js';
@@ -19,7 +19,7 @@ const RECORD_OVERHEAD_BYTES = 120;
 
 const tableIndex = (table: Table, bucket: number): number => (bucket << 8) | TABLE_CODES[table];
 /** The CRC must not depend on the space; any stands for it here. */
-const NO_PREFIX = 0 as SpaceId;
+const NO_PREFIX = 0 as StoragePrefix;
 
 export class AuxOverlay {
   private readonly overlay: Overlay;
@@ -95,7 +95,12 @@ export class AuxOverlay {
   }
 
   /** Puts the state as of the flush's start into the batch; returns its bytes. */
-  writeTo(record: AuxRecord, flush: number, storagePrefix: SpaceId, batch: StoreBatch): number {
+  writeTo(
+    record: AuxRecord,
+    flush: number,
+    storagePrefix: StoragePrefix,
+    batch: StoreBatch,
+  ): number {
     if (record.dirtyInFlush === CANCELED) return 0;
     const value = record.frozen ? record.frozen.value : record.value;
     const wasFresh = record.isNew;

@@ -25,7 +25,7 @@ export class ReadBudget {
   begin(): void {
     if (!this.resetScheduled) {
       this.resetScheduled = true;
-      this.clock.endOfTurn(() => {
+      this.clock.defer(() => {
         this.resetScheduled = false;
         this.spentMs = 0;
       });

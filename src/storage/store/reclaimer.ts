@@ -5,7 +5,7 @@
  * as each holds a thread of the pool. What an earlier run of the node did not come to is found by a
  * survey after the start.
  */
-import type { Piece } from '../../common/shard/descriptor.js';
+import type { Span } from '../../common/shard/descriptor.js';
 import { ALL_PREFIXES } from './keys.js';
 import type { ReaderTracker } from './open-views.js';
 import type { ShardStore } from './shard-rows.js';
@@ -41,7 +41,7 @@ interface PeakSize {
 
 /** Pieces to be compacted, so many buckets at a time. */
 interface Job {
-  readonly spans: readonly Piece[];
+  readonly spans: readonly Span[];
   readonly step: number;
   /** What was deleted of them is deleted in the store. */
   flushed: boolean;
@@ -102,7 +102,7 @@ export class Reclaimer {
   }
 
   /** These pieces held so many bytes, of which much is deleted. */
-  compact(spans: readonly Piece[], bytes: number): void {
+  compact(spans: readonly Span[], bytes: number): void {
     if (bytes < MIN_RECLAIM_BYTES) return;
     const buckets = spans.reduce((sum, { range }) => sum + range.last - range.first + 1, 0);
     this.queue.push({ spans, step: bucketsPerSlice(buckets, bytes), flushed: false });

@@ -1,6 +1,6 @@
 /** The replicas that a node's store has, and whose rows are whose. */
-import type { GroupId, LogIndex, SpaceId, Term } from '../../common/ids.js';
-import type { Descriptor, Piece } from '../../common/shard/descriptor.js';
+import type { GroupId, LogIndex, StoragePrefix, Term } from '../../common/ids.js';
+import type { Descriptor, Span } from '../../common/shard/descriptor.js';
 import type { OrderedStore, StoreBatch } from '../engine/ordered-store.js';
 import { decodeDescriptor } from './descriptor-codec.js';
 import { NODE_RECORDS, nodeKey } from './keys.js';
@@ -32,13 +32,13 @@ export class ReplicaRegistry {
    * Whose the rows of a bucket are by now: splits and merges may have come since they were sealed
    * or buried. Undefined: nobody's.
    */
-  findOwner(storagePrefix: SpaceId, bucket: number): ShardStore | undefined {
+  findOwner(storagePrefix: StoragePrefix, bucket: number): ShardStore | undefined {
     for (const shard of this.shards.values())
       if (shard.prefixForBucket(bucket) === storagePrefix) return shard;
     return undefined;
   }
 
-  get spans(): readonly Piece[] {
+  get spans(): readonly Span[] {
     return [...this.shards.values()].flatMap(({ descriptor }) => descriptor.pieces);
   }
 }

@@ -9,7 +9,7 @@ import { Arena } from '../../common/arena.js';
 import { assert } from '../../common/assert.js';
 import { asBuffer } from '../../common/bytes.js';
 import { crc32 } from '../../common/checksum.js';
-import type { EpochMs, Revision, SpaceId } from '../../common/ids.js';
+import type { EpochMs, Revision, StoragePrefix } from '../../common/ids.js';
 import {
   DIGEST_MODULUS,
   digestPlus,
@@ -120,7 +120,7 @@ function getStats(stored: Buffer): CollectionStats | null {
  * and to no other.
  */
 export function encodeKeyRecord(
-  storagePrefix: SpaceId,
+  storagePrefix: StoragePrefix,
   ref: KeyRef,
   input: NewKeyRecord,
   stats: CollectionStats | null = null,
@@ -128,7 +128,7 @@ export function encodeKeyRecord(
   const keyLength = dataKeyLength(ref.key.length);
   const { value } = input;
   const size = value.length + (stats === null ? 0 : statsLength(stats));
-  const record = arena.cut(keyLength + KEY_META_BYTES + size + CRC_BYTES);
+  const record = arena.allocate(keyLength + KEY_META_BYTES + size + CRC_BYTES);
   putDataKey(record, storagePrefix, ref.bucket, ref.database, ref.key);
   record[keyLength] = stats?.origin === undefined ? RECORD_VERSION : ORIGIN_VERSION;
   record[keyLength + 1] = input.type;

@@ -6,16 +6,16 @@
 import type { Clock } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/ids.js';
-import { Turnstile, type TurnstileLimits } from '../../common/turnstile.js';
+import { Semaphore, type SemaphoreLimits } from '../../common/turnstile.js';
 
 /** Two keep the thread busy while the store reads for one of them. */
-const DEFAULT_LIMITS: TurnstileLimits = { atOnce: 2, waiting: 1024 };
+const DEFAULT_LIMITS: SemaphoreLimits = { permits: 2, maxWaiters: 1024 };
 
 export class ScanLimiter {
-  private readonly semaphore: Turnstile;
+  private readonly semaphore: Semaphore;
 
-  constructor(clock: Clock, limits: TurnstileLimits = DEFAULT_LIMITS) {
-    this.semaphore = new Turnstile(() => clock.monotonic(), limits);
+  constructor(clock: Clock, limits: SemaphoreLimits = DEFAULT_LIMITS) {
+    this.semaphore = new Semaphore(() => clock.monotonic(), limits);
   }
 
   /**
@@ -24,19 +24,19 @@ export class ScanLimiter {
    */
   run<T>(deadline: MonoMs | null, readPage: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
-      const enter = (): void => {
+      const onAcquired = (): void => {
         readPage()
           .then(resolve, reject)
-          .finally(() => this.semaphore.leave());
+          .finally(() => this.semaphore.release());
       };
-      const refuse = (reason: 'late' | 'closed'): void => {
+      const onRejected = (reason: 'late' | 'closed'): void => {
         reject(
           reason === 'late'
             ? new RkvError('TIMEOUT', 'the scan waited until its deadline')
             : new RkvError('NOT_READY', 'the node is stopping'),
         );
       };
-      if (!this.semaphore.add({ deadline, enter, refuse })) {
+      if (!this.semaphore.acquire({ deadline, onAcquired, onRejected })) {
         reject(new RkvError('OVERLOADED', 'too many pages of scans wait already'));
       }
     });

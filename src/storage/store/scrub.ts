@@ -3,10 +3,10 @@
  * with the digests that apply has kept. A few buckets at a time, each run under a store snapshot of
  * its own, so that no old state is held back for long and a small replica costs a few reads.
  */
-import { type Clock, elapse, endOfTurn } from '../../common/clock.js';
+import { type Clock, sleep, yieldToEventLoop } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { GroupId } from '../../common/ids.js';
-import type { BucketRange, Descriptor, Piece } from '../../common/shard/descriptor.js';
+import type { BucketRange, Descriptor, Span } from '../../common/shard/descriptor.js';
 import { BUCKETS } from '../../common/shard/slot.js';
 import { RecordVerifier } from './auditor.js';
 import { reportCorruption, type StoreContext } from './context.js';
@@ -110,7 +110,7 @@ async function scrubStep(
 }
 
 /** As many buckets of one piece as come to RUN_BYTES; a larger one alone. */
-function nextSpan(descriptor: Descriptor, counts: BucketCounters, from: number): Piece | null {
+function nextSpan(descriptor: Descriptor, counts: BucketCounters, from: number): Span | null {
   const ahead = descriptor.pieces
     .filter(({ range }) => range.last >= from)
     .sort((a, b) => a.range.first - b.range.first);
@@ -143,9 +143,9 @@ function createThrottle(
     read += bytes;
     const until = start + (read / bytesPerSecond) * 1000;
     let remainingMs = until - clock.monotonic();
-    if (remainingMs <= 1) return endOfTurn(clock);
+    if (remainingMs <= 1) return yieldToEventLoop(clock);
     while (remainingMs > 1 && !stopped?.()) {
-      await elapse(clock, Math.min(remainingMs, STOP_POLL_INTERVAL_MS));
+      await sleep(clock, Math.min(remainingMs, STOP_POLL_INTERVAL_MS));
       remainingMs = until - clock.monotonic();
     }
   };

@@ -1,5 +1,5 @@
 /** One iterator over everything a replica has in the store; readers seek in it bucket by bucket. */
-import type { SpaceId } from '../../common/ids.js';
+import type { StoragePrefix } from '../../common/ids.js';
 import type { Descriptor } from '../../common/shard/descriptor.js';
 import { BUCKETS } from '../../common/shard/slot.js';
 import type { StoreIterator, StoreSnapshot } from '../engine/ordered-store.js';
@@ -26,8 +26,8 @@ export function iterateShard(
 ): StoreIterator {
   const prefixes = descriptor.pieces.map((span) => span.space);
   return snapshot.iterate({
-    gte: bucketStart(Math.min(...prefixes) as SpaceId, 0),
-    lt: bucketStart(Math.max(...prefixes) as SpaceId, BUCKETS),
+    gte: bucketStart(Math.min(...prefixes) as StoragePrefix, 0),
+    lt: bucketStart(Math.max(...prefixes) as StoragePrefix, BUCKETS),
     ...options,
   });
 }

@@ -5,7 +5,7 @@
  */
 import { assert, must } from '../../common/assert.js';
 import type { ByteKey } from '../../common/bytes.js';
-import type { EpochMs, GroupId, Revision, SpaceId } from '../../common/ids.js';
+import type { EpochMs, GroupId, Revision, StoragePrefix } from '../../common/ids.js';
 import { META_GROUP } from '../../common/ids.js';
 import { type BucketRange, contains, type Descriptor } from '../../common/shard/descriptor.js';
 import type { StoreContext } from './context.js';
@@ -352,8 +352,8 @@ export class ShardStore implements ShardState {
   }
 
   /** The space of a bucket; 0 when it is not this replica's. */
-  prefixForBucket(bucket: number): SpaceId {
-    return this.prefixes[bucket] as SpaceId;
+  prefixForBucket(bucket: number): StoragePrefix {
+    return this.prefixes[bucket] as StoragePrefix;
   }
 
   /** The flush is durable: what was not changed since is clean. */

@@ -1,5 +1,5 @@
 /** A replica as a stream, out of one node's store and into another's. */
-import type { SpaceId } from '../../common/ids.js';
+import type { StoragePrefix } from '../../common/ids.js';
 import type { Descriptor } from '../../common/shard/descriptor.js';
 
 export interface SnapshotSummary {
@@ -20,7 +20,7 @@ export interface OutgoingSnapshot {
 }
 
 export interface IncomingSnapshot {
-  readonly storagePrefix: SpaceId;
+  readonly storagePrefix: StoragePrefix;
   /**
    * Resolves when the next one may come; what is wrong with this one may be said by the next call.
    */

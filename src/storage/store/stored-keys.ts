@@ -8,7 +8,7 @@
  * and of a bucket whose rows were all read under one snapshot of the store (the scrub after a
  * start): what that snapshot does not show was written by this process. Nothing is ever removed.
  */
-import type { Piece } from '../../common/shard/descriptor.js';
+import type { Span } from '../../common/shard/descriptor.js';
 import { BUCKETS } from '../../common/shard/slot.js';
 import { KeyMetaCache, mix } from './header-table.js';
 import { indexedPrefixLengths } from './key-parts.js';
@@ -60,7 +60,7 @@ export class KeyFilter {
   }
 
   /** Every row that a snapshot of the store had in this piece was added since the start. */
-  markScanned({ space: storagePrefix, range }: Piece): void {
+  markScanned({ space: storagePrefix, range }: Span): void {
     if (storagePrefix >= this.firstNewPrefix) return;
     const buckets = this.scannedBuckets.get(storagePrefix) ?? new Uint8Array(BUCKETS);
     this.scannedBuckets.set(storagePrefix, buckets.fill(1, range.first, range.last + 1));

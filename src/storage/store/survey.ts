@@ -3,7 +3,7 @@
  * then is known nowhere, so what the store takes is held against what is counted in it. Asks for
  * sizes only, and reads no row.
  */
-import type { SpaceId } from '../../common/ids.js';
+import type { StoragePrefix } from '../../common/ids.js';
 import { BUCKETS } from '../../common/shard/slot.js';
 import type { OrderedStore, StoreRange } from '../engine/ordered-store.js';
 import { bucketStart, DATA_KEY_HEADER_BYTES } from './keys.js';
@@ -28,7 +28,11 @@ export const bucketsPerSlice = (buckets: number, bytes: number): number =>
   Math.max(1, Math.floor((buckets * SLICE_BYTES) / bytes));
 
 /** Buckets of a space, without `end`. */
-export const bucketKeyRange = (storagePrefix: SpaceId, first: number, end: number): StoreRange => ({
+export const bucketKeyRange = (
+  storagePrefix: StoragePrefix,
+  first: number,
+  end: number,
+): StoreRange => ({
   gte: bucketStart(storagePrefix, first),
   lt: bucketStart(storagePrefix, end),
 });
@@ -74,11 +78,11 @@ async function largePrefixes(
   store: OrderedStore,
   first: number,
   end: number,
-): Promise<readonly { readonly storagePrefix: SpaceId; readonly bytes: number }[]> {
-  const [gte, lt] = [bucketStart(first as SpaceId, 0), bucketStart(end as SpaceId, 0)];
+): Promise<readonly { readonly storagePrefix: StoragePrefix; readonly bytes: number }[]> {
+  const [gte, lt] = [bucketStart(first as StoragePrefix, 0), bucketStart(end as StoragePrefix, 0)];
   const bytes = await store.size({ gte, lt });
   if (bytes < MIN_RECLAIM_BYTES) return [];
-  if (end - first === 1) return [{ storagePrefix: first as SpaceId, bytes }];
+  if (end - first === 1) return [{ storagePrefix: first as StoragePrefix, bytes }];
   const middle = Math.floor((first + end) / 2);
   const before = await largePrefixes(store, first, middle);
   return [...before, ...(await largePrefixes(store, middle, end))];
@@ -86,7 +90,7 @@ async function largePrefixes(
 
 function liveBytesIn(
   shards: Iterable<ShardStore>,
-  storagePrefix: SpaceId,
+  storagePrefix: StoragePrefix,
   first: number,
   last: number,
 ): number {

@@ -6,7 +6,7 @@ import type {
   MonoMs,
   ReplicaId,
   Revision,
-  SpaceId,
+  StoragePrefix,
   Term,
 } from '../../common/ids.js';
 import type { BucketRange, Descriptor } from '../../common/shard/descriptor.js';
@@ -257,7 +257,7 @@ export interface NodeState {
   create(descriptor: Descriptor): ShardState;
   /** The log of this group has begun here: the split that names it as its child makes its rows. */
   expectSplitChild(group: GroupId): void;
-  allocatePrefix(): SpaceId;
+  allocatePrefix(): StoragePrefix;
   /** Flushes everything applied so far; resolves when it is synced. */
   flush(): Promise<void>;
   /** True: the next flush is full while the last one still runs; apply must wait. */

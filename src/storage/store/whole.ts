@@ -1,5 +1,5 @@
 /** Which collections may be brought into memory as a whole: decided by the replicated head. */
-import { MAX_WHOLE_BYTES } from '../../common/limits.js';
+import { MAX_MATERIALIZED_BYTES } from '../../common/limits.js';
 import type { CollectionStats } from './collection-stats.js';
 
 /** What an element takes beside its bytes, roughly. */
@@ -9,4 +9,4 @@ export const fitsInMemory = ({
   records,
   bytes,
 }: Pick<CollectionStats, 'rows' | 'bytes'>): boolean =>
-  bytes + ELEMENT_OVERHEAD_BYTES * records <= MAX_WHOLE_BYTES;
+  bytes + ELEMENT_OVERHEAD_BYTES * records <= MAX_MATERIALIZED_BYTES;

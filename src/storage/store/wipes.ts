@@ -7,7 +7,7 @@
  */
 
 import { asBuffer, type ByteKey } from '../../common/bytes.js';
-import { endOfTurn } from '../../common/clock.js';
+import { yieldToEventLoop } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import { reportCorruption } from './context.js';
 import { DATA_KEY_HEADER_BYTES, dataKey } from './keys.js';
@@ -74,7 +74,7 @@ export class ClearedKeyGc {
 
   private async run(shard: ShardStore): Promise<void> {
     // Not inside the entry that wiped.
-    await endOfTurn(shard.context.clock);
+    await yieldToEventLoop(shard.context.clock);
     for (const [index, revision] of [...shard.counters.cleared]) {
       const done = await this.cleanBucket(shard, index >>> 8, index & 0xff);
       if (!done) return;

@@ -1,4 +1,4 @@
-import type { GroupId, LogIndex, ReplicaId, SpaceId, Term } from '../../common/ids.js';
+import type { GroupId, LogIndex, ReplicaId, StoragePrefix, Term } from '../../common/ids.js';
 import type { EntryKind, HardState } from '../../raft/types.js';
 
 /** An entry with its payload. The bytes are owned by nobody in particular and never changed. */
@@ -39,7 +39,7 @@ export type LogRecord =
       readonly replica: ReplicaId;
       readonly index: LogIndex;
       readonly term: Term;
-      readonly space: SpaceId;
+      readonly space: StoragePrefix;
       /** Whether the entries above `index` stay in the log. */
       readonly keepsAbove: boolean;
       readonly descriptor: Uint8Array;

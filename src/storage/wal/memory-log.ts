@@ -84,7 +84,7 @@ class MemoryLog implements Log {
     this.#waiting.push({ records: owned, onDurable });
     if (this.#since !== null) return;
     this.#since = this.#clock.monotonic();
-    this.#clock.endOfTurn(() => this.#complete());
+    this.#clock.defer(() => this.#complete());
   }
 
   recent(group: GroupId, from: LogIndex, to: LogIndex, maxBytes: number): LogEntry[] | null {

@@ -4,8 +4,8 @@
  * kind set. A unit counts only when all of it is there. Layout in docs/formats.md.
  */
 import { must, unreachable } from '../../common/assert.js';
-import type { LogIndex, ReplicaId, SpaceId, Term } from '../../common/ids.js';
-import { groupId, logIndex, replicaId, spaceId, term } from '../../common/ids.js';
+import type { LogIndex, ReplicaId, StoragePrefix, Term } from '../../common/ids.js';
+import { groupId, logIndex, replicaId, storagePrefix, term } from '../../common/ids.js';
 import type { EntryKind } from '../../raft/types.js';
 import { ByteReader, type ByteWriter, MalformedRecord } from './bytes.js';
 import type { EntryRef, MetaRecord, MetaRef, Owner } from './refs.js';
@@ -164,7 +164,7 @@ function decodeEntries(input: ByteReader): DecodedEntry[] {
 function decodeSnapshot(input: ByteReader, owner: Owner): Decoded {
   const index = logIndex(input.varint());
   const snapshotTerm = term(input.varint());
-  const space: SpaceId = spaceId(input.varint());
+  const space: StoragePrefix = storagePrefix(input.varint());
   const flags = input.u8();
   const length = input.varint();
   const at = input.skip(length);

@@ -174,7 +174,7 @@ export class FrameWriter {
   }
 
   #build(room: number): void {
-    const buffer = this.#arena.take(FRAME_HEADER + room);
+    const buffer = this.#arena.reserve(FRAME_HEADER + room);
     const frame = this.#newFrame();
     const out = new ByteWriter(buffer, FRAME_HEADER);
     const done: (() => void)[] = [];
@@ -186,7 +186,7 @@ export class FrameWriter {
       this.#finish(done);
       return;
     }
-    this.#arena.keep(FRAME_HEADER + length);
+    this.#arena.commit(FRAME_HEADER + length);
     this.#send(buffer, frame, length, sealOnly, done);
   }
 

@@ -5,7 +5,7 @@
 
 import type { AdminClient } from '../../client/admin.js';
 import { toRkvError } from '../../common/errors.js';
-import { isOver, type JobRequest, type JobStatus } from '../../common/jobs.js';
+import { isFinished, type JobRequest, type JobStatus } from '../../common/jobs.js';
 import { createPrng, type Prng } from '../../common/prng.js';
 import { drawReshard, RESHARD_KINDS, type Reshard, type ReshardKind } from './reshard-plan.js';
 
@@ -86,7 +86,7 @@ export class Resharder {
 
   async #seeThrough(request: JobRequest): Promise<JobStatus> {
     let job = await this.#admin.startJob(request);
-    while (!isOver(job)) {
+    while (!isFinished(job)) {
       if (performance.now() > this.#until) return this.#admin.cancelJob(job.id);
       // Who was asked may just have been killed; the job goes on.
       const seen = await this.#admin.watchJob(job.id, LOOK_MS).catch(pause);

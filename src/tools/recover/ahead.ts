@@ -9,7 +9,7 @@ import { decodeMetaCommand, decodeMetadata } from '../../cluster/metadata/codec.
 import { applyMeta } from '../../cluster/metadata/commands.js';
 import { type LogIndex, META_GROUP } from '../../common/ids.js';
 import type { Descriptor } from '../../common/shard/descriptor.js';
-import { applyConfigToDescriptor, membersOf } from '../../common/shard/members.js';
+import { applyConfigToDescriptor, toRaftMembers } from '../../common/shard/members.js';
 import { changeMembers } from '../../raft/members/algebra.js';
 import { decodeConfig, decodeEntry } from '../../rpc/codec/entry/codec.js';
 import type { ShardState } from '../../storage/store/types.js';
@@ -49,7 +49,7 @@ function after({ metadata, descriptor }: Ahead, { index, term, kind, bytes }: Lo
   const applied = { index, term };
   if (kind === 'config') {
     const { change, placed } = decodeConfig(bytes);
-    const before = membersOf(descriptor);
+    const before = toRaftMembers(descriptor);
     const changed = changeMembers(before, change);
     const members = changed.ok ? changed.members : before;
     const more = applyConfigToDescriptor(descriptor, { placed }, members);

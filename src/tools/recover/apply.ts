@@ -10,7 +10,7 @@ import { replaceFile } from '../../common/atomic-file.js';
 import { RkvError } from '../../common/errors.js';
 import { epoch, type GroupId, META_GROUP, nodeId, replicaId } from '../../common/ids.js';
 import type { GroupPlan } from '../../common/shard/bootstrap.js';
-import { NO_PACT } from '../../common/shard/descriptor.js';
+import { NOT_MERGING } from '../../common/shard/descriptor.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
 import { createFirstGroups } from '../../server/node/first-groups.js';
 import { encodeIdentity } from '../../server/node/identity-file.js';
@@ -125,7 +125,9 @@ function metadataOf(found: Assessment, { descriptor }: Copy): EntryPayload {
     const { range, rangeEpoch = 1, members } = plans.get(fate.shard) as GroupPlan;
     const named = members.map(({ replica, node }) => ({ replica, node, role: 'voter' as const }));
     const epochs = { rangeEpoch, membersEpoch: 1 };
-    return [{ id: fate.shard, range, ...epochs, members: named, nextReplica: 2, pact: NO_PACT }];
+    return [
+      { id: fate.shard, range, ...epochs, members: named, nextReplica: 2, pact: NOT_MERGING },
+    ];
   });
   const kept = shards.flatMap((fate) => (fate.kind === 'kept' ? [fate.copy.descriptor.shard] : []));
   const command = { op: 'recover', recovery: { lost, shards: facts, kept, nextShard } } as const;

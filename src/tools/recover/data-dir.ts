@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { RkvError } from '../../common/errors.js';
-import { takeLock } from '../../common/lockfile.js';
+import { acquireLock } from '../../common/lockfile.js';
 import { silentLogger } from '../../common/logging/logger.js';
 import { adoptRecorded, defaultOptions, type Options } from '../../config/options.js';
 import { systemEnvironment } from '../../server/node/environment.js';
@@ -48,7 +48,7 @@ export async function withStorage<T>(
   use: (storage: Storage, identity: Identity) => Promise<T>,
 ): Promise<T> {
   const identity = await mustIdentity(dir);
-  const result = await takeLock(join(dir, 'LOCK'));
+  const result = await acquireLock(join(dir, 'LOCK'));
   if (result.kind === 'in-use') {
     throw new RkvError('IN_USE', `the node of ${dir} is running as process ${result.holder.pid}`);
   }

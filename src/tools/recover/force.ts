@@ -14,9 +14,9 @@ import {
   term,
 } from '../../common/ids.js';
 import type { Descriptor } from '../../common/shard/descriptor.js';
-import { applyConfigToDescriptor, membersOf } from '../../common/shard/members.js';
-import { planPact } from '../../common/shard/merge.js';
-import { orderSplit, planSplit } from '../../common/shard/split.js';
+import { applyConfigToDescriptor, toRaftMembers } from '../../common/shard/members.js';
+import { planMergeStep } from '../../common/shard/merge.js';
+import { createSplitRequest, planSplit } from '../../common/shard/split.js';
 import { changeMembers, isJoint } from '../../raft/members/algebra.js';
 import type { ConfigChange, ConfigStep, EntryKind, Members } from '../../raft/types.js';
 import { encodeEntry } from '../../rpc/codec/entry/codec.js';
@@ -46,18 +46,21 @@ export function aloneFrom({ copy, cuts }: Pick<Held, 'copy' | 'cuts'>): Forced {
   if (pact.kind !== 'none') {
     const order = { step: 'release', attempt: pact.attempt } as const;
     payloads.push({ kind: 'pact', stamp, order });
-    descriptor = { ...descriptor, ...planPact(descriptor, order, descriptor.applied) };
+    descriptor = { ...descriptor, ...planMergeStep(descriptor, order, descriptor.applied) };
   }
   let placed = [{ replica: replicaId(nextReplica + RESERVE), node: nodeOf(descriptor) }];
-  for (const change of changesTo(membersOf(descriptor), self)) {
+  for (const change of changesTo(toRaftMembers(descriptor), self)) {
     payloads.push({ kind: 'config', change, placed });
-    const members = mustChange(membersOf(descriptor), change);
+    const members = mustChange(toRaftMembers(descriptor), change);
     descriptor = { ...descriptor, ...applyConfigToDescriptor(descriptor, { placed }, members) };
     placed = [];
   }
   const born: Descriptor[] = [];
   for (const { at, child } of cuts) {
-    const order = must(orderSplit(descriptor, at, child as ShardId), 'a shard that can be cut');
+    const order = must(
+      createSplitRequest(descriptor, at, child as ShardId),
+      'a shard that can be cut',
+    );
     const split = must(planSplit(descriptor, order), 'a cut as it was ordered');
     payloads.push({ kind: 'split', stamp, order });
     descriptor = { ...descriptor, ...split.parent };

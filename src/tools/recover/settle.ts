@@ -5,7 +5,7 @@
  */
 
 import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
-import { elapse } from '../../common/clock.js';
+import { sleep } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { GroupId, LogIndex } from '../../common/ids.js';
 import { silentLogger } from '../../common/logging/logger.js';
@@ -123,7 +123,7 @@ async function applied(host: Host, isWhole: SettleRequest['isWhole']): Promise<v
     if (behind.length === 0 && now === before) return;
     if (now !== before) left = STUCK_MS;
     before = now;
-    await elapse(systemEnvironment.clock, POLL_MS);
+    await sleep(systemEnvironment.clock, POLL_MS);
   }
   throw new RkvError('TIMEOUT', 'the logs are not applied to their end: nothing moves any more');
 }

@@ -9,7 +9,7 @@ import { RkvError } from '../../../src/common/errors.js';
 import type { EpochMs, Revision } from '../../../src/common/ids.js';
 import type { Reply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
-import { bucketOf } from '../../../src/common/shard/slot.js';
+import { keyBucket } from '../../../src/common/shard/slot.js';
 import type { ClusterStatus, Topology } from '../../../src/common/status.js';
 import { createGate } from '../../../src/server/gate.js';
 import { startGrpcDoor } from '../../../src/server/grpc/door.js';
@@ -146,7 +146,7 @@ export class FakeStore {
     const cursor = option('CURSOR');
     const reverse = tokens.includes('REVERSE');
     const inBuckets = (key: string): boolean => {
-      const bucket = bucketOf(Buffer.from(key, 'latin1'));
+      const bucket = keyBucket(Buffer.from(key, 'latin1'));
       return buckets === undefined || (buckets.first <= bucket && bucket <= buckets.last);
     };
     const keys = [...this.data.keys()]

@@ -4,7 +4,7 @@ import { afterEach } from 'vitest';
 import type { Client } from '../../../src/client/client.js';
 import { connect } from '../../../src/client/connect.js';
 import type { ConnectOptions } from '../../../src/client/types.js';
-import { bucketOf } from '../../../src/common/shard/slot.js';
+import { keyBucket } from '../../../src/common/shard/slot.js';
 import type { Topology } from '../../../src/common/status.js';
 import { type FakeNode, oneNodeTopology, startFakeNode } from './fake-node.js';
 
@@ -122,7 +122,7 @@ export const twoNodes = (a: FakeNode, b: FakeNode, version: number, leader = 1):
 export function keyIn(half: 0 | 1, salt: number): string {
   for (let i = 0; ; i++) {
     const key = `k${salt}.${i}`;
-    if (bucketOf(Buffer.from(key)) >> 7 === half) return key;
+    if (keyBucket(Buffer.from(key)) >> 7 === half) return key;
   }
 }
 

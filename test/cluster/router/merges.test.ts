@@ -1,9 +1,9 @@
 /** A shard takes over its neighbour while commands of all keys are on their way to both. */
 import { describe, expect, it } from 'vitest';
-import type { RouteAnswer } from '../../../src/common/forward.js';
+import type { RouteResult } from '../../../src/common/forward.js';
 import { setup } from './support.js';
 
-const integer = (value: bigint): RouteAnswer => ({
+const integer = (value: bigint): RouteResult => ({
   kind: 'reply',
   reply: { kind: 'integer', value },
 });

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { Part } from '../../../src/cluster/router/parts.js';
 import { inPieces, PIECE_KEYS } from '../../../src/cluster/router/pieces.js';
 import { codeOf } from '../../../src/common/commands/catalog.js';
-import { bucketOf } from '../../../src/common/shard/slot.js';
+import { keyBucket } from '../../../src/common/shard/slot.js';
 import { ok, setup } from './support.js';
 
 /** A part with these keys, each followed by a word that says where it stood. */
@@ -28,7 +28,7 @@ describe('the pieces of a part', () => {
   it('never share a bucket: a session would take the second for a copy of the first', () => {
     const seen = new Set<number>();
     for (const piece of pieces) {
-      const buckets = new Set(keysOf(piece).map((key) => bucketOf(Buffer.from(key))));
+      const buckets = new Set(keysOf(piece).map((key) => keyBucket(Buffer.from(key))));
       for (const bucket of buckets) expect(seen).not.toContain(bucket);
       for (const bucket of buckets) seen.add(bucket);
       expect(keysOf(piece).length).toBeLessThanOrEqual(PIECE_KEYS);

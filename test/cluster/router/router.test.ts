@@ -3,7 +3,7 @@ import type { RoutedAnswer } from '../../../src/cluster/router/types.js';
 import { codeOf } from '../../../src/common/commands/catalog.js';
 import { encodeExec } from '../../../src/common/commands/exec.js';
 import { RkvError } from '../../../src/common/errors.js';
-import type { RouteAnswer } from '../../../src/common/forward.js';
+import type { RouteResult } from '../../../src/common/forward.js';
 import { groupId, nodeId } from '../../../src/common/ids.js';
 import { LINEARIZABLE } from '../../../src/common/request.js';
 import { here, ok, setup } from './support.js';
@@ -79,7 +79,7 @@ describe('one key', () => {
     state.leaders.set(groupId(1), nodeId(2));
     clock.advance(50);
     const second = state.forwarded[0]?.forward;
-    expect(second?.kind === 'write' ? second.write.stamp : null).toEqual(first);
+    expect(second?.kind === 'write' ? second.write.requestId : null).toEqual(first);
     state.forwarded[0]?.done(ok);
     expect(answers).toHaveLength(1);
   });
@@ -202,7 +202,7 @@ describe('a leader that only this node cannot hear', () => {
     clock.advance(150);
     const second = state.forwarded[1];
     const stampOf = (one: typeof first): unknown =>
-      one?.forward.kind === 'write' ? one.forward.write.stamp : null;
+      one?.forward.kind === 'write' ? one.forward.write.requestId : null;
     expect(stampOf(second)).toEqual(stampOf(first));
     second?.done(ok);
     expect(answers).toHaveLength(1);
@@ -296,7 +296,7 @@ describe('several shards', () => {
     run('get', [FIRST]);
     expect(state.local.length).toBe(3);
     clock.advance(500);
-    const page: RouteAnswer = { kind: 'reply', reply: { kind: 'page', items: [], next: null } };
+    const page: RouteResult = { kind: 'reply', reply: { kind: 'page', items: [], next: null } };
     state.local[1]?.done(page);
     expect(answers).toEqual([]);
     state.forwarded[1]?.done(page);
@@ -307,7 +307,7 @@ describe('several shards', () => {
   it('a scan asks every shard', () => {
     const { state, run, answers } = setup();
     run('scan', ['', '', 'LIMIT', '10']);
-    const page: RouteAnswer = { kind: 'reply', reply: { kind: 'page', items: [], next: null } };
+    const page: RouteResult = { kind: 'reply', reply: { kind: 'page', items: [], next: null } };
     state.local[0]?.done(page);
     state.forwarded[0]?.done(page);
     expect(answers).toEqual([{ kind: 'page', items: [], next: null }]);
@@ -354,7 +354,7 @@ describe('several shards', () => {
 
   it('picks a random key with odds by the shards’ numbers of keys', () => {
     const { state, run, answers } = setup();
-    const shard = (keys: bigint, key: string): RouteAnswer => {
+    const shard = (keys: bigint, key: string): RouteResult => {
       const picked = { kind: 'bytes', bytes: Buffer.from(key) } as const;
       const items = [{ kind: 'integer', value: keys } as const, picked];
       return { kind: 'reply', reply: { kind: 'list', items } };

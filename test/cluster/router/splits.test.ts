@@ -1,7 +1,7 @@
 /** A shard is split while commands of several keys are on their way to it. */
 import { describe, expect, it } from 'vitest';
 import { RkvError } from '../../../src/common/errors.js';
-import type { RouteAnswer } from '../../../src/common/forward.js';
+import type { RouteResult } from '../../../src/common/forward.js';
 import { groupId, nodeId } from '../../../src/common/ids.js';
 import { setup } from './support.js';
 
@@ -9,7 +9,7 @@ import { setup } from './support.js';
 const LOW = '{b}';
 const HIGH = '{bar}';
 
-const integer = (value: bigint): RouteAnswer => ({
+const integer = (value: bigint): RouteResult => ({
   kind: 'reply',
   reply: { kind: 'integer', value },
 });
@@ -78,7 +78,7 @@ describe('a split under a command', () => {
     state.local[0]?.done({ kind: 'dropped' });
     cut(stage);
     const forward = state.forwarded[0]?.forward;
-    expect(forward?.kind === 'write' ? forward.write.stamp : null).toEqual(stamp);
+    expect(forward?.kind === 'write' ? forward.write.requestId : null).toEqual(stamp);
     expect(state.local[1]?.stamp).toEqual(stamp);
     state.local[1]?.done(integer(1n));
     clock.advance(2000);

@@ -4,14 +4,14 @@ import type { RouterPorts } from '../../../src/cluster/router/ports.js';
 import { createRouter } from '../../../src/cluster/router/router.js';
 import type { RoutedAnswer, RoutedRequest } from '../../../src/cluster/router/types.js';
 import { codeOf } from '../../../src/common/commands/catalog.js';
-import type { Forward, RouteAnswer } from '../../../src/common/forward.js';
+import type { ForwardRequest, RouteResult } from '../../../src/common/forward.js';
 import type { EpochMs, GroupId, MonoMs, NodeId } from '../../../src/common/ids.js';
 import { epoch, groupId, nodeId } from '../../../src/common/ids.js';
 import {
   type Command,
   LINEARIZABLE,
   type ReadMode,
-  type SessionStamp,
+  type RequestId,
 } from '../../../src/common/request.js';
 import { manualClock } from '../../support/manual-clock.js';
 
@@ -19,7 +19,7 @@ export const here = nodeId(1);
 export const ok = {
   kind: 'reply',
   reply: { kind: 'integer', value: 1n },
-} as const satisfies RouteAnswer;
+} as const satisfies RouteResult;
 
 const wordsOf = ({ args }: Command): string => args.map(String).join(' ');
 
@@ -34,11 +34,15 @@ export function setup() {
     localLeads: true,
     localReadable: true,
     local: [] as {
-      stamp: SessionStamp | null;
+      stamp: RequestId | null;
       words: string;
-      done: (answer: RouteAnswer) => void;
+      done: (answer: RouteResult) => void;
     }[],
-    forwarded: [] as { node: NodeId; forward: Forward; done: (answer: RouteAnswer) => void }[],
+    forwarded: [] as {
+      node: NodeId;
+      forward: ForwardRequest;
+      done: (answer: RouteResult) => void;
+    }[],
     change: (): void => undefined,
     /** From this bucket on the first shard has become a third one. */
     cutAt: 128,
@@ -60,7 +64,7 @@ export function setup() {
     monotonic: () => clock.monotonic(),
     clusterNow: () => 5 as EpochMs,
     after: (ms, run) => void clock.after(ms, run),
-    endOfTurn: (run) => clock.endOfTurn(run),
+    endOfTurn: (run) => clock.defer(run),
     place,
     firstBuckets: () => {
       if (state.merged) return [0];
@@ -75,8 +79,8 @@ export function setup() {
         : {
             leads: state.localLeads,
             readable: state.localReadable,
-            write: ({ write: { command, stamp }, done }) =>
-              void state.local.push({ stamp, words: wordsOf(command), done }),
+            write: ({ write: { command, requestId }, done }) =>
+              void state.local.push({ stamp: requestId, words: wordsOf(command), done }),
             read: ({ command, done }) =>
               void state.local.push({ stamp: null, words: wordsOf(command), done }),
           },

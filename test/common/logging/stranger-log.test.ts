@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
-import { StrangerLog } from '../../../src/common/logging/stranger-log.js';
+import { RateLimitedLog } from '../../../src/common/logging/stranger-log.js';
 import { manualClock } from '../../support/manual-clock.js';
 
 function watched() {
   const lines: Readonly<Record<string, unknown>>[] = [];
   const clock = manualClock();
-  const log = new StrangerLog(clock, {
+  const log = new RateLimitedLog(clock, {
     warn: (fields, message) => void lines.push({ ...fields, message }),
   });
   return { lines, clock, log };
@@ -32,8 +32,8 @@ it('has a limit of addresses, and tells at its end what is not told yet', () => 
   const { lines, log } = watched();
   for (let i = 0; i < 10_000; i++) log.warn(`10.0.${i >> 8}.${i & 255}:1`, {}, 'refused');
   expect(lines).toHaveLength(257);
-  log.end();
+  log.flush();
   expect(lines[257]).toEqual({ address: 'others', more: 10_000 - 257, message: 'refused' });
-  log.end();
+  log.flush();
   expect(lines).toHaveLength(258);
 });

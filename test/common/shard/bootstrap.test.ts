@@ -1,17 +1,17 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { nodeId } from '../../../src/common/ids.js';
-import { effectiveFactor, initialGroups } from '../../../src/common/shard/bootstrap.js';
+import { effectiveReplicationFactor, initialGroups } from '../../../src/common/shard/bootstrap.js';
 import { BUCKETS } from '../../../src/common/shard/slot.js';
 
 const nodes = (count: number) => Array.from({ length: count }, (_, i) => nodeId(i + 1));
 
 describe('the groups of a new cluster', () => {
   it('the factor is the largest odd number there is, at most what was asked for', () => {
-    expect([1, 2, 3, 4, 5, 9].map((count) => effectiveFactor(count, 3))).toEqual([
+    expect([1, 2, 3, 4, 5, 9].map((count) => effectiveReplicationFactor(count, 3))).toEqual([
       1, 1, 3, 3, 3, 3,
     ]);
-    expect(effectiveFactor(9, 5)).toBe(5);
+    expect(effectiveReplicationFactor(9, 5)).toBe(5);
   });
 
   it('every bucket belongs to exactly one shard; members are distinct nodes', () => {
@@ -28,7 +28,7 @@ describe('the groups of a new cluster', () => {
             next = plan.range.last + 1;
             expect(plan.range.last).toBeGreaterThanOrEqual(plan.range.first);
             const homes = new Set(plan.members.map((member) => member.node));
-            expect(homes.size).toBe(effectiveFactor(count, 3));
+            expect(homes.size).toBe(effectiveReplicationFactor(count, 3));
           }
           expect(next).toBe(BUCKETS);
         },

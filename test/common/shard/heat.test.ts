@@ -1,8 +1,8 @@
 /** What the sample says of a load that is known. */
 import { describe, expect, it } from 'vitest';
 import { codeOf } from '../../../src/common/commands/catalog.js';
-import { Heat } from '../../../src/common/shard/heat.js';
-import { BUCKETS, bucketOf } from '../../../src/common/shard/slot.js';
+import { LoadSampler } from '../../../src/common/shard/heat.js';
+import { BUCKETS, keyBucket } from '../../../src/common/shard/slot.js';
 
 const all = { first: 0, last: BUCKETS - 1 };
 const get = (key: string, database = 0) => ({
@@ -12,9 +12,9 @@ const get = (key: string, database = 0) => ({
 });
 
 /** Many requests: every `every`th for the hot key, the others all over. */
-function heated(every: number, hot = 'hot'): Heat {
-  const heat = new Heat(7);
-  for (let i = 0; i < 200_000; i++) heat.pass(i % every === 0 ? get(hot, 2) : get(`k${i}`));
+function heated(every: number, hot = 'hot'): LoadSampler {
+  const heat = new LoadSampler(7);
+  for (let i = 0; i < 200_000; i++) heat.record(i % every === 0 ? get(hot, 2) : get(`k${i}`));
   return heat;
 }
 
@@ -28,42 +28,42 @@ describe('the heat of a shard', () => {
   });
 
   it('names nobody when all are alike, nor when little was seen', () => {
-    const alike = new Heat(1);
-    for (let i = 0; i < 200_000; i++) alike.pass(get(`k${i % 5_000}`));
+    const alike = new LoadSampler(1);
+    for (let i = 0; i < 200_000; i++) alike.record(get(`k${i % 5_000}`));
     expect(alike.hottest(5)).toEqual([]);
-    const young = new Heat(1);
-    for (let i = 0; i < 1_000; i++) young.pass(get('hot'));
+    const young = new LoadSampler(1);
+    for (let i = 0; i < 1_000; i++) young.record(get('hot'));
     expect(young.hottest(5)).toEqual([]);
-    expect(young.halves(all)).toBeNull();
+    expect(young.bestSplitPoint(all)).toBeNull();
   });
 
   it('forgets what was hot', () => {
     const heat = heated(2, 'old');
-    for (let i = 0; i < 400_000; i++) heat.pass(get(i % 2 === 0 ? 'new' : `k${i}`));
+    for (let i = 0; i < 400_000; i++) heat.record(get(i % 2 === 0 ? 'new' : `k${i}`));
     expect(heat.hottest(5).map(({ key }) => key)).toEqual(['new']);
   });
 
   it('finds the border that halves the load, and says when none does', () => {
-    const even = heated(1_000_000).halves(all);
+    const even = heated(1_000_000).bestSplitPoint(all);
     expect(Math.abs((even?.at ?? 0) - BUCKETS / 2)).toBeLessThan(40);
     expect(even?.part).toBeGreaterThan(0.45);
-    const bucket = bucketOf(Buffer.from('hot'));
-    const single = heated(1).halves(all);
+    const bucket = keyBucket(Buffer.from('hot'));
+    const single = heated(1).bestSplitPoint(all);
     expect(single?.part).toBe(0);
-    const skewed = heated(2).halves({ first: bucket, last: BUCKETS - 1 });
+    const skewed = heated(2).bestSplitPoint({ first: bucket, last: BUCKETS - 1 });
     expect(skewed?.at).toBe(bucket + 1);
   });
 
   it('samples commands of many keys, and lets those without one pass', () => {
-    const heat = new Heat(3);
+    const heat = new LoadSampler(3);
     const mget = { code: codeOf('mget'), database: 0, args: ['a', 'b'].map((k) => Buffer.from(k)) };
-    for (let i = 0; i < 100_000; i++) heat.pass(mget);
+    for (let i = 0; i < 100_000; i++) heat.record(mget);
     expect(
       heat
         .hottest(5)
         .map(({ key }) => key)
         .sort(),
     ).toEqual(['a', 'b']);
-    expect(() => heat.pass({ code: codeOf('dbsize'), database: 0, args: [] })).not.toThrow();
+    expect(() => heat.record({ code: codeOf('dbsize'), database: 0, args: [] })).not.toThrow();
   });
 });

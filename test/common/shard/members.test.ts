@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { AssertionError } from '../../../src/common/assert.js';
 import type { NodeId, ReplicaId } from '../../../src/common/ids.js';
-import { applyConfigToDescriptor, membersOf } from '../../../src/common/shard/members.js';
+import { applyConfigToDescriptor, toRaftMembers } from '../../../src/common/shard/members.js';
 import { descriptorWith } from '../../support/descriptor.js';
 
 const ids = (...numbers: number[]): ReplicaId[] => numbers as ReplicaId[];
@@ -28,7 +28,7 @@ describe('members', () => {
       { replica: 4, node: 40, role: 'learner', outgoing: null, demoted: false },
     ]);
     expect(middle).toMatchObject({ autoLeave: true, membersEpoch: 2, nextReplica: 5 });
-    expect(membersOf(middle)).toEqual(joint);
+    expect(toRaftMembers(middle)).toEqual(joint);
 
     const left = {
       voters: ids(2, 3),
@@ -38,7 +38,7 @@ describe('members', () => {
       autoLeave: false,
     };
     const end = { ...middle, ...applyConfigToDescriptor(middle, { placed: [] }, left) };
-    expect(membersOf(end)).toEqual(left);
+    expect(toRaftMembers(end)).toEqual(left);
     expect(end.members.find(({ replica }) => replica === 1)).toEqual({
       replica: 1,
       node: 1,
@@ -77,7 +77,7 @@ describe('members', () => {
         const empty = { ...one, members: [] };
         const all = { placed: placed(1, 2, 3, 4, 5, 6, 7, 8, 9) };
         const next = { ...empty, ...applyConfigToDescriptor(empty, all, proper) };
-        expect(membersOf(next)).toEqual(proper);
+        expect(toRaftMembers(next)).toEqual(proper);
       }),
     );
   });

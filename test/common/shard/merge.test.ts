@@ -7,20 +7,20 @@ import {
   nodeId,
   replicaId,
   revision,
-  type SpaceId,
+  type StoragePrefix,
   shardId,
   term,
 } from '../../../src/common/ids.js';
-import type { Descriptor, Member, Pact } from '../../../src/common/shard/descriptor.js';
+import type { Descriptor, Member, MergeState } from '../../../src/common/shard/descriptor.js';
 import {
-  isDue,
-  orderPact,
-  orderTakeover,
-  type PactOrder,
+  canCommitMerge,
+  createCommitMergeRequest,
+  createPrepareMergeRequest,
+  type MergeStepRequest,
   planMerge,
-  planPact,
+  planMergeStep,
 } from '../../../src/common/shard/merge.js';
-import { orderSplit, planSplit } from '../../../src/common/shard/split.js';
+import { createSplitRequest, planSplit } from '../../../src/common/shard/split.js';
 import { descriptorWith } from '../../support/descriptor.js';
 
 const AT = { index: logIndex(50), term: term(6) };
@@ -37,7 +37,7 @@ const member = (replica: number, node: number): Member => ({
 const target = descriptorWith({
   shard: TARGET,
   range: { first: 64, last: 127 },
-  pieces: [{ range: { first: 64, last: 127 }, space: 3 as SpaceId }],
+  pieces: [{ range: { first: 64, last: 127 }, space: 3 as StoragePrefix }],
   rangeEpoch: epoch(4),
   membersEpoch: epoch(6),
   members: [member(1, 1), member(2, 2)],
@@ -49,8 +49,8 @@ const source = descriptorWith({
   shard: SOURCE,
   range: { first: 128, last: 191 },
   pieces: [
-    { range: { first: 128, last: 150 }, space: 3 as SpaceId },
-    { range: { first: 151, last: 191 }, space: 8 as SpaceId },
+    { range: { first: 128, last: 150 }, space: 3 as StoragePrefix },
+    { range: { first: 151, last: 191 }, space: 8 as StoragePrefix },
   ],
   rangeEpoch: epoch(9),
   members: [member(7, 1), member(9, 2)],
@@ -59,17 +59,17 @@ const source = descriptorWith({
   sessionHorizon: epochMs(50),
 });
 
-const changed = (shard: Descriptor, order: PactOrder | null): Descriptor => {
-  const change = order === null ? null : planPact(shard, order, AT);
+const changed = (shard: Descriptor, order: MergeStepRequest | null): Descriptor => {
+  const change = order === null ? null : planMergeStep(shard, order, AT);
   if (change === null) throw new Error('void');
   return { ...shard, ...change };
 };
 const hold = (shard: Descriptor, attempt: number) =>
-  orderPact(shard, { step: 'hold', attempt, partner: SOURCE });
+  createPrepareMergeRequest(shard, { step: 'hold', attempt, partner: SOURCE });
 const freeze = (shard: Descriptor, attempt: number) =>
-  orderPact(shard, { step: 'freeze', attempt, partner: TARGET });
-const release = (attempt: number): PactOrder => ({ step: 'release', attempt });
-const none = (attempt: number): Pact => ({ kind: 'none', attempt });
+  createPrepareMergeRequest(shard, { step: 'freeze', attempt, partner: TARGET });
+const release = (attempt: number): MergeStepRequest => ({ step: 'release', attempt });
+const none = (attempt: number): MergeState => ({ kind: 'none', attempt });
 
 const held = changed(target, hold(target, 3));
 const frozen = changed(source, freeze(source, 3));
@@ -86,46 +86,46 @@ describe('a pact', () => {
     expect(freeze(frozen, 4)).toBeNull();
     const joint = { ...target, members: [{ ...member(1, 1), outgoing: 'voter' as const }] };
     expect(hold(joint, 3)).toBeNull();
-    const order = hold(target, 3) as PactOrder;
-    expect(planPact(joint, order, AT)).toBeNull();
-    expect(planPact(held, order, AT)).toBeNull();
-    expect(planPact({ ...target, rangeEpoch: epoch(5) }, order, AT)).toBeNull();
-    expect(planPact({ ...target, membersEpoch: epoch(7) }, order, AT)).toBeNull();
+    const order = hold(target, 3) as MergeStepRequest;
+    expect(planMergeStep(joint, order, AT)).toBeNull();
+    expect(planMergeStep(held, order, AT)).toBeNull();
+    expect(planMergeStep({ ...target, rangeEpoch: epoch(5) }, order, AT)).toBeNull();
+    expect(planMergeStep({ ...target, membersEpoch: epoch(7) }, order, AT)).toBeNull();
   });
 
   it('ends by a release of its own attempt alone', () => {
     expect(changed(held, release(3))).toEqual({ ...target, pact: none(3) });
     expect(changed(frozen, release(3))).toEqual({ ...source, pact: none(3), rangeEpoch: 11 });
     for (const attempt of [2, 4]) {
-      expect(planPact(held, release(attempt), AT)).toBeNull();
-      expect(planPact(frozen, release(attempt), AT)).toBeNull();
+      expect(planMergeStep(held, release(attempt), AT)).toBeNull();
+      expect(planMergeStep(frozen, release(attempt), AT)).toBeNull();
     }
   });
 
   it('is barred by a release that comes before it, and by that of a later attempt', () => {
-    const late = hold(target, 3) as PactOrder;
+    const late = hold(target, 3) as MergeStepRequest;
     for (const attempt of [3, 7]) {
       const barred = changed(target, release(attempt));
       expect(barred.pact).toEqual(none(attempt));
-      expect(planPact(barred, late, AT)).toBeNull();
-      expect(planPact(barred, release(attempt), AT)).toBeNull();
-      expect(planPact(barred, release(2), AT)).toBeNull();
+      expect(planMergeStep(barred, late, AT)).toBeNull();
+      expect(planMergeStep(barred, release(attempt), AT)).toBeNull();
+      expect(planMergeStep(barred, release(2), AT)).toBeNull();
       expect(hold(barred, attempt + 1)).not.toBeNull();
     }
   });
 
   it('keeps a shard from being split', () => {
-    const order = orderSplit(target, 96, shardId(9));
+    const order = createSplitRequest(target, 96, shardId(9));
     if (order === null) throw new Error('no such split');
     expect(planSplit(target, order)).not.toBeNull();
     expect(planSplit(held, order)).toBeNull();
-    expect(orderSplit(held, 96, shardId(9))).toBeNull();
-    expect(orderSplit(frozen, 150, shardId(9))).toBeNull();
+    expect(createSplitRequest(held, 96, shardId(9))).toBeNull();
+    expect(createSplitRequest(frozen, 150, shardId(9))).toBeNull();
   });
 });
 
 describe('a takeover', () => {
-  const order = orderTakeover({ ...frozen, id: SOURCE });
+  const order = createCommitMergeRequest({ ...frozen, id: SOURCE });
 
   it('names the source as it froze, and where its replicas are', () => {
     expect(order).toEqual({
@@ -166,12 +166,12 @@ describe('a takeover', () => {
     expect(planMerge(held, frozen, { ...order, attempt: 4 })).toBeNull();
     expect(planMerge(held, frozen, { ...order, source: shardId(6) })).toBeNull();
     expect(planMerge({ ...held, range: { first: 0, last: 9 } }, frozen, order)).toBeNull();
-    expect([held, target, merged].map((shard) => isDue(shard, order))).toEqual([
+    expect([held, target, merged].map((shard) => canCommitMerge(shard, order))).toEqual([
       true,
       false,
       false,
     ]);
-    expect(() => orderTakeover({ ...source, id: SOURCE })).toThrow(/frozen/);
+    expect(() => createCommitMergeRequest({ ...source, id: SOURCE })).toThrow(/frozen/);
   });
 
   it('ends the replica whose source is not the one that the order speaks of', () => {

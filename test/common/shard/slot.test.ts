@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { crc16, SLOTS, slotOf, slotOfPrefix } from '../../../src/common/shard/slot.js';
+import { crc16, keySlot, prefixSlot, SLOTS } from '../../../src/common/shard/slot.js';
 
 /** The rule as the Redis Cluster specification words it ("Hash tags"). */
 function slotBySpecification(key: Buffer): number {
@@ -14,12 +14,12 @@ function slotBySpecification(key: Buffer): number {
 describe('the slot of a key', () => {
   it('is that of the examples of the specification', () => {
     expect(crc16(Buffer.from('123456789'))).toBe(0x31c3);
-    expect(slotOf(Buffer.from('foo'))).toBe(12_182);
-    expect(slotOf(Buffer.from('{user1000}.following'))).toBe(
-      slotOf(Buffer.from('{user1000}.followers')),
+    expect(keySlot(Buffer.from('foo'))).toBe(12_182);
+    expect(keySlot(Buffer.from('{user1000}.following'))).toBe(
+      keySlot(Buffer.from('{user1000}.followers')),
     );
-    expect(slotOf(Buffer.from('foo{}{bar}'))).toBe(crc16(Buffer.from('foo{}{bar}')) % SLOTS);
-    expect(slotOf(Buffer.from('foo{{bar}}zap'))).toBe(crc16(Buffer.from('{bar')) % SLOTS);
+    expect(keySlot(Buffer.from('foo{}{bar}'))).toBe(crc16(Buffer.from('foo{}{bar}')) % SLOTS);
+    expect(keySlot(Buffer.from('foo{{bar}}zap'))).toBe(crc16(Buffer.from('{bar')) % SLOTS);
   });
 
   it('is known by a beginning with a whole hash tag, and by no other', () => {
@@ -27,10 +27,10 @@ describe('the slot of a key', () => {
     const bytes = fc.array(byte, { maxLength: 6 }).map((some) => Buffer.from(some));
     fc.assert(
       fc.property(bytes, fc.array(bytes, { minLength: 20, maxLength: 20 }), (prefix, ends) => {
-        const known = slotOfPrefix(prefix);
+        const known = prefixSlot(prefix);
         expect(known !== null).toBe(/^[^{]*\{[^}]+\}/.test(prefix.toString()));
         if (known === null) return;
-        for (const end of ends) expect(slotOf(Buffer.concat([prefix, end]))).toBe(known);
+        for (const end of ends) expect(keySlot(Buffer.concat([prefix, end]))).toBe(known);
       }),
     );
   });
@@ -40,7 +40,7 @@ describe('the slot of a key', () => {
     fc.assert(
       fc.property(fc.array(byte, { maxLength: 24 }), (bytes) => {
         const key = Buffer.from(bytes);
-        expect(slotOf(key)).toBe(slotBySpecification(key));
+        expect(keySlot(key)).toBe(slotBySpecification(key));
       }),
     );
   });

@@ -1,8 +1,12 @@
 /** What a split comes to, and when it is void. */
 import { describe, expect, it } from 'vitest';
-import { epoch, nodeId, replicaId, type SpaceId, shardId } from '../../../src/common/ids.js';
+import { epoch, nodeId, replicaId, type StoragePrefix, shardId } from '../../../src/common/ids.js';
 import type { Descriptor, Member } from '../../../src/common/shard/descriptor.js';
-import { orderSplit, planSplit, type SplitOrder } from '../../../src/common/shard/split.js';
+import {
+  createSplitRequest,
+  planSplit,
+  type SplitRequest,
+} from '../../../src/common/shard/split.js';
 import { descriptorWith } from '../../support/descriptor.js';
 
 const CHILD = shardId(9);
@@ -21,16 +25,16 @@ const PARENT: Descriptor = descriptorWith({
   nextReplica: replicaId(8),
   range: { first: 64, last: 127 },
   pieces: [
-    { range: { first: 64, last: 95 }, space: 3 as SpaceId },
-    { range: { first: 96, last: 127 }, space: 4 as SpaceId },
+    { range: { first: 64, last: 95 }, space: 3 as StoragePrefix },
+    { range: { first: 96, last: 127 }, space: 4 as StoragePrefix },
   ],
   rangeEpoch: epoch(4),
   membersEpoch: epoch(6),
   members: [member(2, 1), member(5, 3), member(7, 4, { role: 'learner' })],
 });
 
-const order = (at: number): SplitOrder => {
-  const found = orderSplit(PARENT, at, CHILD);
+const order = (at: number): SplitRequest => {
+  const found = createSplitRequest(PARENT, at, CHILD);
   if (found === null) throw new Error('no such split');
   return found;
 };
@@ -63,7 +67,7 @@ describe('a split', () => {
   });
 
   it('is not ordered where nothing would be left, or outside', () => {
-    for (const at of [0, 63, 64, 128]) expect(orderSplit(PARENT, at, CHILD)).toBeNull();
+    for (const at of [0, 63, 64, 128]) expect(createSplitRequest(PARENT, at, CHILD)).toBeNull();
   });
 
   it('is void when an epoch has moved since', () => {
@@ -73,7 +77,7 @@ describe('a split', () => {
 
   it('neither is ordered nor stands between two configurations', () => {
     const joint = { ...PARENT, members: [member(2, 1, { outgoing: 'voter' }), member(5, 3)] };
-    expect(orderSplit(joint, 96, CHILD)).toBeNull();
+    expect(createSplitRequest(joint, 96, CHILD)).toBeNull();
     expect(planSplit(joint, order(96))).toBeNull();
   });
 });

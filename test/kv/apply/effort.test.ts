@@ -21,7 +21,7 @@ async function together(driver: Driver, writes: readonly ShardWrite[]): Promise<
 const writesOf = (driver: Driver, commands: readonly Command[]): ShardWrite[] =>
   commands.map((one) => ({
     command: one,
-    stamp: driver.stamp({ mark: 1 }),
+    stamp: driver.stamp({ ackWatermark: 1 }),
     rangeEpoch: 1 as Epoch,
   }));
 

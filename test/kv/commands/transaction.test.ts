@@ -6,7 +6,7 @@ import { growsData, keysOf, rowOf } from '../../../src/common/commands/route.js'
 import { resolveTimes } from '../../../src/common/commands/times.js';
 import type { EpochMs } from '../../../src/common/ids.js';
 import type { Command } from '../../../src/common/request.js';
-import { bucketOf } from '../../../src/common/shard/slot.js';
+import { keyBucket } from '../../../src/common/shard/slot.js';
 import { bytes, command, Driver } from '../driver.js';
 
 const exec = (commands: Command[], watched: Transaction['watched'] = []): Command =>
@@ -155,7 +155,7 @@ describe('exec', () => {
     const after = await one.restart();
     expect(await after.send(made, stamp)).toBe('[1, 1]');
     // A split left only one of the buckets here: nothing runs.
-    const range = { first: bucketOf(bytes('a')), last: bucketOf(bytes('a')) };
+    const range = { first: keyBucket(bytes('a')), last: keyBucket(bytes('a')) };
     const half = await Driver.open({ state: after.state.reopen({ range }) });
     expect(await half.send(made, stamp)).toBe('moved');
   });

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { VALUE_ROWS } from '../../../src/common/commands/values.js';
 import { crc64 } from '../../../src/common/crc64.js';
 import type { EpochMs } from '../../../src/common/ids.js';
-import { MAX_WHOLE_BYTES } from '../../../src/common/limits.js';
+import { MAX_MATERIALIZED_BYTES } from '../../../src/common/limits.js';
 import { dumpHash, dumpString, restoreValue } from '../../../src/kv/values/dump.js';
 import type { DumpedField } from '../../../src/kv/values/dump-hash.js';
 import { bytes } from '../driver.js';
@@ -68,12 +68,12 @@ describe.each([false, true])('values, rows read slowly: %s', (slow) => {
 
   it('dump, restore of a hash that is too large for one entry', async () => {
     const one = await open(slow);
-    const half = 'x'.repeat(MAX_WHOLE_BYTES / 2 - 1000);
+    const half = 'x'.repeat(MAX_MATERIALIZED_BYTES / 2 - 1000);
     await one.write('hset', 'h', 'a', half, 'b', half);
     expect((await one.read('dump', 'h')).length).toBeGreaterThan(2 * half.length);
     await one.write('hset', 'h', 'c', 'x'.repeat(3000));
     expect(await one.read('dump', 'h')).toBe('REPLY_TOO_LARGE');
-    const many = Array.from({ length: MAX_WHOLE_BYTES / 64 }, (_, i) => ({
+    const many = Array.from({ length: MAX_MATERIALIZED_BYTES / 64 }, (_, i) => ({
       field: bytes(i),
       value: bytes(''),
       deadline: null,

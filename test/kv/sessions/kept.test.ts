@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { MAX_KEPT_LIST_BYTES } from '../../../src/common/limits.js';
+import { MAX_CACHED_LIST_REPLY_BYTES } from '../../../src/common/limits.js';
 import type { Reply } from '../../../src/common/reply.js';
 import { keptReply } from '../../../src/kv/sessions/kept.js';
 
@@ -14,7 +14,7 @@ describe('what is kept of a reply', () => {
   });
 
   it('is only that it was done, of a list beyond the bound and when there is no room', () => {
-    const items = [{ kind: 'bytes', bytes: Buffer.alloc(MAX_KEPT_LIST_BYTES) }] as const;
+    const items = [{ kind: 'bytes', bytes: Buffer.alloc(MAX_CACHED_LIST_REPLY_BYTES) }] as const;
     expect(keptReply({ kind: 'list', items }, false)).toEqual({ kind: 'applied' });
     expect(keptReply({ kind: 'bytes', bytes: Buffer.alloc(1) }, true)).toEqual({ kind: 'applied' });
     expect(keptReply({ kind: 'integer', value: 7n }, true)).toEqual({ kind: 'integer', value: 7n });

@@ -11,7 +11,7 @@ import {
 } from '../../../src/common/ids.js';
 import { PROBE_DATABASE } from '../../../src/common/limits.js';
 import type { Command } from '../../../src/common/request.js';
-import { NO_PACT } from '../../../src/common/shard/descriptor.js';
+import { NOT_MERGING } from '../../../src/common/shard/descriptor.js';
 import type { Machine } from '../../../src/kv/types.js';
 import { dumpString } from '../../../src/kv/values/dump.js';
 import type { Raft } from '../../../src/raft/types.js';
@@ -32,7 +32,7 @@ function leader(trusted: boolean, spaceLow = false, clusterVersion = 1) {
     spaceLow: () => spaceLow,
     logBusy: () => false,
   } as unknown as ReplicaHost;
-  const state = { descriptor: { pact: NO_PACT } };
+  const state = { descriptor: { pact: NOT_MERGING } };
   const machine = { clusterTime: 0 as EpochMs, state } as unknown as Machine;
   let last = 10;
   const propose = () => ({ ok: true, index: logIndex(++last), term: term(1) });
@@ -70,7 +70,12 @@ function answerTo(
         database,
         args: args.map((arg) => Buffer.from(arg as string)),
       },
-      stamp: { session: 's'.repeat(16), sequence: 1, mark: 1, firstAttempt: 1 as EpochMs },
+      requestId: {
+        session: 's'.repeat(16),
+        sequence: 1,
+        ackWatermark: 1,
+        firstAttempt: 1 as EpochMs,
+      },
       rangeEpoch: epoch(1),
     },
     deadline: 1000 as MonoMs,

@@ -2,14 +2,14 @@ import { describe, expect, it } from 'vitest';
 import { RkvError } from '../../../src/common/errors.js';
 import type { EpochMs, LogIndex, MonoMs } from '../../../src/common/ids.js';
 import { logIndex, shardId, term } from '../../../src/common/ids.js';
-import { type Assurance, LINEARIZABLE } from '../../../src/common/request.js';
-import { NO_PACT, type Pact } from '../../../src/common/shard/descriptor.js';
+import { LINEARIZABLE, type ReadConsistency } from '../../../src/common/request.js';
+import { type MergeState, NOT_MERGING } from '../../../src/common/shard/descriptor.js';
 import type { Machine, ReadResult } from '../../../src/kv/types.js';
 import { ReadQueue } from '../../../src/raftstore/replica/reads.js';
 import type { PendingRead, ReplicaLimits } from '../../../src/raftstore/replica/types.js';
 
 const limits = { maxReadRounds: 1, maxWaitingRequests: 3, runMs: 2 } as ReplicaLimits;
-const LEASE: Assurance = { kind: 'lease' };
+const LEASE: ReadConsistency = { kind: 'lease' };
 const VALUE: ReadResult = { kind: 'reply', reply: { kind: 'integer', value: 1n } };
 
 function setup() {
@@ -25,7 +25,7 @@ function setup() {
     rounds: [] as string[],
     now: 0,
     costMs: 0,
-    pact: NO_PACT as Pact,
+    pact: NOT_MERGING as MergeState,
   };
   const descriptor = () => ({ pact: state.pact });
   const machine = {
@@ -52,7 +52,7 @@ function setup() {
     roundBegins: (reads) => state.rounds.push(`begins ${reads}`),
     roundEnds: (batch) => state.rounds.push(`ends ${batch}`),
   });
-  const read = (name: string, mode: Assurance = LINEARIZABLE, deadline = 100) =>
+  const read = (name: string, mode: ReadConsistency = LINEARIZABLE, deadline = 100) =>
     queue.add({
       command: { code: 1, database: 0, args: [] },
       mode,
@@ -209,7 +209,7 @@ describe('linearizable reads', () => {
 });
 
 describe('a read of a shard that is frozen', () => {
-  const frozen: Pact = {
+  const frozen: MergeState = {
     kind: 'frozen',
     attempt: 1,
     partner: shardId(2),
@@ -231,7 +231,7 @@ describe('a read of a shard that is frozen', () => {
     read('a');
     begin();
     queue.onState({ context: 1, outcome: 'ok', index: logIndex(10) });
-    state.pact = NO_PACT;
+    state.pact = NOT_MERGING;
     stale('b', 1000);
     expect(state.log).toEqual(['a:moved']);
   });

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { RkvError } from '../../../src/common/errors.js';
-import type { Forward, RouteAnswer } from '../../../src/common/forward.js';
+import type { ForwardRequest, RouteResult } from '../../../src/common/forward.js';
 import { epoch, epochMs, groupId, revision } from '../../../src/common/ids.js';
 import { LINEARIZABLE } from '../../../src/common/request.js';
 import { ByteReader } from '../../../src/rpc/codec/entry/reader.js';
@@ -21,7 +21,7 @@ const command = fc.record({
   args: fc.array(bytes, { maxLength: 5 }),
 });
 const group = fc.integer({ min: 0, max: 1000 }).map(groupId);
-const forward: fc.Arbitrary<Forward> = fc.oneof(
+const forward: fc.Arbitrary<ForwardRequest> = fc.oneof(
   fc.record({
     kind: fc.constant('read' as const),
     group,
@@ -51,7 +51,7 @@ const forward: fc.Arbitrary<Forward> = fc.oneof(
 );
 
 const relayed = forward.map(
-  (one): Forward => (one.kind === 'write' ? { ...one, relay: true } : one),
+  (one): ForwardRequest => (one.kind === 'write' ? { ...one, relay: true } : one),
 );
 
 describe('forwards between nodes', () => {
@@ -71,7 +71,7 @@ describe('forwards between nodes', () => {
   });
 
   it('answers too', () => {
-    const answers: RouteAnswer[] = [
+    const answers: RouteResult[] = [
       { kind: 'reply', reply: { kind: 'bytes', bytes: Buffer.from('v') } },
       { kind: 'refused', code: 'OVERLOADED' },
       { kind: 'not-leader' },
@@ -91,7 +91,7 @@ describe('forwards between nodes', () => {
       { ...item, key: Buffer.from('c'), type: 'list' },
     ];
     const page = { kind: 'page' as const, items: keys, next: Buffer.from('c') };
-    const answer: RouteAnswer = { kind: 'reply', reply: page };
+    const answer: RouteResult = { kind: 'reply', reply: page };
     const body = encodeAnswer(answer);
     expect(decodeAnswer(body)).toEqual(answer);
 

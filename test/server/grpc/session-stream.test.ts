@@ -62,7 +62,7 @@ function open(limits: Partial<GrpcDoorLimits> = {}, costMs = 0) {
     },
   };
   const door = {
-    clock: { ...clock, endOfTurn: (run: () => void) => void turns.push(run) },
+    clock: { ...clock, defer: (run: () => void) => void turns.push(run) },
     gate: {
       check(command): RkvError | null {
         clock.advance(costMs);

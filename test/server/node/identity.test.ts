@@ -16,7 +16,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { nodeId } from '../../../src/common/ids.js';
-import { markOf } from '../../../src/common/lockfile.js';
+import { identifyProcess } from '../../../src/common/lockfile.js';
 import { silentLogger } from '../../../src/common/logging/logger.js';
 import { defaultOptions, hardOptions } from '../../../src/config/options.js';
 import { type OpenDataDir, openDataDir, readIdentity } from '../../../src/server/node/identity.js';
@@ -284,7 +284,7 @@ describe('crashes', () => {
     await born();
     const child = spawn(process.execPath, ['-e', 'setInterval(() => {}, 1000)']);
     await once(child, 'spawn');
-    await writeFile(file('LOCK'), JSON.stringify(markOf(child.pid as number)));
+    await writeFile(file('LOCK'), JSON.stringify(identifyProcess(child.pid as number)));
     await expect(openDataDir(request())).rejects.toThrow(`in use by process ${child.pid}`);
     child.kill('SIGKILL');
     await once(child, 'exit');

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Clock } from '../../../src/common/clock.js';
 import { codeOf } from '../../../src/common/commands/catalog.js';
-import type { Forward, RouteAnswer } from '../../../src/common/forward.js';
+import type { ForwardRequest, RouteResult } from '../../../src/common/forward.js';
 import { type EpochMs, epoch, groupId, nodeId } from '../../../src/common/ids.js';
 import { MAX_VALUE_BYTES } from '../../../src/common/limits.js';
 import type { Reply } from '../../../src/common/reply.js';
@@ -18,14 +18,22 @@ import {
 const command = { code: codeOf('get'), database: 0, args: [Buffer.from('k')] };
 const stamp = { session: 's'.repeat(16), sequence: 1, mark: 1, firstAttempt: 1 as EpochMs };
 const group = groupId(1);
-const READ: Forward = { kind: 'read', group, command, mode: LINEARIZABLE };
-const WRITE: Forward = { kind: 'write', group, write: { command, stamp, rangeEpoch: epoch(1) } };
+const READ: ForwardRequest = { kind: 'read', group, command, mode: LINEARIZABLE };
+const WRITE: ForwardRequest = {
+  kind: 'write',
+  group,
+  write: { command, requestId: stamp, rangeEpoch: epoch(1) },
+};
 
 /** What becomes of a forward whose request ends so. */
-function answerTo(forward: Forward, failure: CallFailure | null, body: Buffer = Buffer.alloc(0)) {
+function answerTo(
+  forward: ForwardRequest,
+  failure: CallFailure | null,
+  body: Buffer = Buffer.alloc(0),
+) {
   const request: Transport['request'] = (_to, _method, _bytes, _timeoutMs, done) =>
     done(failure, body);
-  const given: RouteAnswer[] = [];
+  const given: RouteResult[] = [];
   const calls = new PeerCalls({ request } as unknown as Transport);
   calls.forward(nodeId(2), forward, 1000, (answer) => void given.push(answer));
   expect(given).toHaveLength(1);
@@ -34,7 +42,7 @@ function answerTo(forward: Forward, failure: CallFailure | null, body: Buffer = 
 
 describe('a forward', () => {
   it('gives the answer of the other node', () => {
-    const answer: RouteAnswer = { kind: 'reply', reply: { kind: 'integer', value: 7n } };
+    const answer: RouteResult = { kind: 'reply', reply: { kind: 'integer', value: 7n } };
     expect(answerTo(WRITE, null, encodeAnswer(answer))).toEqual(answer);
   });
 
@@ -62,7 +70,7 @@ describe('the answer to a forward', () => {
   });
 
   /** What is sent back, and what in its place when there is no room. */
-  function answersTo(forward: Forward, reply: Reply) {
+  function answersTo(forward: ForwardRequest, reply: Reply) {
     const services = {
       forward: (_forward, _deadline, done) => done({ kind: 'reply', reply }),
     } as Partial<PeerServices> as PeerServices;

@@ -6,7 +6,7 @@ import { encodePosition, keyHash } from '../../../src/common/commands/walk.js';
 import { RkvError } from '../../../src/common/errors.js';
 import type { Revision } from '../../../src/common/ids.js';
 import type { PageItem } from '../../../src/common/reply.js';
-import { slotOf } from '../../../src/common/shard/slot.js';
+import { keySlot } from '../../../src/common/shard/slot.js';
 import { rememberCursor } from '../../../src/server/resp/commands/scan-cursors.js';
 import { startRespDoor } from '../../../src/server/resp/door.js';
 import type { DoorShard } from '../../../src/server/resp/types.js';
@@ -167,7 +167,7 @@ describe('a range that gets another leader while a cluster client looks at it', 
       command === 'SCAN'
         ? await walk(cluster, ['COUNT', '100'])
         : ((await cluster.ask('KEYS', '*')) as string[]);
-    expect(found.sort()).toEqual(keys.filter((key) => slotOf(bytes(key)) < 8192).sort());
+    expect(found.sort()).toEqual(keys.filter((key) => keySlot(bytes(key)) < 8192).sort());
     // Whoever begins now finds it elsewhere.
     expect(await walk(cluster, [])).toEqual([]);
   });

@@ -73,7 +73,7 @@ describe('commands that a node answers by itself', () => {
       return now as MonoMs;
     };
     const clock = { ...systemClock, monotonic };
-    const turns = new Turns(clock, (run) => systemClock.endOfTurn(run));
+    const turns = new Turns(clock, (run) => systemClock.defer(run));
     const order: string[] = [];
     const walk = async (name: string): Promise<void> => {
       for (let i = 0; i < 3; i++) await turns.share(() => void order.push(name));

@@ -90,8 +90,8 @@ export class AcknowledgedIsDurable implements Invariant {
     const { members } = machine.state.descriptor;
     const voters = members.filter((one) => one.role === 'voter').map((one) => one.node);
     const { index, term, bytes } = entry;
-    for (const { stamp } of payload.commands) {
-      const key = keyOf(stamp);
+    for (const { requestId } of payload.commands) {
+      const key = keyOf(requestId);
       const entries = this.#entries.get(key) ?? [];
       entries.push({ group, index, term, bytes, voters });
       this.#entries.set(key, entries);

@@ -35,11 +35,11 @@ export class AtMostOnce implements Invariant {
     // The same entry on another replica: digests and reads speak of that.
     if (entry.index <= (this.#seen.get(group) ?? 0)) return;
     this.#seen.set(group, entry.index);
-    payload.commands.forEach(({ stamp, command, rangeEpoch }, at) => {
+    payload.commands.forEach(({ requestId, command, rangeEpoch }, at) => {
       const outcome = result.outcomes[at];
       if (outcome?.kind !== 'reply') return;
       const where = partOf(command, group, rangeEpoch);
-      const key = `${where}/${stamp.session}/${stamp.sequence}`;
+      const key = `${where}/${requestId.session}/${requestId.sequence}`;
       const first = this.#runs.get(key);
       if (first === undefined) {
         this.#runs.set(key, { group, index: entry.index, reply: outcome.reply });
@@ -52,7 +52,7 @@ export class AtMostOnce implements Invariant {
       mustHold(this.name, same, () => {
         const [before, reply] = [textOf(first.reply), textOf(outcome.reply)];
         return (
-          `request ${stamp.sequence} of a session ran in group ${first.group} at index ` +
+          `request ${requestId.sequence} of a session ran in group ${first.group} at index ` +
           `${first.index} and in group ${group} at ${entry.index}: ${before}, then ${reply}`
         );
       });

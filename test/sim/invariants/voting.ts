@@ -4,7 +4,7 @@
  * then a majority of the old members is what it takes (Ongaro 2014, section 4.1).
  */
 import type { GroupId, NodeId, ReplicaId } from '../../../src/common/ids.js';
-import { membersOf, type Placed } from '../../../src/common/shard/members.js';
+import { type ReplicaLocation, toRaftMembers } from '../../../src/common/shard/members.js';
 import type { Machine } from '../../../src/kv/types.js';
 import type { Members, TraceEvent } from '../../../src/raft/types.js';
 import type { Watcher } from '../node/observer.js';
@@ -50,11 +50,11 @@ export class VotingHistory implements Watcher {
     const { descriptor } = machine.state;
     const { nodes } = this.#of(group);
     for (const member of descriptor.members) nodes.set(member.replica, member.node);
-    this.#inForce.set(`${node}/${group}`, membersOf(descriptor));
+    this.#inForce.set(`${node}/${group}`, toRaftMembers(descriptor));
   }
 
   /** New members, and the nodes they live on. */
-  onPlaced(group: GroupId, placed: readonly Placed[]): void {
+  onPlaced(group: GroupId, placed: readonly ReplicaLocation[]): void {
     const { nodes } = this.#of(group);
     for (const { replica, node } of placed) nodes.set(replica, node);
   }

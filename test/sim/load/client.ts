@@ -11,7 +11,7 @@ import type { RoutedAnswer } from '../../../src/cluster/router/types.js';
 import { RkvError } from '../../../src/common/errors.js';
 import type { EpochMs, MonoMs } from '../../../src/common/ids.js';
 import type { Reply } from '../../../src/common/reply.js';
-import type { ReadMode, SessionStamp } from '../../../src/common/request.js';
+import type { ReadMode, RequestId } from '../../../src/common/request.js';
 import type { BucketRange } from '../../../src/common/shard/descriptor.js';
 import type { Coverage } from '../coverage.js';
 import type { Network } from '../network/network.js';
@@ -50,12 +50,12 @@ export interface Outcome {
   readonly result: 'ok' | 'refused' | 'unknown';
   readonly reply: Reply | null;
   readonly code: string | null;
-  readonly stamp: SessionStamp | null;
+  readonly stamp: RequestId | null;
 }
 
 interface Pending {
   readonly operation: Operation;
-  stamp: SessionStamp | null;
+  stamp: RequestId | null;
   readonly call: number;
   readonly deadline: number;
   attempts: number;
@@ -226,12 +226,12 @@ export class Client {
     return left <= lull.forMs ? left : 0;
   }
 
-  #stamp(sequence: number, now: number): SessionStamp {
+  #stamp(sequence: number, now: number): RequestId {
     const firstAttempt = Math.floor((this.#clockOffset ?? 0) + now) as EpochMs;
     return {
       session: this.#session,
       sequence,
-      mark: this.#sequences.ackWatermarkAt(firstAttempt),
+      ackWatermark: this.#sequences.ackWatermarkAt(firstAttempt),
       firstAttempt,
     };
   }

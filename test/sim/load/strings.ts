@@ -1,7 +1,7 @@
 /** Operations on strings: registers `r`, numbers `n`, and lists of appended values `a`. */
 import type { PageItem, Reply } from '../../../src/common/reply.js';
 import type { BucketRange } from '../../../src/common/shard/descriptor.js';
-import { bucketOf } from '../../../src/common/shard/slot.js';
+import { keyBucket } from '../../../src/common/shard/slot.js';
 import type { HistoryOut } from '../../../src/tools/verify/history.js';
 import type { Draft, Load } from './load.js';
 import {
@@ -95,7 +95,7 @@ function msetOf(name: string, pairs: readonly (readonly [string, string])[]): Op
 
 function keyIn({ first, last }: BucketRange): string {
   for (let at = 0; ; at++) {
-    const bucket = bucketOf(latin1(`l${at}`));
+    const bucket = keyBucket(latin1(`l${at}`));
     if (bucket >= first && bucket <= last) return `l${at}`;
   }
 }

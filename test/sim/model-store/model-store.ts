@@ -3,7 +3,7 @@
  * at some moment between call and answer; iterators and snapshots see the moment they began. A dead
  * handle never answers.
  */
-import { type ByteKey, ownCopy, toByteKey } from '../../../src/common/bytes.js';
+import { type ByteKey, copyBytes, toByteKey } from '../../../src/common/bytes.js';
 import { StoreFailed } from '../../../src/storage/engine/errors.js';
 import type {
   OrderedStore,
@@ -63,7 +63,7 @@ export class ModelStore implements OrderedStore {
   }
 
   #given(key: ByteKey, value: Buffer): Buffer {
-    return this.#disk.misread?.(key, value) ?? ownCopy(value);
+    return this.#disk.misread?.(key, value) ?? copyBytes(value);
   }
 
   getSync(key: Uint8Array): Uint8Array | undefined {
@@ -94,7 +94,7 @@ export class ModelStore implements OrderedStore {
     };
     return {
       put(key, value) {
-        changes.push([toByteKey(key), ownCopy(value)]);
+        changes.push([toByteKey(key), copyBytes(value)]);
       },
       del(key) {
         changes.push([toByteKey(key), null]);

@@ -272,7 +272,7 @@ export class SimTransport implements GrpcTransport {
   #wantsFlush(): void {
     if (this.#flushWanted) return;
     this.#flushWanted = true;
-    this.process.endOfTurn(() => {
+    this.process.defer(() => {
       this.#flushWanted = false;
       this.flush();
     });

@@ -12,7 +12,7 @@ import {
   type Command,
   LINEARIZABLE,
   type ReadMode,
-  type SessionStamp,
+  type RequestId,
 } from '../../../src/common/request.js';
 import type { SimNode } from '../node/sim-node.js';
 
@@ -60,18 +60,18 @@ export class Caller {
    * A stamp for the next write; it settles everything before. Where the node does not know the time
    * yet it is that of the machine's own clock.
    */
-  stamp(node: SimNode): SessionStamp {
+  stamp(node: SimNode): RequestId {
     const sequence = this.#next++;
     const { door, process } = node.running ?? {};
     const firstAttempt = Math.floor(door?.now() ?? process?.wall() ?? 0) as EpochMs;
-    return { session: this.#session, sequence, mark: sequence, firstAttempt };
+    return { session: this.#session, sequence, ackWatermark: sequence, firstAttempt };
   }
 
   /** One attempt at a node that serves. */
   attempt(
     node: SimNode,
     what: Command,
-    stamp: SessionStamp | null,
+    stamp: RequestId | null,
     read: ReadMode = LINEARIZABLE,
   ): Attempt {
     const attempt: Attempt = { answer: null };

@@ -2,7 +2,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { RkvError } from '../../../src/common/errors.js';
 import { type GroupId, groupId } from '../../../src/common/ids.js';
-import { bucketOf } from '../../../src/common/shard/slot.js';
+import { keyBucket } from '../../../src/common/shard/slot.js';
 import type { Replica } from '../../../src/raftstore/replica/replica.js';
 import { askMerge, tellMeta } from '../merging.js';
 import { type Attempt, command, told } from './caller.js';
@@ -84,7 +84,7 @@ describe('a lease', () => {
 
 /** In the upper half of all buckets: it changes its shard, and is counted up all the while. */
 const KEY = Array.from({ length: 20 }, (_, i) => `key ${i}`).find(
-  (key) => bucketOf(Buffer.from(key)) >= 128,
+  (key) => keyBucket(Buffer.from(key)) >= 128,
 ) as string;
 
 const countOf = ({ answer }: Attempt): number =>

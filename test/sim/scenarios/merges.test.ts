@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { decodeMetaCommand } from '../../../src/cluster/metadata/codec.js';
 import { type GroupId, groupId } from '../../../src/common/ids.js';
-import { bucketOf } from '../../../src/common/shard/slot.js';
+import { keyBucket } from '../../../src/common/shard/slot.js';
 import type { Replica } from '../../../src/raftstore/replica/replica.js';
 import { askMerge, tellMeta } from '../merging.js';
 import type { Watcher } from '../node/observer.js';
@@ -65,7 +65,7 @@ it(
   async () => {
     await eachDraw(10, async (draw) => {
       const stage = await filled({ draw });
-      const key = KEYS.find((one) => bucketOf(Buffer.from(one)) >= 128) ?? '';
+      const key = KEYS.find((one) => keyBucket(Buffer.from(one)) >= 128) ?? '';
       askMerge(stage.cluster, TARGET, SOURCE);
       const source = stage.leader(SOURCE);
       const isFrozen = () =>
@@ -83,7 +83,8 @@ it(
   'a request that ran at the source before is known at the target after',
   async () => {
     const stage = await filled();
-    const key = KEYS.find((one) => bucketOf(Buffer.from(one)) >= 128) ?? expect.fail('no such key');
+    const key =
+      KEYS.find((one) => keyBucket(Buffer.from(one)) >= 128) ?? expect.fail('no such key');
     const stamp = stage.stamp();
     const ask = () => stage.ask(command('append', key, '+'), stage.node(1), stamp);
     const known = await ask();

@@ -1,8 +1,8 @@
 /** A shard is split while nodes die, lag and come back: rows 61 to 65 and 74 of docs/testing.md. */
 import { expect, it } from 'vitest';
 import { type GroupId, groupId, nodeId } from '../../../src/common/ids.js';
-import { bucketOf } from '../../../src/common/shard/slot.js';
-import { orderSplit } from '../../../src/common/shard/split.js';
+import { keyBucket } from '../../../src/common/shard/slot.js';
+import { createSplitRequest } from '../../../src/common/shard/split.js';
 import type { Replica } from '../../../src/raftstore/replica/replica.js';
 import { command } from './caller.js';
 import { BUSY_MACHINE_MS, eachDraw, type Scene, Stage } from './stage.js';
@@ -19,7 +19,7 @@ function order(stage: Stage, at = 128): void {
   const leader = stage.leader(PARENT);
   const replica = leader?.running?.host?.replicas.get(PARENT);
   if (leader == null || replica === undefined) throw new Error('nobody leads the parent');
-  const split = orderSplit(replica.descriptor, at, CHILD);
+  const split = createSplitRequest(replica.descriptor, at, CHILD);
   if (split === null) throw new Error('it cannot be split there');
   const stamp = replica.machine?.clusterTime ?? (0 as never);
   leader.running?.process.later(0, 'split', () =>
@@ -82,7 +82,7 @@ it(
   'a node that has the old map neither reads nor writes keys where they were',
   async () => {
     const stage = await asSoonAsSplit();
-    const [read, written] = KEYS.filter((key) => bucketOf(Buffer.from(key)) >= 128);
+    const [read, written] = KEYS.filter((key) => keyBucket(Buffer.from(key)) >= 128);
     const reading = stage.begin(command('get', read as string), stage.node(4));
     await stage.set(written as string, 'new', [], stage.node(4));
     expect(await stage.answerTo(reading)).toBe(`of ${read}`);
@@ -186,7 +186,7 @@ it(
     const stage = await filled({ nodes: 4, replicas: 3, options: { flushAgeMs: 10_000 } });
     await stage.pass(11_000);
     await stage.lead(1);
-    const [gone, ...others] = KEYS.filter((key) => bucketOf(Buffer.from(key)) >= 128);
+    const [gone, ...others] = KEYS.filter((key) => keyBucket(Buffer.from(key)) >= 128);
     await stage.ask(command('del', gone as string), stage.node(1), stage.stamp(stage.node(1)));
     order(stage);
     await stage.until('the child is led', () => stage.leader(CHILD) !== null);
@@ -197,7 +197,7 @@ it(
     stage.cutPower(3);
     await stage.start(3);
     // Some of these indexes take a digest on every replica.
-    const [key] = KEYS.filter((one) => bucketOf(Buffer.from(one)) < 128);
+    const [key] = KEYS.filter((one) => keyBucket(Buffer.from(one)) < 128);
     for (let i = 0; i < 32; i++) await stage.set(key as string, `of ${key}`);
     await stage.rest();
     for (const one of others) expect(await stage.get(one)).toBe(`of ${one}`);

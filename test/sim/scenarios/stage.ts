@@ -7,7 +7,7 @@
  */
 
 import { RkvError } from '../../../src/common/errors.js';
-import type { Command, ReadMode, SessionStamp } from '../../../src/common/request.js';
+import type { Command, ReadMode, RequestId } from '../../../src/common/request.js';
 import type { Options } from '../../../src/config/options.js';
 import { Cluster } from '../cluster.js';
 import type { SimFile } from '../disk/file.js';
@@ -120,7 +120,7 @@ export class Stage {
   // Asking.
 
   /** Asks at a node, again while it is not ready; an answer is told as `told` says. */
-  async ask(what: Command, at = this.#any, stamp: SessionStamp | null = null) {
+  async ask(what: Command, at = this.#any, stamp: RequestId | null = null) {
     const give = this.cluster.timeline.now + PATIENCE_MS;
     for (;;) {
       const attempt = this.begin(what, at, stamp);
@@ -140,12 +140,7 @@ export class Stage {
   }
 
   /** One attempt, not waited for: what happens meanwhile is the story. */
-  begin(
-    what: Command,
-    at = this.#any,
-    stamp: SessionStamp | null = null,
-    read?: ReadMode,
-  ): Attempt {
+  begin(what: Command, at = this.#any, stamp: RequestId | null = null, read?: ReadMode): Attempt {
     return this.#caller.attempt(at, what, stamp, read);
   }
 
@@ -156,11 +151,11 @@ export class Stage {
     return told(attempt.answer);
   }
 
-  stamp(at = this.#any): SessionStamp {
+  stamp(at = this.#any): RequestId {
     return this.#caller.stamp(at);
   }
 
-  #acknowledged(stamp: SessionStamp): void {
+  #acknowledged(stamp: RequestId): void {
     this.cluster.guard(() => this.#judges.onAcknowledged({ result: 'ok', stamp, client: CALLER }));
     if (this.cluster.violation !== null) throw this.cluster.violation;
   }

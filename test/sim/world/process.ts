@@ -90,7 +90,7 @@ export class Process implements Owner, Clock {
     };
   }
 
-  endOfTurn(run: () => void): void {
+  defer(run: () => void): void {
     this.#turns.push(run);
     if (this.#turnAsked || !this.alive) return;
     this.#turnAsked = true;

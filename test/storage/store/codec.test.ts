@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { toByteKey } from '../../../src/common/bytes.js';
-import type { EpochMs, Revision, SpaceId } from '../../../src/common/ids.js';
+import type { EpochMs, Revision, StoragePrefix } from '../../../src/common/ids.js';
 import { DIGEST_MODULUS, digestMinus, digestPlus } from '../../../src/common/integers.js';
 import type { Descriptor } from '../../../src/common/shard/descriptor.js';
 import type { CollectionStats } from '../../../src/storage/store/collection-stats.js';
@@ -24,7 +24,7 @@ import {
 } from '../../../src/storage/store/row-codec.js';
 import { descriptorOf } from './helpers.js';
 
-const space = (n: number): SpaceId => n as SpaceId;
+const space = (n: number): StoragePrefix => n as StoragePrefix;
 const safe = fc.maxSafeNat();
 const bytes = fc.uint8Array({ maxLength: 40 });
 const place = fc.record({

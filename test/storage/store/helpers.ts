@@ -12,11 +12,11 @@ import {
   type Revision,
   replicaId,
   revision,
-  type SpaceId,
+  type StoragePrefix,
   term,
 } from '../../../src/common/ids.js';
 import type { Descriptor } from '../../../src/common/shard/descriptor.js';
-import { bucketOf } from '../../../src/common/shard/slot.js';
+import { keyBucket } from '../../../src/common/shard/slot.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
 import { type NodeStateOptions, openNodeState } from '../../../src/storage/store/node-state.js';
@@ -32,7 +32,7 @@ import { descriptorWith } from '../../support/descriptor.js';
 export const GROUP = groupId(1);
 
 /** Of a shard whose rows are all in this space. */
-export function descriptorOf(space: SpaceId, change: Partial<Descriptor> = {}): Descriptor {
+export function descriptorOf(space: StoragePrefix, change: Partial<Descriptor> = {}): Descriptor {
   const range = change.range ?? { first: 0, last: 255 };
   return descriptorWith({
     nextReplica: replicaId(4),
@@ -45,7 +45,7 @@ export function descriptorOf(space: SpaceId, change: Partial<Descriptor> = {}): 
 
 export const placeOf = (key: string | Uint8Array, database = 0): KeyRef => {
   const bytes = typeof key === 'string' ? Buffer.from(key, 'latin1') : key;
-  return { bucket: bucketOf(bytes), database, key: toByteKey(bytes) as ByteKey };
+  return { bucket: keyBucket(bytes), database, key: toByteKey(bytes) as ByteKey };
 };
 
 export const newHead = (

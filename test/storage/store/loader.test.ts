@@ -74,11 +74,11 @@ describe('a load', () => {
 
   it('of very many keys lets others have their turn, though all are in memory', async () => {
     let turns = 0;
-    const endOfTurn = (run: () => void): void => {
+    const defer = (run: () => void): void => {
       turns++;
-      systemClock.endOfTurn(run);
+      systemClock.defer(run);
     };
-    const { state, shard } = await openShard({ clock: { ...systemClock, endOfTurn } });
+    const { state, shard } = await openShard({ clock: { ...systemClock, defer } });
     const wants = wantsOf(
       Array.from({ length: 10_000 }, (_, i) => `k${i}`),
       'head',

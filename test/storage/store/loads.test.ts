@@ -5,7 +5,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type GroupId, groupId, type Revision, revision } from '../../../src/common/ids.js';
-import { orderSplit, planSplit } from '../../../src/common/shard/split.js';
+import { createSplitRequest, planSplit } from '../../../src/common/shard/split.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore, StoreIterator } from '../../../src/storage/engine/ordered-store.js';
 import { ReadValidator } from '../../../src/storage/store/freshness.js';
@@ -228,7 +228,7 @@ class World {
     if (this.shards.length > 1) return;
     const parent = this.node.shard(GROUP);
     const child = groupId(++this.children);
-    const order = orderSplit(parent.descriptor, CUT, child);
+    const order = createSplitRequest(parent.descriptor, CUT, child);
     const plan = order && planSplit(parent.descriptor, order);
     if (!plan) throw new Error('no such split');
     this.node.expectSplitChild(child);

@@ -131,7 +131,7 @@ const write = (sequence: number, name: string, ...args: Arg[]): EntryPayload => 
     {
       command: command(name, ...args),
       rangeEpoch: 1 as Epoch,
-      stamp: { session: session('one'), sequence, mark: 1, firstAttempt: 0 as never },
+      requestId: { session: session('one'), sequence, ackWatermark: 1, firstAttempt: 0 as never },
     },
   ],
 });
@@ -212,7 +212,7 @@ describe('requests that a merge comes between', () => {
       return applied.map(({ outcomes }) => outcome(outcomes[0]));
     };
     const last = write(30, 'set', 'a', 'later');
-    if (last.kind === 'commands') Object.assign(last.commands[0]?.stamp ?? {}, { mark: 30 });
+    if (last.kind === 'commands') Object.assign(last.commands[0]?.requestId ?? {}, { mark: 30 });
     await ask(HIGH, last);
     await world.bind(LOW, HIGH);
     await world.takeOver(LOW, HIGH);

@@ -1,7 +1,7 @@
 /** Disk space of what was deleted comes back: who asks the store to compact, and when. */
 import { setImmediate as endOfTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import { revision, spaceId } from '../../../src/common/ids.js';
+import { revision, storagePrefix } from '../../../src/common/ids.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { StoreRange } from '../../../src/storage/engine/ordered-store.js';
 import { BucketCounters } from '../../../src/storage/store/counts.js';
@@ -123,7 +123,7 @@ describe('a store that has lost much', () => {
       stopped: () => false,
       runInBackground: (work) => void work(),
     });
-    reclaimer.compact([fullSpan(spaceId(1))], 20 * MIB);
+    reclaimer.compact([fullSpan(storagePrefix(1))], 20 * MIB);
     const reader = views.store.snapshot();
     write();
     await endOfTurn();
@@ -135,7 +135,7 @@ describe('a store that has lost much', () => {
   it('is compacted for many small keys: who iterates walks over each that was deleted', async () => {
     const { store, compacted } = await watched();
     const counters = new BucketCounters();
-    const shard = { counters, descriptor: descriptorOf(spaceId(1)) } as ShardStore;
+    const shard = { counters, descriptor: descriptorOf(storagePrefix(1)) } as ShardStore;
     const views = new ReaderTracker(store, () => undefined);
     const reclaimer = new Reclaimer({
       readers: () => views,

@@ -4,12 +4,12 @@
  */
 import { type GroupId, groupId, type LogIndex, type Term } from '../../../src/common/ids.js';
 import {
-  isDue,
-  orderPact,
-  orderTakeover,
-  type PactOrder,
+  canCommitMerge,
+  createCommitMergeRequest,
+  createPrepareMergeRequest,
+  type MergeStepRequest,
 } from '../../../src/common/shard/merge.js';
-import { orderSplit } from '../../../src/common/shard/split.js';
+import { createSplitRequest } from '../../../src/common/shard/split.js';
 import { createMachine, type ShardMachine } from '../../../src/kv/machine.js';
 import { SESSION_LIMITS, type SessionLimits } from '../../../src/kv/sessions/sessions.js';
 import type { AppliedEntry } from '../../../src/kv/types.js';
@@ -120,7 +120,7 @@ export class ReshardedNode {
     };
     await machine.prefetch(entry);
     const applied = machine.apply(entry);
-    if (applied.merge !== undefined) this.machines.delete(applied.merge.order.source);
+    if (applied.merge !== undefined) this.machines.delete(applied.merge.request.source);
     const { split } = applied;
     if (split?.machine) this.machines.set(split.child.shard, split.machine as ShardMachine);
     return applied;
@@ -178,7 +178,8 @@ export class ReshardedNode {
     const descriptor = this.machines.get(group)?.state.descriptor;
     if (descriptor === undefined) return false;
     const next = this.logs.get(group)?.[descriptor.applied.index - BORN_AT];
-    if (next?.kind !== 'takeover' || !isDue(descriptor, next.order)) return next !== undefined;
+    if (next?.kind !== 'takeover' || !canCommitMerge(descriptor, next.order))
+      return next !== undefined;
     const { pact } = this.machine(next.order.source).state.descriptor;
     return pact.kind === 'frozen' && pact.attempt === next.order.attempt;
   }
@@ -218,7 +219,7 @@ export class Resharding {
 
   async split(group: GroupId, at: number): Promise<boolean> {
     const { descriptor } = this.first.machine(group).state;
-    const order = orderSplit(descriptor, at, groupId(this.shards + 1));
+    const order = createSplitRequest(descriptor, at, groupId(this.shards + 1));
     if (order === null) return false;
     this.shards++;
     await this.append(group, { kind: 'split', stamp: 0 as never, order });
@@ -229,7 +230,11 @@ export class Resharding {
     const attempt = ++this.attempts;
     const pact = async (group: GroupId, step: 'hold' | 'freeze', partner: GroupId) => {
       const { descriptor } = this.first.machine(group).state;
-      const order = orderPact(descriptor, { step, attempt, partner }) as PactOrder;
+      const order = createPrepareMergeRequest(descriptor, {
+        step,
+        attempt,
+        partner,
+      }) as MergeStepRequest;
       await this.append(group, { kind: 'pact', stamp: 0 as never, order });
     };
     await pact(target, 'hold', source);
@@ -240,8 +245,8 @@ export class Resharding {
   async takeOver(target: GroupId, source: GroupId): Promise<AppliedEntry[]> {
     const [held, frozen] = [target, source].map((group) => this.first.machine(group).state);
     if (held === undefined || frozen === undefined) throw new Error('two shards');
-    const order = orderTakeover({ ...frozen.descriptor, id: source });
-    if (!isDue(held.descriptor, order)) throw new Error('no such takeover');
+    const order = createCommitMergeRequest({ ...frozen.descriptor, id: source });
+    if (!canCommitMerge(held.descriptor, order)) throw new Error('no such takeover');
     return this.append(target, { kind: 'takeover', stamp: 0 as never, order });
   }
 }

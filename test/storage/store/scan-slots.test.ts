@@ -27,7 +27,7 @@ function crowd(slots: ScanLimiter) {
 
 describe('slots of scans', () => {
   it('let so many read at once; the others follow in order', async () => {
-    const { log, ask, end } = crowd(new ScanLimiter(systemClock, { atOnce: 2, waiting: 9 }));
+    const { log, ask, end } = crowd(new ScanLimiter(systemClock, { permits: 2, maxWaiters: 9 }));
     for (const name of ['a', 'b', 'c', 'd']) ask(name);
     expect(log).toEqual(['a begins', 'b begins']);
     await end('b');
@@ -41,7 +41,7 @@ describe('slots of scans', () => {
   it('refuse what is too much, what nobody waits for any more, and all at the end', async () => {
     let now = 0;
     const clock = { ...systemClock, monotonic: () => now as MonoMs };
-    const slots = new ScanLimiter(clock, { atOnce: 1, waiting: 2 });
+    const slots = new ScanLimiter(clock, { permits: 1, maxWaiters: 2 });
     const { log, ask, end } = crowd(slots);
     ask('a');
     ask('b', 10);
@@ -59,14 +59,14 @@ describe('slots of scans', () => {
   });
 
   it('give back their slot when a page fails', async () => {
-    const slots = new ScanLimiter(systemClock, { atOnce: 1, waiting: 9 });
+    const slots = new ScanLimiter(systemClock, { permits: 1, maxWaiters: 9 });
     const failing = slots.run(null, () => Promise.reject(new Error('no')));
     await expect(failing).rejects.toThrow('no');
     expect(await slots.run(null, async () => 'page')).toBe('page');
   });
 
   it('take many waiting pages in turn', async () => {
-    const slots = new ScanLimiter(systemClock, { atOnce: 3, waiting: 500 });
+    const slots = new ScanLimiter(systemClock, { permits: 3, maxWaiters: 500 });
     let most = 0;
     let running = 0;
     const page = async (): Promise<void> => {

@@ -11,7 +11,7 @@ import {
   replicaId,
   type Term,
 } from '../../../src/common/ids.js';
-import { orderSplit } from '../../../src/common/shard/split.js';
+import { createSplitRequest } from '../../../src/common/shard/split.js';
 import { createMachine, type ShardMachine } from '../../../src/kv/machine.js';
 import type { AppliedEntry } from '../../../src/kv/types.js';
 import { encodeEntry } from '../../../src/rpc/codec/entry/codec.js';
@@ -79,7 +79,7 @@ class Pair {
   }
 
   async cut(at: number, expected = true): Promise<void> {
-    const order = orderSplit(this.parent.state.descriptor, at, CHILD);
+    const order = createSplitRequest(this.parent.state.descriptor, at, CHILD);
     if (order === null) throw new Error('no such split');
     if (expected) this.node.expectSplitChild(CHILD);
     this.split = await this.apply(this.parent, { kind: 'split', stamp: 0 as never, order });

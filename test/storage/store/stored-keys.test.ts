@@ -1,7 +1,7 @@
 /** What the store surely has not got: a "no" is never wrong, whatever became of it before. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { replicaId, spaceId } from '../../../src/common/ids.js';
+import { replicaId, storagePrefix } from '../../../src/common/ids.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
 import { MAX_INDEXED_PREFIXES } from '../../../src/storage/store/key-parts.js';
@@ -10,8 +10,8 @@ import { KeyFilter } from '../../../src/storage/store/stored-keys.js';
 import type { ShardState } from '../../../src/storage/store/types.js';
 import { del, descriptorOf, GROUP, get, openShard, openState, placeOf, put } from './helpers.js';
 
-const OLD = spaceId(4);
-const OWN = spaceId(5);
+const OLD = storagePrefix(4);
+const OWN = storagePrefix(5);
 
 /** A store that counts what is asked of it by key. */
 function watched(store: OrderedStore): OrderedStore & { asked: number } {
@@ -212,5 +212,5 @@ it('a place is known by what the store calls it', () => {
   filter.add(dataKey(OWN, bucket, 0, key));
   expect(filter.mayContain(dataKey(OWN, bucket, 0, key))).toBe(true);
   expect(filter.mayContain(dataKey(OWN, bucket, 1, key))).toBe(false);
-  expect(filter.mayContain(dataKey(spaceId(6), bucket, 0, key))).toBe(false);
+  expect(filter.mayContain(dataKey(storagePrefix(6), bucket, 0, key))).toBe(false);
 });

@@ -23,7 +23,7 @@ import { ByteReader, malformed } from './reader.js';
 import { readFlag, readReply, writeReply } from './reply.js';
 import { SessionReader, SessionWriter } from './stamps.js';
 import type { Due, DueFields, Effect, EntryPayload } from './types.js';
-import { ENTRY_VERSION } from './types.js';
+import { ENTRY_VERSION, MIN_ENTRY_VERSION } from './types.js';
 import { UnknownEntry } from './unknown.js';
 import { ByteWriter } from './writer.js';
 
@@ -52,8 +52,8 @@ function writeCommands(out: ByteWriter, payload: PayloadOf<'commands'>): void {
   const sessions = new SessionWriter(out);
   out.varint(payload.stamp);
   out.varint(payload.commands.length);
-  for (const { command, stamp, rangeEpoch } of payload.commands) {
-    sessions.write(stamp);
+  for (const { command, requestId, rangeEpoch } of payload.commands) {
+    sessions.write(requestId);
     out.varint(rangeEpoch);
     out.varint(command.code);
     out.byte(command.database);
@@ -73,7 +73,7 @@ function readCommands(from: ByteReader): PayloadOf<'commands'> {
     const code = from.varint();
     const database = from.byte();
     commands.push({
-      stamp: session,
+      requestId: session,
       rangeEpoch,
       command: { code, database, args: readByteStrings(from) },
     });
@@ -210,7 +210,7 @@ const writer = new ByteWriter();
 
 /** All but commands are as they were in the beginning. */
 const rulesOf = (payload: EntryPayload): number =>
-  payload.kind === 'commands' ? (payload.rules ?? 1) : 1;
+  payload.kind === 'commands' ? Math.max(payload.rules ?? 0, MIN_ENTRY_VERSION) : MIN_ENTRY_VERSION;
 
 export function encodeEntry(payload: EntryPayload): Buffer {
   const out = writer;
@@ -294,12 +294,15 @@ function readBody(kind: number, from: ByteReader): EntryPayload {
 export function decodeEntry(bytes: Uint8Array): EntryPayload {
   const from = new ByteReader(bytes);
   const version = from.byte();
-  if (version < 1 || version > ENTRY_VERSION) throw new UnknownEntry(`entry version ${version}`);
+  if (version < MIN_ENTRY_VERSION || version > ENTRY_VERSION)
+    throw new UnknownEntry(`entry version ${version}`);
   const kind = from.byte();
   try {
     const payload = readBody(kind, from);
     from.end();
-    return payload.kind === 'commands' && version > 1 ? { ...payload, rules: version } : payload;
+    return payload.kind === 'commands' && version > MIN_ENTRY_VERSION
+      ? { ...payload, rules: version }
+      : payload;
   } catch (error) {
     if (error instanceof RangeError) throw malformed(error.message);
     throw error;

@@ -1,16 +1,16 @@
 /** Orders of splits and merges inside their entries. */
 import { bucket, epoch, logIndex, nodeId, replicaId, shardId, term } from '../../../common/ids.js';
-import type { Placed } from '../../../common/shard/members.js';
-import type { PactOrder, TakeoverOrder } from '../../../common/shard/merge.js';
-import type { SplitOrder } from '../../../common/shard/split.js';
+import type { ReplicaLocation } from '../../../common/shard/members.js';
+import type { CommitMergeRequest, MergeStepRequest } from '../../../common/shard/merge.js';
+import type { SplitRequest } from '../../../common/shard/split.js';
 import type { ByteReader } from './reader.js';
 import { UnknownEntry } from './unknown.js';
 import type { ByteWriter } from './writer.js';
 
 /** Numbers on disk and wire; never reused. */
-const STEPS: readonly PactOrder['step'][] = ['hold', 'freeze', 'release'];
+const STEPS: readonly MergeStepRequest['step'][] = ['hold', 'freeze', 'release'];
 
-export function writePlaced(out: ByteWriter, all: readonly Placed[]): void {
+export function writePlaced(out: ByteWriter, all: readonly ReplicaLocation[]): void {
   out.varint(all.length);
   for (const placed of all) {
     out.varint(placed.replica);
@@ -18,15 +18,15 @@ export function writePlaced(out: ByteWriter, all: readonly Placed[]): void {
   }
 }
 
-export function readPlaced(from: ByteReader): Placed[] {
-  const placed: Placed[] = [];
+export function readPlaced(from: ByteReader): ReplicaLocation[] {
+  const placed: ReplicaLocation[] = [];
   for (let left = from.count(); left > 0; left--) {
     placed.push({ replica: replicaId(from.varint()), node: nodeId(from.varint()) });
   }
   return placed;
 }
 
-export function writeSplitOrder(out: ByteWriter, order: SplitOrder): void {
+export function writeSplitOrder(out: ByteWriter, order: SplitRequest): void {
   out.varint(order.at);
   out.varint(order.child);
   out.varint(order.rangeEpoch);
@@ -34,7 +34,7 @@ export function writeSplitOrder(out: ByteWriter, order: SplitOrder): void {
   writePlaced(out, order.placed);
 }
 
-export function readSplitOrder(from: ByteReader): SplitOrder {
+export function readSplitOrder(from: ByteReader): SplitRequest {
   const at = bucket(from.varint());
   const child = shardId(from.varint());
   const rangeEpoch = epoch(from.varint());
@@ -42,7 +42,7 @@ export function readSplitOrder(from: ByteReader): SplitOrder {
   return { at, child, placed: readPlaced(from), rangeEpoch, membersEpoch };
 }
 
-export function writePactOrder(out: ByteWriter, order: PactOrder): void {
+export function writePactOrder(out: ByteWriter, order: MergeStepRequest): void {
   out.byte(STEPS.indexOf(order.step));
   out.varint(order.attempt);
   if (order.step === 'release') return;
@@ -51,7 +51,7 @@ export function writePactOrder(out: ByteWriter, order: PactOrder): void {
   out.varint(order.membersEpoch);
 }
 
-export function readPactOrder(from: ByteReader): PactOrder {
+export function readPactOrder(from: ByteReader): MergeStepRequest {
   const step = STEPS[from.byte()];
   if (step === undefined) throw new UnknownEntry('step of a merge');
   const attempt = from.varint();
@@ -61,7 +61,7 @@ export function readPactOrder(from: ByteReader): PactOrder {
   return { step, attempt, partner, rangeEpoch, membersEpoch: epoch(from.varint()) };
 }
 
-export function writeTakeoverOrder(out: ByteWriter, order: TakeoverOrder): void {
+export function writeTakeoverOrder(out: ByteWriter, order: CommitMergeRequest): void {
   out.varint(order.attempt);
   out.varint(order.source);
   out.varint(order.frozenAt.index);
@@ -72,7 +72,7 @@ export function writeTakeoverOrder(out: ByteWriter, order: TakeoverOrder): void 
   writePlaced(out, order.placed);
 }
 
-export function readTakeoverOrder(from: ByteReader): TakeoverOrder {
+export function readTakeoverOrder(from: ByteReader): CommitMergeRequest {
   const attempt = from.varint();
   const source = shardId(from.varint());
   const frozenAt = { index: logIndex(from.varint()), term: term(from.varint()) };

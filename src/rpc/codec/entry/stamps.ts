@@ -4,16 +4,16 @@
  */
 import { assert } from '../../../common/assert.js';
 import { epochMs } from '../../../common/ids.js';
-import type { SessionStamp } from '../../../common/request.js';
+import type { RequestId } from '../../../common/request.js';
 import type { ByteReader } from './reader.js';
 import { malformed } from './reader.js';
 import type { ByteWriter } from './writer.js';
 
 export const SESSION_BYTES = 16;
 
-function writeNumbers(out: ByteWriter, { sequence, mark, firstAttempt }: SessionStamp): void {
+function writeNumbers(out: ByteWriter, { sequence, ackWatermark, firstAttempt }: RequestId): void {
   out.varint(sequence);
-  out.varint(mark);
+  out.varint(ackWatermark);
   out.varint(firstAttempt);
 }
 
@@ -24,7 +24,7 @@ function writeSession(out: ByteWriter, session: string): void {
 }
 
 /** A stamp alone, as a `SessionWriter` writes its first. */
-export function writeStamp(out: ByteWriter, stamp: SessionStamp): void {
+export function writeStamp(out: ByteWriter, stamp: RequestId): void {
   writeSession(out, stamp.session);
   writeNumbers(out, stamp);
 }
@@ -37,7 +37,7 @@ export class SessionWriter {
     this.#out = out;
   }
 
-  write(stamp: SessionStamp): void {
+  write(stamp: RequestId): void {
     const out = this.#out;
     const number = this.#numbers.get(stamp.session);
     if (number === undefined) {
@@ -58,12 +58,12 @@ export class SessionReader {
     this.#from = from;
   }
 
-  read(): SessionStamp {
+  read(): RequestId {
     const from = this.#from;
     const session = this.#session(from.varint());
     const sequence = from.varint();
-    const mark = from.varint();
-    return { session, sequence, mark, firstAttempt: epochMs(from.varint()) };
+    const ackWatermark = from.varint();
+    return { session, sequence, ackWatermark, firstAttempt: epochMs(from.varint()) };
   }
 
   #session(number: number): string {

@@ -1,9 +1,9 @@
 /** What an entry of a group's log carries. Each has a kind and a rule version; see `codec.ts`. */
 import type { EpochMs, NodeId, ReplicaId, Revision, Term } from '../../../common/ids.js';
 import type { Reply } from '../../../common/reply.js';
-import type { SessionStamp, ShardWrite } from '../../../common/request.js';
-import type { PactOrder, TakeoverOrder } from '../../../common/shard/merge.js';
-import type { SplitOrder } from '../../../common/shard/split.js';
+import type { RequestId, ShardWrite } from '../../../common/request.js';
+import type { CommitMergeRequest, MergeStepRequest } from '../../../common/shard/merge.js';
+import type { SplitRequest } from '../../../common/shard/split.js';
 import type { ConfigChange } from '../../../raft/types.js';
 
 /** A key that has come due, void unless this deadline still stands. */
@@ -56,7 +56,7 @@ export type EntryPayload =
       readonly kind: 'effects';
       readonly stamp: EpochMs;
       readonly proposer: Term;
-      readonly session: SessionStamp;
+      readonly session: RequestId;
       readonly reads: readonly {
         readonly database: number;
         readonly key: Uint8Array;
@@ -74,11 +74,11 @@ export type EntryPayload =
       readonly placed: readonly { readonly replica: ReplicaId; readonly node: NodeId }[];
     }
   /** Buckets leave for a new shard on the same nodes; void unless both epochs still stand. */
-  | { readonly kind: 'split'; readonly stamp: EpochMs; readonly order: SplitOrder }
+  | { readonly kind: 'split'; readonly stamp: EpochMs; readonly order: SplitRequest }
   /** A merge binds a shard, or lets it go. */
-  | { readonly kind: 'pact'; readonly stamp: EpochMs; readonly order: PactOrder }
+  | { readonly kind: 'pact'; readonly stamp: EpochMs; readonly order: MergeStepRequest }
   /** The buckets of a frozen neighbour come; void unless this shard is held for it. */
-  | { readonly kind: 'takeover'; readonly stamp: EpochMs; readonly order: TakeoverOrder }
+  | { readonly kind: 'takeover'; readonly stamp: EpochMs; readonly order: CommitMergeRequest }
   /** Commands of the meta group's catalogue, in meta's own encoding. */
   | { readonly kind: 'meta'; readonly stamp: EpochMs; readonly commands: readonly Uint8Array[] };
 
@@ -89,3 +89,6 @@ export type EntryPayload =
  * it.
  */
 export const ENTRY_VERSION = 2;
+
+/** The oldest apply version that this build supports. */
+export const MIN_ENTRY_VERSION = 2;

@@ -8,6 +8,6 @@ export function shiftedClock(clock: Clock, board: FaultBoard): Clock {
     monotonic: () => clock.monotonic(),
     wall: () => (clock.wall() + board.clockOffset()) as EpochMs,
     after: (ms, run) => clock.after(ms, run),
-    endOfTurn: (run) => clock.endOfTurn(run),
+    defer: (run) => clock.defer(run),
   };
 }

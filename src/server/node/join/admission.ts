@@ -5,7 +5,7 @@
 
 import { nodeOf } from '../../../cluster/metadata/cluster-metadata.js';
 import type { MetaState } from '../../../cluster/metadata/meta-state.js';
-import { type Clock, elapse } from '../../../common/clock.js';
+import { type Clock, sleep } from '../../../common/clock.js';
 import { toRkvError } from '../../../common/errors.js';
 import { META_GROUP } from '../../../common/ids.js';
 import { NO_ADDRESSES } from '../../../common/status.js';
@@ -107,6 +107,6 @@ function welcome(parts: AdmissionParts, node: number, fresh: boolean): JoinAnswe
 async function shown(meta: MetaState, clock: Clock, id: number, diskId: string): Promise<boolean> {
   const until = clock.monotonic() + SHOWN_MS;
   const isShown = (): boolean => nodeOf(meta.metadata, id)?.diskId === diskId;
-  while (!isShown() && clock.monotonic() < until) await elapse(clock, POLL_MS);
+  while (!isShown() && clock.monotonic() < until) await sleep(clock, POLL_MS);
   return isShown();
 }

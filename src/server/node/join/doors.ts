@@ -7,7 +7,7 @@
 
 import { createServer, type Server } from 'node:net';
 import { splitAddress } from '../../../common/address.js';
-import { cannotListen } from '../../../common/errors.js';
+import { listenError } from '../../../common/errors.js';
 import type { Options } from '../../../config/options.js';
 import { OFF } from '../../../config/row.js';
 
@@ -33,7 +33,7 @@ export async function mustHavePorts(options: Options): Promise<void> {
 function hold(address: string, door: string): Promise<Server> {
   const server = createServer((socket) => socket.destroy());
   return new Promise((resolve, reject) => {
-    server.once('error', (error) => reject(cannotListen(address, door, error)));
+    server.once('error', (error) => reject(listenError(address, door, error)));
     server.listen(splitAddress(address), () => resolve(server));
   });
 }

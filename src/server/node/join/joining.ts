@@ -3,7 +3,7 @@
  * again and again until one lets it in or the time is up. What it was told is durable before it
  * acts on it (identity.ts), and the same disk is given the same id, so it may die at any step.
  */
-import { type Clock, elapse } from '../../../common/clock.js';
+import { type Clock, sleep } from '../../../common/clock.js';
 import { ERRORS, RkvError, toRkvError } from '../../../common/errors.js';
 import type { Logger } from '../../../common/logging/logger.js';
 import { type JoinAnswer, type JoinQuestion, type Membership, parseAnswer } from './words.js';
@@ -48,7 +48,7 @@ export async function join(search: Search, question: JoinQuestion): Promise<Memb
     const pause = wait / 2 + search.random(wait);
     if (clock.monotonic() + pause >= deadline) throw nobody(timeoutMs, reasons);
     logger.info({ reasons }, 'no member of the cluster lets this node in yet');
-    await elapse(clock, pause);
+    await sleep(clock, pause);
   }
 }
 

@@ -3,7 +3,7 @@
  * both listeners; only the one for cluster clients ever redirects.
  */
 import { toByteKey } from '../../../common/bytes.js';
-import { slotOf } from '../../../common/shard/slot.js';
+import { keySlot } from '../../../common/shard/slot.js';
 import { redisNodeId } from '../info.js';
 import { type Endpoint, endpoints, joined, type SlotRange, slotRanges } from '../topology.js';
 import { ok } from './answers.js';
@@ -346,7 +346,7 @@ const CLUSTER: ContainerRow = {
       since: '3.0.0',
       complexity: 'O(N) with the bytes of the key',
       summary: 'Returns the slot of a key.',
-      handle: ({ args, out }) => out.integer(slotOf(args[0] as Uint8Array)),
+      handle: ({ args, out }) => out.integer(keySlot(args[0] as Uint8Array)),
     }),
     sub({
       name: 'countkeysinslot',

@@ -3,7 +3,7 @@
  * one after the other in the order of buckets, so no page needs more than one shard; what the
  * cursor means is in `kv/catalog/walk` and docs/redis.md.
  */
-import { EMPTY_BYTES, ownCopy, toByteKey } from '../../../common/bytes.js';
+import { copyBytes, EMPTY_BYTES, toByteKey } from '../../../common/bytes.js';
 import type { Buckets } from '../../../common/commands/buckets.js';
 import { codeOf } from '../../../common/commands/catalog.js';
 import { formatInteger } from '../../../common/commands/integer.js';
@@ -18,7 +18,7 @@ import { RkvError } from '../../../common/errors.js';
 import { MAX_REPLY_BYTES } from '../../../common/limits.js';
 import type { Command } from '../../../common/request.js';
 import { contains } from '../../../common/shard/descriptor.js';
-import { bucketOf } from '../../../common/shard/slot.js';
+import { keyBucket } from '../../../common/shard/slot.js';
 import { ReplyWriter } from '../codec/reply-writer.js';
 import { glob, literalStart } from '../glob.js';
 import { bucketsFor, EVERY_BUCKET } from '../topology.js';
@@ -94,7 +94,7 @@ function placeIn(buckets: readonly Buckets[], position: WalkPosition): WalkPosit
 
 function isIn(buckets: readonly Buckets[], key: Uint8Array): boolean {
   if (buckets === EVERY_BUCKET) return true;
-  const bucket = bucketOf(key);
+  const bucket = keyBucket(key);
   return buckets.some((range) => contains(range, bucket));
 }
 
@@ -189,7 +189,7 @@ async function keys(call: LocalCall): Promise<void> {
     const page: Found = await pageOf(walk, { position: from, hash: 0 }, PAGE, wanted);
     const fitting = await matching(call, page.keys, glob(args[0] as Uint8Array));
     count += fitting.length;
-    for (const key of fitting) found.bulk(ownCopy(key));
+    for (const key of fitting) found.bulk(copyBytes(key));
     if (found.pendingBytes > MAX_REPLY_BYTES) return out.error(TOO_MANY_KEYS);
     from = page.next;
   }

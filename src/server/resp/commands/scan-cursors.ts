@@ -4,7 +4,7 @@
  * restart. What a cursor names does not depend on who gave it out, so one memory serves all doors
  * of the process.
  */
-import { asBuffer, ownCopy } from '../../../common/bytes.js';
+import { asBuffer, copyBytes } from '../../../common/bytes.js';
 import { cursorOf, type WalkPosition } from '../../../common/commands/walk.js';
 
 const MAX_CURSORS = 4096;
@@ -25,7 +25,7 @@ export function rememberCursor(place: WalkPosition): number {
   const { after } = place;
   if (after === null) return cursor;
   forget(cursor);
-  keys.set(cursor, ownCopy(after));
+  keys.set(cursor, copyBytes(after));
   bytes += after.length;
   for (const oldest of keys.keys()) {
     if (keys.size <= MAX_CURSORS && bytes <= MAX_BYTES) break;

@@ -4,7 +4,7 @@
  * the same entry compares them.
  */
 
-import { ownCopy, toByteKey } from '../../../common/bytes.js';
+import { copyBytes, toByteKey } from '../../../common/bytes.js';
 import { codeOf } from '../../../common/commands/catalog.js';
 import { encodeExec } from '../../../common/commands/exec.js';
 import { RkvError } from '../../../common/errors.js';
@@ -79,7 +79,7 @@ async function watch(call: LocalCall): Promise<void> {
       const item = answer.items[i];
       const revision = item?.kind === 'integer' ? Number(item.value) : 0;
       const name = `${database}:${toByteKey(key)}`;
-      watched.set(name, { database, key: ownCopy(key), revision });
+      watched.set(name, { database, key: copyBytes(key), revision });
     });
   }
   client.watched = watched;

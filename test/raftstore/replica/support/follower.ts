@@ -5,7 +5,7 @@ import {
   type LogIndex,
   type MonoMs,
   nodeId,
-  spaceId,
+  storagePrefix,
 } from '../../../../src/common/ids.js';
 import { createPrng } from '../../../../src/common/prng.js';
 import type { Descriptor } from '../../../../src/common/shard/descriptor.js';
@@ -105,7 +105,7 @@ export class Follower {
           group: GROUP,
           replica: id(2),
           ...floor,
-          space: spaceId(9),
+          space: storagePrefix(9),
           keepsAbove: false,
           descriptor: new Uint8Array(0),
         },

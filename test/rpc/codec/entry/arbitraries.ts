@@ -18,8 +18,8 @@ import {
   type PageItem,
   type Reply,
 } from '../../../../src/common/reply.js';
-import type { SessionStamp, ShardWrite } from '../../../../src/common/request.js';
-import type { PactOrder } from '../../../../src/common/shard/merge.js';
+import type { RequestId, ShardWrite } from '../../../../src/common/request.js';
+import type { MergeStepRequest } from '../../../../src/common/shard/merge.js';
 import type { ConfigChange } from '../../../../src/raft/types.js';
 import type { Effect, EntryPayload } from '../../../../src/rpc/codec/entry/types.js';
 
@@ -34,7 +34,7 @@ export const sessionName: fc.Arbitrary<string> = fc
   .uint8Array({ minLength: 16, maxLength: 16 })
   .map((name) => Buffer.from(name).toString('latin1'));
 
-const stamp = (names: readonly string[]): fc.Arbitrary<SessionStamp> =>
+const stamp = (names: readonly string[]): fc.Arbitrary<RequestId> =>
   fc.record({
     session: fc.constantFrom(...names),
     sequence: whole(),
@@ -122,7 +122,7 @@ const placed = fc.record({
 const bucket = fc.integer({ min: 0, max: 255 }) as unknown as fc.Arbitrary<Bucket>;
 const shard = fc.integer({ min: 1, max: 0xffff_ffff }) as unknown as fc.Arbitrary<ShardId>;
 
-const pactOrder: fc.Arbitrary<PactOrder> = fc.oneof(
+const pactOrder: fc.Arbitrary<MergeStepRequest> = fc.oneof(
   fc.record({ step: fc.constant('release'), attempt: whole<number>() }),
   fc.record({
     step: fc.constantFrom('hold', 'freeze'),

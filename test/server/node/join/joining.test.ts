@@ -44,7 +44,7 @@ function hurriedClock(): Clock {
       queueMicrotask(run);
       return { cancel: () => undefined };
     },
-    endOfTurn: (run) => queueMicrotask(run),
+    defer: (run) => queueMicrotask(run),
   };
 }
 

@@ -82,11 +82,10 @@ export class DoorMachine {
       commands: [
         {
           command: resolveTimes(command, now as EpochMs),
-          stamp: driver.stamp(),
+          requestId: driver.stamp(),
           rangeEpoch: 1 as never,
         },
       ],
-      rules: driver.rules,
     });
     const [outcome] = applied.outcomes;
     if (outcome?.kind !== 'reply') throw new Error(outcome?.kind);

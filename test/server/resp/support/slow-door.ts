@@ -26,9 +26,9 @@ export async function startSlowDoor(): Promise<SlowDoor> {
       now += 10;
       return now as MonoMs;
     },
-    endOfTurn(run) {
+    defer(run) {
       turns++;
-      systemClock.endOfTurn(run);
+      systemClock.defer(run);
     },
   };
   const router = new FakeRouter(() => 0);

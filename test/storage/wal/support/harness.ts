@@ -1,6 +1,12 @@
 /** Opening logs on a CrashFs, their clock, and short ways to write records. */
 import { systemClock } from '../../../../src/common/clock.js';
-import type { GroupId, LogIndex, ReplicaId, SpaceId, Term } from '../../../../src/common/ids.js';
+import type {
+  GroupId,
+  LogIndex,
+  ReplicaId,
+  StoragePrefix,
+  Term,
+} from '../../../../src/common/ids.js';
 import type { LogError } from '../../../../src/storage/wal/errors.js';
 import { openFileLog } from '../../../../src/storage/wal/file-log.js';
 import type { Log, LogEntry, LogRecord } from '../../../../src/storage/wal/log.js';
@@ -11,7 +17,7 @@ import type { CrashFs } from './crash-fs.js';
 export const DIR = '/wal';
 
 /** Time is turned by hand; turns end by themselves, as the files of a CrashFs need it. */
-export const logClock = (): ManualClock => manualClock(undefined, systemClock.endOfTurn);
+export const logClock = (): ManualClock => manualClock(undefined, systemClock.defer);
 
 export interface Opened {
   readonly log: Log;
@@ -120,7 +126,7 @@ export const snapshot = (
   replica: R(replica),
   index: I(index),
   term: T(term),
-  space: 7 as SpaceId,
+  space: 7 as StoragePrefix,
   keepsAbove,
   descriptor: Buffer.from(`descriptor ${index}`),
 });
