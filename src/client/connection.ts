@@ -11,8 +11,8 @@ import {
   Metadata,
   type ServiceError,
 } from '@grpc/grpc-js';
+import { AdaptiveBatcher } from '../common/adaptive-batcher.js';
 import type { Clock, Timer } from '../common/clock.js';
-import { AdaptiveBatcher } from '../common/gathering.js';
 import type { EpochMs } from '../common/ids.js';
 import type { Topology } from '../common/status.js';
 import { KV_SESSION_PATH } from '../rpc/codec/client-codec/admin.js';

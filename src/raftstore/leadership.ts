@@ -5,7 +5,7 @@
  */
 import type { GroupId, LogIndex, MonoMs, NodeId, ReplicaId } from '../common/ids.js';
 import type { Descriptor } from '../common/shard/descriptor.js';
-import { preferredLeader } from '../common/shard/turns.js';
+import { preferredLeader } from '../common/shard/preferred-leader.js';
 import type { RaftView } from '../raft/types.js';
 
 /** How long the preferred replica must have kept up. */

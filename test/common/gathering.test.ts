@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { AdaptiveBatcher, isBatchLargeEnough } from '../../src/common/gathering.js';
+import { AdaptiveBatcher, isBatchLargeEnough } from '../../src/common/adaptive-batcher.js';
 import { manualClock } from '../support/manual-clock.js';
 
 describe('who waits beside others on their way', () => {

@@ -3,7 +3,7 @@ import { rm } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { afterEach, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
-import { preferredLeader } from '../../src/common/shard/turns.js';
+import { preferredLeader } from '../../src/common/shard/preferred-leader.js';
 import { injectFault, killNode } from '../../src/launcher/local.js';
 import type { Direction } from '../../src/launcher/proxies.js';
 import { lookAll } from '../../src/tools/recover/apply.js';

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { ClusterMetadata } from '../../src/cluster/metadata/cluster-metadata.js';
 import { groupId, META_GROUP, type NodeId, nodeId, replicaId } from '../../src/common/ids.js';
 import type { Descriptor, Member } from '../../src/common/shard/descriptor.js';
-import { emptyDescriptor } from '../../src/common/shard/empty.js';
+import { emptyDescriptor } from '../../src/common/shard/descriptor.js';
 import { toRaftMembers } from '../../src/common/shard/members.js';
 import type { Identity } from '../../src/server/node/identity-file.js';
 import { assess, RESERVE } from '../../src/tools/recover/assess.js';

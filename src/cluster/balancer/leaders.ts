@@ -1,5 +1,5 @@
 /** Where shards shall be led: away from who leaves, in the preferred zone, evenly. Pure. */
-import { preferredLeader } from '../../common/shard/turns.js';
+import { preferredLeader } from '../../common/shard/preferred-leader.js';
 import type { ShardRecord } from '../metadata/cluster-metadata.js';
 import { Ground } from './ground.js';
 import { type Sight, sizeOf } from './sight.js';

@@ -6,7 +6,7 @@
 import { must } from '../assert.js';
 import { MAX_REPLY_BYTES, PROBE_DATABASE } from '../limits.js';
 import type { PageItem, Reply } from '../reply.js';
-import { ITEM_OVERHEAD_BYTES } from '../reply-size.js';
+import { ITEM_OVERHEAD_BYTES } from '../reply.js';
 import type { Command } from '../request.js';
 import { rowByCode } from './catalog.js';
 import { decodeExec, transactionOf } from './exec.js';

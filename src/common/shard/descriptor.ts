@@ -5,6 +5,7 @@
 import type {
   Epoch,
   EpochMs,
+  GroupId,
   LogIndex,
   NodeId,
   ReplicaId,
@@ -13,6 +14,7 @@ import type {
   StoragePrefix,
   Term,
 } from '../ids.js';
+import { epoch, epochMs, replicaId, revision, ZERO_INDEX, ZERO_TERM } from '../ids.js';
 
 /** An inclusive range of buckets. */
 export interface BucketRange {
@@ -80,3 +82,23 @@ export interface Descriptor {
   readonly state: ReplicaState;
   readonly pact: MergeState;
 }
+
+/** Placeholder for an uninitialized replica, until a snapshot or a split provides its state. */
+export const emptyDescriptor = (shard: GroupId, replica: ReplicaId): Descriptor => ({
+  formatVersion: 0,
+  shard,
+  replica,
+  nextReplica: replicaId(1),
+  range: { first: 0, last: -1 },
+  pieces: [],
+  rangeEpoch: epoch(0),
+  membersEpoch: epoch(0),
+  members: [],
+  autoLeave: false,
+  applied: { index: ZERO_INDEX, term: ZERO_TERM },
+  revision: revision(0),
+  clusterTime: epochMs(0),
+  sessionHorizon: epochMs(0),
+  state: 'installing',
+  pact: NOT_MERGING,
+});

@@ -5,7 +5,7 @@
  */
 import { MAX_REPLY_BYTES } from '../../common/limits.js';
 import type { Reply } from '../../common/reply.js';
-import { ITEM_OVERHEAD_BYTES, replyBytes } from '../../common/reply-size.js';
+import { ITEM_OVERHEAD_BYTES, replyBytes } from '../../common/reply.js';
 import type { KeyMeta } from '../../storage/store/types.js';
 
 /** Of a command, or of a transaction in all: about two tenths of a second. */

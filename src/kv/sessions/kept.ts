@@ -6,7 +6,7 @@
 import { copyBytes } from '../../common/bytes.js';
 import { MAX_CACHED_LIST_REPLY_BYTES, MAX_VALUE_BYTES } from '../../common/limits.js';
 import type { Reply } from '../../common/reply.js';
-import { replyBytes } from '../../common/reply-size.js';
+import { replyBytes } from '../../common/reply.js';
 import { decodeReply, encodeReply } from '../../rpc/codec/entry/reply.js';
 
 /** Memory of a record besides its bytes, and of an item in its reply, roughly. */

@@ -3,12 +3,12 @@
  * own entries. A turn proposes and asks for all of them at once; apply answers them.
  */
 
+import { isBatchLargeEnough } from '../../common/adaptive-batcher.js';
 import { growsData } from '../../common/commands/route.js';
 import { resolveTimes } from '../../common/commands/times.js';
-import { isBatchLargeEnough } from '../../common/gathering.js';
 import type { GroupId, LogIndex, MonoMs } from '../../common/ids.js';
 import type { ShardWrite } from '../../common/request.js';
-import { LoadSampler } from '../../common/shard/heat.js';
+import { LoadSampler } from '../../common/shard/load-sampler.js';
 import type { AppliedEntry, CommittedEntry, Machine } from '../../kv/types.js';
 import type { Raft, ReadState } from '../../raft/types.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';

@@ -6,8 +6,8 @@
 import { must } from '../../common/assert.js';
 import type { GroupId, LogIndex, ReplicaId, Term } from '../../common/ids.js';
 import type { Descriptor } from '../../common/shard/descriptor.js';
-import { emptyDescriptor } from '../../common/shard/empty.js';
-import type { LoadSampler } from '../../common/shard/heat.js';
+import { emptyDescriptor } from '../../common/shard/descriptor.js';
+import type { LoadSampler } from '../../common/shard/load-sampler.js';
 import { type ReplicaLocation, toRaftMembers } from '../../common/shard/members.js';
 import type { AppliedEntry, CommittedEntry, Machine } from '../../kv/types.js';
 import type {

@@ -7,7 +7,7 @@
  */
 import type { Socket } from 'node:net';
 import { peerAddress } from '../../common/listener.js';
-import { stripPort } from '../../common/logging/stranger-log.js';
+import { stripPort } from '../../common/logging/rate-limited-log.js';
 
 /** A cluster that starts meets at once; what open files leave beside clients is for more. */
 export const MAX_STRANGERS = 64;

@@ -13,7 +13,7 @@ import { withPort } from '../../common/address.js';
 import { assert } from '../../common/assert.js';
 import type { NodeId } from '../../common/ids.js';
 import type { Listener } from '../../common/listener.js';
-import { RateLimitedLog } from '../../common/logging/stranger-log.js';
+import { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
 import { decodeHello, encodeWelcome, type HelloFrame } from '../codec/peer-codec.js';
 import type { SnapshotTotals } from '../codec/snapshot-codec.js';
 import { WireError } from '../codec/wire-error.js';

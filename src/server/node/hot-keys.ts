@@ -1,7 +1,7 @@
 /** The hottest keys of a shard, from the samples of all nodes that serve it. */
 import { isUtf8 } from 'node:buffer';
 import { fromByteKey } from '../../common/bytes.js';
-import type { LoadSampler } from '../../common/shard/heat.js';
+import type { LoadSampler } from '../../common/shard/load-sampler.js';
 import type { HotKey, ShardStatus } from '../../common/status.js';
 
 const MOST = 5;

@@ -18,7 +18,7 @@ import {
   term as termOf,
 } from '../../common/ids.js';
 import { MAX_FORWARDED_REPLY_BYTES } from '../../common/limits.js';
-import { ITEM_OVERHEAD_BYTES, replyBytes } from '../../common/reply-size.js';
+import { ITEM_OVERHEAD_BYTES, replyBytes } from '../../common/reply.js';
 import type { AppliedGroup, DigestReport, HostPeers, ReplicaName } from '../../raftstore/types.js';
 import { UnknownEntry } from '../../rpc/codec/entry/unknown.js';
 import {

@@ -3,7 +3,7 @@
 import type { RoutedAnswer, RoutedRequest, Router } from '../../cluster/router/types.js';
 import type { Clock } from '../../common/clock.js';
 import type { MonoMs } from '../../common/ids.js';
-import { RateLimitedLog } from '../../common/logging/stranger-log.js';
+import { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
 import { type Command, LINEARIZABLE } from '../../common/request.js';
 import type { Gate } from '../gate.js';
 import type { Client } from './client.js';

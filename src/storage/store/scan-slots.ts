@@ -6,7 +6,7 @@
 import type { Clock } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/ids.js';
-import { Semaphore, type SemaphoreLimits } from '../../common/turnstile.js';
+import { Semaphore, type SemaphoreLimits } from '../../common/semaphore.js';
 
 /** Two keep the thread busy while the store reads for one of them. */
 const DEFAULT_LIMITS: SemaphoreLimits = { permits: 2, maxWaiters: 1024 };

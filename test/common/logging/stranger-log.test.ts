@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { RateLimitedLog } from '../../../src/common/logging/stranger-log.js';
+import { RateLimitedLog } from '../../../src/common/logging/rate-limited-log.js';
 import { manualClock } from '../../support/manual-clock.js';
 
 function watched() {

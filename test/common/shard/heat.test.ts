@@ -1,7 +1,7 @@
 /** What the sample says of a load that is known. */
 import { describe, expect, it } from 'vitest';
 import { codeOf } from '../../../src/common/commands/catalog.js';
-import { LoadSampler } from '../../../src/common/shard/heat.js';
+import { LoadSampler } from '../../../src/common/shard/load-sampler.js';
 import { BUCKETS, keyBucket } from '../../../src/common/shard/slot.js';
 
 const all = { first: 0, last: BUCKETS - 1 };

@@ -9,7 +9,7 @@ import {
 } from '../../../../src/common/ids.js';
 import { createPrng } from '../../../../src/common/prng.js';
 import type { Descriptor } from '../../../../src/common/shard/descriptor.js';
-import { emptyDescriptor } from '../../../../src/common/shard/empty.js';
+import { emptyDescriptor } from '../../../../src/common/shard/descriptor.js';
 import type { CommittedEntry, Machine } from '../../../../src/kv/types.js';
 import { createRaft } from '../../../../src/raft/core.js';
 import type { Message, MessageOf } from '../../../../src/raft/types.js';
