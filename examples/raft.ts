@@ -1,10 +1,10 @@
 /**
- * Something of your own on rkv's Raft core, here a list of words on three replicas: they elect a
- * leader, lose it and elect another one; who was away for too long is given a snapshot.
+ * Replicates a list of words across three replicas with `rkv/raft`. Shows leader election,
+ * failover, and catching up from a snapshot.
  *
- *   npx tsx examples/raft.ts
+ * Run with `npx tsx examples/raft.ts`.
  *
- * The core only calculates. Network, disk, clock and state machine belong to its host, `Replica`.
+ * The library does no I/O. This file supplies the network, storage, clock and state machine.
  */
 import {
   createPrng,
@@ -37,7 +37,7 @@ const LIMITS: Omit<RaftConfig, 'self'> = {
   promoteLag: 100,
 };
 
-/** A new group. Who starts again gives what its disk has. */
+/** Bootstrap state of a new group. After a restart, pass the persisted state instead. */
 const EMPTY: Restored = {
   hardState: { term: term(0), vote: null, commit: logIndex(0) },
   floor: { index: logIndex(0), term: term(0) },
@@ -46,7 +46,7 @@ const EMPTY: Restored = {
   members: { voters: IDS, outgoing: [], learners: [], learnersNext: [], autoLeave: false },
 };
 
-/** A message with what the core does not know: the bytes of its entries, or of its snapshot. */
+/** A Raft message together with its entry payloads or snapshot data. */
 interface Packet {
   readonly message: Message;
   readonly payloads: readonly string[];
@@ -67,14 +67,14 @@ class Replica {
     this.raft = createRaft({ ...LIMITS, self }, EMPTY, createPrng(self));
   }
 
-  /** False: it does not lead. True says nothing yet: the word counts when it is applied. */
+  /** Returns whether the proposal was accepted. It takes effect only once committed and applied. */
   propose(word: string): boolean {
     const proposal = this.raft.propose([Buffer.byteLength(word)]);
     if (proposal.ok) this.#payloads.set(nameOf(proposal), word);
     return proposal.ok;
   }
 
-  /** What is sent in return. */
+  /** Processes a packet and returns the packets to send in response. */
   receive({ message, payloads, snapshot }: Packet): Packet[] {
     if (message.kind === 'append') {
       message.entries.forEach((entry, i) => {
@@ -86,17 +86,17 @@ class Replica {
     return this.work();
   }
 
-  /** Does what the core asks for, in the order that `Ready` tells; gives what is to be sent. */
+  /** Processes all pending Readys and returns the packets to send. */
   work(): Packet[] {
     const packets: Packet[] = [];
     while (this.raft.hasReady()) {
       const ready = this.raft.ready();
-      // Before anything more is applied: a snapshot has to stand at the floor of its message.
+      // Pack before applying more entries: snapshot data must match the index in its message.
       packets.push(...ready.messages.map((message) => this.#pack(message)));
       if (ready.snapshot !== null) this.words = this.#received;
       if (ready.snapshot?.keepsAbove === false) this.#log.clear();
       for (const entry of ready.entries) this.#log.set(entry.index, entry);
-      // With a disk: write all this and `hardState`, sync if `mustSync`, and only then go on.
+      // A real application persists these and `hardState` here, with an fsync if `mustSync` is set.
       this.raft.advance({ kind: 'durable', number: ready.number });
       packets.push(...ready.messagesAfterPersist.map((message) => this.#pack(message)));
       if (ready.committed === null) continue;
@@ -113,18 +113,18 @@ class Replica {
     return { message, payloads, snapshot: message.kind === 'snapshot' ? this.words : [] };
   }
 
-  /** The core's own entries have none. */
+  /** No-op entries have no payload. */
   #payloadOf(entry: EntryMeta): string {
     return this.#payloads.get(nameOf(entry)) ?? '';
   }
 
-  /** Members never change here, so there are no entries of kind `config` (see `applyConfig`). */
+  /** Membership is fixed here. Otherwise, `config` entries would be passed to `applyConfChange`. */
   #apply(index: LogIndex): void {
     const entry = this.#log.get(index);
     if (entry?.kind === 'normal') this.words = [...this.words, this.#payloadOf(entry)];
   }
 
-  /** What is applied is in `words`: the log lets go of it. */
+  /** Discards applied entries from the log. */
   release(): void {
     const { applied } = this.raft.view();
     this.raft.compact(applied);
@@ -137,10 +137,10 @@ class Replica {
 }
 
 const replicas = new Map(IDS.map((id) => [id, new Replica(id)]));
-/** Cut off from the others. */
+/** Replicas that are partitioned from the rest. */
 const away = new Set<ReplicaId>();
 
-/** Everybody works, and messages go round until nobody has an answer. */
+/** Delivers messages until none are left. */
 function settle(): void {
   const packets = [...replicas.values()].flatMap((replica) => replica.work());
   for (let packet = packets.shift(); packet !== undefined; packet = packets.shift()) {
@@ -158,7 +158,7 @@ function tick(): void {
   settle();
 }
 
-/** Lets time pass until one of those who are there leads. */
+/** Ticks until a reachable replica is the leader. */
 function leader(): { readonly id: ReplicaId; readonly replica: Replica } {
   for (;;) {
     for (const [id, replica] of replicas) {
@@ -179,13 +179,13 @@ function write(...words: readonly string[]): void {
 
 write('to', 'be');
 
-// The leader is lost. The others go on without it, and what it misses is soon in no log any more.
+// Isolate the leader. The others elect a new one, then compact the entries it missed.
 const { id: lost, replica: loser } = leader();
 away.add(lost);
 write('or', 'not');
 for (const replica of replicas.values()) replica.release();
 
-// It is back, and hears of the new leader with the next heartbeat.
+// Heal the partition. The old leader steps down and catches up from a snapshot.
 away.delete(lost);
 while (loser.words.length < 4) tick();
 write('to', 'be');

@@ -1,13 +1,16 @@
 /**
- * Commit: the leader counts what is durable on a majority (§3.6.2), followers take over what they
- * are told. Callers: replication (answers), ready (own disk), membership (another quorum).
+ * Commit index advancement. The leader commits entries that are durable on a quorum (§3.6.2);
+ * followers adopt the leader's commit index.
  */
 import { must } from '../common/assert.js';
 import type { LogIndex } from '../common/ids.js';
 import { jointMatch } from './quorum/joint.js';
 import type { Core, Leader } from './state.js';
 
-/** Only entries of the own term commit by counting; older ones come along (§3.6.2, figure 8). */
+/**
+ * Only entries from the current term commit by counting replicas; earlier entries commit indirectly
+ * (§3.6.2; Raft paper, figure 8).
+ */
 export function maybeCommit(core: Core, leader: Leader): boolean {
   const index = jointMatch(
     core.members,
@@ -25,7 +28,10 @@ export function commitTo(core: Core, index: LogIndex): boolean {
   return true;
 }
 
-/** A leader knows its commit index, and may answer reads, only after its no-op (§6.4). */
+/**
+ * A new leader cannot serve reads until its no-op commits, because its commit index may be stale
+ * (§6.4).
+ */
 export function hasCommittedInTerm(core: Core, leader: Leader): boolean {
   return core.log.committed >= leader.opened;
 }

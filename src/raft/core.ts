@@ -1,7 +1,6 @@
 /**
- * The Raft core of one group: `createRaft` builds it from what is durable, its doors are the
- * methods of `Raft`. Time, randomness, messages and completions go in as arguments; what the host
- * owes comes out of `ready()`. Every door ends with the log's invariants asserted.
+ * Implements the public `Raft` interface, the equivalent of etcd's `RawNode`. The core does no I/O:
+ * ticks, randomness, messages and completions are inputs, and `ready()` is the output.
  */
 import { assert } from '../common/assert.js';
 import type { LogIndex, ReplicaId, Tick } from '../common/ids.js';
@@ -27,6 +26,16 @@ import { startTransfer } from './transfer.js';
 import type { Proposal, ProposalRefusal, Raft, Restored, Trace } from './types.js';
 import { viewOf } from './view.js';
 
+/**
+ * Creates a Raft replica from its persisted state. It starts as a follower.
+ *
+ * @param config - Replica ID, timeouts and flow-control limits.
+ * @param initial - State recovered from storage, or the bootstrap state of a new group.
+ * @param random - Randomizes election timeouts and ReadIndex contexts. Seed it differently on each
+ *   start.
+ * @param trace - Receives diagnostic events synchronously.
+ * @throws If `config` is invalid or `initial` is inconsistent.
+ */
 export function createRaft(
   config: RaftConfig,
   restored: Restored,
@@ -41,7 +50,7 @@ function createCore(config: RaftConfig, restored: Restored, random: Prng, trace:
   if (restored.members.voters.length > 0) mustHold(restored.members);
   const { hardState } = restored;
   const log = new RaftLog(restored);
-  // A split may fill a replica whose own term is lower: what the log shows has begun.
+  // A shard split can initialize the log with a term above the persisted one. Adopt that term.
   const raised = hardState.term < log.lastTerm;
   const core: Core = {
     config,
@@ -57,7 +66,8 @@ function createCore(config: RaftConfig, restored: Restored, random: Prng, trace:
     now: 0 as Tick,
     electionElapsed: 0,
     electionTimeout: 0,
-    // With leases on, this replica may have promised one before it stopped: heard "just now".
+    // This replica may have granted a lease just before restarting, so assume recent leader
+    // contact.
     heardAt: config.leaseTicks > 0 ? (0 as Tick) : null,
     leaderConnected: true,
     hint: null,
@@ -85,7 +95,7 @@ const refused = (reason: ProposalRefusal): Proposal => ({ ok: false, reason });
 
 function doors(core: Core): Raft {
   const { log } = core;
-  /** Runs a door's work, then asserts what must hold between any two of them. */
+  /** Checks the log invariants after an operation and passes its result through. */
   const checked = <T>(result: T): T => {
     log.mustHold();
     return result;
@@ -95,7 +105,7 @@ function doors(core: Core): Raft {
     step: (message) => checked(step(core, message)),
     propose: (sizes) => checked(propose(core, sizes)),
     proposeConfig(change, size) {
-      assert(size > 0, 'a config entry of size 0 is the leave that the core appends by itself');
+      assert(size > 0, 'size must be positive: an empty config entry is reserved for auto-leave');
       wake(core);
       if (core.role.name !== 'leader') return refused('not-leader');
       return checked(proposeConfig(core, core.role, change, size));
@@ -147,7 +157,9 @@ function doors(core: Core): Raft {
 
 type ProgressDoor = 'reportUnreachable' | 'reportSnapshot' | 'pauseAppends' | 'resumeAppends';
 
-/** What the host tells a leader of one follower's stream, snapshot or bytes. */
+/**
+ * Methods with which the application reports on replication to one follower. No-ops unless leader.
+ */
 function progressDoors(core: Core): Pick<Raft, ProgressDoor> {
   return {
     reportUnreachable: (replica) =>
@@ -185,9 +197,10 @@ function propose(core: Core, sizes: readonly number[]): Proposal {
   const { role, log, config } = core;
   if (role.name !== 'leader') return refused('not-leader');
   if (role.transfer !== null || role.leaving !== null) return refused('transferring');
-  assert(sizes.length > 0, 'a proposal holds an entry');
+  assert(sizes.length > 0, 'a proposal must contain at least one entry');
   const bytes = sizes.reduce((sum, size) => sum + size, 0);
-  // A first one may be of any size, or a single large entry could never be proposed.
+  // With nothing uncommitted, accept any size; otherwise an oversized entry could never be
+  // proposed.
   const waiting = log.uncommittedBytes;
   if (waiting > 0 && bytes > 0 && waiting + bytes > config.maxUncommittedBytes) {
     return refused('overloaded');

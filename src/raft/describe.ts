@@ -1,7 +1,6 @@
 /**
- * One line for each thing the core speaks of, for logs, transcripts and test failures. Terse and
- * stable: transcripts in test/raft/datadriven compare them literally. An entry is `index/term`, a message
- * `kind from>to t<term> …`.
+ * Compact formatters for logs and tests. The data-driven tests in test/raft/datadriven compare this
+ * output literally.
  */
 import type {
   ConfigChange,
@@ -19,18 +18,23 @@ import type {
   TraceEvent,
 } from './types.js';
 
-/** `5/2` a normal entry, `5/2!` a no-op, `5/2*` a config entry; `:12` its bytes, unless 0. */
+/**
+ * Formats an entry as `index/term`, followed by `!` for a no-op, `*` for a config entry, and
+ * `:size` if it has a payload.
+ */
 export function describeEntry({ index, term, kind, size }: EntryMeta): string {
   const mark = { normal: '', noop: '!', config: '*' }[kind];
   return `${index}/${term}${mark}${size === 0 ? '' : `:${size}`}`;
 }
 
+/** Formats a list of entries, e.g. `[4/2! 5/2:12]`. */
 export const describeEntries = (entries: readonly EntryMeta[]): string =>
   `[${entries.map(describeEntry).join(' ')}]`;
 
+/** Formats a log position as `index/term`. */
 export const describeFloor = ({ index, term }: LogFloor): string => `${index}/${term}`;
 
-/** `1 2 3`; a joint one `1 2 4 & 1 2 3`; learners, those to come, and auto-leave if there are. */
+/** Formats a configuration, e.g. `(1 2 3) learners=(4)`, or `(1 2 4)&(1 2 3)` when joint. */
 export function describeMembers(members: Members): string {
   const { voters, outgoing, learners, learnersNext, autoLeave } = members;
   let text = `(${voters.join(' ')})`;
@@ -40,18 +44,22 @@ export function describeMembers(members: Members): string {
   return autoLeave ? `${text} auto` : text;
 }
 
+/** Formats a configuration change, e.g. `add-voter 4, remove 1, auto`. */
 export function describeChange(change: ConfigChange): string {
   if (change.kind === 'leave') return 'leave';
   const steps = change.steps.map(({ op, replica }) => `${op} ${replica}`).join(', ');
   return change.autoLeave ? `${steps}, auto` : steps;
 }
 
+/** Formats a hard state, e.g. `t2 vote=1 commit=5`. */
 export const describeHardState = ({ term, vote, commit }: HardState): string =>
   `t${term} vote=${vote ?? '-'} commit=${commit}`;
 
+/** Formats a soft state, e.g. `follower t2 leader=1`. */
 export const describeSoftState = ({ role, leader, term }: SoftState): string =>
   `${role} t${term} leader=${leader ?? '-'}`;
 
+/** Formats a message as `kind from>to t<term>`, followed by its fields. */
 export function describeMessage(message: Message): string {
   const { kind, from, to, term } = message;
   const rest = describeBody(message);
@@ -100,13 +108,15 @@ function describeBody(message: Message): string {
 
 const round = (number: number): string => (number === 0 ? '' : ` round=${number}`);
 
+/** Formats a ReadIndex result, e.g. `ctx=1 index=5`. */
 export const describeRead = (read: ReadState): string =>
   read.outcome === 'ok' ? `ctx=${read.context} index=${read.index}` : `ctx=${read.context} lost`;
 
+/** Formats a proposal result as `ok index/term`, or the rejection reason. */
 export const describeProposal = (proposal: Proposal): string =>
   proposal.ok ? `ok ${proposal.index}/${proposal.term}` : proposal.reason;
 
-/** A Ready as lines, only what is there: `ready 3 sync`, then one line a part. */
+/** Formats a Ready as a header line followed by an indented line for each item. */
 export function describeReady(ready: Ready): string {
   const lines = [`ready ${ready.number}${ready.mustSync ? ' sync' : ''}`];
   if (ready.soft !== null) lines.push(`  soft ${describeSoftState(ready.soft)}`);
@@ -128,12 +138,14 @@ export function describeReady(ready: Ready): string {
   return lines.join('\n');
 }
 
+/** Formats a follower's progress, e.g. `2 voter replicate match=5`. */
 export const describeMember = ({ replica, role, state, match, active }: MemberView): string =>
-  `${replica} ${role} ${state} match=${match}${active ? '' : ' silent'}`;
+  `${replica} ${role} ${state} match=${match}${active ? '' : ' inactive'}`;
 
+/** Formats a replica's status on one line, without follower progress. */
 export function describeView(view: RaftView): string {
   const { role, term, leader, commit, applied, lastIndex, floor, members } = view;
-  const rest = view.quiesced ? ' resting' : '';
+  const rest = view.quiesced ? ' quiesced' : '';
   const transfer = view.transferTo === null ? '' : ` transfer>${view.transferTo}`;
   return (
     `${role} t${term} leader=${leader ?? '-'} log=${describeFloor(floor)}..${lastIndex} ` +
@@ -141,6 +153,7 @@ export function describeView(view: RaftView): string {
   );
 }
 
+/** Formats a trace event on one line. */
 export function describeTrace(event: TraceEvent): string {
   switch (event.kind) {
     case 'role':
@@ -150,7 +163,7 @@ export function describeTrace(event: TraceEvent): string {
       return `${what} t${event.term} for ${event.candidate} ${event.granted ? 'granted' : 'refused'}`;
     }
     case 'conflict':
-      return `conflict at ${event.index}: t${event.oldTerm} gives way to t${event.newTerm}`;
+      return `conflict at ${event.index}: t${event.oldTerm} replaced by t${event.newTerm}`;
     case 'commit':
       return `commit ${event.index}/${event.term}`;
     case 'config':
@@ -159,12 +172,12 @@ export function describeTrace(event: TraceEvent): string {
       return `snapshot ${event.step} ${event.replica} at ${event.index}`;
     case 'transfer':
       return `transfer ${event.step} >${event.to}${event.why === '' ? '' : `: ${event.why}`}`;
-    case 'rest':
-      return `${event.role} ${event.resting ? 'rests' : 'wakes'}`;
+    case 'quiesce':
+      return `${event.role} ${event.resting ? 'quiesces' : 'wakes'}`;
     case 'step-down':
       return `steps down: ${event.why}`;
     case 'campaign-refused':
-      return `does not campaign: ${event.why}`;
+      return `cannot campaign: ${event.why}`;
     case 'ignored':
       return `ignored ${event.message} as ${event.role}: ${event.why}`;
   }

@@ -1,6 +1,6 @@
 /**
- * Elections (§3.4) with pre-vote (§9.6) and check-quorum (§6.2): who campaigns, who grants, who
- * counts. Also the hint of a lost connection, which starts a pre-vote early (DESIGN section 4).
+ * Leader election (§3.4) with pre-vote (§9.6). As an extension, a follower that loses its
+ * connection to the leader starts a pre-vote early instead of waiting for the election timeout.
  */
 import type { ReplicaId, Term } from '../common/ids.js';
 import { inContact, leasesOn } from './lease.js';
@@ -17,26 +17,31 @@ import {
 } from './state.js';
 import type { MessageOf } from './types.js';
 
-/** A lost connection is no proof: the pre-vote is tried this often, ticks apart. */
+/** Early pre-votes are retried, because other followers may not have noticed the disconnect yet. */
 const HINT_TRIES = 4;
 const HINT_MAX_TICKS = 3;
 
-/** Why this replica must not campaign now; null if it may. */
+/** Returns the reason this replica cannot campaign, or null if it can. */
 export function campaignRefusal(core: Core, forced: boolean): string | null {
   const { log, members } = core;
   if (!isVoter(members, core.self)) return 'not a voter';
-  if (!core.mayLead) return 'may not lead';
+  if (!core.mayLead) return 'leadership is disabled';
   if (log.installing) return 'a snapshot is being installed';
   if (log.committed > log.applied) {
     const from = (log.applied + 1) as typeof log.applied;
-    // It might not count the right voters (§4.1): first apply, then campaign.
-    if (log.hasConfig({ from, to: log.committed })) return 'a committed change is not applied';
+    // The voter set may be out of date until the change is applied (§4.1).
+    if (log.hasConfig({ from, to: log.committed }))
+      return 'a committed configuration change is not applied yet';
   }
-  if (!forced && leasesOn(core) && inContact(core) && !isSoleVoter(core)) return 'promised a lease';
+  if (!forced && leasesOn(core) && inContact(core) && !isSoleVoter(core))
+    return 'the leader lease has not expired';
   return null;
 }
 
-/** `hint`: because of a lost connection; `forced`: by order of the leader, without a pre-vote. */
+/**
+ * Starts a campaign if allowed. `hint` marks an early pre-vote after a disconnect; `forced` marks a
+ * leadership transfer, which skips the pre-vote.
+ */
 export function maybeCampaign(core: Core, why: { hint: boolean; forced: boolean }): boolean {
   const refusal = campaignRefusal(core, why.forced);
   if (refusal !== null) {
@@ -86,16 +91,14 @@ function maybeWin(core: Core): void {
   }
 }
 
-/** Gives this campaign up; a look that was planned is taken all the same. */
+/** Reverts to follower but keeps any scheduled early pre-vote. */
 function standBack(core: Core): void {
   const { hint } = core;
   becomeFollower(core, core.term, null);
   core.hint = hint;
 }
 
-/**
- * Votes and pre-votes: one rule for all roles; only who asks for a vote binds us (§3.4, §3.6.1).
- */
+/** Handles vote and pre-vote requests in any role. Only a real vote is recorded (§3.4, §3.6.1). */
 export function onVoteRequest(
   core: Core,
   message: MessageOf<'vote'> | MessageOf<'pre-vote'>,
@@ -112,12 +115,12 @@ export function onVoteRequest(
     core.vote = from;
     core.electionElapsed = 0;
   }
-  // Followers of a leader that died campaign together: both would win their pre-votes, and split
-  // the votes. Whom the other can follow and who has the smaller name goes on.
+  // Tie-break: when the leader dies, its followers campaign at the same time. Both would win the
+  // pre-vote and then split the vote, so yield to an up-to-date pre-candidate with a lower ID.
   if (granted && pre && core.role.name === 'pre-candidate' && from < core.self) standBack(core);
 }
 
-/** A refusal shows our term, so that a candidate that is behind learns it. */
+/** A rejection carries the local term, so that a stale candidate can catch up. */
 export function answerVote(
   core: Core,
   message: MessageOf<'vote'> | MessageOf<'pre-vote'>,
@@ -140,7 +143,7 @@ export function onPreVoteReply(
   role: PreCandidate,
   message: MessageOf<'pre-vote-reply'>,
 ): void {
-  // A grant for the term of an earlier campaign says nothing about this one.
+  // Ignore a grant left over from an earlier campaign.
   if (message.granted && message.term !== core.term + 1) return;
   count(core, role, message.from, message.granted);
 }
@@ -159,13 +162,13 @@ function count(
   maybeWin(core);
 }
 
-/** The clock of everybody but the leader. */
+/** Advances the election timer of a follower or candidate. */
 export function tickElection(core: Core): void {
   core.electionElapsed++;
   if (core.electionElapsed >= core.electionTimeout) {
     core.electionElapsed = 0;
     if (maybeCampaign(core, { hint: false, forced: false })) return;
-    // Who may not campaign at least stops counting on a leader that is silent.
+    // This replica cannot campaign, but it should still forget the unresponsive leader.
     const { role } = core;
     const lost = role.name !== 'follower' || role.leader !== null;
     if (lost) becomeFollower(core, core.term, null);
@@ -174,7 +177,7 @@ export function tickElection(core: Core): void {
   tickHint(core);
 }
 
-/** The connection to the leader broke: look soon whether the others lost it, too. */
+/** Schedules an early pre-vote, which succeeds only if a quorum has also lost the leader. */
 export function onConnectionLost(core: Core): void {
   core.leaderConnected = false;
   const { role } = core;

@@ -1,7 +1,4 @@
-/**
- * What a replica does for the leader of its term: take entries that fit (§3.5), learn the commit
- * index, install a snapshot (§5), answer heartbeats.
- */
+/** Follower-side handling of appends (§3.5), heartbeats and snapshots (§5). */
 import { assert } from '../common/assert.js';
 import type { LogIndex, ReplicaId } from '../common/ids.js';
 import { commitTo } from './commit.js';
@@ -11,13 +8,13 @@ import { becomeFollower } from './role.js';
 import type { Core, Follower } from './state.js';
 import type { EntryMeta, MessageOf } from './types.js';
 
-/** A message of the current term's leader: whoever campaigned gives up (§3.4). */
+/** Records contact with the current term's leader. A candidate reverts to follower (§3.4). */
 export function onLeader(core: Core, leader: ReplicaId): Follower {
-  assert(core.role.name !== 'leader', 'a term has one leader');
+  assert(core.role.name !== 'leader', 'two leaders in the same term');
   if (core.role.name !== 'follower' || core.role.leader !== leader) {
     becomeFollower(core, core.term, leader);
   }
-  assert(core.role.name === 'follower', 'a leader is followed');
+  assert(core.role.name === 'follower', 'expected to be a follower');
   core.electionElapsed = 0;
   core.heardAt = core.now;
   core.leaderConnected = true;
@@ -31,7 +28,7 @@ export function onAppend(core: Core, message: MessageOf<'append'>): void {
   const { prevIndex, prevTerm, entries, round } = message;
   const last = (prevIndex + entries.length) as LogIndex;
   if (prevIndex < log.committed) {
-    // What is committed here is the leader's, too: say how far that goes.
+    // All of these entries are already committed, so the logs match up to the commit index.
     if (last <= log.committed) {
       acknowledge(core, follower, log.committed, round);
       return;
@@ -46,24 +43,24 @@ export function onAppend(core: Core, message: MessageOf<'append'>): void {
   if (first >= 0) take(core, entries, first);
   if (last > follower.matched) follower.matched = last;
   const news = commitTo(core, Math.min(message.commit, last) as LogIndex);
-  // Nothing but news of the commit index: the leader has no use for an answer.
+  // The append only advanced the commit index; a reply would tell the leader nothing new.
   const answered = last <= follower.answered && round <= follower.round;
   if (entries.length === 0 && news && answered) return;
   acknowledge(core, follower, last, round);
 }
 
 /**
- * Created for a group that it knows nothing of. Whom the group began with is in no entry: with the
- * log alone it would never know who votes. So it refuses even the log's beginning, which nobody
- * else does, and the leader sends a snapshot.
+ * Whether this replica has neither a log nor a configuration. The initial configuration is not in
+ * the log, so such a replica rejects even an append at index 0. No other replica does that, which
+ * is how the leader knows to send a snapshot.
  */
 const isBlank = ({ members, log }: Core): boolean => members.voters.length === 0 && log.last === 0;
 
-/** Takes the entries from position `first` on, the first that is new here. */
+/** Appends `entries` from array position `first`, truncating any conflicting suffix. */
 function take(core: Core, entries: readonly EntryMeta[], first: number): void {
   const { log } = core;
   const { index, term } = entries[first]!;
-  assert(index > log.committed, 'a leader never contradicts what is committed');
+  assert(index > log.committed, 'append conflicts with a committed entry');
   const oldTerm = log.termAt(index);
   if (oldTerm !== null) core.trace({ kind: 'conflict', index, oldTerm, newTerm: term });
   log.replace(first === 0 ? entries : entries.slice(first));
@@ -79,8 +76,8 @@ function acknowledge(core: Core, follower: Follower, match: LogIndex, round: num
 }
 
 /**
- * Where the logs may agree: below the refused point, skip whole terms larger than the leader's
- * (§5.3 of the paper); the leader does the same with the term named here.
+ * Rejects an append with a hint of where the logs may match, skipping entries with a term above
+ * `prevTerm` (Raft paper, §5.3). The leader repeats the search in its own log with `hintTerm`.
  */
 function refuse(core: Core, message: MessageOf<'append'>): void {
   const { log, self: from, term } = core;
@@ -93,9 +90,12 @@ function refuse(core: Core, message: MessageOf<'append'>): void {
 
 export function onHeartbeat(core: Core, message: MessageOf<'heartbeat'>): void {
   const follower = onLeader(core, message.from);
-  // Within what this replica acknowledged, also if a heartbeat overtakes appends: but a replica
-  // that lost its log (a new disk under an old name) must stop here rather than make things up.
-  assert(message.commit <= core.log.last, 'a leader commits here only what was acknowledged here');
+  // The leader caps `commit` at the index this replica acknowledged. If the log is shorter, it was
+  // lost (for example, a wiped disk reusing a replica ID) and continuing would be unsafe.
+  assert(
+    message.commit <= core.log.last,
+    'commit index is beyond the last index; the Raft log was lost or truncated',
+  );
   if (message.commit > follower.matched) follower.matched = message.commit;
   commitTo(core, message.commit);
   if (message.round > follower.round) follower.round = message.round;
@@ -105,9 +105,9 @@ export function onHeartbeat(core: Core, message: MessageOf<'heartbeat'>): void {
 }
 
 /**
- * The host received a snapshot whole and offers it. Refused when everything in it is here already;
- * a replica that may not lead (fenced, or empty) takes any above its applied index, because what it
- * has applied is not to be believed.
+ * Handles a snapshot that the application has fully received. It is normally ignored unless it is
+ * ahead of the commit index. A replica with leadership disabled (quarantined or empty) cannot trust
+ * its state machine, so it accepts any snapshot ahead of its applied index.
  */
 export function onSnapshot(core: Core, message: MessageOf<'snapshot'>): void {
   const follower = onLeader(core, message.from);

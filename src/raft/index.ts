@@ -1,6 +1,9 @@
 /**
- * `import { createRaft } from 'rkv/raft'`: the Raft core as a library of its own, with the gates of
- * its numbers. examples/raft.ts is a host.
+ * `rkv/raft`: a deterministic Raft library modeled on etcd-io/raft. The application supplies the
+ * network, storage, clock and state machine; see examples/raft.ts. Section numbers (§) in this
+ * module refer to Ongaro's dissertation (2014) unless they name the Raft paper.
+ *
+ * @packageDocumentation
  */
 export {
   type LogIndex,

@@ -1,14 +1,15 @@
 /**
- * Lease reads (§6.4.1), off unless `leaseTicks` > 0. Voters promise: whoever answered a leader
- * grants no vote and no pre-vote for `leaseTicks` after hearing it, and neither does a replica that
- * has just started, because it may have promised before. The leader trusts the promise for less:
+ * Leader leases (§6.4.1), enabled when `leaseTicks` > 0.
  *
- * 1. Its lease counts from the sending of a round that a quorum answered, before any of them heard.
- * 2. Ticks are whole numbers: a voter's `n` ticks may be as short as `n − 1` in real time.
- * 3. One more tick is left for clocks that run at different speeds.
+ * A voter rejects votes and pre-votes for `leaseTicks` after leader contact, and also after a
+ * restart, since it may have granted a lease before. The leader relies on a shorter interval:
  *
- * Ticks must follow the monotonic clock: after a stall the host brings them up to date before
- * anybody is heard, and believes in no lease until then.
+ * 1. The lease starts when a quorum-acknowledged round was sent, before any voter received it.
+ * 2. One tick is subtracted because `n` ticks may span only `n − 1` tick intervals.
+ * 3. Another tick is subtracted for clock drift.
+ *
+ * Ticks must track the monotonic clock. After a stall, the application must deliver the missed
+ * ticks before it steps any message or relies on the lease.
  */
 import { jointReached } from './quorum/joint.js';
 import type { Core, Leader } from './state.js';
@@ -23,17 +24,17 @@ export function leaseHolds(core: Core, leader: Leader): boolean {
   return core.now - from < core.config.leaseTicks - MARGIN_TICKS;
 }
 
-/** A round left for the members. */
+/** Records when the current heartbeat round was sent. */
 export function noteRoundSent(core: Core, leader: Leader): void {
   if (!leasesOn(core)) return;
   const { sent } = leader.lease;
   const last = sent[sent.length - 1];
-  // Of rounds sent in one tick the first to be answered counts: keep the oldest round of a tick.
+  // Rounds sent in the same tick yield the same lease, so keep only the first.
   if (last?.at !== core.now) sent.push({ round: leader.round, at: core.now });
   while (sent.length > core.config.leaseTicks) sent.shift();
 }
 
-/** Answers came: the newest round that a quorum answered carries the lease. */
+/** Moves the lease start to the send time of the latest round acknowledged by a quorum. */
 export function extendLease(core: Core, leader: Leader): void {
   if (!leasesOn(core)) return;
   const { sent } = leader.lease;
@@ -43,15 +44,15 @@ export function extendLease(core: Core, leader: Leader): void {
   while (sent.length > 0 && sent[0]!.round <= answered) leader.lease.from = sent.shift()!.at;
 }
 
-/** Leadership goes to another, or the group rests: nothing sent so far carries a lease. */
+/** Drops the lease and prevents rounds already sent from renewing it. */
 export function dropLease(leader: Leader): void {
   leader.lease.from = null;
   leader.lease.sent.length = 0;
 }
 
 /**
- * Whether a leader was heard so lately that votes and pre-votes are refused (§4.2.3), a transfer's
- * apart. Without leases a broken connection to the leader ends it: see DESIGN section 4.
+ * Whether leader contact is recent enough to reject votes and pre-votes, except for a leadership
+ * transfer (§4.2.3). With leases disabled, losing the connection to the leader ends this early.
  */
 export function inContact(core: Core): boolean {
   const { config, role, heardAt, now } = core;

@@ -1,7 +1,7 @@
 /**
- * Membership changes (§4): proposed only when nothing else is under way and the leader's no-op has
- * been applied (the 2015 correction of the single-step rule), in force from the moment their entry
- * is applied, left automatically when joint, by whichever leader there is.
+ * Membership changes (§4). Only one may be pending, and only after the leader's no-op is applied
+ * (the 2015 fix to single-server changes). As in etcd, a change takes effect when it is applied,
+ * not when it is appended.
  */
 import { assert } from '../common/assert.js';
 import type { LogIndex, ReplicaId } from '../common/ids.js';
@@ -42,7 +42,7 @@ function whyNot(core: Core, leader: Leader, change: ConfigChange): ProposalRefus
   return null;
 }
 
-/** A learner is promoted only when it can take part at once; new voters are the caller's choice. */
+/** A learner must catch up before promotion. Voters that are added directly are not checked. */
 function isCaughtUp(core: Core, leader: Leader, replica: ReplicaId): boolean {
   if (!core.members.learners.includes(replica)) return true;
   const progress = leader.progress.get(replica);
@@ -60,7 +60,9 @@ function appendChange(core: Core, leader: Leader, change: ConfigChange, size: nu
   return leader.pendingConfig;
 }
 
-/** Ends a joint configuration whose beginning is applied: an entry of size 0 that means `leave`. */
+/**
+ * Once an auto-leave joint configuration is applied, appends the empty config entry that leaves it.
+ */
 export function maybeAutoLeave(core: Core): void {
   const { role, members, log } = core;
   if (role.name !== 'leader' || !isJoint(members) || !members.autoLeave) return;
@@ -71,21 +73,21 @@ export function maybeAutoLeave(core: Core): void {
 }
 
 /**
- * The host applied a config entry. One that is void on the members in force changes nothing, here
- * as on every other replica.
+ * Applies a committed config entry. An invalid change is a no-op, deterministically on every
+ * replica.
  */
 export function applyConfig(core: Core, change: ConfigChange, index: LogIndex): Members {
   const changed = changeMembers(core.members, change);
   if (!changed.ok) return core.members;
   core.membersIndex = index;
-  // Told first: what the new configuration lets commit at once is told after it.
+  // Trace before switching, so that this event precedes any commit the new quorum allows.
   core.trace({ kind: 'config', members: changed.members, index });
   setMembers(core, changed.members);
   return core.members;
 }
 
 export function adoptMembers(core: Core, members: Members, index: LogIndex): void {
-  assert(index >= core.membersIndex, 'members never go back');
+  assert(index >= core.membersIndex, 'configuration index must not decrease');
   core.membersIndex = index;
   core.trace({ kind: 'config', members, index });
   setMembers(core, members);
@@ -104,31 +106,32 @@ function followMembers(core: Core, leader: Leader): void {
   }
   for (const replica of all) {
     if (leader.progress.has(replica)) continue;
-    // Counts as heard from, or a quorum of newcomers would depose the leader before they answer.
+    // Start as active; otherwise check-quorum could depose the leader before new members can
+    // respond.
     leader.progress.set(replica, { ...newProgress(replica, log.last), active: true });
   }
   leader.sendDue = true;
   const { transfer } = leader;
   if (transfer !== null && !members.voters.includes(transfer.to)) {
-    abortTransfer(core, leader, 'the target no longer votes');
+    abortTransfer(core, leader, 'the target is no longer a voter');
   }
   if (!isVoter(members, core.self)) beginToLeave(core, leader);
-  // Fewer may be needed now, for entries and for reads.
+  // The quorum may have shrunk, which can commit entries and confirm reads.
   maybeCommit(core, leader);
   onRoundAnswer(core, leader);
 }
 
 /**
- * The final configuration leads without us (§4.2.2), but to stop at once could stop it for good:
+ * Starts the handoff of a leader that is no longer a voter (§4.2.2). Stepping down immediately
+ * could leave the group without a leader forever:
  *
- * 1. Leader 1 leaves {1 2 3} & {3 4 5}; the entry that ends it is committed, and 1 and 2 have
- *    applied it.
- * 2. Replicas 3, 4, 5 hold the entry, but do not know that it is committed: to them a majority of
- *    {1 2 3} must still vote, too.
- * 3. The logs of 1 and 2 go on behind the entry, so they refuse; or they are gone already.
+ * 1. Leader 1 commits the entry that leaves {1 2 3} & {3 4 5}. Replicas 1 and 2 apply it.
+ * 2. Replicas 3, 4 and 5 have the entry but do not know it is committed, so they still need a
+ *   majority of {1 2 3}.
+ * 3. Replicas 1 and 2 reject the vote because their logs are longer, or have already shut down.
  *
- * So the leader stays, taking no proposals, until a majority of the new voters has answered a
- * heartbeat that told them; then the best of them is told to campaign.
+ * So the leader stays, rejecting proposals, until a majority of the new voters acknowledges a
+ * heartbeat with that commit index. Then it sends timeout-now to the most up-to-date voter.
  */
 function beginToLeave(core: Core, leader: Leader): void {
   if (leader.leaving !== null) return;
@@ -137,7 +140,10 @@ function beginToLeave(core: Core, leader: Leader): void {
   leader.heartbeatDue = true;
 }
 
-/** After every message and tick of a leader that is leaving. */
+/**
+ * Steps down a removed leader once its handoff is ready or has timed out. Runs after each message
+ * and tick.
+ */
 export function maybeLeave(core: Core): void {
   const { role, members, log } = core;
   if (role.name !== 'leader' || role.leaving === null) return;

@@ -1,12 +1,10 @@
 /**
- * The one rule of what may leave before it is durable here (DESIGN section 4): every message of a
- * duty goes through `send`.
+ * Decides which outgoing messages must wait for persistence.
  *
- * Before persistence go a leader's traffic (appends, heartbeats, snapshots, rest, and timeout-now:
- * handing over must not need a disk that hangs), read-index traffic, heartbeat answers, pre-votes
- * and their answers, all only while the own term is already durable. Votes, vote requests and
- * acknowledgements, and everything that would show a term not yet durable, wait for the current
- * Ready: completions come in order, so what earlier Readys in flight hold is durable then, too.
+ * Vote requests, vote replies and append replies wait until the current Ready is durable, as does
+ * every message whose term is not durable yet. Readys complete in order, so earlier writes are
+ * covered too. All other messages go out immediately. That includes timeout-now, so that a leader
+ * with a stalled disk can still transfer leadership.
  */
 import { unreachable } from '../common/assert.js';
 import type { Core } from './state.js';
@@ -43,7 +41,7 @@ export function send(core: Core, message: Message): void {
   core.out.afterPersist.push(message);
 }
 
-/** A later acknowledgement to the same leader says all that the one before it said. */
+/** Whether `reply` makes the previously queued acknowledgment redundant. */
 function supersedes(core: Core, reply: MessageOf<'append-reply'>): boolean {
   const { afterPersist } = core.out;
   const last = afterPersist[afterPersist.length - 1];

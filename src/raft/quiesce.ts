@@ -1,7 +1,7 @@
 /**
- * Rest: a group with nothing to do costs no messages and no timers. The leader says where the log
- * ends; who agrees rests with it. Everything but the last answers under way ends it, and so does
- * the loss of the node-to-node heartbeat, which the host watches.
+ * Quiescence, as in CockroachDB: an idle group stops heartbeats and election timers. The leader
+ * announces its last index and followers with the same log quiesce too. Any message other than a
+ * late reply wakes a replica. The application must call `wake` if the leader's node fails.
  */
 
 import { commitTo } from './commit.js';
@@ -24,7 +24,7 @@ export function maybeQuiesce(core: Core, leader: Leader): void {
   for (const to of leader.progress.keys()) {
     if (to !== from) send(core, { kind: 'quiesce', from, to, term, commit: log.committed });
   }
-  // Ticks may stop while the group rests, and with them the lease's clock.
+  // Ticks may stop while quiesced, so the lease would never expire.
   dropLease(leader);
   leader.heartbeatDue = false;
   setResting(core, true);
@@ -51,8 +51,8 @@ function isIdle(core: Core, leader: Leader): boolean {
 }
 
 /**
- * Nobody rests while a member is silent. Each check of the quorum begins to count answers anew, so
- * this holds back the rest by a beat, never the idle time before it.
+ * A group does not quiesce while a member is unresponsive. This is separate from `isIdle` because
+ * each quorum check clears the activity flags, which must not reset the idle timer.
  */
 function everybodyAnswers({ self }: Core, leader: Leader): boolean {
   for (const { replica, active } of leader.progress.values()) {
@@ -64,8 +64,8 @@ function everybodyAnswers({ self }: Core, leader: Leader): boolean {
 export function onQuiesce(core: Core, message: MessageOf<'quiesce'>): void {
   const follower = onLeader(core, message.from);
   const { log } = core;
-  // The leader rests only when everybody has acknowledged its whole log: what ends where its log
-  // ends is the same.
+  // The leader quiesces only after every member has acknowledged its whole log, so equal last
+  // indexes imply equal logs.
   if (log.last !== message.commit) return;
   if (message.commit > follower.matched) follower.matched = message.commit;
   commitTo(core, message.commit);
@@ -73,7 +73,7 @@ export function onQuiesce(core: Core, message: MessageOf<'quiesce'>): void {
   setResting(core, true);
 }
 
-/** Late answers to a leader at rest say nothing new; all else ends the rest. */
+/** Whether the message wakes a quiesced replica. Late replies do not. */
 export function disturbs(message: Message): boolean {
   switch (message.kind) {
     case 'heartbeat-reply':
@@ -101,12 +101,12 @@ export function wake(core: Core): void {
     for (const progress of role.progress.values()) progress.active = true;
     return;
   }
-  // The time at rest was no silence of the leader: begin to count now.
+  // Time spent quiesced does not count toward the election timeout.
   core.electionElapsed = 0;
   core.heardAt = core.now;
 }
 
 function setResting(core: Core, resting: boolean): void {
   core.resting = resting;
-  core.trace({ kind: 'rest', resting, role: core.role.name });
+  core.trace({ kind: 'quiesce', resting, role: core.role.name });
 }

@@ -1,13 +1,10 @@
 /**
- * Linearizable reads without the log (§6.4). The leader notes its commit index, then proves by a
- * round that it led when the read arrived; the reader waits until that index is applied.
+ * ReadIndex: linearizable reads that bypass the log (§6.4). The leader records its commit index and
+ * confirms its leadership with a heartbeat round; the reader waits for that index to be applied.
  *
- * All reads that arrived before a round begins share it; a later read never joins a begun round,
- * because an answer already under way says nothing about it. A round begins when the Ready is
- * built; its number rides on everything sent to the members from then on.
- *
- * A follower's request is itself an answer, but only for its own reads: it was sent after they
- * arrived, and before the reads of others may have.
+ * A round starts when a Ready is built and covers all reads queued until then. Later reads cannot
+ * join it, because its acks may predate them. Every append and heartbeat carries the latest round
+ * number. A follower's request counts as that follower's ack, but only for its own reads.
  */
 import type { LogIndex } from '../common/ids.js';
 import { commitTo, hasCommittedInTerm } from './commit.js';
@@ -17,7 +14,7 @@ import { jointReached } from './quorum/joint.js';
 import type { Asker, Core, Follower, Leader, Role } from './state.js';
 import type { MessageOf } from './types.js';
 
-/** Batches a follower has out at once; further reads gather for the next. */
+/** Maximum in-flight ReadIndex requests per follower. Further reads queue for the next batch. */
 const MAX_FORWARDED = 64;
 
 export function readIndex(core: Core, context: number, mode: 'confirmed' | 'lease'): void {
@@ -27,7 +24,7 @@ export function readIndex(core: Core, context: number, mode: 'confirmed' | 'leas
       if (mode === 'lease' && hasCommittedInTerm(core, role) && leaseHolds(core, role)) {
         core.out.reads.push({ context, outcome: 'ok', index: core.log.committed });
       } else {
-        role.gathered.push({ kind: 'here', context });
+        role.gathered.push({ kind: 'local', context });
       }
       return;
     case 'follower':
@@ -40,7 +37,7 @@ export function readIndex(core: Core, context: number, mode: 'confirmed' | 'leas
   }
 }
 
-/** The role ends, and with it whatever it had promised to find out. */
+/** Fails all pending reads on a role change. */
 export function loseReads(core: Core, role: Role): void {
   if (role.name === 'leader') {
     loseAskers(core, role.gathered);
@@ -51,21 +48,21 @@ export function loseReads(core: Core, role: Role): void {
   }
 }
 
-/** Others than this replica's own callers ask again by themselves. */
+/** Fails local reads only; followers retry their own. */
 function loseAskers(core: Core, askers: readonly Asker[]): void {
-  for (const asker of askers) if (asker.kind === 'here') lose(core, [asker.context]);
+  for (const asker of askers) if (asker.kind === 'local') lose(core, [asker.context]);
 }
 
 function lose(core: Core, contexts: readonly number[]): void {
   for (const context of contexts) core.out.reads.push({ context, outcome: 'lost' });
 }
 
-/** Whether `beginRound` has something to do. */
+/** Whether queued reads are ready for `beginRound`. */
 export function roundIsDue(core: Core, leader: Leader): boolean {
   return leader.gathered.length > 0 && hasCommittedInTerm(core, leader);
 }
 
-/** Begins the round of all gathered reads; says whether heartbeats have to carry it. */
+/** Starts a round for all queued reads. Returns whether heartbeats must be sent to confirm it. */
 export function beginRound(core: Core, leader: Leader): boolean {
   if (!roundIsDue(core, leader)) return false;
   leader.round++;
@@ -85,13 +82,13 @@ export function beginRound(core: Core, leader: Leader): boolean {
 function isConfirmed(core: Core, leader: Leader, round: number, asker: Asker | null): boolean {
   const reached = jointReached(core.members, (replica) => {
     if (replica === core.self) return leader.round;
-    if (asker?.kind === 'member' && asker.from === replica) return round;
+    if (asker?.kind === 'forwarded' && asker.from === replica) return round;
     return leader.progress.get(replica)?.round ?? 0;
   });
   return reached >= round;
 }
 
-/** A member answered `round`: all reads of this and earlier rounds may be confirmed by it. */
+/** Renews the lease and completes the reads of every round that a quorum has acknowledged. */
 export function onRoundAnswer(core: Core, leader: Leader): void {
   extendLease(core, leader);
   while (leader.rounds.length > 0 && isConfirmed(core, leader, leader.rounds[0]!.round, null)) {
@@ -102,7 +99,7 @@ export function onRoundAnswer(core: Core, leader: Leader): void {
 
 function answer(core: Core, asker: Asker, index: LogIndex): void {
   const { context } = asker;
-  if (asker.kind === 'here') {
+  if (asker.kind === 'local') {
     core.out.reads.push({ context, outcome: 'ok', index });
   } else {
     const { self: from, term } = core;
@@ -116,12 +113,12 @@ export function onReadIndex(_core: Core, leader: Leader, message: MessageOf<'rea
   if (progress === undefined) return;
   progress.active = true;
   const again = leader.gathered.some(
-    (asker) => asker.kind === 'member' && asker.from === from && asker.context === context,
+    (asker) => asker.kind === 'forwarded' && asker.from === from && asker.context === context,
   );
-  if (!again) leader.gathered.push({ kind: 'member', from, context });
+  if (!again) leader.gathered.push({ kind: 'forwarded', from, context });
 }
 
-/** The gathered reads leave as one message. */
+/** Forwards all queued reads to the leader in one message. */
 export function forwardReads(core: Core, follower: Follower): void {
   const { leader, gathered, forwarded } = follower;
   if (leader === null || gathered.length === 0 || forwarded.size >= MAX_FORWARDED) return;
@@ -136,7 +133,9 @@ export function hasReadsToForward(follower: Follower): boolean {
   return follower.gathered.length > 0 && follower.forwarded.size < MAX_FORWARDED;
 }
 
-/** Messages get lost: what waits is asked again every heartbeat interval, under its own number. */
+/**
+ * Resends pending requests with the same context every heartbeat interval, in case they were lost.
+ */
 export function tickForwarded(core: Core, follower: Follower): void {
   if (follower.forwarded.size === 0 || follower.leader === null) return;
   if (++follower.resendElapsed < core.config.heartbeatTicks) return;
@@ -153,7 +152,7 @@ export function onReadIndexReply(
   message: MessageOf<'read-index-reply'>,
 ): void {
   const reads = follower.forwarded.get(message.context);
-  // The leader's commit index holds for as much of the log as is known to be the leader's.
+  // Adopt the leader's commit index, but only as far as this log is known to match.
   commitTo(core, Math.min(message.index, follower.matched) as LogIndex);
   if (reads === undefined) return;
   follower.forwarded.delete(message.context);

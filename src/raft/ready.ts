@@ -1,13 +1,12 @@
 /**
- * The door out: what the host owes (see `Ready` in types.ts), and what it reports back.
+ * Builds each `Ready` and processes its completions.
  *
- * The hard state goes out when term or vote changed. The commit index is kept on disk without a
- * price: it rides along with entries, and goes alone, without a sync, only when a tick has passed
- * without any (the group is at rest).
+ * The hard state is emitted when the term or vote changes. The commit index is piggybacked on entry
+ * writes, and written alone (without fsync) only after a tick with no entries.
  *
- * That it rides along is more than thrift: membership is safe because whoever holds the entry that
- * leaves a joint configuration durably knows, also after a crash, that the entry that began it is
- * committed. Both came in one message, so both must be in one Ready.
+ * Piggybacking is required for safety: a replica that has persisted the entry leaving a joint
+ * configuration must know, even after a crash, that the entry entering it is committed. Both facts
+ * arrive in one message, so they must be persisted in one Ready.
  */
 import { assert } from '../common/assert.js';
 import { maybeCommit } from './commit.js';
@@ -86,7 +85,10 @@ function softChanged(core: Core): boolean {
   return soft.role !== core.role.name || soft.term !== core.term || soft.leader !== leaderOf(core);
 }
 
-/** Called once a tick: a commit index that no entry took along since the last one goes alone. */
+/**
+ * Schedules a standalone write of the commit index if no entry write carried it during the last
+ * tick.
+ */
 export function tickPersist(core: Core): void {
   const { persist, log } = core;
   if (log.committed !== persist.handed.commit && !persist.wroteSinceTick) persist.commitDue = true;
@@ -101,8 +103,8 @@ export function advance(core: Core, completion: Completion): void {
   }
   const { persist, log } = core;
   const { number } = completion;
-  assert(number <= persist.number, 'only what was handed out can be durable');
-  assert(number > persist.completed, 'completions come in order, each once');
+  assert(number <= persist.number, 'cannot complete a Ready that was not issued');
+  assert(number > persist.completed, 'each Ready must complete once, in order');
   persist.completed = number;
   while (persist.terms.length > 0 && persist.terms[0]!.number <= number) {
     persist.durableTerm = persist.terms.shift()!.term;

@@ -1,7 +1,6 @@
 /**
- * Replication (§3.5): the leader's appends and heartbeats, and its view of the answers. Messages
- * are made when a Ready is built, never by the door that caused them, so that one turn's proposals,
- * commits and reads share one message per member.
+ * Leader-side log replication (§3.5). Messages are generated when a Ready is built, so all
+ * proposals, commits and reads since the previous Ready are batched per follower.
  */
 import { assert, must } from '../common/assert.js';
 import type { LogIndex, Term } from '../common/ids.js';
@@ -21,14 +20,14 @@ import type { Core, Leader } from './state.js';
 import { maybeHandOver } from './transfer.js';
 import type { EntryKind, EntryMeta, MessageOf } from './types.js';
 
-/** Appends to the own log; the members get it with the next Ready. */
+/** Appends to the leader's log. The next Ready replicates the entry. */
 export function appendOwn(core: Core, leader: Leader, kind: EntryKind, size: number): LogIndex {
   leader.sendDue = true;
   leader.idleElapsed = 0;
   return core.log.append(core.term, kind, size);
 }
 
-/** Everything this Ready has to carry to the members. */
+/** Queues the heartbeats and appends for the next Ready. */
 export function collect(core: Core, leader: Leader): void {
   const readsAsk = beginRound(core, leader);
   const beat = leader.heartbeatDue || readsAsk;
@@ -37,7 +36,7 @@ export function collect(core: Core, leader: Leader): void {
   leader.heartbeatDue = false;
   if (beat) {
     noteRoundSent(core, leader);
-    // Alone, nobody has to answer: the round is as good as answered.
+    // A sole voter confirms the round by itself.
     extendLease(core, leader);
   }
   const appends = leader.sendDue;
@@ -51,7 +50,7 @@ export function collect(core: Core, leader: Leader): void {
 }
 
 function sendHeartbeat(core: Core, leader: Leader, progress: Progress): void {
-  // Never beyond what is known to be the same there: heartbeats overtake appends.
+  // Cap at the match index, because a heartbeat can overtake earlier appends.
   const commit = Math.min(progress.match, core.log.committed) as LogIndex;
   const { self: from, term } = core;
   const { round } = leader;
@@ -64,7 +63,7 @@ function sendAppends(core: Core, leader: Leader, progress: Progress): void {
   let sent = false;
   while (mayAppend(progress)) {
     const { state } = progress;
-    assert(state.kind !== 'snapshot', 'no appends while a snapshot is on its way');
+    assert(state.kind !== 'snapshot', 'cannot send entries while a snapshot is in flight');
     if (state.kind === 'replicate' && state.next > core.log.last) break;
     if (!sendAppend(core, leader, progress, state.next, true)) return;
     sent = true;
@@ -74,7 +73,7 @@ function sendAppends(core: Core, leader: Leader, progress: Progress): void {
   progress.nudge = false;
 }
 
-/** An append without entries: news of the commit index, or to find out what was lost. */
+/** Sends an empty append if needed, to propagate the commit index or detect lost messages. */
 function sendBare(core: Core, leader: Leader, progress: Progress): void {
   const { state } = progress;
   if (progress.paused) return;
@@ -83,8 +82,8 @@ function sendBare(core: Core, leader: Leader, progress: Progress): void {
     if (!progress.nudge && !news) return;
     sendAppend(core, leader, progress, state.next, false);
   } else if (state.kind === 'snapshot' && progress.nudge) {
-    // Has it been installed, and only the report was lost?
-    // With the log released above it, it would not connect any more: another one is needed.
+    // Check whether the snapshot was installed and only the report was lost. If the log has since
+    // been compacted past it, the follower needs a new snapshot.
     if (core.log.termAt(state.pending) === null) {
       becomeProbe(progress);
       return;
@@ -93,7 +92,7 @@ function sendBare(core: Core, leader: Leader, progress: Progress): void {
   }
 }
 
-/** One append from `next` on; false if only a snapshot can help this member. */
+/** Sends one append starting at `next`. Returns false if the follower needs a snapshot instead. */
 function sendAppend(
   core: Core,
   leader: Leader,
@@ -126,14 +125,14 @@ function sendAppend(
 }
 
 /**
- * What the member needs is not in the log, or not any more: the host streams the state machine
- * instead. Only to somebody who is there; a dead member would keep the log from being released.
+ * Asks the application to send a snapshot. Inactive followers are skipped, because a snapshot to a
+ * dead follower would block log compaction.
  */
 function sendSnapshot(core: Core, progress: Progress): void {
   if (!progress.active) return;
   const { log } = core;
   const index = Math.max(log.applied, core.membersIndex) as LogIndex;
-  // Nothing is applied yet, so there is nothing to stream: tried again with its next sign of life.
+  // Nothing has been applied yet. Retry when the follower next responds.
   if (index === 0) return;
   const term: Term = must(log.termAt(index), 'term of the applied index');
   becomeSnapshot(progress, index);
@@ -158,7 +157,7 @@ export function onAppendReply(
   progress.active = true;
   const { result } = message;
   if (result.ok) {
-    assert(result.match <= core.log.last, 'nobody acknowledges what the leader does not have');
+    assert(result.match <= core.log.last, 'follower acknowledged an index beyond the leader log');
     const window = progress.state.kind === 'replicate' && progress.state.inflight.full;
     const probing = progress.state.kind !== 'replicate';
     if (onMatch(progress, result.match, core.config)) maybeCommit(core, leader);
@@ -166,7 +165,7 @@ export function onAppendReply(
     if (leader.leaving !== null && progress.told === null) leader.heartbeatDue = true;
     maybeHandOver(core, leader, progress);
   } else {
-    // §5.3 of the paper, by whole terms: skip what has a larger term than the follower had there.
+    // Skip all entries with a term above the follower's hint (Raft paper, §5.3).
     const { hintIndex, hintTerm } = result;
     const gone = hintIndex < core.log.floor.index;
     const hint = gone ? hintIndex : core.log.lastAtMost(hintIndex, hintTerm);
@@ -188,7 +187,7 @@ export function onHeartbeatReply(
     state.waiting = false;
     leader.sendDue = true;
   } else if (progress.match < core.log.last && progress.matchSeen === progress.match) {
-    // No step forward between two answers: the append or its answer was lost. Ask.
+    // No progress between two heartbeat replies: an append or its reply may have been lost.
     progress.nudge = true;
     leader.sendDue = true;
   }
@@ -198,12 +197,12 @@ export function onHeartbeatReply(
 
 function noteRound(core: Core, leader: Leader, progress: Progress, round: number): void {
   if (round <= progress.round) return;
-  assert(round <= leader.round, 'nobody answers a round that was not begun');
+  assert(round <= leader.round, 'follower acknowledged a round that has not started');
   progress.round = round;
   onRoundAnswer(core, leader);
 }
 
-/** The connection broke or a queue was full: what was sent may not arrive. */
+/** Falls back to probing, because in-flight appends may have been dropped. */
 export function onUnreachable(leader: Leader, progress: Progress): void {
   if (progress.state.kind !== 'replicate') return;
   becomeProbe(progress);

@@ -1,6 +1,6 @@
 /**
- * The moves between roles. Each ends the old role's business (reads are answered "lost"), begins
- * the new one's, and draws a new election timeout (§3.4).
+ * Role transitions. Each one fails pending reads and picks a new randomized election timeout
+ * (§3.4).
  */
 import { assert } from '../common/assert.js';
 import type { LogIndex, ReplicaId, Term } from '../common/ids.js';
@@ -38,7 +38,7 @@ export function newFollower(leader: ReplicaId | null): Role {
 }
 
 export function becomeFollower(core: Core, term: Term, leader: ReplicaId | null): void {
-  assert(term >= core.term, 'terms never fall');
+  assert(term >= core.term, 'term must not decrease');
   if (term > core.term) {
     core.term = term;
     core.vote = null;
@@ -47,36 +47,36 @@ export function becomeFollower(core: Core, term: Term, leader: ReplicaId | null)
   enter(core, newFollower(leader));
 }
 
-/** Changes neither term nor vote: a pre-vote commits nobody to anything (§9.6). */
+/** A pre-vote changes neither the term nor the vote (§9.6). */
 export function becomePreCandidate(core: Core): void {
-  assert(core.role.name !== 'leader', 'a leader does not campaign');
+  assert(core.role.name !== 'leader', 'invalid transition: a leader cannot campaign');
   enter(core, { name: 'pre-candidate', votes: new Map([[core.self, true]]) });
 }
 
 export function becomeCandidate(core: Core): void {
-  assert(core.role.name !== 'leader', 'a leader does not campaign');
+  assert(core.role.name !== 'leader', 'invalid transition: a leader cannot campaign');
   core.term = (core.term + 1) as Term;
   core.vote = core.self;
   enter(core, { name: 'candidate', votes: new Map([[core.self, true]]) });
 }
 
-/** Opens the term with a no-op: what older terms left commits with it (§3.6.2, §6.4). */
+/** Appends a no-op, whose commit also commits the entries of earlier terms (§3.6.2, §6.4). */
 export function becomeLeader(core: Core): void {
-  assert(core.role.name === 'candidate', 'only a candidate is elected');
+  assert(core.role.name === 'candidate', 'invalid transition: only a candidate can become leader');
   const { log } = core;
   const progress = new Map<ReplicaId, Progress>();
   for (const replica of everybody(core.members)) {
     progress.set(replica, { ...newProgress(replica, log.last), active: replica === core.self });
   }
   const own = progress.get(core.self);
-  assert(own !== undefined, 'a leader is a member');
+  assert(own !== undefined, 'the leader must be in the configuration');
   own.match = log.durable;
   const opened = (log.last + 1) as LogIndex;
   const leader: Leader = {
     name: 'leader',
     progress,
     opened,
-    // What this log holds may include a change; until all of it is applied none is proposed.
+    // The log may contain an unapplied change, so block new ones until all of it is applied.
     pendingConfig: log.last,
     heartbeatElapsed: 0,
     heartbeatDue: false,

@@ -1,7 +1,4 @@
-/**
- * The mutable state of one Raft core, shared by the files of each duty. Roles are a discriminated
- * union: a follower has no tally, a candidate no window.
- */
+/** The mutable state of one Raft replica. Role-specific state is a discriminated union. */
 import type { LogIndex, ReplicaId, Term, Tick } from '../common/ids.js';
 import type { Prng } from '../common/prng.js';
 import type { RaftConfig } from './config.js';
@@ -17,7 +14,7 @@ import type {
   Trace,
 } from './types.js';
 
-/** One forwarded batch of reads, from the sending of its message to the answer. */
+/** A batch of reads forwarded to the leader and awaiting its reply. */
 export interface ForwardedReads {
   readonly context: number;
   readonly contexts: readonly number[];
@@ -26,13 +23,13 @@ export interface ForwardedReads {
 export interface Follower {
   readonly name: 'follower';
   readonly leader: ReplicaId | null;
-  /** The log agrees with this leader's up to here (accepted in this term). */
+  /** Highest index known to match the current leader's log. */
   matched: LogIndex;
-  /** The newest `match` answered to this leader, so that mere commit news need no answer. */
+  /** Highest index acknowledged to this leader. Used to skip redundant replies. */
   answered: LogIndex;
-  /** The newest round answered to this leader. */
+  /** Latest heartbeat round acknowledged to this leader. */
   round: number;
-  /** Contexts that came since the last message to the leader. */
+  /** Contexts of reads not yet forwarded to the leader. */
   gathered: number[];
   readonly forwarded: Map<number, ForwardedReads>;
   resendElapsed: number;
@@ -48,12 +45,12 @@ export interface Candidate {
   readonly votes: Map<ReplicaId, boolean>;
 }
 
-/** Who asked the leader for a read index. */
+/** A ReadIndex request, made on the leader itself or forwarded by a follower. */
 export type Asker =
-  | { readonly kind: 'here'; readonly context: number }
-  | { readonly kind: 'member'; readonly from: ReplicaId; readonly context: number };
+  | { readonly kind: 'local'; readonly context: number }
+  | { readonly kind: 'forwarded'; readonly from: ReplicaId; readonly context: number };
 
-/** Reads that share one round. */
+/** Reads confirmed by the same heartbeat round. */
 export interface ReadRound {
   readonly round: number;
   readonly index: LogIndex;
@@ -69,34 +66,34 @@ export interface Transfer {
 export interface Leader {
   readonly name: 'leader';
   readonly progress: Map<ReplicaId, Progress>;
-  /** Index of the no-op that opened this term. */
+  /** Index of the no-op appended at the start of this term. */
   readonly opened: LogIndex;
-  /** No other change before this config entry (or what may be one) is applied. */
+  /** No configuration change may be proposed until this index is applied. */
   pendingConfig: LogIndex;
   heartbeatElapsed: number;
   heartbeatDue: boolean;
   quorumElapsed: number;
-  /** Something may have to be sent to somebody. */
+  /** The next Ready should check every follower for appends to send. */
   sendDue: boolean;
   /** Reads waiting for the next round, or for the no-op to commit. */
   gathered: Asker[];
-  /** The newest round begun in this term; 0 = none. */
+  /** Latest heartbeat round started in this term, or 0. */
   round: number;
   readonly rounds: ReadRound[];
   transfer: Transfer | null;
-  /** Set once this leader's own removal (by the entry at `index`) is applied. */
+  /** Set once the entry at `index`, which removes this leader from the voters, is applied. */
   leaving: { readonly index: LogIndex; elapsed: number } | null;
   idleElapsed: number;
   readonly lease: Lease;
 }
 
-/** The leader's half of lease reads (§6.4.1); unused when leases are off. */
+/** Leader lease state (§6.4.1). Unused when leases are disabled. */
 export interface Lease {
-  /** When the begun rounds were sent, oldest first. */
+  /** Send times of unconfirmed rounds, oldest first. */
   readonly sent: { readonly round: number; readonly at: Tick }[];
-  /** The sending of the newest round that a quorum answered; null = no lease. */
+  /** Send time of the latest round acknowledged by a quorum, or null if there is no lease. */
   from: Tick | null;
-  /** Leadership was offered to another in this term: no lease in it any more. */
+  /** A leadership handoff was started, which disables the lease for the rest of the term. */
   given: boolean;
 }
 
@@ -113,22 +110,24 @@ export interface Core {
   vote: ReplicaId | null;
   role: Role;
   members: Members;
-  /** The entry that made `members`, as far as this process knows. */
+  /** Log index as of which `members` is known to be current. */
   membersIndex: LogIndex;
   now: Tick;
   electionElapsed: number;
   electionTimeout: number;
-  /** The last tick at which a leader of the current or an earlier term was heard; null = never. */
+  /** Tick of the last message from any leader, or null if there was none. */
   heardAt: Tick | null;
   leaderConnected: boolean;
-  /** Ticks until the next hinted pre-vote, and how many are left with it; null = none planned. */
+  /**
+   * The pre-vote scheduled after losing the leader connection: its delay and remaining attempts.
+   */
   hint: { ticks: number; tries: number } | null;
   mayLead: boolean;
   leaseAllowed: boolean;
   resting: boolean;
   /**
-   * Numbers the read-index messages. Begins anywhere: a leader may still answer, in the same term,
-   * what this replica asked before it restarted, and that answer must meet no new read.
+   * Generates contexts for forwarded reads. Starts at a random value, so that a late reply to a
+   * request from before a restart cannot match a new read.
    */
   readCounter: number;
   readonly out: Outbox;
@@ -141,19 +140,18 @@ export interface Outbox {
   reads: ReadState[];
 }
 
-/** What the host has been told, and what it has reported back. */
+/** Tracks issued Readys and their completion. */
 export interface Persist {
   number: number;
-  /** The hard state last handed out. */
+  /** The hard state most recently returned in a Ready. */
   handed: HardState;
-  /** The term that is on disk. */
   durableTerm: Term;
-  /** Terms handed out in Readys that have not completed. */
+  /** Term changes in Readys that are not durable yet. */
   readonly terms: { readonly number: number; readonly term: Term }[];
   completed: number;
-  /** A resting commit index is to be written without an entry to ride with. */
+  /** The next Ready must write the commit index even if it has no entries. */
   commitDue: boolean;
-  /** Entries were handed out since the last tick. */
+  /** Whether a Ready has carried entries since the last tick. */
   wroteSinceTick: boolean;
   soft: SoftState;
 }
@@ -168,13 +166,13 @@ export function isVoter(members: Members, replica: ReplicaId): boolean {
   return members.voters.includes(replica) || members.outgoing.includes(replica);
 }
 
-/** All who vote, each once. */
+/** The union of incoming and outgoing voters. */
 export function votersOf(members: Members): ReplicaId[] {
   if (members.outgoing.length === 0) return [...members.voters];
   return [...new Set([...members.voters, ...members.outgoing])];
 }
 
-/** All who get entries, each once. */
+/** All voters and learners, without duplicates. */
 export function everybody(members: Members): ReplicaId[] {
   return [
     ...new Set([

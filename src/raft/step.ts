@@ -1,9 +1,9 @@
 /**
- * The door for messages: settles terms (§3.3), then leaves the rest to the table.
+ * Entry point for incoming messages: applies the term rules (§3.3), then dispatches by role.
  *
- * Two answers keep replicas from getting stuck. A message of an old leader is answered with the
- * newer term, so that a candidate whose pleas are refused deposes it; a (pre-)vote of an old term
- * is refused with the newer term, so that the candidate catches up.
+ * Two kinds of stale message get a reply with the current term. A stale leader gets one so that it
+ * steps down; otherwise a replica with a higher term could never rejoin. A stale candidate gets one
+ * so that its term catches up.
  */
 import type { ReplicaId } from '../common/ids.js';
 import { answerVote } from './election.js';
@@ -19,12 +19,12 @@ import type { Message } from './types.js';
 
 export function step(core: Core, message: Message): void {
   if (message.to !== core.self) {
-    noteIgnored(core, message, 'meant for another replica');
+    noteIgnored(core, message, 'addressed to another replica');
     return;
   }
   switch (staleness(core, message)) {
     case 'local':
-      noteIgnored(core, message, 'from this replica itself');
+      noteIgnored(core, message, 'sent by this replica');
       return;
     case 'stale':
       onStale(core, message);
@@ -50,19 +50,20 @@ type VoteRequest = Extract<Message, { kind: 'vote' | 'pre-vote' }>;
 const asksVote = (message: Message): message is VoteRequest =>
   message.kind === 'vote' || message.kind === 'pre-vote';
 
-/** A pre-vote, and a pre-vote granted, name a term that nobody has begun. */
+/** Pre-votes and granted pre-vote replies carry a future term, which must not be adopted. */
 const onlyProposesTerm = (message: Message): boolean =>
   message.kind === 'pre-vote' || (message.kind === 'pre-vote-reply' && message.granted);
 
 /**
- * While a leader is heard nobody is elected in its place (§4.2.3), and nobody's term moves on. A
- * pre-vote gets a refusal, a vote nothing: a refusal in the old term would be dropped there.
+ * While the leader is in contact, vote requests neither succeed nor advance the term (§4.2.3). A
+ * pre-vote is rejected. A vote is ignored, since the candidate would drop a reply with an older
+ * term.
  */
 function refusesFor(core: Core, message: VoteRequest): boolean {
   const forced = message.kind === 'vote' && message.forced;
   if (forced || message.term <= core.term || !inContact(core)) return false;
   if (message.kind === 'pre-vote') answerVote(core, message, false);
-  else noteIgnored(core, message, 'a leader was heard within the minimum election timeout');
+  else noteIgnored(core, message, 'leader contact within the minimum election timeout');
   return true;
 }
 
@@ -87,5 +88,5 @@ function onStale(core: Core, message: Message): void {
   if (senderLeads(message) !== null) {
     send(core, { kind: 'heartbeat-reply', from, to: message.from, term, round: 0 });
   }
-  noteIgnored(core, message, 'of a term that is over');
+  noteIgnored(core, message, 'stale term');
 }

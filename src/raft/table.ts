@@ -1,7 +1,6 @@
 /**
- * Role × message kind: who handles what. The compiler checks that no pair is missing; a pair that
- * is ignored says why, and the trace shows it. Messages get here when their term is ours (or, for
- * pre-votes, when it does not matter); `step` has settled the rest.
+ * Message handlers by role and message kind. The compiler checks that the table is exhaustive, and
+ * ignored messages are traced with a reason. `step` has already applied the term rules.
  */
 import { maybeCampaign, onPreVoteReply, onVoteReply, onVoteRequest } from './election.js';
 import { onAppend, onHeartbeat, onSnapshot } from './follow.js';
@@ -39,20 +38,20 @@ const asked = {
 } satisfies { [K in MessageKind]?: Handler<RoleName, K> };
 
 const toLeader = {
-  'append-reply': ignore('only a leader counts acknowledgements'),
-  'heartbeat-reply': ignore('only a leader asks for signs of life'),
-  'read-index': ignore('only a leader knows the commit index; the asker asks again'),
+  'append-reply': ignore('not the leader'),
+  'heartbeat-reply': ignore('not the leader'),
+  'read-index': ignore('not the leader'),
 } satisfies { [K in MessageKind]?: Handler<RoleName, K> };
 
-const twoLeaders = ignore('a term has one leader, and it is this one');
+const twoLeaders = ignore('this replica is the leader of the term');
 
 const table = {
   follower: {
     ...fromLeader,
     ...asked,
     ...toLeader,
-    'pre-vote-reply': ignore('this campaign is over'),
-    'vote-reply': ignore('this campaign is over'),
+    'pre-vote-reply': ignore('not campaigning'),
+    'vote-reply': ignore('not campaigning'),
     'read-index-reply': onReadIndexReply,
     'timeout-now': (core) => void maybeCampaign(core, { hint: false, forced: true }),
   },
@@ -61,17 +60,17 @@ const table = {
     ...asked,
     ...toLeader,
     'pre-vote-reply': onPreVoteReply,
-    'vote-reply': ignore('no vote was asked for yet'),
-    'read-index-reply': ignore('these reads were given back'),
+    'vote-reply': ignore('still in the pre-vote phase'),
+    'read-index-reply': ignore('no forwarded reads are pending'),
     'timeout-now': (core) => void maybeCampaign(core, { hint: false, forced: true }),
   },
   candidate: {
     ...fromLeader,
     ...asked,
     ...toLeader,
-    'pre-vote-reply': ignore('the pre-vote is won already'),
+    'pre-vote-reply': ignore('pre-vote already won'),
     'vote-reply': onVoteReply,
-    'read-index-reply': ignore('these reads were given back'),
+    'read-index-reply': ignore('no forwarded reads are pending'),
     'timeout-now': ignore('already campaigning'),
   },
   leader: {
@@ -85,15 +84,15 @@ const table = {
     'read-index': onReadIndex,
     'pre-vote-reply': ignore('already elected'),
     'vote-reply': ignore('already elected'),
-    'read-index-reply': ignore('these reads were given back'),
+    'read-index-reply': ignore('no forwarded reads are pending'),
     'timeout-now': ignore('already leading'),
   },
 } satisfies Table & Record<RoleName, Record<MessageKind, unknown>>;
 
-/** Hands `message` to the handler of the present role. */
+/** Calls the handler for the current role. */
 export function dispatch(core: Core, message: Message): void {
   const { role } = core;
-  // The table's type pairs role and kind; indexing by both at once is beyond the compiler.
+  // TypeScript cannot correlate the two union-typed indexes.
   const handler = table[role.name][message.kind] as unknown as (
     core: Core,
     role: unknown,

@@ -1,7 +1,6 @@
 /**
- * The door for time: one tick of the host's ticker (50 ms). A leader beats, checks that a quorum
- * still answers, gives up a transfer that takes too long, and rests when idle; all others count
- * towards an election.
+ * Logical time. On a leader, ticks drive heartbeats, check-quorum, the transfer timeout and
+ * quiescence. On other replicas they drive the election timer.
  */
 import type { Tick } from '../common/ids.js';
 import { tickElection } from './election.js';
@@ -32,13 +31,13 @@ function tickLeader(core: Core, leader: Leader): void {
   const { heartbeatTicks, electionTicks, checkQuorum } = core.config;
   if (++leader.heartbeatElapsed >= heartbeatTicks) {
     leader.heartbeatElapsed = 0;
-    // Alone there is nobody to beat for, but a lease lives from its rounds.
+    // A single replica needs heartbeat rounds only to renew its lease.
     if (leader.progress.size > 1 || leasesOn(core)) leader.heartbeatDue = true;
   }
   if (++leader.quorumElapsed >= electionTicks) {
     leader.quorumElapsed = 0;
     if (checkQuorum && !isQuorumActive(core, leader)) {
-      stepDown(core, 'no quorum answered within an election timeout');
+      stepDown(core, 'quorum is not active');
       return;
     }
     for (const progress of leader.progress.values()) {
@@ -46,14 +45,14 @@ function tickLeader(core: Core, leader: Leader): void {
     }
   }
   if (leader.transfer !== null && ++leader.transfer.elapsed >= electionTicks) {
-    abortTransfer(core, leader, 'not done within an election timeout');
+    abortTransfer(core, leader, 'timed out');
     if (!core.mayLead) {
-      stepDown(core, 'may not lead, and nobody took over');
+      stepDown(core, 'leadership is disabled and the transfer timed out');
       return;
     }
   }
   if (!core.mayLead && leader.transfer === null && leader.leaving === null) {
-    // Its target was removed, or another order took the transfer back: on to the next successor.
+    // The transfer was canceled or its target was removed, so pick another target.
     handOverOrStepDown(core);
     return;
   }
@@ -66,7 +65,7 @@ function tickLeader(core: Core, leader: Leader): void {
   maybeQuiesce(core, leader);
 }
 
-/** §6.2: a leader that no quorum answers serves nobody, and would keep its clients waiting. */
+/** Check-quorum (§6.2): a partitioned leader steps down so that its clients can retry elsewhere. */
 function isQuorumActive(core: Core, leader: Leader): boolean {
   const active = jointVote(core.members, (replica) => {
     return replica === core.self || leader.progress.get(replica)?.active === true;
@@ -79,16 +78,18 @@ function stepDown(core: Core, why: string): void {
   becomeFollower(core, core.term, null);
 }
 
-/** This replica must not lead any more (fenced, hanging disk): hand over, or at least stop. */
+/**
+ * Gives up leadership or candidacy after leadership is disabled, preferring a graceful transfer.
+ */
 export function handOverOrStepDown(core: Core): void {
   const { role } = core;
   if (role.name === 'candidate' || role.name === 'pre-candidate') {
     becomeFollower(core, core.term, null);
   }
   if (role.name !== 'leader') return;
-  // At rest no tick would ever give up a transfer that comes to nothing.
+  // The transfer timeout does not run while quiesced.
   wake(core);
   const successor = bestSuccessor(core, role);
-  if (successor === null) stepDown(core, 'may not lead, and nobody can take over');
+  if (successor === null) stepDown(core, 'leadership is disabled and there is no transfer target');
   else startTransfer(core, role, successor);
 }

@@ -1,6 +1,6 @@
 /**
- * Leadership transfer (§3.10): the leader stops taking proposals, brings the target up to date and
- * tells it to campaign at once. If that takes an election timeout it goes on leading.
+ * Leadership transfer (§3.10). The leader stops accepting proposals, catches the target up, and
+ * sends it timeout-now. The transfer is aborted after one election timeout.
  */
 import type { ReplicaId } from '../common/ids.js';
 import { dropLease } from './lease.js';
@@ -16,28 +16,28 @@ export function startTransfer(core: Core, leader: Leader, to: ReplicaId): Propos
   const progress = leader.progress.get(to);
   const votes = core.members.voters.includes(to);
   if (progress === undefined || !votes) return { ok: false, reason: 'config-invalid' };
-  // A second order replaces the first; one to this replica itself only ends it.
-  abortTransfer(core, leader, 'another target');
+  // A new request replaces the pending transfer. A transfer to the leader itself just cancels it.
+  abortTransfer(core, leader, 'superseded by a new request');
   if (to === core.self) return done;
   leader.transfer = { to, elapsed: 0, sent: false };
-  // Given up before anybody can be told to campaign, and for the rest of the term: a timeout-now
-  // may arrive long after the transfer was given up.
+  // Revoke the lease before sending timeout-now, and for the rest of the term: that message may
+  // arrive long after the transfer is aborted.
   leader.lease.given = true;
   dropLease(leader);
   leader.sendDue = true;
-  core.trace({ kind: 'transfer', step: 'begun', to, why: '' });
+  core.trace({ kind: 'transfer', step: 'started', to, why: '' });
   maybeHandOver(core, leader, progress);
   return done;
 }
 
-/** Tells the target to campaign as soon as it holds everything. */
+/** Sends timeout-now once the transfer target has the whole log. */
 export function maybeHandOver(core: Core, leader: Leader, progress: Progress): void {
   const { transfer } = leader;
   if (transfer === null || transfer.sent || transfer.to !== progress.replica) return;
   if (progress.match < core.log.last) return;
   transfer.sent = true;
   send(core, { kind: 'timeout-now', from: core.self, to: transfer.to, term: core.term });
-  core.trace({ kind: 'transfer', step: 'handed', to: transfer.to, why: '' });
+  core.trace({ kind: 'transfer', step: 'timeout-now-sent', to: transfer.to, why: '' });
 }
 
 export function abortTransfer(core: Core, leader: Leader, why: string): void {
@@ -46,7 +46,7 @@ export function abortTransfer(core: Core, leader: Leader, why: string): void {
   leader.transfer = null;
 }
 
-/** The voter that can take over soonest, if any is alive. */
+/** The most up-to-date active voter, or null if there is none. */
 export function bestSuccessor(core: Core, leader: Leader): ReplicaId | null {
   let best: Progress | null = null;
   for (const progress of leader.progress.values()) {
@@ -58,7 +58,7 @@ export function bestSuccessor(core: Core, leader: Leader): ReplicaId | null {
   return best?.replica ?? null;
 }
 
-/** Of two that hold as much, one that is probed may be out of reach. */
+/** On equal match indexes prefer the replicating follower; one being probed may be unreachable. */
 function isSooner(one: Progress, other: Progress): boolean {
   if (one.match !== other.match) return one.match > other.match;
   return one.state.kind === 'replicate' && other.state.kind === 'probe';

@@ -1,17 +1,19 @@
 /**
- * The vocabulary of the Raft core: what goes in, what comes out, and in which order the host must
- * do things with it. Types only. The algorithm is Ongaro's thesis (2014); section numbers below
- * refer to it. Entry bytes never enter the core: it knows each entry's index, term, kind and size.
+ * Public types of the Raft library. Section numbers refer to Ongaro's dissertation (2014). The core
+ * sees only entry metadata; the application stores and transmits the payloads.
  */
 import type { LogIndex, ReplicaId, Term, Tick } from '../common/ids.js';
 
 /**
- * `noop` opens a leader's term, `config` carries a ConfigChange, `normal` is the user's. A `config`
- * entry of size 0 is `{ kind: 'leave' }`, appended by the core itself (auto-leave).
+ * `normal` entries carry application data, `noop` starts a leader's term, and `config` carries a
+ * {@link ConfChange}. A `config` entry of size 0 is an automatically appended `{ kind: 'leave' }`.
  */
 export type EntryKind = 'noop' | 'normal' | 'config';
 
-/** What the core knows of an entry. `size` is the byte count of its payload, kept by the host. */
+/**
+ * Metadata of a log entry. `size` is the length in bytes of the payload, which the application
+ * stores.
+ */
 export interface EntryMeta {
   readonly index: LogIndex;
   readonly term: Term;
@@ -19,39 +21,46 @@ export interface EntryMeta {
   readonly size: number;
 }
 
-/** What must survive a crash before anything that depends on it leaves this replica (§3.8). */
+/** State that must be persisted before sending any message that depends on it (§3.8). */
 export interface HardState {
   readonly term: Term;
+  /** The candidate voted for in `term`, or null. */
   readonly vote: ReplicaId | null;
   readonly commit: LogIndex;
 }
 
-/**
- * A configuration. `outgoing` is empty unless a joint change is under way (§4.3); `learnersNext`
- * are voters of the outgoing half that become learners when it is left.
- */
+/** The membership of a Raft group. */
 export interface Members {
+  /** The voters; in a joint configuration, the incoming ones. */
   readonly voters: readonly ReplicaId[];
+  /** The previous voters in a joint configuration (§4.3), otherwise empty. */
   readonly outgoing: readonly ReplicaId[];
+  /** Replicas that receive the log but do not count toward a quorum. */
   readonly learners: readonly ReplicaId[];
+  /** Outgoing voters that become learners on leaving the joint configuration. */
   readonly learnersNext: readonly ReplicaId[];
+  /** Whether the leader leaves the joint configuration automatically. */
   readonly autoLeave: boolean;
 }
 
+/** One operation of a configuration change. Adding an existing member promotes or demotes it. */
 export type ConfigStep =
   | { readonly op: 'add-voter'; readonly replica: ReplicaId }
   | { readonly op: 'add-learner'; readonly replica: ReplicaId }
   | { readonly op: 'remove'; readonly replica: ReplicaId };
 
 /**
- * `change` with one step that touches the voters, or with none that does, is applied simply;
- * everything else goes through a joint configuration. `leave` ends a joint one.
+ * A membership change. A `change` that affects at most one voter takes effect directly; any other
+ * enters a joint configuration. `leave` exits the joint configuration.
  */
 export type ConfigChange =
   | { readonly kind: 'change'; readonly steps: readonly ConfigStep[]; readonly autoLeave: boolean }
   | { readonly kind: 'leave' };
 
-/** The lower end of the log: everything up to `index` (of `term`) lives in the state machine. */
+/**
+ * Identifies a log entry. Fields named `floor` hold the last entry covered by a snapshot or
+ * compaction.
+ */
 export interface LogFloor {
   readonly index: LogIndex;
   readonly term: Term;
@@ -60,22 +69,20 @@ export interface LogFloor {
 interface Addressed {
   readonly from: ReplicaId;
   readonly to: ReplicaId;
-  /**
-   * The sender's term; for a pre-vote and a granted pre-vote reply the term it would campaign in.
-   */
+  /** The sender's term. Pre-votes and granted pre-vote replies carry the proposed term instead. */
   readonly term: Term;
 }
 
 /**
- * One message between two replicas of a group. Append messages name a range; the host attaches the
- * bytes on the way out and strips them on the way in.
+ * A message between two replicas of a group. Messages may be lost, duplicated or reordered. Appends
+ * contain only entry metadata; the application sends the payloads alongside.
  */
 export type Message =
   | (Addressed & {
       readonly kind: 'pre-vote';
       readonly lastIndex: LogIndex;
       readonly lastTerm: Term;
-      /** The sender's connection to the leader broke: a hint, not a timeout. */
+      /** The pre-vote was triggered by a lost leader connection rather than an election timeout. */
       readonly hint: boolean;
     })
   | (Addressed & { readonly kind: 'pre-vote-reply'; readonly granted: boolean })
@@ -83,7 +90,7 @@ export type Message =
       readonly kind: 'vote';
       readonly lastIndex: LogIndex;
       readonly lastTerm: Term;
-      /** Set by a leader transfer: leases and recent contact with a leader do not refuse it. */
+      /** Set during a leadership transfer. Overrides leases and recent leader contact. */
       readonly forced: boolean;
     })
   | (Addressed & { readonly kind: 'vote-reply'; readonly granted: boolean })
@@ -93,7 +100,9 @@ export type Message =
       readonly prevTerm: Term;
       readonly entries: readonly EntryMeta[];
       readonly commit: LogIndex;
-      /** The newest read round begun before this was sent; echoed, it confirms leadership. */
+      /**
+       * The leader's latest heartbeat round. The reply echoes it to confirm leadership for reads.
+       */
       readonly round: number;
     })
   | (Addressed & {
@@ -112,7 +121,7 @@ export type Message =
   | (Addressed & { readonly kind: 'heartbeat-reply'; readonly round: number })
   | (Addressed & {
       readonly kind: 'read-index';
-      /** The asker's own number for this batch of reads; comes back in the reply. */
+      /** Identifies the follower's batch of reads. Echoed in the reply. */
       readonly context: number;
     })
   | (Addressed & {
@@ -123,146 +132,154 @@ export type Message =
   | (Addressed & {
       readonly kind: 'snapshot';
       /**
-       * By reference: the host streams the state machine beside this message, and what it streams
-       * must stand exactly here, at what was applied when the Ready was taken. The receiver goes on
-       * with the next entry and cannot notice a gap: a snapshot saved earlier ends in wrong state.
-       * A later one will do if `floor` and `members` are made to say where that one stands.
+       * The last entry included in the snapshot. The application sends the data separately, and it
+       * must reflect exactly this index: the receiver cannot detect an older snapshot and would
+       * diverge. To send a newer snapshot, update `floor` and `members` to match it.
        */
       readonly floor: LogFloor;
       readonly members: Members;
     })
   | (Addressed & { readonly kind: 'timeout-now' })
-  /**
-   * The leader of an idle group goes to rest at this point of the log, and so may its followers.
-   */
+  /** The leader is quiescing. Followers whose log ends at `commit` may do the same. */
   | (Addressed & { readonly kind: 'quiesce'; readonly commit: LogIndex });
 
+/** The discriminant of {@link Message}. */
 export type MessageKind = Message['kind'];
+/** The variant of {@link Message} with kind `K`. */
 export type MessageOf<K extends MessageKind> = Extract<Message, { kind: K }>;
 
-/** The answer to one `readIndex` call: apply up to `index`, then read; or ask again. */
+/**
+ * The result of `readIndex`. On `ok`, serve the read once `index` is applied. On `lost` (no leader,
+ * or the leader changed), retry.
+ */
 export type ReadState =
   | { readonly context: number; readonly outcome: 'ok'; readonly index: LogIndex }
   | { readonly context: number; readonly outcome: 'lost' };
 
-/** Entries `from` … `to`, both included. */
+/** An inclusive range of log indexes. */
 export interface Range {
   readonly from: LogIndex;
   readonly to: LogIndex;
 }
 
 /**
- * What the host owes the core after a door was used. Order of duties:
+ * A batch of work for the application, to be processed in this order:
  *
- * 1. `messages` may be sent at once (an append may leave while its entries are being written: the
- *    leader counts itself only when they are durable, §10.2.1). Beside a `snapshot` goes the state
- *    as it is before step 4.
- * 2. `snapshot`, then `entries`, then `hardState` become durable in one frame; `mustSync` says
- *    whether a sync is owed. A snapshot replaces the state machine, and the log up to its floor;
- *    entries above that stay if it `keepsAbove`, and go if not. Entries replace what the log held
- *    from their first index on.
- * 3. When they are durable: `messagesAfterPersist` are sent, then
- *    `advance({ kind: 'durable', number })`.
- * 4. `committed` is applied in order, then `advance({ kind: 'applied', index })`. It never goes
- *    beyond what is durable in this replica's own log.
+ * 1. Send `messages`. Appends may be sent in parallel with the local write (§10.2.1). For a
+ *   snapshot message, capture the state machine before step 4.
+ * 2. Atomically persist `snapshot`, `entries` and `hardState`, in that order, and fsync if
+ *   `mustSync` is set.
+ * 3. Send `messagesAfterPersist`, then call `advance({ kind: 'durable', number })`.
+ * 4. Apply `committed` in order, then call `advance({ kind: 'applied', index })`.
  *
- * Several Readys may be in flight; completions come in order of their numbers.
+ * Several Readys may be in flight, but they must complete in order.
  */
 export interface Ready {
-  /** 1, 2, 3 … for each replica and process; names this Ready in `advance`. */
+  /** Sequence number to pass to `advance`. Starts at 1 for each `createRaft` call. */
   readonly number: number;
   /**
-   * Set when term or vote changed, and to keep the commit index on disk: that rides along with
-   * entries, and is written alone only once a tick has passed without any (then `mustSync` is
-   * false). A lost commit index costs nothing but its being learned again.
+   * State to persist, or null. A change to only the commit index is piggybacked on entries, or
+   * emitted after an idle tick with `mustSync` false, since it can be relearned.
    */
   readonly hardState: HardState | null;
+  /** Entries to persist. They replace all stored entries from their first index onward. */
   readonly entries: readonly EntryMeta[];
+  /** Messages that can be sent immediately. */
   readonly messages: readonly Message[];
+  /** Messages to send only once this Ready is durable. */
   readonly messagesAfterPersist: readonly Message[];
+  /** Entries to apply. They are always durable in the local log already. */
   readonly committed: Range | null;
-  /**
-   * A snapshot the host has received and offered by `step`; to be installed before anything else.
-   */
+  /** A received snapshot that `step` accepted. Install it before writing `entries`. */
   readonly snapshot: SnapshotToInstall | null;
+  /** Results of earlier `readIndex` calls. */
   readonly reads: readonly ReadState[];
+  /** Whether the write needs an fsync before it is reported as durable. */
   readonly mustSync: boolean;
   /** Set when role, leader or term changed since the last Ready. */
   readonly soft: SoftState | null;
 }
 
+/** A snapshot that replaces the state machine and the log up to `floor`. */
 export interface SnapshotToInstall {
-  /** Here the state machine stands now, and the log begins. */
+  /** The last entry included in the snapshot. */
   readonly floor: LogFloor;
   readonly members: Members;
   /**
-   * True: the log goes on above `floor` with entries of earlier Readys. They may be acknowledged,
-   * and become `committed` without being handed out again: the host must not drop them. False: what
-   * it still has above is of a log that is no more, and must not come back with a restart.
+   * If true, stored entries after `floor` must be retained: they may be acknowledged and committed
+   * without appearing in another Ready. If false, they must be durably discarded.
    */
   readonly keepsAbove: boolean;
 }
 
-/** What needs no disk: who leads, as far as this replica knows. */
+/** Volatile state: this replica's role and the leader it knows of. Need not be persisted. */
 export interface SoftState {
   readonly role: RoleName;
   readonly leader: ReplicaId | null;
   readonly term: Term;
 }
 
+/** A replica's Raft role. Learners are followers. */
 export type RoleName = 'follower' | 'pre-candidate' | 'candidate' | 'leader';
 
-/** What became of a Ready. */
+/** Progress reported to `advance`: a Ready was persisted, or entries were applied up to `index`. */
 export type Completion =
   | { readonly kind: 'durable'; readonly number: number }
   | { readonly kind: 'applied'; readonly index: LogIndex };
 
-/** Why a proposal was not taken; nothing was appended. */
+/** Why a proposal was rejected. Nothing was appended, so it is safe to retry. */
 export type ProposalRefusal =
   | 'not-leader'
   | 'transferring'
-  /** Uncommitted bytes are at their bound: ask again when some have committed. */
+  /** `maxUncommittedBytes` would be exceeded. Retry after some entries commit. */
   | 'overloaded'
-  /** A membership change before the no-op of this term, or another change, has been applied. */
+  /** An earlier configuration change, or this term's no-op, has not been applied yet. */
   | 'config-pending'
-  /** The change makes no sense: no voter would be left, nothing would change, not joint … */
+  /** The change or transfer target is invalid for the current configuration. */
   | 'config-invalid'
-  /** The promoted learner lags behind. */
+  /** The learner being promoted lags by more than `promoteLag`, or is receiving a snapshot. */
   | 'not-caught-up';
 
+/**
+ * The position of an accepted proposal, or why it was rejected. An accepted proposal can still be
+ * overwritten: it succeeded only if the entry committed at `index` has this `term`.
+ */
 export type Proposal =
   | { readonly ok: true; readonly index: LogIndex; readonly term: Term }
   | { readonly ok: false; readonly reason: ProposalRefusal };
 
-/** The state a core starts from; nothing in it may be newer than what is durable. */
+/** The state a replica starts from. All of it must be durable. */
 export interface Restored {
   readonly hardState: HardState;
+  /** The last compacted entry; index 0 and term 0 for a new log. */
   readonly floor: LogFloor;
-  /** The entries above the floor, in order, without gaps. */
+  /** The contiguous entries after `floor`. */
   readonly entries: readonly EntryMeta[];
-  /** Applied index of the state machine; commit starts at the larger of it and hard state's. */
+  /** The state machine's applied index. The commit index starts no lower than this. */
   readonly applied: LogIndex;
   /**
-   * The configuration as of `applied`; for each founder of a group, the one it begins with.
+   * The configuration as of `applied`. To bootstrap a group, give all replicas the same one.
    *
-   * Who joins later starts with an empty log and no voters, under a ReplicaId that was never used.
-   * It votes when asked, but never campaigns, and takes nothing but a snapshot, which tells it the
-   * members. The leader sends one as soon as a change has made it a member: best a learner, to be
-   * promoted when it has caught up, so that no majority waits for it. Given the configuration that
-   * the founders began with, it can also take the log from its first entry on.
+   * A replica that joins later starts with an unused ID, an empty log and no voters. It grants
+   * votes but does not campaign or accept entries until the leader sends it a snapshot. Add it as a
+   * learner, so that it does not delay commits while catching up. Alternatively, give it the
+   * bootstrap configuration, and it can replay the log from the first entry.
    */
   readonly members: Members;
 }
 
-/** Progress of one member as the leader sees it; for status and for the host's decisions. */
+/** The leader's view of one member's replication progress. */
 export interface MemberView {
   readonly replica: ReplicaId;
   readonly role: 'voter' | 'learner';
   readonly state: 'probe' | 'replicate' | 'snapshot';
+  /** Highest index known to be durable on the member. */
   readonly match: LogIndex;
+  /** Whether the member has responded since the last quorum check. */
   readonly active: boolean;
 }
 
+/** A point-in-time copy of a replica's state. */
 export interface RaftView {
   readonly role: RoleName;
   readonly term: Term;
@@ -270,15 +287,17 @@ export interface RaftView {
   readonly commit: LogIndex;
   readonly applied: LogIndex;
   readonly lastIndex: LogIndex;
+  /** The last compacted entry. */
   readonly floor: LogFloor;
   readonly members: Members;
   readonly quiesced: boolean;
+  /** Target of the leadership transfer in progress, or null. */
   readonly transferTo: ReplicaId | null;
-  /** The leader's view of everybody, itself included; empty on other roles. */
+  /** Progress of all members, including the leader. Empty unless this replica is the leader. */
   readonly progress: readonly MemberView[];
 }
 
-/** Typed events of the trace port. */
+/** A diagnostic event. Format it with `describeTrace`. */
 export type TraceEvent =
   | { readonly kind: 'role'; readonly role: RoleName; readonly term: Term; readonly at: Tick }
   | {
@@ -304,11 +323,11 @@ export type TraceEvent =
     }
   | {
       readonly kind: 'transfer';
-      readonly step: 'begun' | 'handed' | 'aborted';
+      readonly step: 'started' | 'timeout-now-sent' | 'aborted';
       readonly to: ReplicaId;
       readonly why: string;
     }
-  | { readonly kind: 'rest'; readonly resting: boolean; readonly role: RoleName }
+  | { readonly kind: 'quiesce'; readonly resting: boolean; readonly role: RoleName }
   | { readonly kind: 'step-down'; readonly why: string }
   | { readonly kind: 'campaign-refused'; readonly why: string }
   | {
@@ -318,74 +337,128 @@ export type TraceEvent =
       readonly why: string;
     };
 
+/** Receives trace events synchronously. Must not call back into the replica. */
 export type Trace = (event: TraceEvent) => void;
 
 /**
- * The doors of the core (implemented by `createRaft` in `core.ts`). Every door is synchronous;
- * after using one, ask `hasReady()`.
+ * One Raft replica, like etcd's `RawNode`. All methods are synchronous and do no I/O. After calling
+ * any of them, check `hasReady()`. A thrown error means an invariant was violated and the replica
+ * must be stopped.
  */
 export interface Raft {
+  /** Advances the logical clock by one tick. Call it at a fixed interval. */
   tick(): void;
+  /**
+   * Processes a message from another replica. Step a snapshot only after all its data has arrived.
+   */
   step(message: Message): void;
-  /** Appends entries of these payload sizes at once; `index` is that of the first. */
+  /**
+   * Proposes a batch of entries. Followers reject proposals rather than forwarding them.
+   *
+   * @param sizes - Payload size of each entry, in bytes. Must not be empty.
+   * @returns The index and term of the first entry, or the reason for rejection.
+   */
   propose(sizes: readonly number[]): Proposal;
   /**
-   * Appends a config entry; the host keeps `change`'s bytes and hands it back by `applyConfig`. The
-   * size must be above 0: a config entry of size 0 is the `leave` that a leader appends by itself.
+   * Proposes a membership change. The application stores it as the entry's payload and passes it to
+   * `applyConfChange` once committed.
+   *
+   * @param size - Size of the encoded change, in bytes. Must be positive; 0 is reserved for
+   *   auto-leave.
+   * @returns The index and term of the entry, or the reason for rejection.
    */
   proposeConfig(change: ConfigChange, size: number): Proposal;
   /**
-   * Asks for a read index for all reads that arrived before this call. The answer is a ReadState
-   * with this context; contexts are the host's, each used once. With `lease` (and leases on) a
-   * leader that holds its lease answers without a round.
+   * Requests a read index for all reads that arrived before this call. The result appears in
+   * `Ready.reads`.
+   *
+   * @param context - A unique number that identifies the result.
+   * @param mode - `lease` lets a leader with a valid lease skip the quorum round trip.
+   * @see Raft dissertation, section 6.4
    */
   readIndex(context: number, mode: 'confirmed' | 'lease'): void;
-  /** Whether the lease still holds, for the check after a lease read. */
+  /** Whether this replica is the leader and its lease is valid. Check again after a lease read. */
   leaseHolds(): boolean;
+  /**
+   * Starts transferring leadership to voter `to` (§3.10). Proposals are rejected until the transfer
+   * completes or is aborted after `electionTicks`.
+   *
+   * @returns The leader's last index and term if the transfer started, or the reason for rejection.
+   */
   transferLeader(to: ReplicaId): Proposal;
-  /** Campaigns now (first leader of a new group, child of a split), pre-vote included. */
+  /** Starts an election (with pre-vote, if enabled) without waiting for the election timeout. */
   campaign(): void;
   /**
-   * The connection to the leader broke (only without leases): a pre-vote soon, see DESIGN section
-   * 4, "Elections".
+   * Reports that the connection to the leader broke. With pre-vote enabled and leases disabled,
+   * this triggers a pre-vote within a few ticks.
    */
   connectionLost(): void;
   /**
-   * Gives the lease up before a freeze or a split is proposed, and takes it again after (§6.4.1);
-   * a transfer and the leader's own removal do it by themselves. No effect with leases off.
+   * Suspends or resumes use of the leader lease, for example around a shard split or merge.
+   * Leadership transfer and leader removal revoke the lease automatically.
    */
   setLeaseAllowed(allowed: boolean): void;
-  /** Whether this replica's own connection to its leader is up; judges others' hints. */
+  /**
+   * Reports the state of the connection to the leader. While it is down and leases are disabled,
+   * recent leader contact does not block votes.
+   */
   setLeaderConnected(up: boolean): void;
-  /** Neither campaign nor be led here (fenced, hanging disk). */
+  /**
+   * Enables or disables leadership, for example while the disk is stalled. When disabled, the
+   * replica does not campaign, and a leader transfers leadership or steps down.
+   */
   setMayLead(may: boolean): void;
-  /** Ends rest: traffic for the group, or the node heartbeat of its leader's node was lost. */
+  /**
+   * Wakes a quiesced replica. The application must call this when it suspects that the leader's
+   * node has failed.
+   */
   wake(): void;
+  /**
+   * Reports that messages to `replica` may have been dropped, so the leader falls back to probing.
+   */
   reportUnreachable(replica: ReplicaId): void;
   /**
-   * The snapshot for `replica` was delivered and installed, or was not. Due for every `snapshot`
-   * message taken from a Ready: until then (or an acknowledgement) the member gets no entries.
+   * Reports the outcome of sending a snapshot. Required for every snapshot message: the follower
+   * receives no entries until this call or its own acknowledgment.
    */
   reportSnapshot(replica: ReplicaId, outcome: 'installed' | 'failed'): void;
-  /** Bytes of a range were not in memory: the progress pauses until `resumeAppends`. */
+  /** Pauses appends to `replica`, for example while payloads are being loaded from disk. */
   pauseAppends(replica: ReplicaId): void;
+  /** Resumes appends after `pauseAppends`. */
   resumeAppends(replica: ReplicaId): void;
-  /** The host applied a config entry; returns the configuration now in force. */
+  /**
+   * Applies the committed config entry at `index`. An invalid change is a no-op.
+   *
+   * @returns The configuration now in effect.
+   */
   applyConfig(change: ConfigChange, index: LogIndex): Members;
   /**
-   * This entry is committed, as others know: if the log holds it, so is all before it. How a shard
-   * that has frozen for good finds out without its leader.
+   * Commits up to an entry known out of band to be committed, if the log contains it. This lets the
+   * frozen source of a shard merge catch up without its leader.
    */
   learnCommit(entry: LogFloor): void;
   /**
-   * The host stands at `index`, which the log holds, by a snapshot: the members as of there. What
-   * changed them on the way was never applied here.
+   * Sets the configuration as of `index`, after the application skipped ahead within the log by
+   * installing a snapshot instead of applying the config entries.
    */
   adoptMembers(members: Members, index: LogIndex): void;
-  /** The log was released up to `index`, which is applied and durable in the state machine. */
+  /**
+   * Discards the log up to and including `index`, which must be applied and durable in the state
+   * machine.
+   *
+   * @throws If `index` is beyond the applied index.
+   */
   compact(index: LogIndex): void;
+  /** Whether `ready()` may have work to return. */
   hasReady(): boolean;
+  /** Returns the pending work. Each item is returned only once and must be processed. */
   ready(): Ready;
+  /**
+   * Reports that a Ready was persisted or that entries were applied.
+   *
+   * @throws If completions are repeated, out of order, or refer to work that was never issued.
+   */
   advance(completion: Completion): void;
+  /** Returns a copy of the replica's current state. */
   view(): RaftView;
 }

@@ -1,4 +1,4 @@
-/** The core as status and the host's decisions see it; a copy, nothing in it is alive. */
+/** Builds a point-in-time copy of a replica's state. */
 import { type Core, leaderOf } from './state.js';
 import type { MemberView, RaftView } from './types.js';
 

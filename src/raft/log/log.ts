@@ -1,10 +1,11 @@
 /**
- * The Raft log as the core sees it: where it begins and ends, what is committed, handed out to
- * apply, applied, and durable on this disk. Entry bytes are the host's.
+ * The Raft log's metadata and cursors. Entry payloads are stored by the application. The floor is
+ * the last compacted entry; `submitted` is the last entry passed to storage in a Ready.
  *
- * Promises: `floor ≤ applied ≤ applying ≤ committed ≤ last` and `durable ≤ handed ≤ last`
- * (`mustHold`); committed entries are never cut; a completion makes durable only what has not been
- * overwritten since it was handed out.
+ * Invariants:
+ * - `floor ≤ applied ≤ applying ≤ committed ≤ last` and `durable ≤ submitted ≤ last`.
+ * - Committed entries are never truncated.
+ * - A completed write marks entries durable only if they were not overwritten in the meantime.
  */
 import { assert } from '../../common/assert.js';
 import type { LogIndex, Term } from '../../common/ids.js';
@@ -25,7 +26,7 @@ interface Special {
   readonly kind: 'noop' | 'config';
 }
 
-/** Entries handed to a Ready that has not completed: `last` shrinks when they are overwritten. */
+/** The entries of a Ready that is being persisted. `last` is lowered if they are overwritten. */
 interface Write {
   readonly number: number;
   last: LogIndex;
@@ -43,7 +44,7 @@ export class RaftLog {
   #floor: LogFloor;
   #runs: TermRuns;
   #sizes: SizeSums;
-  /** Config and noop entries above the floor, ascending; all others are normal. */
+  /** Config and no-op entries above the floor, in index order. All other entries are normal. */
   #specials: Special[] = [];
   #writes: Write[] = [];
   #committed: LogIndex;
@@ -51,7 +52,7 @@ export class RaftLog {
   #applied: LogIndex;
   #durable: LogIndex;
   #handed: LogIndex;
-  /** To be installed by the host; the second half of its way is waiting for the completion. */
+  /** The snapshot being installed. `number` is the Ready that carries it, or null before that. */
   #snapshot: { readonly snapshot: PendingSnapshot; number: number | null } | null = null;
 
   constructor(restored: Restored) {
@@ -86,7 +87,7 @@ export class RaftLog {
   get applied(): LogIndex {
     return this.#applied;
   }
-  /** Everything up to here is on this replica's disk, as the log has it now. */
+  /** The highest index up to which local storage matches this log. */
   get durable(): LogIndex {
     return this.#durable;
   }
@@ -106,7 +107,10 @@ export class RaftLog {
     return this.#runs.lastAtMost(index, term);
   }
 
-  /** Whether a log ending in (term, index) is at least as up to date as this one (§5.4.1). */
+  /**
+   * Whether a log ending at (lastTerm, lastIndex) is at least as up to date as this one (Raft
+   * paper, §5.4.1).
+   */
   isCoveredBy(lastTerm: Term, lastIndex: LogIndex): boolean {
     return lastTerm > this.lastTerm || (lastTerm === this.lastTerm && lastIndex >= this.last);
   }
@@ -127,7 +131,7 @@ export class RaftLog {
     const entries: EntryMeta[] = [];
     for (let i = from; i <= to; i++) {
       const term = this.#runs.at(i);
-      assert(term !== null && i > this.#floor.index, 'a slice lies within the log');
+      assert(term !== null && i > this.#floor.index, 'slice is out of the log bounds');
       entries.push({ index: i, term, kind: this.#kindAt(i), size: this.#sizes.of(i) });
     }
     return entries;
@@ -148,29 +152,33 @@ export class RaftLog {
     return index;
   }
 
-  /** Takes over a leader's entries from the first on that is new or differs. */
+  /** Appends the leader's entries, first truncating any existing entries at the same indexes. */
   replace(entries: readonly EntryMeta[]): void {
     const first = entries[0];
     if (first === undefined) return;
-    assert(first.index > this.#committed, 'committed entries are never replaced');
+    assert(first.index > this.#committed, 'cannot overwrite a committed entry');
     if (first.index <= this.last) this.#truncate(before(first.index));
     for (const entry of entries) this.#push(entry);
   }
 
   commitTo(index: LogIndex): boolean {
     if (index <= this.#committed) return false;
-    assert(index <= this.last, 'only entries that are here can commit');
+    assert(index <= this.last, 'commit index is beyond the last index');
     this.#committed = index;
     return true;
   }
 
   appliedTo(index: LogIndex): void {
-    assert(index <= this.#applying, 'only what was handed out can have been applied');
+    assert(
+      index <= this.#applying,
+      'applied index is beyond the committed entries returned by ready()',
+    );
     if (index > this.#applied) this.#applied = index;
   }
 
   /**
-   * Committed and durable here, not yet handed out; nothing while a snapshot is being installed.
+   * The next entries to apply: committed and locally durable. Null while a snapshot is being
+   * installed.
    */
   get toApply(): Range | null {
     if (this.#snapshot !== null) return null;
@@ -188,7 +196,7 @@ export class RaftLog {
     return this.#handed < this.last;
   }
 
-  /** Entries no Ready has carried yet; Ready `number` does now. */
+  /** Returns the entries not yet submitted to storage and assigns them to Ready `number`. */
   takeUnwritten(number: number): EntryMeta[] {
     if (!this.hasUnwritten) return [];
     const entries = this.slice(after(this.#handed), this.last);
@@ -201,7 +209,7 @@ export class RaftLog {
     return this.#snapshot !== null && this.#snapshot.number === null;
   }
 
-  /** Before `takeUnwritten`: what the host was given earlier is what may stay there. */
+  /** Call before `takeUnstableEntries`: `keepsAbove` refers only to entries of earlier Readys. */
   takeSnapshot(number: number): SnapshotToInstall | null {
     if (this.#snapshot === null || this.#snapshot.number !== null) return null;
     this.#snapshot.number = number;
@@ -209,7 +217,7 @@ export class RaftLog {
     return { floor, members, keepsAbove: this.#handed > floor.index };
   }
 
-  /** Ready `number` and all before it are on disk. */
+  /** Records that all Readys up to `number` have been persisted. */
   durableTo(number: number): void {
     while (this.#writes.length > 0 && this.#writes[0]!.number <= number) {
       const { last } = this.#writes.shift()!;
@@ -223,22 +231,22 @@ export class RaftLog {
     }
   }
 
-  /** The host released everything up to `index`. */
+  /** Discards entries up to and including `index`. */
   compact(index: LogIndex): void {
     if (index <= this.#floor.index) return;
-    assert(index <= this.#applied, 'only applied entries are released');
+    assert(index <= this.#applied, 'cannot compact beyond the applied index');
     const term = this.#runs.at(index);
-    assert(term !== null, 'the new floor lies within the log');
+    assert(term !== null, 'compaction index is out of the log bounds');
     this.#release({ index, term });
   }
 
   /**
-   * A snapshot up to `floor` replaces the log below it. Entries above stay when the log held
-   * (index, term), else the log is empty above. Apply goes on behind the snapshot.
+   * Replaces the log up to the snapshot's index. Later entries are retained only if the log
+   * contains the snapshot's (index, term).
    */
   restore(snapshot: PendingSnapshot): void {
     const { floor } = snapshot;
-    assert(floor.index > this.#applied, 'a snapshot moves forward');
+    assert(floor.index > this.#applied, 'snapshot must be ahead of the applied index');
     if (this.holds(floor.index, floor.term)) this.#release(floor);
     else this.#clear(floor);
     this.#committed = Math.max(this.#committed, floor.index) as LogIndex;
@@ -252,12 +260,12 @@ export class RaftLog {
     assert(this.#applied <= this.#applying, 'applied ≤ applying');
     assert(this.#applying <= this.#committed, 'applying ≤ committed');
     assert(this.#committed <= this.last, 'committed ≤ last');
-    assert(this.#durable <= this.#handed, 'durable ≤ handed');
-    assert(this.#handed <= this.last, 'handed ≤ last');
+    assert(this.#durable <= this.#handed, 'durable ≤ submitted');
+    assert(this.#handed <= this.last, 'submitted ≤ last');
   }
 
   #push(entry: EntryMeta): void {
-    assert(entry.index === after(this.last), 'the log has no gaps');
+    assert(entry.index === after(this.last), 'log entries must be contiguous');
     this.#runs.append(entry.term);
     this.#sizes.append(entry.size);
     if (entry.kind !== 'normal') this.#specials.push({ index: entry.index, kind: entry.kind });
@@ -271,8 +279,9 @@ export class RaftLog {
     }
     this.#durable = Math.min(this.#durable, last) as LogIndex;
     this.#handed = Math.min(this.#handed, last) as LogIndex;
-    // A write under way may complete after its entries were overwritten, and after entries of the
-    // same index and term came back by a third write (append ABA): it speaks only for what stayed.
+    // An in-flight write can complete after its entries were overwritten and then restored by a
+    // third write (the ABA problem). It only proves durability of the prefix that was never
+    // truncated.
     for (const write of this.#writes) write.last = Math.min(write.last, last) as LogIndex;
   }
 
@@ -282,8 +291,7 @@ export class RaftLog {
     const kept = this.#specials.findIndex((special) => special.index > floor.index);
     this.#specials.splice(0, kept < 0 ? this.#specials.length : kept);
     this.#floor = floor;
-    // A snapshot is committed elsewhere: what it covers counts as durable (its Ready is waited
-    // for).
+    // Entries covered by a snapshot count as durable: acks and apply wait for the snapshot's Ready.
     this.#durable = Math.max(this.#durable, floor.index) as LogIndex;
     this.#handed = Math.max(this.#handed, floor.index) as LogIndex;
   }

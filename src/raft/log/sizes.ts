@@ -1,15 +1,15 @@
 /**
- * Entry sizes as running sums, so that "how many bytes are uncommitted" and "how far do these bytes
- * reach" cost a subtraction and a binary search. Part of the Raft log.
+ * Prefix sums of entry sizes: the size of a range is a subtraction, and a size limit is a binary
+ * search.
  */
 import { assert } from '../../common/assert.js';
 import type { LogIndex } from '../../common/ids.js';
 
-/** Released sums are dropped in bulk, when they are this many and the larger half. */
+/** Compacted sums are removed in bulk, once they reach this count and half of the array. */
 const TRIM_AT = 1024;
 
 export class SizeSums {
-  /** `sums[i]` covers the entries after the first floor up to and with `base + i`. */
+  /** `sums[i]` is the cumulative size of all entries up to and including index `base + i`. */
   #sums: number[] = [0];
   #base: LogIndex;
 
@@ -18,7 +18,7 @@ export class SizeSums {
   }
 
   append(size: number): void {
-    assert(size >= 0, 'a size is never negative');
+    assert(size >= 0, 'entry size must not be negative');
     this.#sums.push(this.#sums[this.#sums.length - 1]! + size);
   }
 
@@ -33,7 +33,7 @@ export class SizeSums {
     this.#base = index;
   }
 
-  /** Bytes of the entries after `after` up to and with `to`. */
+  /** Total bytes of the entries in (after, to]. */
   between(after: LogIndex, to: LogIndex): number {
     return this.#at(to) - this.#at(after);
   }
@@ -42,14 +42,16 @@ export class SizeSums {
     return this.#at(index) - this.#at((index - 1) as LogIndex);
   }
 
-  /** The last index up to which entries from `from` on fit `maxBytes`, at least `from`. */
+  /**
+   * The last index in [from, to] such that the range fits in `maxBytes`; always at least `from`.
+   */
   reach(from: LogIndex, to: LogIndex, maxBytes: number): LogIndex {
     const limit = this.#at((from - 1) as LogIndex) + maxBytes;
     if (this.#at(to) <= limit) return to;
     let low: number = from;
     let high: number = to;
     while (low < high) {
-      // no shift: indexes go beyond 32 bits
+      // Avoid bit shifts: indexes can exceed 32 bits.
       const middle = low + Math.ceil((high - low) / 2);
       if (this.#at(middle as LogIndex) <= limit) low = middle;
       else high = middle - 1;
@@ -59,7 +61,7 @@ export class SizeSums {
 
   #at(index: LogIndex): number {
     const sum = this.#sums[index - this.#base];
-    assert(sum !== undefined, 'sizes are known from the floor to the end');
+    assert(sum !== undefined, 'index is out of the log bounds');
     return sum;
   }
 }

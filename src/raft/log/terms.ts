@@ -1,8 +1,7 @@
 /**
- * Terms of a log as runs: a leader's whole term is one run, so the memory is a few numbers per
- * election, not per entry. Part of the Raft log; knows nothing of sizes or commit.
- *
- * Promise: runs are contiguous, terms grow strictly, the first run begins at the floor.
+ * Run-length encoding of entry terms, so memory grows per election rather than per entry. Runs are
+ * contiguous, their terms strictly increase, and the first starts at the last compacted entry (the
+ * floor).
  */
 import { assert } from '../../common/assert.js';
 import type { LogIndex, Term } from '../../common/ids.js';
@@ -27,14 +26,14 @@ export class TermRuns {
     return this.#terms[this.#terms.length - 1]!;
   }
 
-  /** Term of `index`; null below the floor or above the end. */
+  /** The term at `index`, or null if it is below the floor or beyond the last index. */
   at(index: LogIndex): Term | null {
     if (index > this.#last || index < this.#starts[0]!) return null;
     return this.#terms[this.#run(index)]!;
   }
 
   append(term: Term): LogIndex {
-    assert(term >= this.lastTerm, 'terms never fall along the log');
+    assert(term >= this.lastTerm, 'entry terms must not decrease');
     this.#last = (this.#last + 1) as LogIndex;
     if (term !== this.lastTerm) {
       this.#starts.push(this.#last);
@@ -43,9 +42,9 @@ export class TermRuns {
     return this.#last;
   }
 
-  /** Keeps everything up to `last`. */
+  /** Discards the entries after `last`. */
   truncate(last: LogIndex): void {
-    assert(last >= this.#starts[0]!, 'the floor is never cut');
+    assert(last >= this.#starts[0]!, 'cannot truncate below the compacted index');
     while (this.#starts.length > 1 && this.#starts[this.#starts.length - 1]! > last) {
       this.#starts.pop();
       this.#terms.pop();
@@ -53,7 +52,7 @@ export class TermRuns {
     this.#last = last;
   }
 
-  /** Moves the floor up to `index`, which the log holds. */
+  /** Advances the floor to `index`, which must be in the log. */
   release(index: LogIndex): void {
     const run = this.#run(index);
     this.#starts.splice(0, run);
@@ -62,9 +61,8 @@ export class TermRuns {
   }
 
   /**
-   * The largest index at or below `index` whose term is at most `term`: the last place where a log
-   * that has `term` there could still agree (fast conflict search, §5.3 of the paper). Never below
-   * the floor; above the end counts as the end.
+   * Returns the largest index ≤ `index` whose term is ≤ `term`: the last point at which the other
+   * log could match (Raft paper, §5.3). The result is clamped to the bounds of this log.
    */
   lastAtMost(index: LogIndex, term: Term): LogIndex {
     let at = index > this.#last ? this.#last : index;

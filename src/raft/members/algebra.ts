@@ -1,26 +1,38 @@
 /**
- * The algebra of configurations (§4): what a change makes of the members in force. Pure, and used
- * twice: to refuse a proposal that makes no sense, and to apply a committed entry. The same
- * members and change give the same result on every replica.
+ * Computes the configuration that results from a change (§4). Deterministic; used both to validate
+ * proposals and to apply committed entries.
  *
- * Promise: there is always a voter; no replica is in two lists but `voters`/`learners` beside
- * `outgoing`; `learnersNext` lies within `outgoing`.
+ * Invariants: there is at least one voter, learners are in neither voter set, and `learnersNext` is
+ * a subset of `outgoing` that is disjoint from `voters`.
  */
 import { assert } from '../../common/assert.js';
 import type { ReplicaId } from '../../common/ids.js';
 import type { ConfigChange, ConfigStep, Members } from '../types.js';
 
+/** The new configuration, or the reason the change is invalid. */
 export type Changed =
   | { readonly ok: true; readonly members: Members }
   | { readonly ok: false; readonly why: string };
 
 const refuse = (why: string): Changed => ({ ok: false, why });
 
+/**
+ * Whether the configuration is joint, i.e. requires majorities of both old and new voters (§4.3).
+ */
 export const isJoint = (members: Members): boolean => members.outgoing.length > 0;
 
+/**
+ * Computes the result of a configuration change without modifying its arguments.
+ *
+ * @param members - The current configuration.
+ * @param change - The change. If it affects more than one voter, the result is a joint
+ *   configuration.
+ * @returns The new configuration, or the reason the change is invalid.
+ */
 export function changeMembers(members: Members, change: ConfigChange): Changed {
-  // A change says only what differs. Made of nothing, `add-voter 4` would be a group of 4 alone.
-  if (members.voters.length === 0) return refuse('the members are not known');
+  // A change is a delta: applied to an empty configuration, `add-voter 4` would make 4 the sole
+  // voter.
+  if (members.voters.length === 0) return refuse('the configuration is not initialized');
   const changed = change.kind === 'leave' ? leave(members) : enter(members, change);
   if (changed.ok) mustHold(changed.members);
   return changed;
@@ -45,10 +57,10 @@ function enter(
   members: Members,
   change: { readonly steps: readonly ConfigStep[]; readonly autoLeave: boolean },
 ): Changed {
-  if (isJoint(members)) return refuse('the joint configuration must be left first');
+  if (isJoint(members)) return refuse('already in a joint configuration');
   const { steps, autoLeave } = change;
   if (new Set(steps.map((step) => step.replica)).size < steps.length) {
-    return refuse('a replica is named twice');
+    return refuse('a replica appears more than once');
   }
   const voters = new Set(members.voters);
   const learners = new Set(members.learners);
@@ -58,13 +70,13 @@ function enter(
     if (op === 'add-voter') voters.add(replica);
     if (op === 'add-learner') learners.add(replica);
   }
-  if (voters.size === 0) return refuse('no voter would be left');
+  if (voters.size === 0) return refuse('cannot remove all voters');
   const touched = differing(new Set(members.voters), voters);
   if (touched === 0 && differing(new Set(members.learners), learners) === 0) {
     return refuse('nothing would change');
   }
   if (touched <= 1) return { ok: true, members: simple(voters, learners) };
-  // Who votes in the outgoing half becomes a learner only when that half is left (§4.3).
+  // A demoted voter becomes a learner only on leaving the joint configuration (§4.3).
   const demoted = members.voters.filter((replica) => learners.delete(replica));
   return {
     ok: true,
@@ -99,14 +111,20 @@ function differing(a: ReadonlySet<ReplicaId>, b: ReadonlySet<ReplicaId>): number
 
 export function mustHold(members: Members): void {
   const { voters, outgoing, learners, learnersNext, autoLeave } = members;
-  assert(voters.length > 0, 'somebody votes');
+  assert(voters.length > 0, 'configuration must have a voter');
   const joint = outgoing.length > 0;
-  assert(joint || (learnersNext.length === 0 && !autoLeave), 'only joint members wait to leave');
+  assert(
+    joint || (learnersNext.length === 0 && !autoLeave),
+    'learnersNext and autoLeave require a joint configuration',
+  );
   for (const replica of learners) {
-    assert(!voters.includes(replica) && !outgoing.includes(replica), 'a learner does not vote');
+    assert(
+      !voters.includes(replica) && !outgoing.includes(replica),
+      'a learner must not be a voter',
+    );
   }
   for (const replica of learnersNext) {
-    assert(outgoing.includes(replica), 'who becomes a learner later votes in the outgoing half');
-    assert(!voters.includes(replica), 'who becomes a learner later does not vote in the new half');
+    assert(outgoing.includes(replica), 'learnersNext must be outgoing voters');
+    assert(!voters.includes(replica), 'learnersNext must not be incoming voters');
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The window of append messages sent and not yet acknowledged, bounded by count and bytes. Part of
- * a member's progress in the replicate state. When full, nothing more is sent until an answer.
+ * Flow control for a follower in the replicate state: a sliding window of unacknowledged append
+ * messages, bounded by count and bytes.
  */
 import { assert } from '../../common/assert.js';
 import type { LogIndex } from '../../common/ids.js';
@@ -27,20 +27,23 @@ export class Inflight {
     return this.#bytes;
   }
 
-  /** One message may go over the byte bound, the next one waits. */
+  /** The byte limit is soft: the last message added may exceed it. */
   get full(): boolean {
     return this.count >= this.#maxMessages || this.#bytes >= this.#maxBytes;
   }
 
   add(last: LogIndex, bytes: number): void {
-    assert(!this.full, 'a full window takes no message');
-    assert(this.count === 0 || last > this.#last[this.#last.length - 1]!, 'messages run upwards');
+    assert(!this.full, 'cannot add to a full inflight window');
+    assert(
+      this.count === 0 || last > this.#last[this.#last.length - 1]!,
+      'inflight indexes must increase',
+    );
     this.#last.push(last);
     this.#size.push(bytes);
     this.#bytes += bytes;
   }
 
-  /** Everything up to `match` has arrived. */
+  /** Frees all messages whose last index is ≤ `match`. */
   freeTo(match: LogIndex): void {
     while (this.count > 0 && this.#last[this.#head]! <= match) {
       this.#bytes -= this.#size[this.#head]!;

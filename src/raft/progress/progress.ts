@@ -1,9 +1,9 @@
 /**
- * What a leader knows of one member, and how it may send to it. Three states, each owning its
- * fields: `probe` looks for the point where the logs agree, one message at a time; `replicate`
- * pipelines optimistically inside a window; `snapshot` waits until one has been installed.
+ * The leader's view of one follower. `probe` searches for the last matching index, one message at a
+ * time; `replicate` pipelines appends within a window; `snapshot` waits for a snapshot to be
+ * installed.
  *
- * Promise: `match < next`, and `match` never falls while this leader leads.
+ * Invariants: `match < next`, and `match` never decreases within a term.
  */
 import { assert } from '../../common/assert.js';
 import type { LogIndex, ReplicaId } from '../../common/ids.js';
@@ -13,32 +13,32 @@ export type ProgressState =
   | {
       readonly kind: 'probe';
       next: LogIndex;
-      /** A probe is out. */
+      /** A probe is in flight. */
       waiting: boolean;
-      /** It refused the very beginning of the log: only a snapshot tells it who the members are. */
+      /** The follower rejected index 0: it has no configuration and needs a snapshot. */
       readonly blank: boolean;
     }
   | { readonly kind: 'replicate'; next: LogIndex; readonly inflight: Inflight }
-  | { readonly kind: 'snapshot' /** Index of the snapshot on its way. */; pending: LogIndex };
+  | { readonly kind: 'snapshot' /* Index of the in-flight snapshot. */; pending: LogIndex };
 
 export interface Progress {
   readonly replica: ReplicaId;
-  /** Known to be durable there, and equal to the leader's log. */
+  /** Highest index known to be durable on the follower and to match the leader's log. */
   match: LogIndex;
   state: ProgressState;
-  /** Heard from since the last check of the quorum. */
+  /** Whether the follower has responded since the last quorum check. */
   active: boolean;
-  /** The host is fetching bytes for this member: no appends meanwhile. */
+  /** Appends are paused while the application loads entry payloads for this follower. */
   paused: boolean;
-  /** The newest commit index an append or a heartbeat took there. */
+  /** Highest commit index sent to the follower. */
   commitSent: LogIndex;
-  /** An append is to be sent even if empty: answers may have been lost. */
+  /** Send an append even if it is empty, to recover from a lost message. */
   nudge: boolean;
-  /** `match` as of the last heartbeat answer; no move since means something was lost. */
+  /** `match` at the previous heartbeat reply. No progress since then suggests a lost message. */
   matchSeen: LogIndex;
-  /** The newest round this member has answered. */
+  /** Latest heartbeat round the follower acknowledged. */
   round: number;
-  /** The round whose heartbeat told this member that the leader's removal is committed. */
+  /** First heartbeat round that carried the commit of the leader's own removal. */
   told: number | null;
 }
 
@@ -66,8 +66,8 @@ export function newProgress(replica: ReplicaId, last: LogIndex): Progress {
 }
 
 /**
- * From a snapshot on its way the probe goes on above it; if that failed, from the match, but only
- * once the member has shown itself again, or snapshots would follow one another.
+ * After a successful snapshot, probing resumes above it. After a failed one it resumes from
+ * `match`, but waits for the follower to respond, to avoid sending snapshots back to back.
  */
 export function becomeProbe(progress: Progress, snapshot: 'installed' | 'failed' = 'failed'): void {
   const { state, match } = progress;
@@ -89,14 +89,14 @@ export function becomeSnapshot(progress: Progress, pending: LogIndex): void {
   progress.state = { kind: 'snapshot', pending };
 }
 
-/** The member holds everything up to `match`. Says whether that was news. */
+/** Handles an acknowledgment up to `match`. Returns whether the match index advanced. */
 export function onMatch(progress: Progress, match: LogIndex, limits: Limits): boolean {
   const news = match > progress.match;
   if (news) progress.match = match;
   const { state } = progress;
   switch (state.kind) {
     case 'probe':
-      // Also an answer that repeats the match ends probing: the logs agree there.
+      // An ack at the current match index also ends probing, since the logs agree there.
       if (news || match === progress.match) becomeReplicate(progress, limits);
       break;
     case 'replicate':
@@ -111,8 +111,8 @@ export function onMatch(progress: Progress, match: LogIndex, limits: Limits): bo
 }
 
 /**
- * The member refused an append after `rejected`; the logs may agree at `hint` (§5.3). Says whether
- * the refusal was of use: late ones, of messages before the last one, are not.
+ * Handles a rejected append whose previous index was `rejected`; `hint` is where the logs may
+ * match. Returns false if the rejection is stale.
  */
 export function onReject(progress: Progress, rejected: LogIndex, hint: LogIndex): boolean {
   const { state } = progress;
@@ -124,7 +124,7 @@ export function onReject(progress: Progress, rejected: LogIndex, hint: LogIndex)
     case 'probe': {
       if (state.next - 1 !== rejected) return false;
       const next = Math.max(Math.min(rejected, hint + 1), progress.match + 1) as LogIndex;
-      assert(next > progress.match, 'probing stays above the match');
+      assert(next > progress.match, 'next must be greater than match');
       progress.state = { kind: 'probe', next, waiting: false, blank: rejected === 0 };
       return true;
     }
@@ -133,7 +133,6 @@ export function onReject(progress: Progress, rejected: LogIndex, hint: LogIndex)
   }
 }
 
-/** Whether entries may be sent now. */
 export function mayAppend(progress: Progress): boolean {
   if (progress.paused) return false;
   const { state } = progress;

@@ -1,5 +1,5 @@
 /**
- * Counting in a configuration: both halves of a joint one must agree (§4.3). Pure.
+ * Quorum calculations for joint configurations, which need a majority of both voter sets (§4.3).
  */
 import type { LogIndex, ReplicaId } from '../../common/ids.js';
 import type { Members } from '../types.js';
@@ -23,7 +23,7 @@ export function jointVote(
   return incoming === 'won' && outgoing === 'won' ? 'won' : 'pending';
 }
 
-/** The commit index the members' match indexes allow, before the term rule of §5.4.2. */
+/** The highest index replicated on a quorum. The caller must still check its term (§3.6.2). */
 export function jointMatch(members: Halves, match: (replica: ReplicaId) => LogIndex): LogIndex {
   return jointReached(members, match) as LogIndex;
 }

@@ -1,6 +1,6 @@
 /**
- * Counting in one set of voters. An empty set agrees to everything, so that a joint configuration
- * is the stricter of two halves also when one half is empty. Pure.
+ * Quorum calculations for one voter set. An empty set agrees to everything, so a joint
+ * configuration with an empty half behaves like the other half.
  */
 import type { ReplicaId } from '../../common/ids.js';
 
@@ -9,8 +9,8 @@ export type VoteResult = 'won' | 'lost' | 'pending';
 const scratch: number[] = [];
 
 /**
- * The largest number that a majority has reached (commit index §5.3, read round §6.4); Infinity for
- * an empty set. `reached` is 0 for who has reported nothing.
+ * The highest value (log index or heartbeat round) acknowledged by a majority, or Infinity for an
+ * empty set. `acked` returns 0 for a voter that has not responded.
  */
 export function majorityReached(
   voters: readonly ReplicaId[],
@@ -27,7 +27,7 @@ export function majorityReached(
   return scratch[count >> 1]!;
 }
 
-/** `vote` is undefined for who has not answered. */
+/** `vote` returns undefined for a voter that has not responded. */
 export function majorityVote(
   voters: readonly ReplicaId[],
   vote: (replica: ReplicaId) => boolean | undefined,
