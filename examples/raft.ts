@@ -23,7 +23,7 @@ import {
 
 const IDS = [1, 2, 3].map(replicaId);
 
-const LIMITS: Omit<RaftConfig, 'self'> = {
+const CONFIG: Omit<RaftConfig, 'self'> = {
   electionTicks: 10,
   heartbeatTicks: 1,
   preVote: true,
@@ -38,7 +38,7 @@ const LIMITS: Omit<RaftConfig, 'self'> = {
 };
 
 /** Bootstrap state of a new group. After a restart, pass the persisted state instead. */
-const EMPTY: Restored = {
+const BOOTSTRAP_STATE: Restored = {
   hardState: { term: term(0), vote: null, commit: logIndex(0) },
   floor: { index: logIndex(0), term: term(0) },
   entries: [],
@@ -53,7 +53,7 @@ interface Packet {
   readonly snapshot: readonly string[];
 }
 
-const nameOf = ({ index, term }: Pick<EntryMeta, 'index' | 'term'>): string => `${index}/${term}`;
+const entryKey = ({ index, term }: Pick<EntryMeta, 'index' | 'term'>): string => `${index}/${term}`;
 
 class Replica {
   readonly raft: Raft;
@@ -61,16 +61,16 @@ class Replica {
   words: readonly string[] = [];
   readonly #log = new Map<LogIndex, EntryMeta>();
   readonly #payloads = new Map<string, string>();
-  #received: readonly string[] = [];
+  #receivedSnapshot: readonly string[] = [];
 
   constructor(self: ReplicaId) {
-    this.raft = createRaft({ ...LIMITS, self }, EMPTY, createPrng(self));
+    this.raft = createRaft({ ...CONFIG, self }, BOOTSTRAP_STATE, createPrng(self));
   }
 
   /** Returns whether the proposal was accepted. It takes effect only once committed and applied. */
   propose(word: string): boolean {
     const proposal = this.raft.propose([Buffer.byteLength(word)]);
-    if (proposal.ok) this.#payloads.set(nameOf(proposal), word);
+    if (proposal.ok) this.#payloads.set(entryKey(proposal), word);
     return proposal.ok;
   }
 
@@ -78,22 +78,22 @@ class Replica {
   receive({ message, payloads, snapshot }: Packet): Packet[] {
     if (message.kind === 'append') {
       message.entries.forEach((entry, i) => {
-        this.#payloads.set(nameOf(entry), payloads[i] ?? '');
+        this.#payloads.set(entryKey(entry), payloads[i] ?? '');
       });
     }
-    if (message.kind === 'snapshot') this.#received = snapshot;
+    if (message.kind === 'snapshot') this.#receivedSnapshot = snapshot;
     this.raft.step(message);
-    return this.work();
+    return this.processReady();
   }
 
   /** Processes all pending Readys and returns the packets to send. */
-  work(): Packet[] {
+  processReady(): Packet[] {
     const packets: Packet[] = [];
     while (this.raft.hasReady()) {
       const ready = this.raft.ready();
       // Pack before applying more entries: snapshot data must match the index in its message.
       packets.push(...ready.messages.map((message) => this.#pack(message)));
-      if (ready.snapshot !== null) this.words = this.#received;
+      if (ready.snapshot !== null) this.words = this.#receivedSnapshot;
       if (ready.snapshot?.keepsAbove === false) this.#log.clear();
       for (const entry of ready.entries) this.#log.set(entry.index, entry);
       // A real application persists these and `hardState` here, with an fsync if `mustSync` is set.
@@ -109,43 +109,43 @@ class Replica {
 
   #pack(message: Message): Packet {
     const entries = message.kind === 'append' ? message.entries : [];
-    const payloads = entries.map((entry) => this.#payloadOf(entry));
+    const payloads = entries.map((entry) => this.#getPayload(entry));
     return { message, payloads, snapshot: message.kind === 'snapshot' ? this.words : [] };
   }
 
   /** No-op entries have no payload. */
-  #payloadOf(entry: EntryMeta): string {
-    return this.#payloads.get(nameOf(entry)) ?? '';
+  #getPayload(entry: EntryMeta): string {
+    return this.#payloads.get(entryKey(entry)) ?? '';
   }
 
   /** Membership is fixed here. Otherwise, `config` entries would be passed to `applyConfChange`. */
   #apply(index: LogIndex): void {
     const entry = this.#log.get(index);
-    if (entry?.kind === 'normal') this.words = [...this.words, this.#payloadOf(entry)];
+    if (entry?.kind === 'normal') this.words = [...this.words, this.#getPayload(entry)];
   }
 
   /** Discards applied entries from the log. */
-  release(): void {
+  compact(): void {
     const { applied } = this.raft.view();
     this.raft.compact(applied);
     for (const entry of this.#log.values()) {
       if (entry.index > applied) continue;
       this.#log.delete(entry.index);
-      this.#payloads.delete(nameOf(entry));
+      this.#payloads.delete(entryKey(entry));
     }
   }
 }
 
 const replicas = new Map(IDS.map((id) => [id, new Replica(id)]));
 /** Replicas that are partitioned from the rest. */
-const away = new Set<ReplicaId>();
+const isolated = new Set<ReplicaId>();
 
 /** Delivers messages until none are left. */
-function settle(): void {
-  const packets = [...replicas.values()].flatMap((replica) => replica.work());
+function stabilize(): void {
+  const packets = [...replicas.values()].flatMap((replica) => replica.processReady());
   for (let packet = packets.shift(); packet !== undefined; packet = packets.shift()) {
     const { kind, from, to } = packet.message;
-    const receiver = away.has(from) || away.has(to) ? undefined : replicas.get(to);
+    const receiver = isolated.has(from) || isolated.has(to) ? undefined : replicas.get(to);
     packets.push(...(receiver?.receive(packet) ?? []));
     if (kind !== 'snapshot') continue;
     console.log(`replica ${to} is sent a snapshot`);
@@ -155,23 +155,23 @@ function settle(): void {
 
 function tick(): void {
   for (const { raft } of replicas.values()) raft.tick();
-  settle();
+  stabilize();
 }
 
 /** Ticks until a reachable replica is the leader. */
-function leader(): { readonly id: ReplicaId; readonly replica: Replica } {
+function waitForLeader(): { readonly id: ReplicaId; readonly replica: Replica } {
   for (;;) {
     for (const [id, replica] of replicas) {
-      if (!away.has(id) && replica.raft.view().role === 'leader') return { id, replica };
+      if (!isolated.has(id) && replica.raft.view().role === 'leader') return { id, replica };
     }
     tick();
   }
 }
 
 function write(...words: readonly string[]): void {
-  const { id, replica } = leader();
+  const { id, replica } = waitForLeader();
   for (const word of words) replica.propose(word);
-  settle();
+  stabilize();
   console.log(
     `replica ${id} leads in term ${replica.raft.view().term}: ${replica.words.join(' ')}`,
   );
@@ -180,14 +180,14 @@ function write(...words: readonly string[]): void {
 write('to', 'be');
 
 // Isolate the leader. The others elect a new one, then compact the entries it missed.
-const { id: lost, replica: loser } = leader();
-away.add(lost);
+const { id: oldLeaderId, replica: oldLeader } = waitForLeader();
+isolated.add(oldLeaderId);
 write('or', 'not');
-for (const replica of replicas.values()) replica.release();
+for (const replica of replicas.values()) replica.compact();
 
 // Heal the partition. The old leader steps down and catches up from a snapshot.
-away.delete(lost);
-while (loser.words.length < 4) tick();
+isolated.delete(oldLeaderId);
+while (oldLeader.words.length < 4) tick();
 write('to', 'be');
 tick();
 

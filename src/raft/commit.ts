@@ -4,7 +4,7 @@
  */
 import { must } from '../common/assert.js';
 import type { LogIndex } from '../common/ids.js';
-import { jointMatch } from './quorum/joint.js';
+import { jointCommittedIndex } from './quorum/joint.js';
 import type { Core, Leader } from './state.js';
 
 /**
@@ -12,12 +12,12 @@ import type { Core, Leader } from './state.js';
  * (§3.6.2; Raft paper, figure 8).
  */
 export function maybeCommit(core: Core, leader: Leader): boolean {
-  const index = jointMatch(
+  const index = jointCommittedIndex(
     core.members,
     (replica) => leader.progress.get(replica)?.match ?? (0 as LogIndex),
   );
   if (index <= core.log.committed || core.log.termAt(index) !== core.term) return false;
-  leader.sendDue = true;
+  leader.appendDue = true;
   return commitTo(core, index);
 }
 
@@ -32,6 +32,6 @@ export function commitTo(core: Core, index: LogIndex): boolean {
  * A new leader cannot serve reads until its no-op commits, because its commit index may be stale
  * (§6.4).
  */
-export function hasCommittedInTerm(core: Core, leader: Leader): boolean {
-  return core.log.committed >= leader.opened;
+export function committedEntryInCurrentTerm(core: Core, leader: Leader): boolean {
+  return core.log.committed >= leader.noopIndex;
 }

@@ -41,12 +41,12 @@ export interface RaftConfig {
    * which saves about a third of the messages under load but lets followers lag by up to a
    * heartbeat interval. Reads are unaffected, because a ReadIndex reply carries the commit index.
    */
-  readonly commitNews?: 'immediate' | 'heartbeat';
+  readonly commitBroadcast?: 'immediate' | 'heartbeat';
   /** Maximum number of entries by which a learner may lag and still be promoted to voter. */
   readonly promoteLag: number;
 }
 
-export function mustBeSound(config: RaftConfig): void {
+export function validateConfig(config: RaftConfig): void {
   const { heartbeatTicks, electionTicks, leaseTicks, quiesceTicks } = config;
   assert(heartbeatTicks >= 1, 'heartbeatTicks must be at least 1');
   assert(electionTicks > heartbeatTicks, 'electionTicks must be greater than heartbeatTicks');

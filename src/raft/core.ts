@@ -7,24 +7,24 @@ import type { LogIndex, ReplicaId, Tick } from '../common/ids.js';
 import type { Prng } from '../common/prng.js';
 import { commitTo } from './commit.js';
 import type { RaftConfig } from './config.js';
-import { mustBeSound } from './config.js';
+import { validateConfig } from './config.js';
 import { maybeCampaign, onConnectionLost } from './election.js';
-import { leaseHolds } from './lease.js';
+import { hasValidLease } from './lease.js';
 import { RaftLog } from './log/log.js';
-import { mustHold } from './members/algebra.js';
-import { adoptMembers, applyConfig, proposeConfig } from './membership.js';
+import { checkConfInvariants } from './members/algebra.js';
+import { applyConfChange, proposeConfChange, restoreConfState } from './membership.js';
 import { becomeProbe, type Progress } from './progress/progress.js';
 import { wake } from './quiesce.js';
 import { readIndex } from './read-index.js';
 import { advance, hasReady, takeReady } from './ready.js';
-import { appendOwn, onUnreachable } from './replication.js';
-import { drawElectionTimeout, newFollower } from './role.js';
+import { appendEntry, onUnreachable } from './replication.js';
+import { newFollower, resetElectionTimeout } from './role.js';
 import type { Core, Leader } from './state.js';
 import { step } from './step.js';
-import { handOverOrStepDown, tick } from './tick.js';
+import { tick, transferOrStepDown } from './tick.js';
 import { startTransfer } from './transfer.js';
-import type { Proposal, ProposalRefusal, Raft, Restored, Trace } from './types.js';
-import { viewOf } from './view.js';
+import type { InitialState, ProposalRejection, ProposalResult, Raft, Trace } from './types.js';
+import { getStatus } from './view.js';
 
 /**
  * Creates a Raft replica from its persisted state. It starts as a follower.
@@ -38,86 +38,86 @@ import { viewOf } from './view.js';
  */
 export function createRaft(
   config: RaftConfig,
-  restored: Restored,
+  initial: InitialState,
   random: Prng,
   trace: Trace = () => {},
 ): Raft {
-  return doors(createCore(config, restored, random, trace));
+  return createRawNode(createCore(config, initial, random, trace));
 }
 
-function createCore(config: RaftConfig, restored: Restored, random: Prng, trace: Trace): Core {
-  mustBeSound(config);
-  if (restored.members.voters.length > 0) mustHold(restored.members);
-  const { hardState } = restored;
-  const log = new RaftLog(restored);
+function createCore(config: RaftConfig, initial: InitialState, random: Prng, trace: Trace): Core {
+  validateConfig(config);
+  if (initial.members.voters.length > 0) checkConfInvariants(initial.members);
+  const { hardState } = initial;
+  const log = new RaftLog(initial);
   // A shard split can initialize the log with a term above the persisted one. Adopt that term.
-  const raised = hardState.term < log.lastTerm;
+  const logTermIsNewer = hardState.term < log.lastTerm;
   const core: Core = {
     config,
     self: config.self,
     random,
     trace,
     log,
-    term: raised ? log.lastTerm : hardState.term,
-    vote: raised ? null : hardState.vote,
+    term: logTermIsNewer ? log.lastTerm : hardState.term,
+    vote: logTermIsNewer ? null : hardState.vote,
     role: newFollower(null),
-    members: restored.members,
+    members: initial.members,
     membersIndex: log.applied,
     now: 0 as Tick,
     electionElapsed: 0,
     electionTimeout: 0,
     // This replica may have granted a lease just before restarting, so assume recent leader
     // contact.
-    heardAt: config.leaseTicks > 0 ? (0 as Tick) : null,
+    lastLeaderContact: config.leaseTicks > 0 ? (0 as Tick) : null,
     leaderConnected: true,
-    hint: null,
+    earlyPreVote: null,
     mayLead: true,
     leaseAllowed: true,
-    resting: false,
+    quiesced: false,
     readCounter: random.below(2 ** 31) * 2 ** 20,
-    out: { now: [], afterPersist: [], reads: [] },
+    out: { immediate: [], afterPersist: [], reads: [] },
     persist: {
-      number: 0,
-      handed: hardState,
+      lastIssued: 0,
+      prevHardState: hardState,
       durableTerm: hardState.term,
-      terms: [],
-      completed: 0,
+      pendingTerms: [],
+      lastCompleted: 0,
       commitDue: false,
       wroteSinceTick: false,
-      soft: { role: 'follower', leader: null, term: hardState.term },
+      prevSoftState: { role: 'follower', leader: null, term: hardState.term },
     },
   };
-  drawElectionTimeout(core);
+  resetElectionTimeout(core);
   return core;
 }
 
-const refused = (reason: ProposalRefusal): Proposal => ({ ok: false, reason });
+const rejected = (reason: ProposalRejection): ProposalResult => ({ ok: false, reason });
 
-function doors(core: Core): Raft {
+function createRawNode(core: Core): Raft {
   const { log } = core;
   /** Checks the log invariants after an operation and passes its result through. */
   const checked = <T>(result: T): T => {
-    log.mustHold();
+    log.checkInvariants();
     return result;
   };
   return {
     tick: () => checked(tick(core)),
     step: (message) => checked(step(core, message)),
     propose: (sizes) => checked(propose(core, sizes)),
-    proposeConfig(change, size) {
+    proposeConfChange(change, size) {
       assert(size > 0, 'size must be positive: an empty config entry is reserved for auto-leave');
       wake(core);
-      if (core.role.name !== 'leader') return refused('not-leader');
-      return checked(proposeConfig(core, core.role, change, size));
+      if (core.role.name !== 'leader') return rejected('not-leader');
+      return checked(proposeConfChange(core, core.role, change, size));
     },
     readIndex(context, mode) {
       wake(core);
       checked(readIndex(core, context, mode));
     },
-    leaseHolds: () => core.role.name === 'leader' && leaseHolds(core, core.role),
+    hasValidLease: () => core.role.name === 'leader' && hasValidLease(core, core.role),
     transferLeader(to) {
       wake(core);
-      if (core.role.name !== 'leader') return refused('not-leader');
+      if (core.role.name !== 'leader') return rejected('not-leader');
       return checked(startTransfer(core, core.role, to));
     },
     campaign() {
@@ -134,33 +134,33 @@ function doors(core: Core): Raft {
     },
     setLeaderConnected(up) {
       core.leaderConnected = up;
-      if (up) core.hint = null;
+      if (up) core.earlyPreVote = null;
     },
-    setMayLead(may) {
-      core.mayLead = may;
-      if (!may) checked(handOverOrStepDown(core));
+    setMayLead(allowed) {
+      core.mayLead = allowed;
+      if (!allowed) checked(transferOrStepDown(core));
     },
     wake: () => wake(core),
-    ...progressDoors(core),
-    applyConfig: (change, index) => checked(applyConfig(core, change, index)),
+    ...progressMethods(core),
+    applyConfChange: (change, index) => checked(applyConfChange(core, change, index)),
     learnCommit({ index, term }) {
       if (log.termAt(index) === term) checked(commitTo(core, index));
     },
-    adoptMembers: (members, index) => checked(adoptMembers(core, members, index)),
+    restoreConfState: (members, index) => checked(restoreConfState(core, members, index)),
     compact: (index) => checked(log.compact(index)),
     hasReady: () => hasReady(core),
     ready: () => checked(takeReady(core)),
     advance: (completion) => checked(advance(core, completion)),
-    view: () => viewOf(core),
+    status: () => getStatus(core),
   };
 }
 
-type ProgressDoor = 'reportUnreachable' | 'reportSnapshot' | 'pauseAppends' | 'resumeAppends';
+type ProgressMethod = 'reportUnreachable' | 'reportSnapshot' | 'pauseAppends' | 'resumeAppends';
 
 /**
  * Methods with which the application reports on replication to one follower. No-ops unless leader.
  */
-function progressDoors(core: Core): Pick<Raft, ProgressDoor> {
+function progressMethods(core: Core): Pick<Raft, ProgressMethod> {
   return {
     reportUnreachable: (replica) =>
       withProgress(core, replica, (leader, progress) => onUnreachable(leader, progress)),
@@ -168,7 +168,7 @@ function progressDoors(core: Core): Pick<Raft, ProgressDoor> {
       withProgress(core, replica, (leader, progress) => {
         if (progress.state.kind !== 'snapshot') return;
         becomeProbe(progress, outcome);
-        leader.sendDue = true;
+        leader.appendDue = true;
       }),
     pauseAppends: (replica) =>
       withProgress(core, replica, (_, progress) => {
@@ -177,7 +177,7 @@ function progressDoors(core: Core): Pick<Raft, ProgressDoor> {
     resumeAppends: (replica) =>
       withProgress(core, replica, (leader, progress) => {
         progress.paused = false;
-        leader.sendDue = true;
+        leader.appendDue = true;
       }),
   };
 }
@@ -192,20 +192,20 @@ function withProgress(
   if (progress !== undefined) run(core.role, progress);
 }
 
-function propose(core: Core, sizes: readonly number[]): Proposal {
+function propose(core: Core, sizes: readonly number[]): ProposalResult {
   wake(core);
   const { role, log, config } = core;
-  if (role.name !== 'leader') return refused('not-leader');
-  if (role.transfer !== null || role.leaving !== null) return refused('transferring');
+  if (role.name !== 'leader') return rejected('not-leader');
+  if (role.transfer !== null || role.removal !== null) return rejected('transferring');
   assert(sizes.length > 0, 'a proposal must contain at least one entry');
   const bytes = sizes.reduce((sum, size) => sum + size, 0);
   // With nothing uncommitted, accept any size; otherwise an oversized entry could never be
   // proposed.
-  const waiting = log.uncommittedBytes;
-  if (waiting > 0 && bytes > 0 && waiting + bytes > config.maxUncommittedBytes) {
-    return refused('overloaded');
+  const uncommittedBytes = log.uncommittedBytes;
+  if (uncommittedBytes > 0 && bytes > 0 && uncommittedBytes + bytes > config.maxUncommittedBytes) {
+    return rejected('overloaded');
   }
   const index = (log.last + 1) as LogIndex;
-  for (const size of sizes) appendOwn(core, role, 'normal', size);
+  for (const size of sizes) appendEntry(core, role, 'normal', size);
   return { ok: true, index, term: core.term };
 }

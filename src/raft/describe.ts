@@ -3,15 +3,15 @@
  * output literally.
  */
 import type {
-  ConfigChange,
+  ConfChange,
+  ConfState,
+  EntryId,
   EntryMeta,
   HardState,
-  LogFloor,
-  Members,
-  MemberView,
   Message,
-  Proposal,
-  RaftView,
+  ProgressStatus,
+  ProposalResult,
+  RaftStatus,
   ReadState,
   Ready,
   SoftState,
@@ -23,8 +23,8 @@ import type {
  * `:size` if it has a payload.
  */
 export function describeEntry({ index, term, kind, size }: EntryMeta): string {
-  const mark = { normal: '', noop: '!', config: '*' }[kind];
-  return `${index}/${term}${mark}${size === 0 ? '' : `:${size}`}`;
+  const suffix = { normal: '', noop: '!', config: '*' }[kind];
+  return `${index}/${term}${suffix}${size === 0 ? '' : `:${size}`}`;
 }
 
 /** Formats a list of entries, e.g. `[4/2! 5/2:12]`. */
@@ -32,10 +32,10 @@ export const describeEntries = (entries: readonly EntryMeta[]): string =>
   `[${entries.map(describeEntry).join(' ')}]`;
 
 /** Formats a log position as `index/term`. */
-export const describeFloor = ({ index, term }: LogFloor): string => `${index}/${term}`;
+export const describeEntryId = ({ index, term }: EntryId): string => `${index}/${term}`;
 
 /** Formats a configuration, e.g. `(1 2 3) learners=(4)`, or `(1 2 4)&(1 2 3)` when joint. */
-export function describeMembers(members: Members): string {
+export function describeConfState(members: ConfState): string {
   const { voters, outgoing, learners, learnersNext, autoLeave } = members;
   let text = `(${voters.join(' ')})`;
   if (outgoing.length > 0) text += `&(${outgoing.join(' ')})`;
@@ -45,7 +45,7 @@ export function describeMembers(members: Members): string {
 }
 
 /** Formats a configuration change, e.g. `add-voter 4, remove 1, auto`. */
-export function describeChange(change: ConfigChange): string {
+export function describeConfChange(change: ConfChange): string {
   if (change.kind === 'leave') return 'leave';
   const steps = change.steps.map(({ op, replica }) => `${op} ${replica}`).join(', ');
   return change.autoLeave ? `${steps}, auto` : steps;
@@ -62,8 +62,8 @@ export const describeSoftState = ({ role, leader, term }: SoftState): string =>
 /** Formats a message as `kind from>to t<term>`, followed by its fields. */
 export function describeMessage(message: Message): string {
   const { kind, from, to, term } = message;
-  const rest = describeBody(message);
-  return `${kind} ${from}>${to} t${term}${rest === '' ? '' : ` ${rest}`}`;
+  const body = describeBody(message);
+  return `${kind} ${from}>${to} t${term}${body === '' ? '' : ` ${body}`}`;
 }
 
 function describeBody(message: Message): string {
@@ -98,7 +98,7 @@ function describeBody(message: Message): string {
     case 'read-index-reply':
       return `ctx=${message.context} index=${message.index}`;
     case 'snapshot':
-      return `${describeFloor(message.floor)} ${describeMembers(message.members)}`;
+      return `${describeEntryId(message.floor)} ${describeConfState(message.members)}`;
     case 'quiesce':
       return `commit=${message.commit}`;
     case 'timeout-now':
@@ -113,18 +113,18 @@ export const describeRead = (read: ReadState): string =>
   read.outcome === 'ok' ? `ctx=${read.context} index=${read.index}` : `ctx=${read.context} lost`;
 
 /** Formats a proposal result as `ok index/term`, or the rejection reason. */
-export const describeProposal = (proposal: Proposal): string =>
+export const describeProposal = (proposal: ProposalResult): string =>
   proposal.ok ? `ok ${proposal.index}/${proposal.term}` : proposal.reason;
 
 /** Formats a Ready as a header line followed by an indented line for each item. */
 export function describeReady(ready: Ready): string {
   const lines = [`ready ${ready.number}${ready.mustSync ? ' sync' : ''}`];
-  if (ready.soft !== null) lines.push(`  soft ${describeSoftState(ready.soft)}`);
+  if (ready.softState !== null) lines.push(`  soft ${describeSoftState(ready.softState)}`);
   if (ready.hardState !== null) lines.push(`  hard ${describeHardState(ready.hardState)}`);
   if (ready.snapshot !== null) {
     const { floor, members, keepsAbove } = ready.snapshot;
-    const kept = keepsAbove ? ' keeps above' : '';
-    lines.push(`  snapshot ${describeFloor(floor)} ${describeMembers(members)}${kept}`);
+    const suffix = keepsAbove ? ' keeps above' : '';
+    lines.push(`  snapshot ${describeEntryId(floor)} ${describeConfState(members)}${suffix}`);
   }
   if (ready.entries.length > 0) lines.push(`  entries ${describeEntries(ready.entries)}`);
   if (ready.committed !== null) {
@@ -139,17 +139,17 @@ export function describeReady(ready: Ready): string {
 }
 
 /** Formats a follower's progress, e.g. `2 voter replicate match=5`. */
-export const describeMember = ({ replica, role, state, match, active }: MemberView): string =>
+export const describeProgress = ({ replica, role, state, match, active }: ProgressStatus): string =>
   `${replica} ${role} ${state} match=${match}${active ? '' : ' inactive'}`;
 
 /** Formats a replica's status on one line, without follower progress. */
-export function describeView(view: RaftView): string {
-  const { role, term, leader, commit, applied, lastIndex, floor, members } = view;
-  const rest = view.quiesced ? ' quiesced' : '';
-  const transfer = view.transferTo === null ? '' : ` transfer>${view.transferTo}`;
+export function describeStatus(status: RaftStatus): string {
+  const { role, term, leader, commit, applied, lastIndex, floor, members } = status;
+  const quiesced = status.quiesced ? ' quiesced' : '';
+  const transfer = status.transferTo === null ? '' : ` transfer>${status.transferTo}`;
   return (
-    `${role} t${term} leader=${leader ?? '-'} log=${describeFloor(floor)}..${lastIndex} ` +
-    `commit=${commit} applied=${applied} ${describeMembers(members)}${rest}${transfer}`
+    `${role} t${term} leader=${leader ?? '-'} log=${describeEntryId(floor)}..${lastIndex} ` +
+    `commit=${commit} applied=${applied} ${describeConfState(members)}${quiesced}${transfer}`
   );
 }
 
@@ -159,26 +159,26 @@ export function describeTrace(event: TraceEvent): string {
     case 'role':
       return `role ${event.role} t${event.term} at ${event.at}`;
     case 'vote': {
-      const what = event.pre ? 'pre-vote' : 'vote';
-      return `${what} t${event.term} for ${event.candidate} ${event.granted ? 'granted' : 'refused'}`;
+      const voteKind = event.pre ? 'pre-vote' : 'vote';
+      return `${voteKind} t${event.term} for ${event.candidate} ${event.granted ? 'granted' : 'refused'}`;
     }
     case 'conflict':
       return `conflict at ${event.index}: t${event.oldTerm} replaced by t${event.newTerm}`;
     case 'commit':
       return `commit ${event.index}/${event.term}`;
     case 'config':
-      return `config at ${event.index}: ${describeMembers(event.members)}`;
+      return `config at ${event.index}: ${describeConfState(event.members)}`;
     case 'snapshot':
       return `snapshot ${event.step} ${event.replica} at ${event.index}`;
     case 'transfer':
-      return `transfer ${event.step} >${event.to}${event.why === '' ? '' : `: ${event.why}`}`;
+      return `transfer ${event.step} >${event.to}${event.reason === '' ? '' : `: ${event.reason}`}`;
     case 'quiesce':
-      return `${event.role} ${event.resting ? 'quiesces' : 'wakes'}`;
+      return `${event.role} ${event.quiesced ? 'quiesces' : 'wakes'}`;
     case 'step-down':
-      return `steps down: ${event.why}`;
+      return `steps down: ${event.reason}`;
     case 'campaign-refused':
-      return `cannot campaign: ${event.why}`;
+      return `cannot campaign: ${event.reason}`;
     case 'ignored':
-      return `ignored ${event.message} as ${event.role}: ${event.why}`;
+      return `ignored ${event.message} as ${event.role}: ${event.reason}`;
   }
 }

@@ -3,37 +3,37 @@
  * connection to the leader starts a pre-vote early instead of waiting for the election timeout.
  */
 import type { ReplicaId, Term } from '../common/ids.js';
-import { inContact, leasesOn } from './lease.js';
+import { hasRecentLeaderContact, leasesEnabled } from './lease.js';
 import { send } from './outbox.js';
 import { jointVote } from './quorum/joint.js';
 import { becomeCandidate, becomeFollower, becomeLeader, becomePreCandidate } from './role.js';
 import {
+  allVoters,
   type Candidate,
   type Core,
   isSoleVoter,
   isVoter,
   type PreCandidate,
-  votersOf,
 } from './state.js';
 import type { MessageOf } from './types.js';
 
 /** Early pre-votes are retried, because other followers may not have noticed the disconnect yet. */
-const HINT_TRIES = 4;
-const HINT_MAX_TICKS = 3;
+const EARLY_PRE_VOTE_ATTEMPTS = 4;
+const EARLY_PRE_VOTE_MAX_DELAY_TICKS = 3;
 
 /** Returns the reason this replica cannot campaign, or null if it can. */
-export function campaignRefusal(core: Core, forced: boolean): string | null {
+export function checkCanCampaign(core: Core, forced: boolean): string | null {
   const { log, members } = core;
   if (!isVoter(members, core.self)) return 'not a voter';
   if (!core.mayLead) return 'leadership is disabled';
-  if (log.installing) return 'a snapshot is being installed';
+  if (log.installingSnapshot) return 'a snapshot is being installed';
   if (log.committed > log.applied) {
     const from = (log.applied + 1) as typeof log.applied;
     // The voter set may be out of date until the change is applied (§4.1).
-    if (log.hasConfig({ from, to: log.committed }))
+    if (log.hasConfChange({ from, to: log.committed }))
       return 'a committed configuration change is not applied yet';
   }
-  if (!forced && leasesOn(core) && inContact(core) && !isSoleVoter(core))
+  if (!forced && leasesEnabled(core) && hasRecentLeaderContact(core) && !isSoleVoter(core))
     return 'the leader lease has not expired';
   return null;
 }
@@ -42,41 +42,41 @@ export function campaignRefusal(core: Core, forced: boolean): string | null {
  * Starts a campaign if allowed. `hint` marks an early pre-vote after a disconnect; `forced` marks a
  * leadership transfer, which skips the pre-vote.
  */
-export function maybeCampaign(core: Core, why: { hint: boolean; forced: boolean }): boolean {
-  const refusal = campaignRefusal(core, why.forced);
+export function maybeCampaign(core: Core, options: { hint: boolean; forced: boolean }): boolean {
+  const refusal = checkCanCampaign(core, options.forced);
   if (refusal !== null) {
-    core.trace({ kind: 'campaign-refused', why: refusal });
+    core.trace({ kind: 'campaign-refused', reason: refusal });
     return false;
   }
-  if (core.config.preVote && !why.forced) startPreVote(core, why.hint);
-  else startElection(core, why.forced);
+  if (core.config.preVote && !options.forced) startPreVote(core, options.hint);
+  else startElection(core, options.forced);
   return true;
 }
 
 function startPreVote(core: Core, hint: boolean): void {
-  const tries = hint ? (core.hint?.tries ?? 0) - 1 : 0;
+  const tries = hint ? (core.earlyPreVote?.tries ?? 0) - 1 : 0;
   becomePreCandidate(core);
-  if (tries > 0) planHint(core, tries);
+  if (tries > 0) scheduleEarlyPreVote(core, tries);
   const { log, self: from } = core;
   const term = (core.term + 1) as Term;
   const { last: lastIndex, lastTerm } = log;
-  for (const to of votersOf(core.members)) {
+  for (const to of allVoters(core.members)) {
     if (to !== from) send(core, { kind: 'pre-vote', from, to, term, lastIndex, lastTerm, hint });
   }
-  maybeWin(core);
+  tallyVotes(core);
 }
 
 function startElection(core: Core, forced: boolean): void {
   becomeCandidate(core);
   const { log, self: from, term } = core;
   const { last: lastIndex, lastTerm } = log;
-  for (const to of votersOf(core.members)) {
+  for (const to of allVoters(core.members)) {
     if (to !== from) send(core, { kind: 'vote', from, to, term, lastIndex, lastTerm, forced });
   }
-  maybeWin(core);
+  tallyVotes(core);
 }
 
-function maybeWin(core: Core): void {
+function tallyVotes(core: Core): void {
   const { role } = core;
   if (role.name !== 'candidate' && role.name !== 'pre-candidate') return;
   switch (jointVote(core.members, (replica) => role.votes.get(replica))) {
@@ -85,17 +85,17 @@ function maybeWin(core: Core): void {
       else startElection(core, false);
       return;
     case 'lost':
-      standBack(core);
+      abandonCampaign(core);
       return;
     case 'pending':
   }
 }
 
 /** Reverts to follower but keeps any scheduled early pre-vote. */
-function standBack(core: Core): void {
-  const { hint } = core;
+function abandonCampaign(core: Core): void {
+  const { earlyPreVote } = core;
   becomeFollower(core, core.term, null);
-  core.hint = hint;
+  core.earlyPreVote = earlyPreVote;
 }
 
 /** Handles vote and pre-vote requests in any role. Only a real vote is recorded (§3.4, §3.6.1). */
@@ -105,23 +105,24 @@ export function onVoteRequest(
 ): void {
   const pre = message.kind === 'pre-vote';
   const { from, term } = message;
-  const free =
+  const canVote =
     core.vote === from ||
     (core.vote === null && !(core.role.name === 'follower' && core.role.leader !== null)) ||
     (pre && term > core.term);
-  const granted = free && core.log.isCoveredBy(message.lastTerm, message.lastIndex);
-  answerVote(core, message, granted);
+  const granted = canVote && core.log.isUpToDate(message.lastTerm, message.lastIndex);
+  sendVoteReply(core, message, granted);
   if (granted && !pre) {
     core.vote = from;
     core.electionElapsed = 0;
   }
   // Tie-break: when the leader dies, its followers campaign at the same time. Both would win the
   // pre-vote and then split the vote, so yield to an up-to-date pre-candidate with a lower ID.
-  if (granted && pre && core.role.name === 'pre-candidate' && from < core.self) standBack(core);
+  if (granted && pre && core.role.name === 'pre-candidate' && from < core.self)
+    abandonCampaign(core);
 }
 
 /** A rejection carries the local term, so that a stale candidate can catch up. */
-export function answerVote(
+export function sendVoteReply(
   core: Core,
   message: MessageOf<'vote'> | MessageOf<'pre-vote'>,
   granted: boolean,
@@ -131,8 +132,8 @@ export function answerVote(
   const { self: from, term } = core;
   const to = message.from;
   if (pre) {
-    const shown = granted ? message.term : term;
-    send(core, { kind: 'pre-vote-reply', from, to, term: shown, granted });
+    const replyTerm = granted ? message.term : term;
+    send(core, { kind: 'pre-vote-reply', from, to, term: replyTerm, granted });
   } else {
     send(core, { kind: 'vote-reply', from, to, term, granted });
   }
@@ -145,21 +146,21 @@ export function onPreVoteReply(
 ): void {
   // Ignore a grant left over from an earlier campaign.
   if (message.granted && message.term !== core.term + 1) return;
-  count(core, role, message.from, message.granted);
+  recordVote(core, role, message.from, message.granted);
 }
 
 export function onVoteReply(core: Core, role: Candidate, message: MessageOf<'vote-reply'>): void {
-  count(core, role, message.from, message.granted);
+  recordVote(core, role, message.from, message.granted);
 }
 
-function count(
+function recordVote(
   core: Core,
   role: PreCandidate | Candidate,
   from: ReplicaId,
   granted: boolean,
 ): void {
   if (!role.votes.has(from)) role.votes.set(from, granted);
-  maybeWin(core);
+  tallyVotes(core);
 }
 
 /** Advances the election timer of a follower or candidate. */
@@ -170,27 +171,28 @@ export function tickElection(core: Core): void {
     if (maybeCampaign(core, { hint: false, forced: false })) return;
     // This replica cannot campaign, but it should still forget the unresponsive leader.
     const { role } = core;
-    const lost = role.name !== 'follower' || role.leader !== null;
-    if (lost) becomeFollower(core, core.term, null);
+    const needsReset = role.name !== 'follower' || role.leader !== null;
+    if (needsReset) becomeFollower(core, core.term, null);
     return;
   }
-  tickHint(core);
+  tickEarlyPreVote(core);
 }
 
 /** Schedules an early pre-vote, which succeeds only if a quorum has also lost the leader. */
 export function onConnectionLost(core: Core): void {
   core.leaderConnected = false;
   const { role } = core;
-  if (leasesOn(core) || !core.config.preVote || core.hint !== null) return;
-  if (role.name === 'follower' && role.leader !== null) planHint(core, HINT_TRIES);
+  if (leasesEnabled(core) || !core.config.preVote || core.earlyPreVote !== null) return;
+  if (role.name === 'follower' && role.leader !== null)
+    scheduleEarlyPreVote(core, EARLY_PRE_VOTE_ATTEMPTS);
 }
 
-function planHint(core: Core, tries: number): void {
-  core.hint = { ticks: 1 + core.random.below(HINT_MAX_TICKS), tries };
+function scheduleEarlyPreVote(core: Core, tries: number): void {
+  core.earlyPreVote = { ticks: 1 + core.random.below(EARLY_PRE_VOTE_MAX_DELAY_TICKS), tries };
 }
 
-function tickHint(core: Core): void {
-  const { hint } = core;
-  if (hint === null || --hint.ticks > 0) return;
-  if (!maybeCampaign(core, { hint: true, forced: false })) core.hint = null;
+function tickEarlyPreVote(core: Core): void {
+  const { earlyPreVote } = core;
+  if (earlyPreVote === null || --earlyPreVote.ticks > 0) return;
+  if (!maybeCampaign(core, { hint: true, forced: false })) core.earlyPreVote = null;
 }

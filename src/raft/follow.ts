@@ -2,28 +2,28 @@
 import { assert } from '../common/assert.js';
 import type { LogIndex, ReplicaId } from '../common/ids.js';
 import { commitTo } from './commit.js';
-import { setMembers } from './membership.js';
+import { switchToConfig } from './membership.js';
 import { send } from './outbox.js';
 import { becomeFollower } from './role.js';
 import type { Core, Follower } from './state.js';
 import type { EntryMeta, MessageOf } from './types.js';
 
 /** Records contact with the current term's leader. A candidate reverts to follower (§3.4). */
-export function onLeader(core: Core, leader: ReplicaId): Follower {
+export function recordLeaderContact(core: Core, leader: ReplicaId): Follower {
   assert(core.role.name !== 'leader', 'two leaders in the same term');
   if (core.role.name !== 'follower' || core.role.leader !== leader) {
     becomeFollower(core, core.term, leader);
   }
   assert(core.role.name === 'follower', 'expected to be a follower');
   core.electionElapsed = 0;
-  core.heardAt = core.now;
+  core.lastLeaderContact = core.now;
   core.leaderConnected = true;
-  core.hint = null;
+  core.earlyPreVote = null;
   return core.role;
 }
 
-export function onAppend(core: Core, message: MessageOf<'append'>): void {
-  const follower = onLeader(core, message.from);
+export function handleAppendEntries(core: Core, message: MessageOf<'append'>): void {
+  const follower = recordLeaderContact(core, message.from);
   const { log } = core;
   const { prevIndex, prevTerm, entries, round } = message;
   const last = (prevIndex + entries.length) as LogIndex;
@@ -33,19 +33,19 @@ export function onAppend(core: Core, message: MessageOf<'append'>): void {
       acknowledge(core, follower, log.committed, round);
       return;
     }
-  } else if (!log.holds(prevIndex, prevTerm) || isBlank(core)) {
-    refuse(core, message);
+  } else if (!log.matchTerm(prevIndex, prevTerm) || isUninitialized(core)) {
+    rejectAppend(core, message);
     return;
   }
   const first = entries.findIndex(
-    ({ index, term }) => index > log.committed && !log.holds(index, term),
+    ({ index, term }) => index > log.committed && !log.matchTerm(index, term),
   );
-  if (first >= 0) take(core, entries, first);
+  if (first >= 0) appendEntries(core, entries, first);
   if (last > follower.matched) follower.matched = last;
-  const news = commitTo(core, Math.min(message.commit, last) as LogIndex);
+  const commitAdvanced = commitTo(core, Math.min(message.commit, last) as LogIndex);
   // The append only advanced the commit index; a reply would tell the leader nothing new.
-  const answered = last <= follower.answered && round <= follower.round;
-  if (entries.length === 0 && news && answered) return;
+  const alreadyAcked = last <= follower.acked && round <= follower.round;
+  if (entries.length === 0 && commitAdvanced && alreadyAcked) return;
   acknowledge(core, follower, last, round);
 }
 
@@ -54,21 +54,22 @@ export function onAppend(core: Core, message: MessageOf<'append'>): void {
  * the log, so such a replica rejects even an append at index 0. No other replica does that, which
  * is how the leader knows to send a snapshot.
  */
-const isBlank = ({ members, log }: Core): boolean => members.voters.length === 0 && log.last === 0;
+const isUninitialized = ({ members, log }: Core): boolean =>
+  members.voters.length === 0 && log.last === 0;
 
 /** Appends `entries` from array position `first`, truncating any conflicting suffix. */
-function take(core: Core, entries: readonly EntryMeta[], first: number): void {
+function appendEntries(core: Core, entries: readonly EntryMeta[], first: number): void {
   const { log } = core;
   const { index, term } = entries[first]!;
   assert(index > log.committed, 'append conflicts with a committed entry');
   const oldTerm = log.termAt(index);
   if (oldTerm !== null) core.trace({ kind: 'conflict', index, oldTerm, newTerm: term });
-  log.replace(first === 0 ? entries : entries.slice(first));
+  log.truncateAndAppend(first === 0 ? entries : entries.slice(first));
 }
 
 function acknowledge(core: Core, follower: Follower, match: LogIndex, round: number): void {
   if (match > follower.matched) follower.matched = match;
-  if (match > follower.answered) follower.answered = match;
+  if (match > follower.acked) follower.acked = match;
   if (round > follower.round) follower.round = round;
   const { self: from, term } = core;
   const to = follower.leader!;
@@ -79,17 +80,17 @@ function acknowledge(core: Core, follower: Follower, match: LogIndex, round: num
  * Rejects an append with a hint of where the logs may match, skipping entries with a term above
  * `prevTerm` (Raft paper, §5.3). The leader repeats the search in its own log with `hintTerm`.
  */
-function refuse(core: Core, message: MessageOf<'append'>): void {
+function rejectAppend(core: Core, message: MessageOf<'append'>): void {
   const { log, self: from, term } = core;
   const { prevIndex: rejected, prevTerm, from: to, round } = message;
-  const hintIndex = log.lastAtMost(rejected, prevTerm);
+  const hintIndex = log.findConflictByTerm(rejected, prevTerm);
   const hintTerm = log.termAt(hintIndex)!;
   const result = { ok: false, rejected, hintIndex, hintTerm } as const;
   send(core, { kind: 'append-reply', from, to, term, result, round });
 }
 
-export function onHeartbeat(core: Core, message: MessageOf<'heartbeat'>): void {
-  const follower = onLeader(core, message.from);
+export function handleHeartbeat(core: Core, message: MessageOf<'heartbeat'>): void {
+  const follower = recordLeaderContact(core, message.from);
   // The leader caps `commit` at the index this replica acknowledged. If the log is shorter, it was
   // lost (for example, a wiped disk reusing a replica ID) and continuing would be unsafe.
   assert(
@@ -109,18 +110,18 @@ export function onHeartbeat(core: Core, message: MessageOf<'heartbeat'>): void {
  * ahead of the commit index. A replica with leadership disabled (quarantined or empty) cannot trust
  * its state machine, so it accepts any snapshot ahead of its applied index.
  */
-export function onSnapshot(core: Core, message: MessageOf<'snapshot'>): void {
-  const follower = onLeader(core, message.from);
+export function handleSnapshot(core: Core, message: MessageOf<'snapshot'>): void {
+  const follower = recordLeaderContact(core, message.from);
   const { log } = core;
   const { floor, members } = message;
-  const useful = floor.index > log.applied && (floor.index > log.committed || !core.mayLead);
-  const step = useful ? 'restored' : 'refused';
+  const shouldRestore = floor.index > log.applied && (floor.index > log.committed || !core.mayLead);
+  const step = shouldRestore ? 'restored' : 'refused';
   core.trace({ kind: 'snapshot', step, replica: core.self, index: floor.index });
-  if (useful) {
+  if (shouldRestore) {
     log.restore({ floor, members });
     core.membersIndex = floor.index;
-    setMembers(core, members);
+    switchToConfig(core, members);
     core.trace({ kind: 'config', members, index: floor.index });
   }
-  acknowledge(core, follower, useful ? floor.index : log.committed, follower.round);
+  acknowledge(core, follower, shouldRestore ? floor.index : log.committed, follower.round);
 }

@@ -18,20 +18,24 @@ export { createPrng, type Prng } from '../common/prng.js';
 export type { RaftConfig } from './config.js';
 export { createRaft } from './core.js';
 export {
-  describeChange,
+  describeConfChange as describeChange,
+  describeConfState as describeMembers,
   describeEntries,
   describeEntry,
-  describeFloor,
+  describeEntryId as describeFloor,
   describeHardState,
-  describeMember,
-  describeMembers,
   describeMessage,
+  describeProgress as describeMember,
   describeProposal,
   describeRead,
   describeReady,
   describeSoftState,
+  describeStatus as describeView,
   describeTrace,
-  describeView,
 } from './describe.js';
-export { type Changed, changeMembers, isJoint } from './members/algebra.js';
+export {
+  type ConfChangeResult as Changed,
+  isJoint,
+  nextConfState as changeMembers,
+} from './members/algebra.js';
 export type * from './types.js';

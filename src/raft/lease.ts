@@ -11,42 +11,43 @@
  * Ticks must track the monotonic clock. After a stall, the application must deliver the missed
  * ticks before it steps any message or relies on the lease.
  */
-import { jointReached } from './quorum/joint.js';
+import { jointAcked } from './quorum/joint.js';
 import type { Core, Leader } from './state.js';
 
 const MARGIN_TICKS = 2;
 
-export const leasesOn = (core: Core): boolean => core.config.leaseTicks > 0;
+export const leasesEnabled = (core: Core): boolean => core.config.leaseTicks > 0;
 
-export function leaseHolds(core: Core, leader: Leader): boolean {
-  const { from, given } = leader.lease;
-  if (!leasesOn(core) || from === null || given || !core.leaseAllowed) return false;
-  return core.now - from < core.config.leaseTicks - MARGIN_TICKS;
+export function hasValidLease(core: Core, leader: Leader): boolean {
+  const { startedAt, revoked } = leader.lease;
+  if (!leasesEnabled(core) || startedAt === null || revoked || !core.leaseAllowed) return false;
+  return core.now - startedAt < core.config.leaseTicks - MARGIN_TICKS;
 }
 
 /** Records when the current heartbeat round was sent. */
-export function noteRoundSent(core: Core, leader: Leader): void {
-  if (!leasesOn(core)) return;
+export function recordRoundSent(core: Core, leader: Leader): void {
+  if (!leasesEnabled(core)) return;
   const { sent } = leader.lease;
   const last = sent[sent.length - 1];
   // Rounds sent in the same tick yield the same lease, so keep only the first.
-  if (last?.at !== core.now) sent.push({ round: leader.round, at: core.now });
+  if (last?.sentAt !== core.now) sent.push({ round: leader.round, sentAt: core.now });
   while (sent.length > core.config.leaseTicks) sent.shift();
 }
 
 /** Moves the lease start to the send time of the latest round acknowledged by a quorum. */
 export function extendLease(core: Core, leader: Leader): void {
-  if (!leasesOn(core)) return;
+  if (!leasesEnabled(core)) return;
   const { sent } = leader.lease;
-  const answered = jointReached(core.members, (replica) =>
+  const ackedRound = jointAcked(core.members, (replica) =>
     replica === core.self ? leader.round : (leader.progress.get(replica)?.round ?? 0),
   );
-  while (sent.length > 0 && sent[0]!.round <= answered) leader.lease.from = sent.shift()!.at;
+  while (sent.length > 0 && sent[0]!.round <= ackedRound)
+    leader.lease.startedAt = sent.shift()!.sentAt;
 }
 
 /** Drops the lease and prevents rounds already sent from renewing it. */
 export function dropLease(leader: Leader): void {
-  leader.lease.from = null;
+  leader.lease.startedAt = null;
   leader.lease.sent.length = 0;
 }
 
@@ -54,11 +55,13 @@ export function dropLease(leader: Leader): void {
  * Whether leader contact is recent enough to reject votes and pre-votes, except for a leadership
  * transfer (§4.2.3). With leases disabled, losing the connection to the leader ends this early.
  */
-export function inContact(core: Core): boolean {
-  const { config, role, heardAt, now } = core;
+export function hasRecentLeaderContact(core: Core): boolean {
+  const { config, role, lastLeaderContact, now } = core;
   if (role.name === 'leader') return config.checkQuorum;
-  if (heardAt === null) return false;
-  if (leasesOn(core) && now - heardAt < config.leaseTicks) return true;
+  if (lastLeaderContact === null) return false;
+  if (leasesEnabled(core) && now - lastLeaderContact < config.leaseTicks) return true;
   if (!config.checkQuorum || role.name !== 'follower' || role.leader === null) return false;
-  return now - heardAt < config.electionTicks && (core.leaderConnected || leasesOn(core));
+  return (
+    now - lastLeaderContact < config.electionTicks && (core.leaderConnected || leasesEnabled(core))
+  );
 }

@@ -7,33 +7,34 @@ import { assert } from '../common/assert.js';
 import type { LogIndex, ReplicaId } from '../common/ids.js';
 import { maybeCommit } from './commit.js';
 import { dropLease } from './lease.js';
-import { changeMembers, isJoint } from './members/algebra.js';
+import { isJoint, nextConfState } from './members/algebra.js';
 import { send } from './outbox.js';
 import { newProgress } from './progress/progress.js';
 import { jointVote } from './quorum/joint.js';
-import { onRoundAnswer } from './read-index.js';
-import { appendOwn } from './replication.js';
+import { onRoundAck } from './read-index.js';
+import { appendEntry } from './replication.js';
 import { becomeFollower } from './role.js';
-import { type Core, everybody, isVoter, type Leader } from './state.js';
+import { allMembers, type Core, isVoter, type Leader } from './state.js';
 import { abortTransfer, bestSuccessor } from './transfer.js';
-import type { ConfigChange, Members, Proposal, ProposalRefusal } from './types.js';
+import type { ConfChange, ConfState, ProposalRejection, ProposalResult } from './types.js';
 
-export function proposeConfig(
+export function proposeConfChange(
   core: Core,
   leader: Leader,
-  change: ConfigChange,
+  change: ConfChange,
   size: number,
-): Proposal {
-  const reason = whyNot(core, leader, change);
+): ProposalResult {
+  const reason = checkConfChange(core, leader, change);
   if (reason !== null) return { ok: false, reason };
   return { ok: true, index: appendChange(core, leader, change, size), term: core.term };
 }
 
-function whyNot(core: Core, leader: Leader, change: ConfigChange): ProposalRefusal | null {
+function checkConfChange(core: Core, leader: Leader, change: ConfChange): ProposalRejection | null {
   const { log } = core;
-  if (leader.transfer !== null || leader.leaving !== null) return 'transferring';
-  if (leader.pendingConfig > log.applied || leader.opened > log.applied) return 'config-pending';
-  if (!changeMembers(core.members, change).ok) return 'config-invalid';
+  if (leader.transfer !== null || leader.removal !== null) return 'transferring';
+  if (leader.pendingConfIndex > log.applied || leader.noopIndex > log.applied)
+    return 'config-pending';
+  if (!nextConfState(core.members, change).ok) return 'config-invalid';
   if (change.kind === 'change') {
     for (const { op, replica } of change.steps) {
       if (op === 'add-voter' && !isCaughtUp(core, leader, replica)) return 'not-caught-up';
@@ -50,14 +51,14 @@ function isCaughtUp(core: Core, leader: Leader, replica: ReplicaId): boolean {
   return core.log.last - progress.match <= core.config.promoteLag;
 }
 
-function appendChange(core: Core, leader: Leader, change: ConfigChange, size: number): LogIndex {
-  const next = changeMembers(core.members, change);
+function appendChange(core: Core, leader: Leader, change: ConfChange, size: number): LogIndex {
+  const next = nextConfState(core.members, change);
   if (next.ok && !isVoter(next.members, core.self)) {
-    leader.lease.given = true;
+    leader.lease.revoked = true;
     dropLease(leader);
   }
-  leader.pendingConfig = appendOwn(core, leader, 'config', size);
-  return leader.pendingConfig;
+  leader.pendingConfIndex = appendEntry(core, leader, 'config', size);
+  return leader.pendingConfIndex;
 }
 
 /**
@@ -66,7 +67,11 @@ function appendChange(core: Core, leader: Leader, change: ConfigChange, size: nu
 export function maybeAutoLeave(core: Core): void {
   const { role, members, log } = core;
   if (role.name !== 'leader' || !isJoint(members) || !members.autoLeave) return;
-  if (role.transfer !== null || log.applied < role.pendingConfig || log.applied < role.opened) {
+  if (
+    role.transfer !== null ||
+    log.applied < role.pendingConfIndex ||
+    log.applied < role.noopIndex
+  ) {
     return;
   }
   appendChange(core, role, { kind: 'leave' }, 0);
@@ -76,31 +81,31 @@ export function maybeAutoLeave(core: Core): void {
  * Applies a committed config entry. An invalid change is a no-op, deterministically on every
  * replica.
  */
-export function applyConfig(core: Core, change: ConfigChange, index: LogIndex): Members {
-  const changed = changeMembers(core.members, change);
+export function applyConfChange(core: Core, change: ConfChange, index: LogIndex): ConfState {
+  const changed = nextConfState(core.members, change);
   if (!changed.ok) return core.members;
   core.membersIndex = index;
   // Trace before switching, so that this event precedes any commit the new quorum allows.
   core.trace({ kind: 'config', members: changed.members, index });
-  setMembers(core, changed.members);
+  switchToConfig(core, changed.members);
   return core.members;
 }
 
-export function adoptMembers(core: Core, members: Members, index: LogIndex): void {
+export function restoreConfState(core: Core, members: ConfState, index: LogIndex): void {
   assert(index >= core.membersIndex, 'configuration index must not decrease');
   core.membersIndex = index;
   core.trace({ kind: 'config', members, index });
-  setMembers(core, members);
+  switchToConfig(core, members);
 }
 
-export function setMembers(core: Core, members: Members): void {
+export function switchToConfig(core: Core, members: ConfState): void {
   core.members = members;
-  if (core.role.name === 'leader') followMembers(core, core.role);
+  if (core.role.name === 'leader') syncProgressWithConfig(core, core.role);
 }
 
-function followMembers(core: Core, leader: Leader): void {
+function syncProgressWithConfig(core: Core, leader: Leader): void {
   const { members, log } = core;
-  const all = new Set(everybody(members));
+  const all = new Set(allMembers(members));
   for (const replica of leader.progress.keys()) {
     if (!all.has(replica)) leader.progress.delete(replica);
   }
@@ -108,17 +113,17 @@ function followMembers(core: Core, leader: Leader): void {
     if (leader.progress.has(replica)) continue;
     // Start as active; otherwise check-quorum could depose the leader before new members can
     // respond.
-    leader.progress.set(replica, { ...newProgress(replica, log.last), active: true });
+    leader.progress.set(replica, { ...newProgress(replica, log.last), recentActive: true });
   }
-  leader.sendDue = true;
+  leader.appendDue = true;
   const { transfer } = leader;
   if (transfer !== null && !members.voters.includes(transfer.to)) {
     abortTransfer(core, leader, 'the target is no longer a voter');
   }
-  if (!isVoter(members, core.self)) beginToLeave(core, leader);
+  if (!isVoter(members, core.self)) beginLeaderRemoval(core, leader);
   // The quorum may have shrunk, which can commit entries and confirm reads.
   maybeCommit(core, leader);
-  onRoundAnswer(core, leader);
+  onRoundAck(core, leader);
 }
 
 /**
@@ -133,9 +138,9 @@ function followMembers(core: Core, leader: Leader): void {
  * So the leader stays, rejecting proposals, until a majority of the new voters acknowledges a
  * heartbeat with that commit index. Then it sends timeout-now to the most up-to-date voter.
  */
-function beginToLeave(core: Core, leader: Leader): void {
-  if (leader.leaving !== null) return;
-  leader.leaving = { index: core.membersIndex, elapsed: 0 };
+function beginLeaderRemoval(core: Core, leader: Leader): void {
+  if (leader.removal !== null) return;
+  leader.removal = { index: core.membersIndex, elapsed: 0 };
   abortTransfer(core, leader, 'the leader was removed');
   leader.heartbeatDue = true;
 }
@@ -144,21 +149,23 @@ function beginToLeave(core: Core, leader: Leader): void {
  * Steps down a removed leader once its handoff is ready or has timed out. Runs after each message
  * and tick.
  */
-export function maybeLeave(core: Core): void {
+export function maybeFinishLeaderRemoval(core: Core): void {
   const { role, members, log } = core;
-  if (role.name !== 'leader' || role.leaving === null) return;
-  const knows = (replica: ReplicaId): boolean => {
+  if (role.name !== 'leader' || role.removal === null) return;
+  const ackedRemoval = (replica: ReplicaId): boolean => {
     const progress = role.progress.get(replica);
-    return progress != null && progress.told !== null && progress.round >= progress.told;
+    return (
+      progress != null && progress.removalRound !== null && progress.round >= progress.removalRound
+    );
   };
-  const late = role.leaving.elapsed >= core.config.electionTicks;
-  if (!late && jointVote(members, knows) !== 'won') return;
+  const timedOut = role.removal.elapsed >= core.config.electionTicks;
+  if (!timedOut && jointVote(members, ackedRemoval) !== 'won') return;
   const successor = bestSuccessor(core, role);
-  const drained = successor !== null && role.progress.get(successor)?.match === log.last;
-  if (!late && !drained) return;
+  const caughtUp = successor !== null && role.progress.get(successor)?.match === log.last;
+  if (!timedOut && !caughtUp) return;
   if (successor !== null) {
     send(core, { kind: 'timeout-now', from: core.self, to: successor, term: core.term });
   }
-  core.trace({ kind: 'step-down', why: 'no longer a voter' });
+  core.trace({ kind: 'step-down', reason: 'no longer a voter' });
   becomeFollower(core, core.term, null);
 }

@@ -10,7 +10,7 @@ import { unreachable } from '../common/assert.js';
 import type { Core } from './state.js';
 import type { Message, MessageKind, MessageOf } from './types.js';
 
-export function waitsForDisk(kind: MessageKind): boolean {
+export function requiresPersistence(kind: MessageKind): boolean {
   switch (kind) {
     case 'vote':
     case 'vote-reply':
@@ -33,8 +33,8 @@ export function waitsForDisk(kind: MessageKind): boolean {
 }
 
 export function send(core: Core, message: Message): void {
-  if (!waitsForDisk(message.kind) && core.persist.durableTerm === core.term) {
-    core.out.now.push(message);
+  if (!requiresPersistence(message.kind) && core.persist.durableTerm === core.term) {
+    core.out.immediate.push(message);
     return;
   }
   if (message.kind === 'append-reply' && supersedes(core, message)) core.out.afterPersist.pop();

@@ -5,7 +5,7 @@
  */
 
 import { commitTo } from './commit.js';
-import { onLeader } from './follow.js';
+import { recordLeaderContact } from './follow.js';
 import { dropLease } from './lease.js';
 import { isJoint } from './members/algebra.js';
 import { send } from './outbox.js';
@@ -19,7 +19,7 @@ export function maybeQuiesce(core: Core, leader: Leader): void {
     leader.idleElapsed = 0;
     return;
   }
-  if (++leader.idleElapsed < quiesceTicks || !everybodyAnswers(core, leader)) return;
+  if (++leader.idleElapsed < quiesceTicks || !allFollowersActive(core, leader)) return;
   const { self: from, term, log } = core;
   for (const to of leader.progress.keys()) {
     if (to !== from) send(core, { kind: 'quiesce', from, to, term, commit: log.committed });
@@ -27,25 +27,25 @@ export function maybeQuiesce(core: Core, leader: Leader): void {
   // Ticks may stop while quiesced, so the lease would never expire.
   dropLease(leader);
   leader.heartbeatDue = false;
-  setResting(core, true);
+  setQuiesced(core, true);
 }
 
 function isIdle(core: Core, leader: Leader): boolean {
   const { log } = core;
-  if (log.applied < log.last || leader.opened > log.applied || !core.mayLead) return false;
+  if (log.applied < log.last || leader.noopIndex > log.applied || !core.mayLead) return false;
   if (
     leader.transfer !== null ||
-    leader.leaving !== null ||
-    leader.gathered.length > 0 ||
+    leader.removal !== null ||
+    leader.queuedReads.length > 0 ||
     leader.rounds.length > 0
   ) {
     return false;
   }
   if (isJoint(core.members)) return false;
-  for (const { replica, state, match, commitSent } of leader.progress.values()) {
+  for (const { replica, state, match, sentCommit } of leader.progress.values()) {
     if (replica === core.self) continue;
     if (state.kind !== 'replicate') return false;
-    if (match < log.last || commitSent < log.committed) return false;
+    if (match < log.last || sentCommit < log.committed) return false;
   }
   return true;
 }
@@ -54,27 +54,27 @@ function isIdle(core: Core, leader: Leader): boolean {
  * A group does not quiesce while a member is unresponsive. This is separate from `isIdle` because
  * each quorum check clears the activity flags, which must not reset the idle timer.
  */
-function everybodyAnswers({ self }: Core, leader: Leader): boolean {
-  for (const { replica, active } of leader.progress.values()) {
-    if (replica !== self && !active) return false;
+function allFollowersActive({ self }: Core, leader: Leader): boolean {
+  for (const { replica, recentActive } of leader.progress.values()) {
+    if (replica !== self && !recentActive) return false;
   }
   return true;
 }
 
 export function onQuiesce(core: Core, message: MessageOf<'quiesce'>): void {
-  const follower = onLeader(core, message.from);
+  const follower = recordLeaderContact(core, message.from);
   const { log } = core;
   // The leader quiesces only after every member has acknowledged its whole log, so equal last
   // indexes imply equal logs.
   if (log.last !== message.commit) return;
   if (message.commit > follower.matched) follower.matched = message.commit;
   commitTo(core, message.commit);
-  if (follower.gathered.length > 0 || follower.forwarded.size > 0) return;
-  setResting(core, true);
+  if (follower.queuedReads.length > 0 || follower.forwarded.size > 0) return;
+  setQuiesced(core, true);
 }
 
 /** Whether the message wakes a quiesced replica. Late replies do not. */
-export function disturbs(message: Message): boolean {
+export function shouldWake(message: Message): boolean {
   switch (message.kind) {
     case 'heartbeat-reply':
     case 'vote-reply':
@@ -90,23 +90,23 @@ export function disturbs(message: Message): boolean {
 }
 
 export function wake(core: Core): void {
-  if (!core.resting) return;
-  setResting(core, false);
+  if (!core.quiesced) return;
+  setQuiesced(core, false);
   const { role } = core;
   if (role.name === 'leader') {
     role.heartbeatDue = true;
     role.heartbeatElapsed = 0;
     role.quorumElapsed = 0;
     role.idleElapsed = 0;
-    for (const progress of role.progress.values()) progress.active = true;
+    for (const progress of role.progress.values()) progress.recentActive = true;
     return;
   }
   // Time spent quiesced does not count toward the election timeout.
   core.electionElapsed = 0;
-  core.heardAt = core.now;
+  core.lastLeaderContact = core.now;
 }
 
-function setResting(core: Core, resting: boolean): void {
-  core.resting = resting;
-  core.trace({ kind: 'quiesce', resting, role: core.role.name });
+function setQuiesced(core: Core, quiesced: boolean): void {
+  core.quiesced = quiesced;
+  core.trace({ kind: 'quiesce', quiesced, role: core.role.name });
 }

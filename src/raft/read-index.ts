@@ -7,11 +7,11 @@
  * number. A follower's request counts as that follower's ack, but only for its own reads.
  */
 import type { LogIndex } from '../common/ids.js';
-import { commitTo, hasCommittedInTerm } from './commit.js';
-import { extendLease, leaseHolds } from './lease.js';
+import { commitTo, committedEntryInCurrentTerm } from './commit.js';
+import { extendLease, hasValidLease } from './lease.js';
 import { send } from './outbox.js';
-import { jointReached } from './quorum/joint.js';
-import type { Asker, Core, Follower, Leader, Role } from './state.js';
+import { jointAcked } from './quorum/joint.js';
+import type { Core, Follower, Leader, ReadIndexRequest, Role } from './state.js';
 import type { MessageOf } from './types.js';
 
 /** Maximum in-flight ReadIndex requests per follower. Further reads queue for the next batch. */
@@ -21,89 +21,98 @@ export function readIndex(core: Core, context: number, mode: 'confirmed' | 'leas
   const { role } = core;
   switch (role.name) {
     case 'leader':
-      if (mode === 'lease' && hasCommittedInTerm(core, role) && leaseHolds(core, role)) {
+      if (
+        mode === 'lease' &&
+        committedEntryInCurrentTerm(core, role) &&
+        hasValidLease(core, role)
+      ) {
         core.out.reads.push({ context, outcome: 'ok', index: core.log.committed });
       } else {
-        role.gathered.push({ kind: 'local', context });
+        role.queuedReads.push({ kind: 'local', context });
       }
       return;
     case 'follower':
-      if (role.leader === null) lose(core, [context]);
-      else role.gathered.push(context);
+      if (role.leader === null) failReads(core, [context]);
+      else role.queuedReads.push(context);
       return;
     case 'pre-candidate':
     case 'candidate':
-      lose(core, [context]);
+      failReads(core, [context]);
   }
 }
 
 /** Fails all pending reads on a role change. */
-export function loseReads(core: Core, role: Role): void {
+export function failPendingReads(core: Core, role: Role): void {
   if (role.name === 'leader') {
-    loseAskers(core, role.gathered);
-    for (const { askers } of role.rounds) loseAskers(core, askers);
+    failLocalRequests(core, role.queuedReads);
+    for (const { requests } of role.rounds) failLocalRequests(core, requests);
   } else if (role.name === 'follower') {
-    for (const { contexts } of role.forwarded.values()) lose(core, contexts);
-    lose(core, role.gathered);
+    for (const { contexts } of role.forwarded.values()) failReads(core, contexts);
+    failReads(core, role.queuedReads);
   }
 }
 
 /** Fails local reads only; followers retry their own. */
-function loseAskers(core: Core, askers: readonly Asker[]): void {
-  for (const asker of askers) if (asker.kind === 'local') lose(core, [asker.context]);
+function failLocalRequests(core: Core, requests: readonly ReadIndexRequest[]): void {
+  for (const request of requests) if (request.kind === 'local') failReads(core, [request.context]);
 }
 
-function lose(core: Core, contexts: readonly number[]): void {
+function failReads(core: Core, contexts: readonly number[]): void {
   for (const context of contexts) core.out.reads.push({ context, outcome: 'lost' });
 }
 
 /** Whether queued reads are ready for `beginRound`. */
-export function roundIsDue(core: Core, leader: Leader): boolean {
-  return leader.gathered.length > 0 && hasCommittedInTerm(core, leader);
+export function shouldBeginRound(core: Core, leader: Leader): boolean {
+  return leader.queuedReads.length > 0 && committedEntryInCurrentTerm(core, leader);
 }
 
 /** Starts a round for all queued reads. Returns whether heartbeats must be sent to confirm it. */
 export function beginRound(core: Core, leader: Leader): boolean {
-  if (!roundIsDue(core, leader)) return false;
+  if (!shouldBeginRound(core, leader)) return false;
   leader.round++;
-  const askers = leader.gathered;
-  leader.gathered = [];
+  const requests = leader.queuedReads;
+  leader.queuedReads = [];
   const index = core.log.committed;
-  const open = askers.filter((asker) => {
-    if (!isConfirmed(core, leader, leader.round, asker)) return true;
-    answer(core, asker, index);
+  const unconfirmed = requests.filter((request) => {
+    if (!isConfirmed(core, leader, leader.round, request)) return true;
+    completeRead(core, request, index);
     return false;
   });
-  if (open.length === 0) return false;
-  leader.rounds.push({ round: leader.round, index, askers: open });
+  if (unconfirmed.length === 0) return false;
+  leader.rounds.push({ round: leader.round, index, requests: unconfirmed });
   return true;
 }
 
-function isConfirmed(core: Core, leader: Leader, round: number, asker: Asker | null): boolean {
-  const reached = jointReached(core.members, (replica) => {
+function isConfirmed(
+  core: Core,
+  leader: Leader,
+  round: number,
+  request: ReadIndexRequest | null,
+): boolean {
+  const ackedRound = jointAcked(core.members, (replica) => {
     if (replica === core.self) return leader.round;
-    if (asker?.kind === 'forwarded' && asker.from === replica) return round;
+    if (request?.kind === 'forwarded' && request.from === replica) return round;
     return leader.progress.get(replica)?.round ?? 0;
   });
-  return reached >= round;
+  return ackedRound >= round;
 }
 
 /** Renews the lease and completes the reads of every round that a quorum has acknowledged. */
-export function onRoundAnswer(core: Core, leader: Leader): void {
+export function onRoundAck(core: Core, leader: Leader): void {
   extendLease(core, leader);
   while (leader.rounds.length > 0 && isConfirmed(core, leader, leader.rounds[0]!.round, null)) {
-    const { askers, index } = leader.rounds.shift()!;
-    for (const asker of askers) answer(core, asker, index);
+    const { requests, index } = leader.rounds.shift()!;
+    for (const request of requests) completeRead(core, request, index);
   }
 }
 
-function answer(core: Core, asker: Asker, index: LogIndex): void {
-  const { context } = asker;
-  if (asker.kind === 'local') {
+function completeRead(core: Core, request: ReadIndexRequest, index: LogIndex): void {
+  const { context } = request;
+  if (request.kind === 'local') {
     core.out.reads.push({ context, outcome: 'ok', index });
   } else {
     const { self: from, term } = core;
-    send(core, { kind: 'read-index-reply', from, to: asker.from, term, context, index });
+    send(core, { kind: 'read-index-reply', from, to: request.from, term, context, index });
   }
 }
 
@@ -111,26 +120,27 @@ export function onReadIndex(_core: Core, leader: Leader, message: MessageOf<'rea
   const { from, context } = message;
   const progress = leader.progress.get(from);
   if (progress === undefined) return;
-  progress.active = true;
-  const again = leader.gathered.some(
-    (asker) => asker.kind === 'forwarded' && asker.from === from && asker.context === context,
+  progress.recentActive = true;
+  const isDuplicate = leader.queuedReads.some(
+    (request) =>
+      request.kind === 'forwarded' && request.from === from && request.context === context,
   );
-  if (!again) leader.gathered.push({ kind: 'forwarded', from, context });
+  if (!isDuplicate) leader.queuedReads.push({ kind: 'forwarded', from, context });
 }
 
 /** Forwards all queued reads to the leader in one message. */
 export function forwardReads(core: Core, follower: Follower): void {
-  const { leader, gathered, forwarded } = follower;
-  if (leader === null || gathered.length === 0 || forwarded.size >= MAX_FORWARDED) return;
-  follower.gathered = [];
+  const { leader, queuedReads, forwarded } = follower;
+  if (leader === null || queuedReads.length === 0 || forwarded.size >= MAX_FORWARDED) return;
+  follower.queuedReads = [];
   const context = ++core.readCounter;
   if (forwarded.size === 0) follower.resendElapsed = 0;
-  forwarded.set(context, { context, contexts: gathered });
+  forwarded.set(context, { context, contexts: queuedReads });
   send(core, { kind: 'read-index', from: core.self, to: leader, term: core.term, context });
 }
 
 export function hasReadsToForward(follower: Follower): boolean {
-  return follower.gathered.length > 0 && follower.forwarded.size < MAX_FORWARDED;
+  return follower.queuedReads.length > 0 && follower.forwarded.size < MAX_FORWARDED;
 }
 
 /**

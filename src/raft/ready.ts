@@ -11,40 +11,40 @@
 import { assert } from '../common/assert.js';
 import { maybeCommit } from './commit.js';
 import { maybeAutoLeave } from './membership.js';
-import { forwardReads, hasReadsToForward, roundIsDue } from './read-index.js';
-import { collect } from './replication.js';
-import { type Core, leaderOf } from './state.js';
+import { forwardReads, hasReadsToForward, shouldBeginRound } from './read-index.js';
+import { broadcast } from './replication.js';
+import { type Core, currentLeader } from './state.js';
 import type { Completion, HardState, Ready, SoftState } from './types.js';
 
 export function hasReady(core: Core): boolean {
   const { out, log, persist, role } = core;
-  if (out.now.length > 0 || out.afterPersist.length > 0 || out.reads.length > 0) return true;
-  if (log.hasUnwritten || log.toApply !== null || log.hasSnapshot) return true;
-  if (persist.commitDue || ballotChanged(core) || softChanged(core)) return true;
+  if (out.immediate.length > 0 || out.afterPersist.length > 0 || out.reads.length > 0) return true;
+  if (log.hasUnstableEntries || log.nextCommitted !== null || log.hasSnapshot) return true;
+  if (persist.commitDue || termOrVoteChanged(core) || softChanged(core)) return true;
   if (role.name === 'leader') {
-    return role.sendDue || role.heartbeatDue || roundIsDue(core, role);
+    return role.appendDue || role.heartbeatDue || shouldBeginRound(core, role);
   }
   return role.name === 'follower' && hasReadsToForward(role);
 }
 
 export function takeReady(core: Core): Ready {
   const { out, log, persist, role } = core;
-  if (role.name === 'leader') collect(core, role);
+  if (role.name === 'leader') broadcast(core, role);
   if (role.name === 'follower') forwardReads(core, role);
-  const number = ++persist.number;
+  const number = ++persist.lastIssued;
   const snapshot = log.takeSnapshot(number);
-  const entries = log.takeUnwritten(number);
+  const entries = log.takeUnstableEntries(number);
   const committed = log.takeCommitted();
-  const ballot = ballotChanged(core);
-  const hardState = takeHardState(core, ballot || snapshot !== null || entries.length > 0);
+  const voteChanged = termOrVoteChanged(core);
+  const hardState = takeHardState(core, voteChanged || snapshot !== null || entries.length > 0);
   if (entries.length > 0) persist.wroteSinceTick = true;
   const soft = softChanged(core) ? softState(core) : null;
-  if (soft !== null) persist.soft = soft;
-  const { now: messages, afterPersist: messagesAfterPersist, reads } = out;
-  out.now = [];
+  if (soft !== null) persist.prevSoftState = soft;
+  const { immediate: messages, afterPersist: messagesAfterPersist, reads } = out;
+  out.immediate = [];
   out.afterPersist = [];
   out.reads = [];
-  const mustSync = ballot || snapshot !== null || entries.length > 0;
+  const mustSync = voteChanged || snapshot !== null || entries.length > 0;
   return {
     number,
     hardState,
@@ -55,34 +55,39 @@ export function takeReady(core: Core): Ready {
     snapshot,
     reads,
     mustSync,
-    soft,
+    softState: soft,
   };
 }
 
-function ballotChanged(core: Core): boolean {
-  const { handed } = core.persist;
-  return handed.term !== core.term || handed.vote !== core.vote;
+function termOrVoteChanged(core: Core): boolean {
+  const { prevHardState } = core.persist;
+  return prevHardState.term !== core.term || prevHardState.vote !== core.vote;
 }
 
-function takeHardState(core: Core, written: boolean): HardState | null {
+function takeHardState(core: Core, hasOtherWrites: boolean): HardState | null {
   const { persist, term, vote, log } = core;
-  const moved = log.committed !== persist.handed.commit;
-  const due = persist.commitDue;
+  const commitChanged = log.committed !== persist.prevHardState.commit;
+  const flushCommit = persist.commitDue;
   persist.commitDue = false;
-  if (!ballotChanged(core) && !(moved && (written || due))) return null;
+  if (!termOrVoteChanged(core) && !(commitChanged && (hasOtherWrites || flushCommit))) return null;
   const next: HardState = { term, vote, commit: log.committed };
-  if (term !== persist.handed.term) persist.terms.push({ number: persist.number, term });
-  persist.handed = next;
+  if (term !== persist.prevHardState.term)
+    persist.pendingTerms.push({ lastIssued: persist.lastIssued, term });
+  persist.prevHardState = next;
   return next;
 }
 
 function softState(core: Core): SoftState {
-  return { role: core.role.name, leader: leaderOf(core), term: core.term };
+  return { role: core.role.name, leader: currentLeader(core), term: core.term };
 }
 
 function softChanged(core: Core): boolean {
-  const { soft } = core.persist;
-  return soft.role !== core.role.name || soft.term !== core.term || soft.leader !== leaderOf(core);
+  const { prevSoftState } = core.persist;
+  return (
+    prevSoftState.role !== core.role.name ||
+    prevSoftState.term !== core.term ||
+    prevSoftState.leader !== currentLeader(core)
+  );
 }
 
 /**
@@ -91,7 +96,8 @@ function softChanged(core: Core): boolean {
  */
 export function tickPersist(core: Core): void {
   const { persist, log } = core;
-  if (log.committed !== persist.handed.commit && !persist.wroteSinceTick) persist.commitDue = true;
+  if (log.committed !== persist.prevHardState.commit && !persist.wroteSinceTick)
+    persist.commitDue = true;
   persist.wroteSinceTick = false;
 }
 
@@ -103,16 +109,16 @@ export function advance(core: Core, completion: Completion): void {
   }
   const { persist, log } = core;
   const { number } = completion;
-  assert(number <= persist.number, 'cannot complete a Ready that was not issued');
-  assert(number > persist.completed, 'each Ready must complete once, in order');
-  persist.completed = number;
-  while (persist.terms.length > 0 && persist.terms[0]!.number <= number) {
-    persist.durableTerm = persist.terms.shift()!.term;
+  assert(number <= persist.lastIssued, 'cannot complete a Ready that was not issued');
+  assert(number > persist.lastCompleted, 'each Ready must complete once, in order');
+  persist.lastCompleted = number;
+  while (persist.pendingTerms.length > 0 && persist.pendingTerms[0]!.lastIssued <= number) {
+    persist.durableTerm = persist.pendingTerms.shift()!.term;
   }
-  log.durableTo(number);
+  log.stableTo(number);
   if (core.role.name !== 'leader') return;
-  const own = core.role.progress.get(core.self);
-  if (own === undefined || log.durable <= own.match) return;
-  own.match = log.durable;
+  const selfProgress = core.role.progress.get(core.self);
+  if (selfProgress === undefined || log.durable <= selfProgress.match) return;
+  selfProgress.match = log.durable;
   maybeCommit(core, core.role);
 }

@@ -5,47 +5,47 @@
 import { assert, must } from '../common/assert.js';
 import type { LogIndex, Term } from '../common/ids.js';
 import { maybeCommit } from './commit.js';
-import { extendLease, leasesOn, noteRoundSent } from './lease.js';
+import { extendLease, leasesEnabled, recordRoundSent } from './lease.js';
 import { send } from './outbox.js';
 import {
   becomeProbe,
   becomeSnapshot,
-  mayAppend,
-  onMatch,
-  onReject,
+  canSendAppend,
+  maybeDecrTo,
+  maybeUpdate,
   type Progress,
 } from './progress/progress.js';
-import { beginRound, onRoundAnswer } from './read-index.js';
+import { beginRound, onRoundAck } from './read-index.js';
 import type { Core, Leader } from './state.js';
-import { maybeHandOver } from './transfer.js';
+import { maybeSendTimeoutNow } from './transfer.js';
 import type { EntryKind, EntryMeta, MessageOf } from './types.js';
 
 /** Appends to the leader's log. The next Ready replicates the entry. */
-export function appendOwn(core: Core, leader: Leader, kind: EntryKind, size: number): LogIndex {
-  leader.sendDue = true;
+export function appendEntry(core: Core, leader: Leader, kind: EntryKind, size: number): LogIndex {
+  leader.appendDue = true;
   leader.idleElapsed = 0;
   return core.log.append(core.term, kind, size);
 }
 
 /** Queues the heartbeats and appends for the next Ready. */
-export function collect(core: Core, leader: Leader): void {
-  const readsAsk = beginRound(core, leader);
-  const beat = leader.heartbeatDue || readsAsk;
-  const ownRound = leasesOn(core) || leader.leaving !== null;
-  if (leader.heartbeatDue && ownRound && !readsAsk) leader.round++;
+export function broadcast(core: Core, leader: Leader): void {
+  const readsNeedHeartbeat = beginRound(core, leader);
+  const shouldHeartbeat = leader.heartbeatDue || readsNeedHeartbeat;
+  const needsNewRound = leasesEnabled(core) || leader.removal !== null;
+  if (leader.heartbeatDue && needsNewRound && !readsNeedHeartbeat) leader.round++;
   leader.heartbeatDue = false;
-  if (beat) {
-    noteRoundSent(core, leader);
+  if (shouldHeartbeat) {
+    recordRoundSent(core, leader);
     // A sole voter confirms the round by itself.
     extendLease(core, leader);
   }
-  const appends = leader.sendDue;
-  leader.sendDue = false;
-  if (!beat && !appends) return;
+  const shouldAppend = leader.appendDue;
+  leader.appendDue = false;
+  if (!shouldHeartbeat && !shouldAppend) return;
   for (const progress of leader.progress.values()) {
     if (progress.replica === core.self) continue;
-    if (beat) sendHeartbeat(core, leader, progress);
-    if (appends) sendAppends(core, leader, progress);
+    if (shouldHeartbeat) sendHeartbeat(core, leader, progress);
+    if (shouldAppend) sendAppends(core, leader, progress);
   }
 }
 
@@ -55,40 +55,41 @@ function sendHeartbeat(core: Core, leader: Leader, progress: Progress): void {
   const { self: from, term } = core;
   const { round } = leader;
   send(core, { kind: 'heartbeat', from, to: progress.replica, term, commit, round });
-  if (commit > progress.commitSent) progress.commitSent = commit;
-  if (leader.leaving !== null && commit >= leader.leaving.index) progress.told ??= round;
+  if (commit > progress.sentCommit) progress.sentCommit = commit;
+  if (leader.removal !== null && commit >= leader.removal.index) progress.removalRound ??= round;
 }
 
 function sendAppends(core: Core, leader: Leader, progress: Progress): void {
   let sent = false;
-  while (mayAppend(progress)) {
+  while (canSendAppend(progress)) {
     const { state } = progress;
     assert(state.kind !== 'snapshot', 'cannot send entries while a snapshot is in flight');
     if (state.kind === 'replicate' && state.next > core.log.last) break;
     if (!sendAppend(core, leader, progress, state.next, true)) return;
     sent = true;
-    if (state.kind === 'probe') state.waiting = true;
+    if (state.kind === 'probe') state.probeSent = true;
   }
-  if (!sent) sendBare(core, leader, progress);
-  progress.nudge = false;
+  if (!sent) maybeSendEmptyAppend(core, leader, progress);
+  progress.forceAppend = false;
 }
 
 /** Sends an empty append if needed, to propagate the commit index or detect lost messages. */
-function sendBare(core: Core, leader: Leader, progress: Progress): void {
+function maybeSendEmptyAppend(core: Core, leader: Leader, progress: Progress): void {
   const { state } = progress;
   if (progress.paused) return;
   if (state.kind === 'replicate') {
-    const news = progress.commitSent < core.log.committed && core.config.commitNews !== 'heartbeat';
-    if (!progress.nudge && !news) return;
+    const shouldSendCommit =
+      progress.sentCommit < core.log.committed && core.config.commitBroadcast !== 'heartbeat';
+    if (!progress.forceAppend && !shouldSendCommit) return;
     sendAppend(core, leader, progress, state.next, false);
-  } else if (state.kind === 'snapshot' && progress.nudge) {
+  } else if (state.kind === 'snapshot' && progress.forceAppend) {
     // Check whether the snapshot was installed and only the report was lost. If the log has since
     // been compacted past it, the follower needs a new snapshot.
-    if (core.log.termAt(state.pending) === null) {
+    if (core.log.termAt(state.pendingSnapshot) === null) {
       becomeProbe(progress);
       return;
     }
-    sendAppend(core, leader, progress, (state.pending + 1) as LogIndex, false);
+    sendAppend(core, leader, progress, (state.pendingSnapshot + 1) as LogIndex, false);
   }
 }
 
@@ -103,19 +104,21 @@ function sendAppend(
   const { log, config } = core;
   const prevIndex = (next - 1) as LogIndex;
   const prevTerm = log.termAt(prevIndex);
-  const blank = progress.state.kind === 'probe' && progress.state.blank;
-  if (prevTerm === null || blank) {
+  const uninitialized = progress.state.kind === 'probe' && progress.state.uninitialized;
+  if (prevTerm === null || uninitialized) {
     sendSnapshot(core, progress);
     return false;
   }
   const entries: readonly EntryMeta[] =
-    withEntries && next <= log.last ? log.slice(next, log.reach(next, config.maxAppendBytes)) : [];
+    withEntries && next <= log.last
+      ? log.slice(next, log.lastIndexWithin(next, config.maxAppendBytes))
+      : [];
   const { self: from, term } = core;
   const { round } = leader;
   const { replica: to } = progress;
   const commit = log.committed;
   send(core, { kind: 'append', from, to, term, prevIndex, prevTerm, entries, commit, round });
-  progress.commitSent = commit;
+  progress.sentCommit = commit;
   const lastSent = entries[entries.length - 1];
   if (lastSent !== undefined && progress.state.kind === 'replicate') {
     progress.state.next = (lastSent.index + 1) as LogIndex;
@@ -129,7 +132,7 @@ function sendAppend(
  * dead follower would block log compaction.
  */
 function sendSnapshot(core: Core, progress: Progress): void {
-  if (!progress.active) return;
+  if (!progress.recentActive) return;
   const { log } = core;
   const index = Math.max(log.applied, core.membersIndex) as LogIndex;
   // Nothing has been applied yet. Retry when the follower next responds.
@@ -154,24 +157,24 @@ export function onAppendReply(
 ): void {
   const progress = leader.progress.get(message.from);
   if (progress === undefined) return;
-  progress.active = true;
+  progress.recentActive = true;
   const { result } = message;
   if (result.ok) {
     assert(result.match <= core.log.last, 'follower acknowledged an index beyond the leader log');
-    const window = progress.state.kind === 'replicate' && progress.state.inflight.full;
+    const wasFull = progress.state.kind === 'replicate' && progress.state.inflight.full;
     const probing = progress.state.kind !== 'replicate';
-    if (onMatch(progress, result.match, core.config)) maybeCommit(core, leader);
-    if (window || probing) leader.sendDue = true;
-    if (leader.leaving !== null && progress.told === null) leader.heartbeatDue = true;
-    maybeHandOver(core, leader, progress);
+    if (maybeUpdate(progress, result.match, core.config)) maybeCommit(core, leader);
+    if (wasFull || probing) leader.appendDue = true;
+    if (leader.removal !== null && progress.removalRound === null) leader.heartbeatDue = true;
+    maybeSendTimeoutNow(core, leader, progress);
   } else {
     // Skip all entries with a term above the follower's hint (Raft paper, §5.3).
     const { hintIndex, hintTerm } = result;
-    const gone = hintIndex < core.log.floor.index;
-    const hint = gone ? hintIndex : core.log.lastAtMost(hintIndex, hintTerm);
-    if (onReject(progress, result.rejected, hint)) leader.sendDue = true;
+    const compacted = hintIndex < core.log.floor.index;
+    const hint = compacted ? hintIndex : core.log.findConflictByTerm(hintIndex, hintTerm);
+    if (maybeDecrTo(progress, result.rejected, hint)) leader.appendDue = true;
   }
-  noteRound(core, leader, progress, message.round);
+  recordRoundAck(core, leader, progress, message.round);
 }
 
 export function onHeartbeatReply(
@@ -181,30 +184,30 @@ export function onHeartbeatReply(
 ): void {
   const progress = leader.progress.get(message.from);
   if (progress === undefined) return;
-  progress.active = true;
+  progress.recentActive = true;
   const { state } = progress;
   if (state.kind === 'probe') {
-    state.waiting = false;
-    leader.sendDue = true;
-  } else if (progress.match < core.log.last && progress.matchSeen === progress.match) {
+    state.probeSent = false;
+    leader.appendDue = true;
+  } else if (progress.match < core.log.last && progress.matchAtLastHeartbeat === progress.match) {
     // No progress between two heartbeat replies: an append or its reply may have been lost.
-    progress.nudge = true;
-    leader.sendDue = true;
+    progress.forceAppend = true;
+    leader.appendDue = true;
   }
-  progress.matchSeen = progress.match;
-  noteRound(core, leader, progress, message.round);
+  progress.matchAtLastHeartbeat = progress.match;
+  recordRoundAck(core, leader, progress, message.round);
 }
 
-function noteRound(core: Core, leader: Leader, progress: Progress, round: number): void {
+function recordRoundAck(core: Core, leader: Leader, progress: Progress, round: number): void {
   if (round <= progress.round) return;
   assert(round <= leader.round, 'follower acknowledged a round that has not started');
   progress.round = round;
-  onRoundAnswer(core, leader);
+  onRoundAck(core, leader);
 }
 
 /** Falls back to probing, because in-flight appends may have been dropped. */
 export function onUnreachable(leader: Leader, progress: Progress): void {
   if (progress.state.kind !== 'replicate') return;
   becomeProbe(progress);
-  leader.sendDue = true;
+  leader.appendDue = true;
 }

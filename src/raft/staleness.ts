@@ -6,9 +6,9 @@ import type { Message } from './types.js';
  * How a message's term compares with the local term. `local` marks a message from this replica
  * itself, which is ignored.
  */
-type Staleness = 'local' | 'stale' | 'current' | 'newer';
+type TermRelation = 'local' | 'stale' | 'current' | 'newer';
 
-function staleness(core: Core, message: Message): Staleness {
+function classifyTerm(core: Core, message: Message): TermRelation {
   if (message.from === core.self) return 'local';
   if (message.term < core.term) return 'stale';
   return message.term === core.term ? 'current' : 'newer';

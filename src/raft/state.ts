@@ -5,8 +5,8 @@ import type { RaftConfig } from './config.js';
 import type { RaftLog } from './log/log.js';
 import type { Progress } from './progress/progress.js';
 import type {
+  ConfState,
   HardState,
-  Members,
   Message,
   ReadState,
   RoleName,
@@ -26,11 +26,11 @@ export interface Follower {
   /** Highest index known to match the current leader's log. */
   matched: LogIndex;
   /** Highest index acknowledged to this leader. Used to skip redundant replies. */
-  answered: LogIndex;
+  acked: LogIndex;
   /** Latest heartbeat round acknowledged to this leader. */
   round: number;
   /** Contexts of reads not yet forwarded to the leader. */
-  gathered: number[];
+  queuedReads: number[];
   readonly forwarded: Map<number, ForwardedReads>;
   resendElapsed: number;
 }
@@ -46,7 +46,7 @@ export interface Candidate {
 }
 
 /** A ReadIndex request, made on the leader itself or forwarded by a follower. */
-export type Asker =
+export type ReadIndexRequest =
   | { readonly kind: 'local'; readonly context: number }
   | { readonly kind: 'forwarded'; readonly from: ReplicaId; readonly context: number };
 
@@ -54,7 +54,7 @@ export type Asker =
 export interface ReadRound {
   readonly round: number;
   readonly index: LogIndex;
-  readonly askers: readonly Asker[];
+  readonly requests: readonly ReadIndexRequest[];
 }
 
 export interface Transfer {
@@ -67,22 +67,22 @@ export interface Leader {
   readonly name: 'leader';
   readonly progress: Map<ReplicaId, Progress>;
   /** Index of the no-op appended at the start of this term. */
-  readonly opened: LogIndex;
+  readonly noopIndex: LogIndex;
   /** No configuration change may be proposed until this index is applied. */
-  pendingConfig: LogIndex;
+  pendingConfIndex: LogIndex;
   heartbeatElapsed: number;
   heartbeatDue: boolean;
   quorumElapsed: number;
   /** The next Ready should check every follower for appends to send. */
-  sendDue: boolean;
+  appendDue: boolean;
   /** Reads waiting for the next round, or for the no-op to commit. */
-  gathered: Asker[];
+  queuedReads: ReadIndexRequest[];
   /** Latest heartbeat round started in this term, or 0. */
   round: number;
   readonly rounds: ReadRound[];
   transfer: Transfer | null;
   /** Set once the entry at `index`, which removes this leader from the voters, is applied. */
-  leaving: { readonly index: LogIndex; elapsed: number } | null;
+  removal: { readonly index: LogIndex; elapsed: number } | null;
   idleElapsed: number;
   readonly lease: Lease;
 }
@@ -90,11 +90,11 @@ export interface Leader {
 /** Leader lease state (§6.4.1). Unused when leases are disabled. */
 export interface Lease {
   /** Send times of unconfirmed rounds, oldest first. */
-  readonly sent: { readonly round: number; readonly at: Tick }[];
+  readonly sent: { readonly round: number; readonly sentAt: Tick }[];
   /** Send time of the latest round acknowledged by a quorum, or null if there is no lease. */
-  from: Tick | null;
+  startedAt: Tick | null;
   /** A leadership handoff was started, which disables the lease for the rest of the term. */
-  given: boolean;
+  revoked: boolean;
 }
 
 export type Role = Follower | PreCandidate | Candidate | Leader;
@@ -109,71 +109,71 @@ export interface Core {
   term: Term;
   vote: ReplicaId | null;
   role: Role;
-  members: Members;
+  members: ConfState;
   /** Log index as of which `members` is known to be current. */
   membersIndex: LogIndex;
   now: Tick;
   electionElapsed: number;
   electionTimeout: number;
   /** Tick of the last message from any leader, or null if there was none. */
-  heardAt: Tick | null;
+  lastLeaderContact: Tick | null;
   leaderConnected: boolean;
   /**
    * The pre-vote scheduled after losing the leader connection: its delay and remaining attempts.
    */
-  hint: { ticks: number; tries: number } | null;
+  earlyPreVote: { ticks: number; tries: number } | null;
   mayLead: boolean;
   leaseAllowed: boolean;
-  resting: boolean;
+  quiesced: boolean;
   /**
    * Generates contexts for forwarded reads. Starts at a random value, so that a late reply to a
    * request from before a restart cannot match a new read.
    */
   readCounter: number;
   readonly out: Outbox;
-  readonly persist: Persist;
+  readonly persist: ReadyTracker;
 }
 
 export interface Outbox {
-  now: Message[];
+  immediate: Message[];
   afterPersist: Message[];
   reads: ReadState[];
 }
 
 /** Tracks issued Readys and their completion. */
-export interface Persist {
-  number: number;
+export interface ReadyTracker {
+  lastIssued: number;
   /** The hard state most recently returned in a Ready. */
-  handed: HardState;
+  prevHardState: HardState;
   durableTerm: Term;
   /** Term changes in Readys that are not durable yet. */
-  readonly terms: { readonly number: number; readonly term: Term }[];
-  completed: number;
+  readonly pendingTerms: { readonly lastIssued: number; readonly term: Term }[];
+  lastCompleted: number;
   /** The next Ready must write the commit index even if it has no entries. */
   commitDue: boolean;
   /** Whether a Ready has carried entries since the last tick. */
   wroteSinceTick: boolean;
-  soft: SoftState;
+  prevSoftState: SoftState;
 }
 
-export function leaderOf(core: Core): ReplicaId | null {
+export function currentLeader(core: Core): ReplicaId | null {
   const { role } = core;
   if (role.name === 'leader') return core.self;
   return role.name === 'follower' ? role.leader : null;
 }
 
-export function isVoter(members: Members, replica: ReplicaId): boolean {
+export function isVoter(members: ConfState, replica: ReplicaId): boolean {
   return members.voters.includes(replica) || members.outgoing.includes(replica);
 }
 
 /** The union of incoming and outgoing voters. */
-export function votersOf(members: Members): ReplicaId[] {
+export function allVoters(members: ConfState): ReplicaId[] {
   if (members.outgoing.length === 0) return [...members.voters];
   return [...new Set([...members.voters, ...members.outgoing])];
 }
 
 /** All voters and learners, without duplicates. */
-export function everybody(members: Members): ReplicaId[] {
+export function allMembers(members: ConfState): ReplicaId[] {
   return [
     ...new Set([
       ...members.voters,
@@ -185,6 +185,6 @@ export function everybody(members: Members): ReplicaId[] {
 }
 
 export function isSoleVoter(core: Core): boolean {
-  const voters = votersOf(core.members);
+  const voters = allVoters(core.members);
   return voters.length === 1 && voters[0] === core.self;
 }

@@ -6,52 +6,52 @@
  * so that its term catches up.
  */
 import type { ReplicaId } from '../common/ids.js';
-import { answerVote } from './election.js';
-import { inContact } from './lease.js';
-import { maybeLeave } from './membership.js';
+import { sendVoteReply } from './election.js';
+import { hasRecentLeaderContact } from './lease.js';
+import { maybeFinishLeaderRemoval } from './membership.js';
 import { send } from './outbox.js';
-import { disturbs, wake } from './quiesce.js';
+import { shouldWake, wake } from './quiesce.js';
 import { becomeFollower } from './role.js';
 import { staleness } from './staleness.js';
 import type { Core } from './state.js';
-import { dispatch, noteIgnored } from './table.js';
+import { dispatch, traceIgnored } from './table.js';
 import type { Message } from './types.js';
 
 export function step(core: Core, message: Message): void {
   if (message.to !== core.self) {
-    noteIgnored(core, message, 'addressed to another replica');
+    traceIgnored(core, message, 'addressed to another replica');
     return;
   }
   switch (staleness(core, message)) {
     case 'local':
-      noteIgnored(core, message, 'sent by this replica');
+      traceIgnored(core, message, 'sent by this replica');
       return;
     case 'stale':
       onStale(core, message);
       return;
     case 'current':
     case 'newer':
-      take(core, message);
+      stepCurrentOrNewer(core, message);
   }
 }
 
-function take(core: Core, message: Message): void {
-  if (disturbs(message) || message.term !== core.term) wake(core);
-  if (asksVote(message) && refusesFor(core, message)) return;
-  if (message.term > core.term && !onlyProposesTerm(message)) {
-    becomeFollower(core, message.term, senderLeads(message));
+function stepCurrentOrNewer(core: Core, message: Message): void {
+  if (shouldWake(message) || message.term !== core.term) wake(core);
+  if (isVoteRequest(message) && rejectDisruptiveVote(core, message)) return;
+  if (message.term > core.term && !carriesFutureTerm(message)) {
+    becomeFollower(core, message.term, impliedLeader(message));
   }
   dispatch(core, message);
-  maybeLeave(core);
+  maybeFinishLeaderRemoval(core);
 }
 
 type VoteRequest = Extract<Message, { kind: 'vote' | 'pre-vote' }>;
 
-const asksVote = (message: Message): message is VoteRequest =>
+const isVoteRequest = (message: Message): message is VoteRequest =>
   message.kind === 'vote' || message.kind === 'pre-vote';
 
 /** Pre-votes and granted pre-vote replies carry a future term, which must not be adopted. */
-const onlyProposesTerm = (message: Message): boolean =>
+const carriesFutureTerm = (message: Message): boolean =>
   message.kind === 'pre-vote' || (message.kind === 'pre-vote-reply' && message.granted);
 
 /**
@@ -59,15 +59,15 @@ const onlyProposesTerm = (message: Message): boolean =>
  * pre-vote is rejected. A vote is ignored, since the candidate would drop a reply with an older
  * term.
  */
-function refusesFor(core: Core, message: VoteRequest): boolean {
+function rejectDisruptiveVote(core: Core, message: VoteRequest): boolean {
   const forced = message.kind === 'vote' && message.forced;
-  if (forced || message.term <= core.term || !inContact(core)) return false;
-  if (message.kind === 'pre-vote') answerVote(core, message, false);
-  else noteIgnored(core, message, 'leader contact within the minimum election timeout');
+  if (forced || message.term <= core.term || !hasRecentLeaderContact(core)) return false;
+  if (message.kind === 'pre-vote') sendVoteReply(core, message, false);
+  else traceIgnored(core, message, 'leader contact within the minimum election timeout');
   return true;
 }
 
-function senderLeads(message: Message): ReplicaId | null {
+function impliedLeader(message: Message): ReplicaId | null {
   switch (message.kind) {
     case 'append':
     case 'heartbeat':
@@ -81,12 +81,12 @@ function senderLeads(message: Message): ReplicaId | null {
 
 function onStale(core: Core, message: Message): void {
   const { self: from, term } = core;
-  if (asksVote(message)) {
-    answerVote(core, message, false);
+  if (isVoteRequest(message)) {
+    sendVoteReply(core, message, false);
     return;
   }
-  if (senderLeads(message) !== null) {
+  if (impliedLeader(message) !== null) {
     send(core, { kind: 'heartbeat-reply', from, to: message.from, term, round: 0 });
   }
-  noteIgnored(core, message, 'stale term');
+  traceIgnored(core, message, 'stale term');
 }

@@ -3,7 +3,7 @@
  * ignored messages are traced with a reason. `step` has already applied the term rules.
  */
 import { maybeCampaign, onPreVoteReply, onVoteReply, onVoteRequest } from './election.js';
-import { onAppend, onHeartbeat, onSnapshot } from './follow.js';
+import { handleAppendEntries, handleHeartbeat, handleSnapshot } from './follow.js';
 import { onQuiesce } from './quiesce.js';
 import { onReadIndex, onReadIndexReply } from './read-index.js';
 import { onAppendReply, onHeartbeatReply } from './replication.js';
@@ -18,21 +18,21 @@ export type Handler<R extends RoleName, K extends MessageKind> = (
 
 type Table = { readonly [R in RoleName]: { readonly [K in MessageKind]: Handler<R, K> } };
 
-export function noteIgnored(core: Core, message: Message, why: string): void {
-  core.trace({ kind: 'ignored', message: message.kind, role: core.role.name, why });
+export function traceIgnored(core: Core, message: Message, reason: string): void {
+  core.trace({ kind: 'ignored', message: message.kind, role: core.role.name, reason });
 }
 
-const ignore = (why: string) => (core: Core, _role: unknown, message: Message) =>
-  noteIgnored(core, message, why);
+const ignore = (reason: string) => (core: Core, _role: unknown, message: Message) =>
+  traceIgnored(core, message, reason);
 
 const fromLeader = {
-  append: (core, _, message) => onAppend(core, message),
-  heartbeat: (core, _, message) => onHeartbeat(core, message),
-  snapshot: (core, _, message) => onSnapshot(core, message),
+  append: (core, _, message) => handleAppendEntries(core, message),
+  heartbeat: (core, _, message) => handleHeartbeat(core, message),
+  snapshot: (core, _, message) => handleSnapshot(core, message),
   quiesce: (core, _, message) => onQuiesce(core, message),
 } satisfies { [K in MessageKind]?: Handler<RoleName, K> };
 
-const asked = {
+const voteRequests = {
   vote: (core, _, message) => onVoteRequest(core, message),
   'pre-vote': (core, _, message) => onVoteRequest(core, message),
 } satisfies { [K in MessageKind]?: Handler<RoleName, K> };
@@ -43,12 +43,12 @@ const toLeader = {
   'read-index': ignore('not the leader'),
 } satisfies { [K in MessageKind]?: Handler<RoleName, K> };
 
-const twoLeaders = ignore('this replica is the leader of the term');
+const ignoreOtherLeader = ignore('this replica is the leader of the term');
 
 const table = {
   follower: {
     ...fromLeader,
-    ...asked,
+    ...voteRequests,
     ...toLeader,
     'pre-vote-reply': ignore('not campaigning'),
     'vote-reply': ignore('not campaigning'),
@@ -57,7 +57,7 @@ const table = {
   },
   'pre-candidate': {
     ...fromLeader,
-    ...asked,
+    ...voteRequests,
     ...toLeader,
     'pre-vote-reply': onPreVoteReply,
     'vote-reply': ignore('still in the pre-vote phase'),
@@ -66,7 +66,7 @@ const table = {
   },
   candidate: {
     ...fromLeader,
-    ...asked,
+    ...voteRequests,
     ...toLeader,
     'pre-vote-reply': ignore('pre-vote already won'),
     'vote-reply': onVoteReply,
@@ -74,11 +74,11 @@ const table = {
     'timeout-now': ignore('already campaigning'),
   },
   leader: {
-    ...asked,
-    append: twoLeaders,
-    heartbeat: twoLeaders,
-    snapshot: twoLeaders,
-    quiesce: twoLeaders,
+    ...voteRequests,
+    append: ignoreOtherLeader,
+    heartbeat: ignoreOtherLeader,
+    snapshot: ignoreOtherLeader,
+    quiesce: ignoreOtherLeader,
     'append-reply': onAppendReply,
     'heartbeat-reply': onHeartbeatReply,
     'read-index': onReadIndex,

@@ -4,8 +4,8 @@
  */
 import type { Tick } from '../common/ids.js';
 import { tickElection } from './election.js';
-import { leasesOn } from './lease.js';
-import { maybeAutoLeave, maybeLeave } from './membership.js';
+import { leasesEnabled } from './lease.js';
+import { maybeAutoLeave, maybeFinishLeaderRemoval } from './membership.js';
 import { maybeQuiesce, wake } from './quiesce.js';
 import { jointVote } from './quorum/joint.js';
 import { tickForwarded } from './read-index.js';
@@ -17,7 +17,7 @@ import { abortTransfer, bestSuccessor, startTransfer } from './transfer.js';
 export function tick(core: Core): void {
   core.now = (core.now + 1) as Tick;
   tickPersist(core);
-  if (core.resting) return;
+  if (core.quiesced) return;
   const { role } = core;
   if (role.name === 'leader') {
     tickLeader(core, role);
@@ -32,7 +32,7 @@ function tickLeader(core: Core, leader: Leader): void {
   if (++leader.heartbeatElapsed >= heartbeatTicks) {
     leader.heartbeatElapsed = 0;
     // A single replica needs heartbeat rounds only to renew its lease.
-    if (leader.progress.size > 1 || leasesOn(core)) leader.heartbeatDue = true;
+    if (leader.progress.size > 1 || leasesEnabled(core)) leader.heartbeatDue = true;
   }
   if (++leader.quorumElapsed >= electionTicks) {
     leader.quorumElapsed = 0;
@@ -41,7 +41,7 @@ function tickLeader(core: Core, leader: Leader): void {
       return;
     }
     for (const progress of leader.progress.values()) {
-      progress.active = progress.replica === core.self;
+      progress.recentActive = progress.replica === core.self;
     }
   }
   if (leader.transfer !== null && ++leader.transfer.elapsed >= electionTicks) {
@@ -51,14 +51,14 @@ function tickLeader(core: Core, leader: Leader): void {
       return;
     }
   }
-  if (!core.mayLead && leader.transfer === null && leader.leaving === null) {
+  if (!core.mayLead && leader.transfer === null && leader.removal === null) {
     // The transfer was canceled or its target was removed, so pick another target.
-    handOverOrStepDown(core);
+    transferOrStepDown(core);
     return;
   }
-  if (leader.leaving !== null) {
-    leader.leaving.elapsed++;
-    maybeLeave(core);
+  if (leader.removal !== null) {
+    leader.removal.elapsed++;
+    maybeFinishLeaderRemoval(core);
     return;
   }
   maybeAutoLeave(core);
@@ -68,20 +68,20 @@ function tickLeader(core: Core, leader: Leader): void {
 /** Check-quorum (§6.2): a partitioned leader steps down so that its clients can retry elsewhere. */
 function isQuorumActive(core: Core, leader: Leader): boolean {
   const active = jointVote(core.members, (replica) => {
-    return replica === core.self || leader.progress.get(replica)?.active === true;
+    return replica === core.self || leader.progress.get(replica)?.recentActive === true;
   });
   return active === 'won';
 }
 
-function stepDown(core: Core, why: string): void {
-  core.trace({ kind: 'step-down', why });
+function stepDown(core: Core, reason: string): void {
+  core.trace({ kind: 'step-down', reason });
   becomeFollower(core, core.term, null);
 }
 
 /**
  * Gives up leadership or candidacy after leadership is disabled, preferring a graceful transfer.
  */
-export function handOverOrStepDown(core: Core): void {
+export function transferOrStepDown(core: Core): void {
   const { role } = core;
   if (role.name === 'candidate' || role.name === 'pre-candidate') {
     becomeFollower(core, core.term, null);

@@ -7,42 +7,42 @@ import { dropLease } from './lease.js';
 import { send } from './outbox.js';
 import type { Progress } from './progress/progress.js';
 import type { Core, Leader } from './state.js';
-import type { Proposal } from './types.js';
+import type { ProposalResult } from './types.js';
 
-export function startTransfer(core: Core, leader: Leader, to: ReplicaId): Proposal {
-  const done: Proposal = { ok: true, index: core.log.last, term: core.term };
-  if (leader.transfer?.to === to) return done;
-  if (leader.leaving !== null) return { ok: false, reason: 'transferring' };
+export function startTransfer(core: Core, leader: Leader, to: ReplicaId): ProposalResult {
+  const accepted: ProposalResult = { ok: true, index: core.log.last, term: core.term };
+  if (leader.transfer?.to === to) return accepted;
+  if (leader.removal !== null) return { ok: false, reason: 'transferring' };
   const progress = leader.progress.get(to);
-  const votes = core.members.voters.includes(to);
-  if (progress === undefined || !votes) return { ok: false, reason: 'config-invalid' };
+  const targetIsVoter = core.members.voters.includes(to);
+  if (progress === undefined || !targetIsVoter) return { ok: false, reason: 'config-invalid' };
   // A new request replaces the pending transfer. A transfer to the leader itself just cancels it.
   abortTransfer(core, leader, 'superseded by a new request');
-  if (to === core.self) return done;
+  if (to === core.self) return accepted;
   leader.transfer = { to, elapsed: 0, sent: false };
   // Revoke the lease before sending timeout-now, and for the rest of the term: that message may
   // arrive long after the transfer is aborted.
-  leader.lease.given = true;
+  leader.lease.revoked = true;
   dropLease(leader);
-  leader.sendDue = true;
-  core.trace({ kind: 'transfer', step: 'started', to, why: '' });
-  maybeHandOver(core, leader, progress);
-  return done;
+  leader.appendDue = true;
+  core.trace({ kind: 'transfer', step: 'started', to, reason: '' });
+  maybeSendTimeoutNow(core, leader, progress);
+  return accepted;
 }
 
 /** Sends timeout-now once the transfer target has the whole log. */
-export function maybeHandOver(core: Core, leader: Leader, progress: Progress): void {
+export function maybeSendTimeoutNow(core: Core, leader: Leader, progress: Progress): void {
   const { transfer } = leader;
   if (transfer === null || transfer.sent || transfer.to !== progress.replica) return;
   if (progress.match < core.log.last) return;
   transfer.sent = true;
   send(core, { kind: 'timeout-now', from: core.self, to: transfer.to, term: core.term });
-  core.trace({ kind: 'transfer', step: 'timeout-now-sent', to: transfer.to, why: '' });
+  core.trace({ kind: 'transfer', step: 'timeout-now-sent', to: transfer.to, reason: '' });
 }
 
-export function abortTransfer(core: Core, leader: Leader, why: string): void {
+export function abortTransfer(core: Core, leader: Leader, reason: string): void {
   if (leader.transfer === null) return;
-  core.trace({ kind: 'transfer', step: 'aborted', to: leader.transfer.to, why });
+  core.trace({ kind: 'transfer', step: 'aborted', to: leader.transfer.to, reason });
   leader.transfer = null;
 }
 
@@ -50,16 +50,16 @@ export function abortTransfer(core: Core, leader: Leader, why: string): void {
 export function bestSuccessor(core: Core, leader: Leader): ReplicaId | null {
   let best: Progress | null = null;
   for (const progress of leader.progress.values()) {
-    const { replica, active, state } = progress;
+    const { replica, recentActive, state } = progress;
     if (replica === core.self || !core.members.voters.includes(replica)) continue;
-    if (!active || state.kind === 'snapshot') continue;
-    if (best === null || isSooner(progress, best)) best = progress;
+    if (!recentActive || state.kind === 'snapshot') continue;
+    if (best === null || isBetterSuccessor(progress, best)) best = progress;
   }
   return best?.replica ?? null;
 }
 
 /** On equal match indexes prefer the replicating follower; one being probed may be unreachable. */
-function isSooner(one: Progress, other: Progress): boolean {
-  if (one.match !== other.match) return one.match > other.match;
-  return one.state.kind === 'replicate' && other.state.kind === 'probe';
+function isBetterSuccessor(candidate: Progress, other: Progress): boolean {
+  if (candidate.match !== other.match) return candidate.match > other.match;
+  return candidate.state.kind === 'replicate' && other.state.kind === 'probe';
 }

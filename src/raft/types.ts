@@ -30,7 +30,7 @@ export interface HardState {
 }
 
 /** The membership of a Raft group. */
-export interface Members {
+export interface ConfState {
   /** The voters; in a joint configuration, the incoming ones. */
   readonly voters: readonly ReplicaId[];
   /** The previous voters in a joint configuration (§4.3), otherwise empty. */
@@ -44,7 +44,7 @@ export interface Members {
 }
 
 /** One operation of a configuration change. Adding an existing member promotes or demotes it. */
-export type ConfigStep =
+export type ConfChangeSingle =
   | { readonly op: 'add-voter'; readonly replica: ReplicaId }
   | { readonly op: 'add-learner'; readonly replica: ReplicaId }
   | { readonly op: 'remove'; readonly replica: ReplicaId };
@@ -53,20 +53,24 @@ export type ConfigStep =
  * A membership change. A `change` that affects at most one voter takes effect directly; any other
  * enters a joint configuration. `leave` exits the joint configuration.
  */
-export type ConfigChange =
-  | { readonly kind: 'change'; readonly steps: readonly ConfigStep[]; readonly autoLeave: boolean }
+export type ConfChange =
+  | {
+      readonly kind: 'change';
+      readonly steps: readonly ConfChangeSingle[];
+      readonly autoLeave: boolean;
+    }
   | { readonly kind: 'leave' };
 
 /**
  * Identifies a log entry. Fields named `floor` hold the last entry covered by a snapshot or
  * compaction.
  */
-export interface LogFloor {
+export interface EntryId {
   readonly index: LogIndex;
   readonly term: Term;
 }
 
-interface Addressed {
+interface MessageHeader {
   readonly from: ReplicaId;
   readonly to: ReplicaId;
   /** The sender's term. Pre-votes and granted pre-vote replies carry the proposed term instead. */
@@ -78,23 +82,23 @@ interface Addressed {
  * contain only entry metadata; the application sends the payloads alongside.
  */
 export type Message =
-  | (Addressed & {
+  | (MessageHeader & {
       readonly kind: 'pre-vote';
       readonly lastIndex: LogIndex;
       readonly lastTerm: Term;
       /** The pre-vote was triggered by a lost leader connection rather than an election timeout. */
       readonly hint: boolean;
     })
-  | (Addressed & { readonly kind: 'pre-vote-reply'; readonly granted: boolean })
-  | (Addressed & {
+  | (MessageHeader & { readonly kind: 'pre-vote-reply'; readonly granted: boolean })
+  | (MessageHeader & {
       readonly kind: 'vote';
       readonly lastIndex: LogIndex;
       readonly lastTerm: Term;
       /** Set during a leadership transfer. Overrides leases and recent leader contact. */
       readonly forced: boolean;
     })
-  | (Addressed & { readonly kind: 'vote-reply'; readonly granted: boolean })
-  | (Addressed & {
+  | (MessageHeader & { readonly kind: 'vote-reply'; readonly granted: boolean })
+  | (MessageHeader & {
       readonly kind: 'append';
       readonly prevIndex: LogIndex;
       readonly prevTerm: Term;
@@ -105,7 +109,7 @@ export type Message =
        */
       readonly round: number;
     })
-  | (Addressed & {
+  | (MessageHeader & {
       readonly kind: 'append-reply';
       readonly result:
         | { readonly ok: true; readonly match: LogIndex }
@@ -117,31 +121,35 @@ export type Message =
           };
       readonly round: number;
     })
-  | (Addressed & { readonly kind: 'heartbeat'; readonly commit: LogIndex; readonly round: number })
-  | (Addressed & { readonly kind: 'heartbeat-reply'; readonly round: number })
-  | (Addressed & {
+  | (MessageHeader & {
+      readonly kind: 'heartbeat';
+      readonly commit: LogIndex;
+      readonly round: number;
+    })
+  | (MessageHeader & { readonly kind: 'heartbeat-reply'; readonly round: number })
+  | (MessageHeader & {
       readonly kind: 'read-index';
       /** Identifies the follower's batch of reads. Echoed in the reply. */
       readonly context: number;
     })
-  | (Addressed & {
+  | (MessageHeader & {
       readonly kind: 'read-index-reply';
       readonly context: number;
       readonly index: LogIndex;
     })
-  | (Addressed & {
+  | (MessageHeader & {
       readonly kind: 'snapshot';
       /**
        * The last entry included in the snapshot. The application sends the data separately, and it
        * must reflect exactly this index: the receiver cannot detect an older snapshot and would
        * diverge. To send a newer snapshot, update `floor` and `members` to match it.
        */
-      readonly floor: LogFloor;
-      readonly members: Members;
+      readonly floor: EntryId;
+      readonly members: ConfState;
     })
-  | (Addressed & { readonly kind: 'timeout-now' })
+  | (MessageHeader & { readonly kind: 'timeout-now' })
   /** The leader is quiescing. Followers whose log ends at `commit` may do the same. */
-  | (Addressed & { readonly kind: 'quiesce'; readonly commit: LogIndex });
+  | (MessageHeader & { readonly kind: 'quiesce'; readonly commit: LogIndex });
 
 /** The discriminant of {@link Message}. */
 export type MessageKind = Message['kind'];
@@ -197,14 +205,14 @@ export interface Ready {
   /** Whether the write needs an fsync before it is reported as durable. */
   readonly mustSync: boolean;
   /** Set when role, leader or term changed since the last Ready. */
-  readonly soft: SoftState | null;
+  readonly softState: SoftState | null;
 }
 
 /** A snapshot that replaces the state machine and the log up to `floor`. */
 export interface SnapshotToInstall {
   /** The last entry included in the snapshot. */
-  readonly floor: LogFloor;
-  readonly members: Members;
+  readonly floor: EntryId;
+  readonly members: ConfState;
   /**
    * If true, stored entries after `floor` must be retained: they may be acknowledged and committed
    * without appearing in another Ready. If false, they must be durably discarded.
@@ -228,7 +236,7 @@ export type Completion =
   | { readonly kind: 'applied'; readonly index: LogIndex };
 
 /** Why a proposal was rejected. Nothing was appended, so it is safe to retry. */
-export type ProposalRefusal =
+export type ProposalRejection =
   | 'not-leader'
   | 'transferring'
   /** `maxUncommittedBytes` would be exceeded. Retry after some entries commit. */
@@ -244,15 +252,15 @@ export type ProposalRefusal =
  * The position of an accepted proposal, or why it was rejected. An accepted proposal can still be
  * overwritten: it succeeded only if the entry committed at `index` has this `term`.
  */
-export type Proposal =
+export type ProposalResult =
   | { readonly ok: true; readonly index: LogIndex; readonly term: Term }
-  | { readonly ok: false; readonly reason: ProposalRefusal };
+  | { readonly ok: false; readonly reason: ProposalRejection };
 
 /** The state a replica starts from. All of it must be durable. */
-export interface Restored {
+export interface InitialState {
   readonly hardState: HardState;
   /** The last compacted entry; index 0 and term 0 for a new log. */
-  readonly floor: LogFloor;
+  readonly floor: EntryId;
   /** The contiguous entries after `floor`. */
   readonly entries: readonly EntryMeta[];
   /** The state machine's applied index. The commit index starts no lower than this. */
@@ -265,11 +273,11 @@ export interface Restored {
    * learner, so that it does not delay commits while catching up. Alternatively, give it the
    * bootstrap configuration, and it can replay the log from the first entry.
    */
-  readonly members: Members;
+  readonly members: ConfState;
 }
 
 /** The leader's view of one member's replication progress. */
-export interface MemberView {
+export interface ProgressStatus {
   readonly replica: ReplicaId;
   readonly role: 'voter' | 'learner';
   readonly state: 'probe' | 'replicate' | 'snapshot';
@@ -280,7 +288,7 @@ export interface MemberView {
 }
 
 /** A point-in-time copy of a replica's state. */
-export interface RaftView {
+export interface RaftStatus {
   readonly role: RoleName;
   readonly term: Term;
   readonly leader: ReplicaId | null;
@@ -288,13 +296,13 @@ export interface RaftView {
   readonly applied: LogIndex;
   readonly lastIndex: LogIndex;
   /** The last compacted entry. */
-  readonly floor: LogFloor;
-  readonly members: Members;
+  readonly floor: EntryId;
+  readonly members: ConfState;
   readonly quiesced: boolean;
   /** Target of the leadership transfer in progress, or null. */
   readonly transferTo: ReplicaId | null;
   /** Progress of all members, including the leader. Empty unless this replica is the leader. */
-  readonly progress: readonly MemberView[];
+  readonly progress: readonly ProgressStatus[];
 }
 
 /** A diagnostic event. Format it with `describeTrace`. */
@@ -314,7 +322,7 @@ export type TraceEvent =
       readonly newTerm: Term;
     }
   | { readonly kind: 'commit'; readonly index: LogIndex; readonly term: Term }
-  | { readonly kind: 'config'; readonly members: Members; readonly index: LogIndex }
+  | { readonly kind: 'config'; readonly members: ConfState; readonly index: LogIndex }
   | {
       readonly kind: 'snapshot';
       readonly step: 'sent' | 'restored' | 'refused';
@@ -325,16 +333,16 @@ export type TraceEvent =
       readonly kind: 'transfer';
       readonly step: 'started' | 'timeout-now-sent' | 'aborted';
       readonly to: ReplicaId;
-      readonly why: string;
+      readonly reason: string;
     }
-  | { readonly kind: 'quiesce'; readonly resting: boolean; readonly role: RoleName }
-  | { readonly kind: 'step-down'; readonly why: string }
-  | { readonly kind: 'campaign-refused'; readonly why: string }
+  | { readonly kind: 'quiesce'; readonly quiesced: boolean; readonly role: RoleName }
+  | { readonly kind: 'step-down'; readonly reason: string }
+  | { readonly kind: 'campaign-refused'; readonly reason: string }
   | {
       readonly kind: 'ignored';
       readonly message: MessageKind;
       readonly role: RoleName;
-      readonly why: string;
+      readonly reason: string;
     };
 
 /** Receives trace events synchronously. Must not call back into the replica. */
@@ -358,7 +366,7 @@ export interface Raft {
    * @param sizes - Payload size of each entry, in bytes. Must not be empty.
    * @returns The index and term of the first entry, or the reason for rejection.
    */
-  propose(sizes: readonly number[]): Proposal;
+  propose(sizes: readonly number[]): ProposalResult;
   /**
    * Proposes a membership change. The application stores it as the entry's payload and passes it to
    * `applyConfChange` once committed.
@@ -367,7 +375,7 @@ export interface Raft {
    *   auto-leave.
    * @returns The index and term of the entry, or the reason for rejection.
    */
-  proposeConfig(change: ConfigChange, size: number): Proposal;
+  proposeConfChange(change: ConfChange, size: number): ProposalResult;
   /**
    * Requests a read index for all reads that arrived before this call. The result appears in
    * `Ready.reads`.
@@ -378,14 +386,14 @@ export interface Raft {
    */
   readIndex(context: number, mode: 'confirmed' | 'lease'): void;
   /** Whether this replica is the leader and its lease is valid. Check again after a lease read. */
-  leaseHolds(): boolean;
+  hasValidLease(): boolean;
   /**
    * Starts transferring leadership to voter `to` (§3.10). Proposals are rejected until the transfer
    * completes or is aborted after `electionTicks`.
    *
    * @returns The leader's last index and term if the transfer started, or the reason for rejection.
    */
-  transferLeader(to: ReplicaId): Proposal;
+  transferLeader(to: ReplicaId): ProposalResult;
   /** Starts an election (with pre-vote, if enabled) without waiting for the election timeout. */
   campaign(): void;
   /**
@@ -407,7 +415,7 @@ export interface Raft {
    * Enables or disables leadership, for example while the disk is stalled. When disabled, the
    * replica does not campaign, and a leader transfers leadership or steps down.
    */
-  setMayLead(may: boolean): void;
+  setMayLead(allowed: boolean): void;
   /**
    * Wakes a quiesced replica. The application must call this when it suspects that the leader's
    * node has failed.
@@ -431,17 +439,17 @@ export interface Raft {
    *
    * @returns The configuration now in effect.
    */
-  applyConfig(change: ConfigChange, index: LogIndex): Members;
+  applyConfChange(change: ConfChange, index: LogIndex): ConfState;
   /**
    * Commits up to an entry known out of band to be committed, if the log contains it. This lets the
    * frozen source of a shard merge catch up without its leader.
    */
-  learnCommit(entry: LogFloor): void;
+  learnCommit(entry: EntryId): void;
   /**
    * Sets the configuration as of `index`, after the application skipped ahead within the log by
    * installing a snapshot instead of applying the config entries.
    */
-  adoptMembers(members: Members, index: LogIndex): void;
+  restoreConfState(members: ConfState, index: LogIndex): void;
   /**
    * Discards the log up to and including `index`, which must be applied and durable in the state
    * machine.
@@ -460,5 +468,5 @@ export interface Raft {
    */
   advance(completion: Completion): void;
   /** Returns a copy of the replica's current state. */
-  view(): RaftView;
+  status(): RaftStatus;
 }

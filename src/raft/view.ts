@@ -1,33 +1,33 @@
 /** Builds a point-in-time copy of a replica's state. */
-import { type Core, leaderOf } from './state.js';
-import type { MemberView, RaftView } from './types.js';
+import { type Core, currentLeader } from './state.js';
+import type { ProgressStatus, RaftStatus } from './types.js';
 
-export function viewOf(core: Core): RaftView {
+export function getStatus(core: Core): RaftStatus {
   const { role, log, members } = core;
   return {
     role: role.name,
     term: core.term,
-    leader: leaderOf(core),
+    leader: currentLeader(core),
     commit: log.committed,
     applied: log.applied,
     lastIndex: log.last,
     floor: log.floor,
     members,
-    quiesced: core.resting,
+    quiesced: core.quiesced,
     transferTo: role.name === 'leader' ? (role.transfer?.to ?? null) : null,
-    progress: role.name === 'leader' ? memberViews(core) : [],
+    progress: role.name === 'leader' ? getProgress(core) : [],
   };
 }
 
-function memberViews(core: Core): MemberView[] {
+function getProgress(core: Core): ProgressStatus[] {
   const { role, members, self } = core;
   if (role.name !== 'leader') return [];
-  return [...role.progress.values()].map(({ replica, state, match, active }) => ({
+  return [...role.progress.values()].map(({ replica, state, match, recentActive }) => ({
     replica,
     role:
       members.voters.includes(replica) || members.outgoing.includes(replica) ? 'voter' : 'learner',
     state: replica === self ? 'replicate' : state.kind,
     match,
-    active: active || replica === self,
+    active: recentActive || replica === self,
   }));
 }

@@ -14,7 +14,7 @@ import {
 import { createPrng } from '../common/prng.js';
 import { createRateLimiter } from '../common/rate-limiter.js';
 import type { ReplicaLocation } from '../common/shard/members.js';
-import type { ConfigChange, Proposal, SoftState } from '../raft/types.js';
+import type { ConfChange, ProposalResult, SoftState } from '../raft/types.js';
 import type {
   NodeBeat,
   PeerMessage,
@@ -354,9 +354,9 @@ export class Host implements Omit<TransportHandler, 'onCall'> {
   /** The entry may yet be overwritten: the descriptor tells. `placed`: where new ones live. */
   changeMembers(
     group: GroupId,
-    change: ConfigChange,
+    change: ConfChange,
     placed: readonly ReplicaLocation[] = [],
-  ): Proposal {
+  ): ProposalResult {
     const replica = this.replicas.get(group);
     return replica?.changeMembers(change, placed) ?? { ok: false, reason: 'not-leader' };
   }

@@ -6,7 +6,7 @@
 import type { GroupId, LogIndex, MonoMs, NodeId, ReplicaId } from '../common/ids.js';
 import type { Descriptor } from '../common/shard/descriptor.js';
 import { preferredLeader } from '../common/shard/preferred-leader.js';
-import type { RaftView } from '../raft/types.js';
+import type { RaftStatus } from '../raft/types.js';
 
 /** How long the preferred replica must have kept up. */
 const STEADY_MS = 2_000;
@@ -31,7 +31,7 @@ export class Leadership {
   /** For a group led here: the replica to hand over to now, or null. */
   next(
     descriptor: Descriptor,
-    view: RaftView,
+    view: RaftStatus,
     self: NodeId,
     chosen: NodeId | null,
     takesLead: (node: NodeId) => boolean,

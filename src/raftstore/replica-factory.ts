@@ -11,13 +11,13 @@ import { toRaftMembers } from '../common/shard/members.js';
 import type { Machine } from '../kv/types.js';
 import type { RaftConfig } from '../raft/config.js';
 import { createRaft } from '../raft/core.js';
-import type { Members, Restored } from '../raft/types.js';
+import type { ConfState, InitialState } from '../raft/types.js';
 import type { RestoredGroup } from '../storage/wal/log.js';
 import { Replica } from './replica/replica.js';
 import type { ReplicaHost } from './replica/types.js';
 import type { HostLimits, HostParts } from './types.js';
 
-type Held = Pick<Restored, 'hardState' | 'floor' | 'entries'>;
+type Held = Pick<InitialState, 'hardState' | 'floor' | 'entries'>;
 
 const NOTHING: Held = {
   hardState: { term: ZERO_TERM, vote: null, commit: ZERO_INDEX },
@@ -25,7 +25,7 @@ const NOTHING: Held = {
   entries: [],
 };
 /** Who knows no members never campaigns; it votes, and acknowledges what its log can take. */
-const NOBODY: Members = {
+const NOBODY: ConfState = {
   voters: [],
   outgoing: [],
   learners: [],
@@ -65,7 +65,7 @@ export class ReplicaFactory {
     assert(held !== undefined, `group ${group} has a descriptor but no log`);
     // A store that has lost what the log let go of long ago: its rows are rebuilt by a snapshot.
     const storeLost = descriptor.applied.index < held.floor.index;
-    const restored: Restored = {
+    const restored: InitialState = {
       hardState: held.hardState,
       floor: held.floor,
       entries: held.entries,
@@ -93,7 +93,7 @@ export class ReplicaFactory {
     return this.#make({ group, self }, restored, null);
   }
 
-  #make({ group, self }: Named, restored: Restored, machine: Machine | null): Replica {
+  #make({ group, self }: Named, restored: InitialState, machine: Machine | null): Replica {
     const { state, log, limits, trace } = this.#parts;
     const core = createRaft(
       raftConfig(limits, group, self),
@@ -130,7 +130,7 @@ function raftConfig(limits: HostLimits, group: GroupId, self: ReplicaId): RaftCo
     maxUncommittedBytes: limits.maxUncommittedBytes,
     quiesceTicks: ticks(limits.quiesceMs),
     // What the catalogue decides others wait for: callers of a shard that merges, routers.
-    commitNews: group === META_GROUP ? 'at-once' : 'heartbeat',
+    commitBroadcast: group === META_GROUP ? 'at-once' : 'heartbeat',
     promoteLag: 1000,
   };
 }

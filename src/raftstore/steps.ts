@@ -12,7 +12,7 @@ import type { NodeId, ReplicaId } from '../common/ids.js';
 import type { Descriptor, MemberRole } from '../common/shard/descriptor.js';
 import type { ReplicaLocation } from '../common/shard/members.js';
 import { isJoint } from '../common/shard/split.js';
-import type { ConfigChange, ConfigStep, RaftView } from '../raft/types.js';
+import type { ConfChange, ConfChangeSingle, RaftStatus } from '../raft/types.js';
 
 export interface Placement {
   readonly node: NodeId;
@@ -21,12 +21,12 @@ export interface Placement {
 
 export interface Situation {
   readonly descriptor: Pick<Descriptor, 'members' | 'nextReplica' | 'autoLeave'>;
-  readonly progress: RaftView['progress'];
+  readonly progress: RaftStatus['progress'];
   readonly alive: (node: NodeId) => boolean;
 }
 
 export interface Step {
-  readonly change: ConfigChange;
+  readonly change: ConfChange;
   readonly placed: readonly ReplicaLocation[];
 }
 
@@ -39,7 +39,10 @@ export function nextStep(wanted: readonly Placement[], situation: Situation): St
   return add(wanted, situation) ?? swap(wanted, situation) ?? remove(wanted, situation);
 }
 
-const changeOf = (steps: readonly ConfigStep[], placed: readonly ReplicaLocation[] = []): Step => ({
+const changeOf = (
+  steps: readonly ConfChangeSingle[],
+  placed: readonly ReplicaLocation[] = [],
+): Step => ({
   change: { kind: 'change', steps, autoLeave: true },
   placed,
 });
@@ -50,7 +53,7 @@ function add(wanted: readonly Placement[], { descriptor, alive }: Situation): St
     .filter(({ node }) => alive(node) && !members.some((member) => member.node === node))
     .map(({ node }, i): ReplicaLocation => ({ node, replica: (nextReplica + i) as ReplicaId }));
   if (placed.length === 0) return null;
-  const steps = placed.map(({ replica }): ConfigStep => ({ op: 'add-learner', replica }));
+  const steps = placed.map(({ replica }): ConfChangeSingle => ({ op: 'add-learner', replica }));
   return changeOf(steps, placed);
 }
 
@@ -82,8 +85,8 @@ function swap(
   const whole = then.every((replica) => live.has(replica));
   if (!whole && (left < 0 || left < spare(now, live))) return null;
   return changeOf([
-    ...promoted.map((replica): ConfigStep => ({ op: 'add-voter', replica })),
-    ...demoted.map((replica): ConfigStep => ({ op: 'add-learner', replica })),
+    ...promoted.map((replica): ConfChangeSingle => ({ op: 'add-voter', replica })),
+    ...demoted.map((replica): ConfChangeSingle => ({ op: 'add-learner', replica })),
   ]);
 }
 
@@ -94,6 +97,6 @@ function remove(wanted: readonly Placement[], { descriptor: { members } }: Situa
   if (!wanted.every(({ node, role }) => role !== 'voter' || votes(node))) return null;
   const steps = members
     .filter(({ node, role }) => role === 'learner' && !wanted.some((place) => place.node === node))
-    .map(({ replica }): ConfigStep => ({ op: 'remove', replica }));
+    .map(({ replica }): ConfChangeSingle => ({ op: 'remove', replica }));
   return steps.length === 0 ? null : changeOf(steps);
 }

@@ -19,7 +19,7 @@ describe('commit', () => {
     );
     expect(solo.raft.hasReady()).toBe(false);
     solo.raft.advance({ kind: 'durable', number: 1 });
-    expect(solo.raft.view().commit).toBe(2);
+    expect(solo.raft.status().commit).toBe(2);
     expect(solo.drained().split('\n')).toContain('  committed 1..2');
   });
 
@@ -40,14 +40,14 @@ describe('commit', () => {
   it('is learned from elsewhere, for the entry that is named and all before it', () => {
     const solo = new Solo({ log: entries([1, 1, 1]), commit: 0, applied: 0 });
     solo.raft.learnCommit({ index: at(2), term: term(2) });
-    expect(solo.raft.view().commit).toBe(0);
+    expect(solo.raft.status().commit).toBe(0);
     solo.raft.learnCommit({ index: at(2), term: term(1) });
-    expect(solo.raft.view().commit).toBe(2);
+    expect(solo.raft.status().commit).toBe(2);
     expect(solo.drained()).toContain('  committed 1..2');
     // It may have been overtaken, and the log may not reach so far.
     solo.raft.learnCommit({ index: at(1), term: term(1) });
     solo.raft.learnCommit({ index: at(9), term: term(1) });
-    expect(solo.raft.view().commit).toBe(2);
+    expect(solo.raft.status().commit).toBe(2);
   });
 
   it('CommitAfterRemoveNode: what waited for the removed one commits without it', () => {
@@ -60,15 +60,15 @@ describe('commit', () => {
       steps: [{ op: 'remove', replica: id(2) }],
       autoLeave: false,
     } as const;
-    expect(solo.raft.proposeConfig(change, 3)).toEqual({ ok: true, index: 2, term: 1 });
+    expect(solo.raft.proposeConfChange(change, 3)).toEqual({ ok: true, index: 2, term: 1 });
     expect(solo.raft.propose([1])).toEqual({ ok: true, index: 3, term: 1 });
     solo.drain();
-    expect(solo.raft.view().commit).toBe(1);
+    expect(solo.raft.status().commit).toBe(1);
     ack(2);
-    expect(solo.raft.view().commit).toBe(2);
+    expect(solo.raft.status().commit).toBe(2);
     solo.drain();
-    solo.raft.applyConfig(change, at(2));
-    expect(solo.raft.view().commit).toBe(3);
+    solo.raft.applyConfChange(change, at(2));
+    expect(solo.raft.status().commit).toBe(3);
   });
 
   it('LogReplicationWithReorderedMessage: acknowledgements in any order count once', () => {
@@ -77,7 +77,7 @@ describe('commit', () => {
     solo.drain();
     const commits = [3, 1, 4, 2].map((match) => {
       solo.step('append-reply', 2, 1, { result: { ok: true, match: at(match) }, round: 0 });
-      return solo.raft.view().commit;
+      return solo.raft.status().commit;
     });
     expect(commits).toEqual([3, 3, 4, 4]);
   });
@@ -100,7 +100,7 @@ describe('commit', () => {
     expect(solo.raft.ready().committed).toEqual({ from: 3, to: 5 });
     expect(solo.raft.hasReady()).toBe(false);
     const ahead = new Solo({ log: [1, 1, 1], commit: 1, applied: 3 });
-    expect(ahead.raft.view()).toMatchObject({ commit: 3, applied: 3 });
+    expect(ahead.raft.status()).toMatchObject({ commit: 3, applied: 3 });
   });
 
   it('a group may begin at a floor record (10, term 5)', () => {

@@ -1,15 +1,15 @@
 /** The one-liners are a contract: transcripts compare them literally. */
 import { describe, expect, it } from 'vitest';
 import {
-  describeChange,
+  describeConfChange,
+  describeConfState,
   describeEntry,
   describeHardState,
-  describeMembers,
   describeMessage,
   describeProposal,
   describeReady,
+  describeStatus,
   describeTrace,
-  describeView,
 } from '../../src/raft/describe.js';
 import type { Message } from '../../src/raft/types.js';
 import { at, entries, id, members, message, Solo, term } from './support/build.js';
@@ -76,7 +76,7 @@ describe('describe', () => {
   it('entries, members, changes, states', () => {
     expect(describeEntry({ index: at(5), term: term(2), kind: 'normal', size: 12 })).toBe('5/2:12');
     expect(
-      describeMembers(
+      describeConfState(
         members([1, 2, 4], {
           outgoing: [1, 2, 3],
           learners: [5],
@@ -86,7 +86,7 @@ describe('describe', () => {
       ),
     ).toBe('(1 2 4)&(1 2 3) learners=(5) next=(3) auto');
     expect(
-      describeChange({
+      describeConfChange({
         kind: 'change',
         steps: [
           { op: 'add-voter', replica: id(4) },
@@ -95,7 +95,7 @@ describe('describe', () => {
         autoLeave: true,
       }),
     ).toBe('add-voter 4, remove 1, auto');
-    expect(describeChange({ kind: 'leave' })).toBe('leave');
+    expect(describeConfChange({ kind: 'leave' })).toBe('leave');
     expect(describeHardState({ term: term(3), vote: null, commit: at(2) })).toBe(
       't3 vote=- commit=2',
     );
@@ -109,7 +109,7 @@ describe('describe', () => {
       'ready 1 sync\n  soft leader t1 leader=1\n  hard t1 vote=1 commit=0\n  entries [1/1!]',
     );
     solo.raft.advance({ kind: 'durable', number: 1 });
-    expect(describeView(solo.raft.view())).toBe(
+    expect(describeStatus(solo.raft.status())).toBe(
       'leader t1 leader=1 log=0/0..1 commit=1 applied=0 (1)',
     );
     expect(solo.traced).toEqual(['role candidate t1 at 0', 'role leader t1 at 0', 'commit 1/1']);

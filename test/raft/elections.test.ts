@@ -93,12 +93,12 @@ describe('elections', () => {
     };
     for (const [role, build] of Object.entries(roles)) {
       const solo = build();
-      expect(solo.raft.view().role).toBe(role);
+      expect(solo.raft.status().role).toBe(role);
       solo.drain();
       const body = { lastIndex: at(42), lastTerm: term(9), forced: false };
       solo.step('vote', 2, 9, body);
       expect(sent(solo)).toEqual(['vote-reply 1>2 t9 granted']);
-      expect(solo.raft.view()).toMatchObject({ role: 'follower', term: 9 });
+      expect(solo.raft.status()).toMatchObject({ role: 'follower', term: 9 });
     }
   });
 
@@ -125,7 +125,7 @@ describe('elections', () => {
     solo.drain();
     solo.step('heartbeat', 2, 1, { commit: at(0), round: 0 });
     solo.step('vote-reply', 3, 1, { granted: true });
-    expect(solo.raft.view().role).toBe('follower');
+    expect(solo.raft.status().role).toBe('follower');
     expect(solo.traced.at(-1)).toBe('ignored vote-reply as follower: this campaign is over');
   });
 
@@ -141,7 +141,7 @@ describe('elections', () => {
       round: 0,
     });
     solo.raft.advance({ kind: 'durable', number: ready.number });
-    expect(solo.raft.view()).toMatchObject({ role: 'follower', commit: 0, lastIndex: 2 });
+    expect(solo.raft.status()).toMatchObject({ role: 'follower', commit: 0, lastIndex: 2 });
     expect(solo.drained()).toContain('after append-reply 1>2 t2 match=2');
   });
 });
@@ -174,9 +174,9 @@ describe('pre-vote and check-quorum', () => {
     for (let i = 0; i < 30; i++) {
       active.step('heartbeat-reply', 2, 1, { round: 0 }).tick();
     }
-    expect(active.raft.view().role).toBe('leader');
+    expect(active.raft.status().role).toBe('leader');
     const lost = new Solo({}, { checkQuorum: true }).lead().tick(20);
-    expect(lost.raft.view()).toMatchObject({ role: 'follower', term: 1, leader: null });
+    expect(lost.raft.status()).toMatchObject({ role: 'follower', term: 1, leader: null });
     expect(lost.traced).toContain('steps down: no quorum answered within an election timeout');
   });
 

@@ -1,18 +1,18 @@
 /** Membership (§4): when a change may be proposed, what it changes, and who leads afterwards. */
 import { describe, expect, it } from 'vitest';
-import { describeMembers, describeMessage, describeProposal } from '../../src/raft/describe.js';
-import type { ConfigChange, ConfigStep } from '../../src/raft/types.js';
+import { describeConfState, describeMessage, describeProposal } from '../../src/raft/describe.js';
+import type { ConfChange, ConfChangeSingle } from '../../src/raft/types.js';
 import { at, entries, fixed, id, members, Solo, term } from './support/build.js';
 import { Net } from './support/net.js';
 
 const SAFE = { preVote: true, checkQuorum: true };
 const OPS = { v: 'add-voter', l: 'add-learner', r: 'remove' } as const;
 /** `v4 r1`: add voter 4, remove 1. */
-const change = (text: string, autoLeave = false): ConfigChange => ({
+const change = (text: string, autoLeave = false): ConfChange => ({
   kind: 'change',
   autoLeave,
   steps: text.split(' ').map(
-    (word): ConfigStep => ({
+    (word): ConfChangeSingle => ({
       op: OPS[word[0] as 'v' | 'l' | 'r'],
       replica: id(Number(word.slice(1))),
     }),
@@ -22,23 +22,23 @@ const led = (ids: number[], voters = ids, learners: number[] = []): Net => {
   const net = new Net(ids, { config: SAFE, members: members(voters, { learners }) });
   return net.campaign(voters[0]!).tickAll();
 };
-const shown = (net: Net, n: number): string => describeMembers(net.view(n).members);
+const shown = (net: Net, n: number): string => describeConfState(net.view(n).members);
 
 describe('proposing a change', () => {
   it('NewLeaderPendingConfig: not before the no-op of the term is applied', () => {
     const solo = new Solo({ term: 1, log: entries([1], 1, 'config') }).lead();
-    expect(describeProposal(solo.raft.proposeConfig(change('v4'), 3))).toBe('config-pending');
+    expect(describeProposal(solo.raft.proposeConfChange(change('v4'), 3))).toBe('config-pending');
     solo.step('append-reply', 2, 2, { result: { ok: true, match: at(2) }, round: 0 });
-    expect(describeProposal(solo.raft.proposeConfig(change('v4'), 3))).toBe('config-pending');
+    expect(describeProposal(solo.raft.proposeConfChange(change('v4'), 3))).toBe('config-pending');
     solo.drain();
-    expect(describeProposal(solo.raft.proposeConfig(change('v4'), 3))).toBe('ok 3/2');
+    expect(describeProposal(solo.raft.proposeConfChange(change('v4'), 3))).toBe('ok 3/2');
   });
 
   it('StepIgnoreConfig: one at a time', () => {
     const solo = new Solo({ members: members([1]) }).lead();
-    expect(describeProposal(solo.raft.proposeConfig(change('v2'), 3))).toBe('ok 2/1');
-    expect(describeProposal(solo.raft.proposeConfig(change('v3'), 3))).toBe('config-pending');
-    expect(solo.raft.view().lastIndex).toBe(2);
+    expect(describeProposal(solo.raft.proposeConfChange(change('v2'), 3))).toBe('ok 2/1');
+    expect(describeProposal(solo.raft.proposeConfChange(change('v3'), 3))).toBe('config-pending');
+    expect(solo.raft.status().lastIndex).toBe(2);
   });
 
   it('what makes no sense is refused, and by followers everything', () => {
@@ -46,7 +46,7 @@ describe('proposing a change', () => {
     expect(describeProposal(net.change(1, change('v2')))).toBe('config-invalid');
     expect(describeProposal(net.change(1, { kind: 'leave' }))).toBe('config-invalid');
     expect(describeProposal(net.change(2, change('v4')))).toBe('not-leader');
-    expect(() => net.raft(1).proposeConfig(change('v4'), 0)).toThrow('size 0');
+    expect(() => net.raft(1).proposeConfChange(change('v4'), 0)).toThrow('size 0');
   });
 
   it('LearnerPromotion: only when caught up', () => {
@@ -72,22 +72,22 @@ describe('proposing a change', () => {
     });
     solo.raft.campaign();
     solo.step('timeout-now', 2, 1, {});
-    expect(solo.raft.view().role).toBe('follower');
+    expect(solo.raft.status().role).toBe('follower');
     expect(solo.traced).toEqual(
       Array(2).fill('does not campaign: a committed change is not applied'),
     );
     solo.raft.ready();
-    solo.raft.applyConfig(change('v4'), at(2));
+    solo.raft.applyConfChange(change('v4'), at(2));
     solo.raft.advance({ kind: 'applied', index: at(2) });
     solo.raft.campaign();
-    expect(solo.raft.view().role).toBe('candidate');
+    expect(solo.raft.status().role).toBe('candidate');
   });
 
   it('a change that is void when applied changes nothing', () => {
     const solo = new Solo({ log: entries([1, 1], 1, 'config'), commit: 2, applied: 0 });
     solo.raft.ready();
-    expect(describeMembers(solo.raft.applyConfig(change('v3'), at(1)))).toBe('(1 2 3)');
-    expect(describeMembers(solo.raft.applyConfig({ kind: 'leave' }, at(2)))).toBe('(1 2 3)');
+    expect(describeConfState(solo.raft.applyConfChange(change('v3'), at(1)))).toBe('(1 2 3)');
+    expect(describeConfState(solo.raft.applyConfChange({ kind: 'leave' }, at(2)))).toBe('(1 2 3)');
   });
 });
 
@@ -95,11 +95,11 @@ describe('a replica that stands on a snapshot of what its log holds', () => {
   it('has the members of there, and never those of before again', () => {
     const solo = new Solo({ log: entries([1, 1], 1, 'config'), commit: 2, applied: 0 });
     solo.raft.ready();
-    solo.raft.adoptMembers(members([2, 3], { learners: [1] }), at(2));
+    solo.raft.restoreConfState(members([2, 3], { learners: [1] }), at(2));
     solo.raft.advance({ kind: 'applied', index: at(2) });
     solo.raft.campaign();
-    expect(solo.raft.view().role).toBe('follower');
-    expect(() => solo.raft.adoptMembers(members([1, 2, 3]), at(1))).toThrow('never go back');
+    expect(solo.raft.status().role).toBe('follower');
+    expect(() => solo.raft.restoreConfState(members([1, 2, 3]), at(1))).toThrow('never go back');
   });
 });
 
@@ -149,7 +149,7 @@ describe('a replica that joins', () => {
       'vote-reply 1>3 t2 granted',
     ]);
     solo.tick(60).step('timeout-now', 3, 2, {});
-    expect(solo.raft.view()).toMatchObject({ role: 'follower', term: 2, lastIndex: 0 });
+    expect(solo.raft.status()).toMatchObject({ role: 'follower', term: 2, lastIndex: 0 });
   });
 
   it('no change makes members of none: it says only what differs', () => {
@@ -160,7 +160,7 @@ describe('a replica that joins', () => {
       members: members([]),
     });
     solo.raft.ready();
-    expect(describeMembers(solo.raft.applyConfig(change('v1'), at(1)))).toBe('()');
+    expect(describeConfState(solo.raft.applyConfChange(change('v1'), at(1)))).toBe('()');
   });
 
   it('a leader that has applied nothing has no snapshot to send yet', () => {
@@ -179,7 +179,7 @@ describe('learners', () => {
   it('LearnerElectionTimeout, LearnerCampaign: a learner never campaigns', () => {
     const solo = new Solo({ members: members([2, 3], { learners: [1] }) }, {}, fixed(0)).tick(40);
     solo.raft.campaign();
-    expect(solo.raft.view()).toMatchObject({ role: 'follower', term: 0 });
+    expect(solo.raft.status()).toMatchObject({ role: 'follower', term: 0 });
   });
 
   it('LearnerCanVote: asked, it votes; it may have been promoted without knowing', () => {
@@ -337,7 +337,7 @@ describe('members in a snapshot', () => {
       members: members(voters, text),
     });
     solo.drain();
-    return describeMembers(solo.raft.view().members);
+    return describeConfState(solo.raft.status().members);
   };
 
   it('RestoreWithLearner, RestoreVoterToLearner, RestoreLearnerPromotion, RestoreWithVotersOutgoing', () => {

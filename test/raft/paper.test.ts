@@ -9,7 +9,7 @@ import { Net } from './support/net.js';
 
 const sent = (solo: Solo): string[] => solo.messages().map(describeMessage);
 const state = (solo: Solo): string => {
-  const { role, term: t, leader } = solo.raft.view();
+  const { role, term: t, leader } = solo.raft.status();
   return `${role}/${t} leader=${leader ?? '-'}`;
 };
 
@@ -39,7 +39,7 @@ describe('terms, §5.1', () => {
       round: 0,
     });
     expect(solo.drained()).toBe('ready 1\n  now heartbeat-reply 1>2 t3');
-    expect(solo.raft.view().lastIndex).toBe(0);
+    expect(solo.raft.status().lastIndex).toBe(0);
   });
 });
 
@@ -137,12 +137,12 @@ describe('elections, §5.2', () => {
       const solo = new Solo({ members: members([1, 2, 3]) });
       for (let i = 0; i < 400; i++) {
         if (!candidates) {
-          const t = solo.raft.view().term + 1;
+          const t = solo.raft.status().term + 1;
           solo.step('heartbeat', 2, t, { commit: at(0), round: 0 });
         }
-        const before = solo.raft.view().term;
+        const before = solo.raft.status().term;
         let ticks = 0;
-        for (; solo.raft.view().term === before; ticks++) solo.tick();
+        for (; solo.raft.status().term === before; ticks++) solo.tick();
         if (i > 0) seen.add(ticks);
         solo.drain();
       }
@@ -208,7 +208,7 @@ describe('replication, §5.3', () => {
         solo.step('append-reply', from, 1, { result: { ok: true, match: at(1) }, round: 0 });
       }
       solo.drain();
-      expect([size, acks, solo.raft.view().commit]).toEqual([size, acks, committed ? 1 : 0]);
+      expect([size, acks, solo.raft.status().commit]).toEqual([size, acks, committed ? 1 : 0]);
     }
   });
 
@@ -232,7 +232,7 @@ describe('replication, §5.3', () => {
       round: 0,
     });
     const first = solo.raft.ready();
-    expect([first.committed, solo.raft.view().commit]).toEqual([null, 1]);
+    expect([first.committed, solo.raft.status().commit]).toEqual([null, 1]);
     solo.raft.advance({ kind: 'durable', number: first.number });
     expect(solo.raft.ready().committed).toEqual({ from: 1, to: 1 });
   });
@@ -277,7 +277,7 @@ describe('replication, §5.3', () => {
       });
       const [ready] = solo.drain();
       expect(ready?.entries.map((entry) => `${entry.index}/${entry.term}`).join(' ')).toBe(wrote);
-      expect(solo.raft.view().lastIndex).toBe(log.split(' ').length);
+      expect(solo.raft.status().lastIndex).toBe(log.split(' ').length);
     }
   });
 
@@ -340,7 +340,7 @@ describe('safety, §5.4', () => {
     const committed = [1, 2, 3].map((match) => {
       const solo = new Solo({ term: 2, log: [1, 2] }).lead();
       solo.step('append-reply', 2, 3, { result: { ok: true, match: at(match) }, round: 0 });
-      return solo.raft.view().commit;
+      return solo.raft.status().commit;
     });
     expect(committed).toEqual([0, 0, 3]);
   });

@@ -189,7 +189,7 @@ describe('lease reads', () => {
 
   it('ReadOnlyOptionLease: no round while the lease holds', () => {
     const net = leased();
-    expect(net.raft(1).leaseHolds()).toBe(true);
+    expect(net.raft(1).hasValidLease()).toBe(true);
     net.raft(1).readIndex(3, 'lease');
     net.settle();
     expect(reads(net, 1)).toEqual(['ctx=3 index=2']);
@@ -202,7 +202,7 @@ describe('lease reads', () => {
       const net = new Net([1, 2, 3], { config: LEASE, seed });
       net.tickAll(10).campaign(1).propose(1).tickAll(2).isolate(1);
       // Somebody else may have been first; then this seed tells nothing.
-      if (!net.raft(1).leaseHolds()) continue;
+      if (!net.raft(1).hasValidLease()) continue;
       runs++;
       let held = 0;
       for (
@@ -210,10 +210,10 @@ describe('lease reads', () => {
         i < 60 && net.view(2).role !== 'leader' && net.view(3).role !== 'leader';
         i++
       ) {
-        if (net.raft(1).leaseHolds()) held++;
+        if (net.raft(1).hasValidLease()) held++;
         net.tickAll();
       }
-      expect(net.raft(1).leaseHolds()).toBe(false);
+      expect(net.raft(1).hasValidLease()).toBe(false);
       expect(held).toBeGreaterThan(5);
       expect(held).toBeLessThan(10);
     }
@@ -224,7 +224,7 @@ describe('lease reads', () => {
     const vote = { lastIndex: at(0), lastTerm: 0 as never, forced: false };
     const solo = new Solo({ term: 1 }, LEASE);
     solo.step('vote', 2, 2, vote);
-    expect(solo.raft.view().term).toBe(1);
+    expect(solo.raft.status().term).toBe(1);
     solo.tick(10).step('vote', 2, 2, vote);
     expect(solo.messages().map(describeMessage)).toContain('vote-reply 1>2 t2 granted');
   });
@@ -234,24 +234,24 @@ describe('lease reads', () => {
     net.drops = ({ kind }) => kind === 'timeout-now';
     net.raft(1).transferLeader(id(2));
     net.settle();
-    expect(net.raft(1).leaseHolds()).toBe(false);
+    expect(net.raft(1).hasValidLease()).toBe(false);
     net.tickAll(15);
     expect(net.view(1)).toMatchObject({ role: 'leader', transferTo: null });
-    expect(net.raft(1).leaseHolds()).toBe(false);
+    expect(net.raft(1).hasValidLease()).toBe(false);
   });
 
   it('is given up by order, and taken again', () => {
     const net = leased();
     net.raft(1).setLeaseAllowed(false);
-    expect(net.raft(1).leaseHolds()).toBe(false);
+    expect(net.raft(1).hasValidLease()).toBe(false);
     net.raft(1).setLeaseAllowed(true);
-    expect(net.raft(1).leaseHolds()).toBe(true);
+    expect(net.raft(1).hasValidLease()).toBe(true);
   });
 
   it('with leases off a lease read is a confirmed one', () => {
     const net = led();
     net.raft(1).readIndex(3, 'lease');
-    expect(net.raft(1).leaseHolds()).toBe(false);
+    expect(net.raft(1).hasValidLease()).toBe(false);
     net.settle();
     expect(reads(net, 1)).toEqual(['ctx=3 index=2']);
     expect(net.sent).toHaveLength(4);

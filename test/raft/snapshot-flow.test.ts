@@ -1,18 +1,18 @@
 /** Snapshots by reference, flow control, bounds, rest. */
 import { describe, expect, it } from 'vitest';
 import type { RaftConfig } from '../../src/raft/config.js';
-import { describeMember, describeMessage, describeProposal } from '../../src/raft/describe.js';
+import { describeMessage, describeProgress, describeProposal } from '../../src/raft/describe.js';
 import { at, entries, id, members, Solo, term } from './support/build.js';
 import { Net } from './support/net.js';
 
 const sent = (solo: Solo): string[] => solo.messages().map(describeMessage);
 const ok = (solo: Solo, from: number, match: number): Solo =>
-  solo.step('append-reply', from, solo.raft.view().term, {
+  solo.step('append-reply', from, solo.raft.status().term, {
     result: { ok: true, match: at(match) },
     round: 0,
   });
 const progress = (solo: Solo, n: number): string =>
-  describeMember(solo.raft.view().progress.find(({ replica }) => replica === n)!);
+  describeProgress(solo.raft.status().progress.find(({ replica }) => replica === n)!);
 
 /** A leader of term 2 whose log begins at 11, with replica 2 asking for what is gone. */
 const behind = (): Solo => {
@@ -146,23 +146,23 @@ describe('receiving a snapshot', () => {
     expect(solo.raft.ready().committed).toBeNull();
     solo.raft.advance({ kind: 'durable', number: 2 });
     expect(solo.raft.ready().committed).toEqual({ from: 12, to: 12 });
-    expect(solo.raft.view()).toMatchObject({ floor: { index: 11, term: 2 }, lastIndex: 12 });
+    expect(solo.raft.status()).toMatchObject({ floor: { index: 11, term: 2 }, lastIndex: 12 });
   });
 
   it('RestoreIgnoreSnapshot: refused when its content is here, with the truth for an answer', () => {
     const solo = new Solo({ term: 3, log: [1, 1, 1], commit: 2, applied: 1 });
     expect(offer(solo, 2, 1)).toContain('  after append-reply 1>2 t3 match=2');
     expect(solo.traced).toContain('snapshot refused 1 at 2');
-    expect(solo.raft.view().floor.index).toBe(0);
+    expect(solo.raft.status().floor.index).toBe(0);
   });
 
   it('entries above it stay if the log holds its point', () => {
     const solo = new Solo({ term: 3, log: [1, 1, 2, 2], commit: 1 });
     expect(offer(solo, 3, 2)).toContain('  snapshot 3/2 (1 2 3) keeps above');
-    expect(solo.raft.view()).toMatchObject({ lastIndex: 4, commit: 3 });
+    expect(solo.raft.status()).toMatchObject({ lastIndex: 4, commit: 3 });
     const other = new Solo({ term: 3, log: [1, 1, 2, 2], commit: 1 });
     expect(offer(other, 3, 3)).toContain('  snapshot 3/3 (1 2 3)');
-    expect(other.raft.view()).toMatchObject({ lastIndex: 3, commit: 3 });
+    expect(other.raft.status()).toMatchObject({ lastIndex: 3, commit: 3 });
   });
 
   it('a fenced replica takes one that is not above its commit index, and applies on from there', () => {
@@ -181,7 +181,7 @@ describe('receiving a snapshot', () => {
     expect(solo.traced).toContain('does not campaign: a snapshot is being installed');
     solo.raft.advance({ kind: 'durable', number: 1 });
     solo.raft.campaign();
-    expect(solo.raft.view().role).toBe('candidate');
+    expect(solo.raft.status().role).toBe('candidate');
   });
 });
 

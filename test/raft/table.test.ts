@@ -65,7 +65,7 @@ const KINDS = [
 function ignored(role: RoleName): string[] {
   return KINDS.flatMap((kind) => {
     const solo = ROLES[role]();
-    const { term: t } = solo.raft.view();
+    const { term: t } = solo.raft.status();
     solo.drain();
     solo.traced.length = 0;
     solo.raft.step(sample(kind, t));
@@ -119,14 +119,14 @@ describe('role × message', () => {
     for (const role of Object.keys(ROLES) as RoleName[]) {
       for (const kind of KINDS) {
         const stale = ROLES[role]();
-        const before = stale.raft.view();
+        const before = stale.raft.status();
         stale.raft.step(sample(kind, before.term - 1));
-        expect([kind, stale.raft.view()]).toEqual([kind, before]);
+        expect([kind, stale.raft.status()]).toEqual([kind, before]);
         const newer = ROLES[role]();
         newer.raft.step(sample(kind, before.term + 3));
         // Told to campaign in the newer term, it goes one further.
         const up = kind === 'pre-vote' ? 0 : kind === 'timeout-now' ? 4 : 3;
-        expect([role, kind, newer.raft.view().term - before.term]).toEqual([role, kind, up]);
+        expect([role, kind, newer.raft.status().term - before.term]).toEqual([role, kind, up]);
       }
     }
   });
@@ -135,7 +135,7 @@ describe('role × message', () => {
     const solo = new Solo({ term: 5 });
     solo.raft.step({ ...sample('vote', 9), to: id(3) });
     solo.raft.step({ ...sample('vote', 9), from: id(1) });
-    expect(solo.raft.view().term).toBe(5);
+    expect(solo.raft.status().term).toBe(5);
     expect(solo.traced).toEqual([
       'ignored vote as follower: meant for another replica',
       'ignored vote as follower: from this replica itself',

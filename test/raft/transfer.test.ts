@@ -1,7 +1,7 @@
 /** Leadership transfer (§3.10): to whom, how long, and what waits meanwhile. */
 import { describe, expect, it } from 'vitest';
 import { describeMessage, describeProposal } from '../../src/raft/describe.js';
-import type { ConfigChange } from '../../src/raft/types.js';
+import type { ConfChange } from '../../src/raft/types.js';
 import { at, id, members, Solo, term } from './support/build.js';
 import { Net } from './support/net.js';
 
@@ -97,7 +97,7 @@ describe('transfer', () => {
 
   const change = (net: Net, op: 'remove' | 'add-learner'): string => {
     const step = { op, replica: id(3) } as const;
-    const body: ConfigChange = { kind: 'change', steps: [step], autoLeave: false };
+    const body: ConfChange = { kind: 'change', steps: [step], autoLeave: false };
     return describeProposal(net.change(1, body));
   };
 
@@ -138,7 +138,7 @@ describe('transfer', () => {
     const solo = new Solo({ members: members([2, 3, 4]) });
     solo.step('timeout-now', 2, 1, {});
     solo.step('vote-reply', 2, 1, { granted: true });
-    expect(solo.raft.view().role).toBe('follower');
+    expect(solo.raft.status().role).toBe('follower');
     expect(solo.traced).toContain('does not campaign: not a voter');
   });
 

@@ -22,8 +22,8 @@ const QUEUE_BYTES = 4 * ENTRY_BYTES;
 function setup() {
   const solo = new Solo().lead();
   solo.drain();
-  solo.step('append-reply', 2, solo.raft.view().term, {
-    result: { ok: true, match: solo.raft.view().lastIndex },
+  solo.step('append-reply', 2, solo.raft.status().term, {
+    result: { ok: true, match: solo.raft.status().lastIndex },
     round: 0,
   });
   solo.drain();
@@ -69,7 +69,7 @@ function setup() {
     }
     lanes.flush();
   };
-  const state = () => solo.raft.view().progress.find(({ replica: n }) => n === id(2))?.state;
+  const state = () => solo.raft.status().progress.find(({ replica: n }) => n === id(2))?.state;
   const release = (): void => {
     open = true;
   };
@@ -80,7 +80,7 @@ describe('an append that does not fit into the queue of its peer', () => {
   it('is told to the core, which probes, and sends all of it once there is room', () => {
     const { solo, turn, state, dropped, woken, frames, release, lanes } = setup();
     expect(state()).toBe('replicate');
-    const first = solo.raft.view().lastIndex;
+    const first = solo.raft.status().lastIndex;
     for (let i = 0; i < 12 && dropped.length === 0; i++) {
       solo.raft.propose([ENTRY_BYTES]);
       turn();
@@ -91,7 +91,7 @@ describe('an append that does not fit into the queue of its peer', () => {
     release();
     lanes.flush();
     // The peer has what waited in the queue; its answer opens the progress again.
-    const { term, lastIndex } = solo.raft.view();
+    const { term, lastIndex } = solo.raft.status();
     expect(frames.flatMap(({ messages }) => messages).length).toBeGreaterThan(0);
     solo.step('append-reply', 2, term, { result: { ok: true, match: at(first + 1) }, round: 0 });
     lanes.onAppend({ messages: [], counted: false, acked: frames.length });

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { type MonoMs, nodeId, replicaId, shardId } from '../../src/common/ids.js';
 import type { Descriptor, Member } from '../../src/common/shard/descriptor.js';
-import type { RaftView } from '../../src/raft/types.js';
+import type { RaftStatus } from '../../src/raft/types.js';
 import { Leadership, preferredNode } from '../../src/raftstore/leadership.js';
 
 const member = (replica: number, node: number): Member => ({
@@ -14,7 +14,7 @@ const member = (replica: number, node: number): Member => ({
 const members = [member(1, 1), member(2, 2), member(3, 3)];
 const descriptor = (shard: number) => ({ shard: shardId(shard), members }) as unknown as Descriptor;
 
-function view(match: number, state: 'replicate' | 'probe' = 'replicate'): RaftView {
+function view(match: number, state: 'replicate' | 'probe' = 'replicate'): RaftStatus {
   const progress = [1, 2, 3].map((replica) => ({
     replica: replicaId(replica),
     role: 'voter',
@@ -22,7 +22,7 @@ function view(match: number, state: 'replicate' | 'probe' = 'replicate'): RaftVi
     match,
     active: true,
   }));
-  return { lastIndex: 1000, transferTo: null, progress } as unknown as RaftView;
+  return { lastIndex: 1000, transferTo: null, progress } as unknown as RaftStatus;
 }
 
 const at = (ms: number): MonoMs => ms as MonoMs;
@@ -41,7 +41,7 @@ describe('preferred leaders', () => {
 });
 
 describe('leaders go back', () => {
-  const next = (leadership: Leadership, raft: RaftView, ms: number, takes = everybody) =>
+  const next = (leadership: Leadership, raft: RaftStatus, ms: number, takes = everybody) =>
     leadership.next(descriptor(2), raft, nodeId(1), null, takes, at(ms));
 
   it('after the preferred replica has kept up for a while', () => {

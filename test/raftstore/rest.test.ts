@@ -10,23 +10,24 @@ const LEARNER = nodeId(3);
 it('a learner that comes back to a group at rest is found again without a new entry', () => {
   const state = { members: members([1, 2], { learners: [3] }) };
   const solo = new Solo(state, { quiesceTicks: 3 }).lead();
-  const { term } = solo.raft.view();
+  const { term } = solo.raft.status();
   const answer = (from: number): void => {
-    const match = solo.raft.view().lastIndex;
+    const match = solo.raft.status().lastIndex;
     solo.step('append-reply', from, term, { result: { ok: true, match }, round: 0 }).drain();
   };
-  const progress = () => solo.raft.view().progress.find(({ replica }) => replica === id(3))?.state;
+  const progress = () =>
+    solo.raft.status().progress.find(({ replica }) => replica === id(3))?.state;
   solo.drain();
   answer(2);
   answer(3);
   for (let i = 0; i < 10; i++) solo.tick().drain();
-  expect([solo.raft.view().quiesced, progress()]).toEqual([true, 'replicate']);
+  expect([solo.raft.status().quiesced, progress()]).toEqual([true, 'replicate']);
 
   const replica = {
     core: solo.raft,
     leads: true,
     stopped: false,
-    view: () => solo.raft.view(),
+    view: () => solo.raft.status(),
     where: {
       memberOn: (node: NodeId) => (node === LEARNER ? id(3) : null),
       nodeOf: (replica: number) => nodeId(replica),

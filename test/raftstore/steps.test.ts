@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { epoch, type NodeId, nodeId, replicaId } from '../../src/common/ids.js';
 import type { Descriptor, Member } from '../../src/common/shard/descriptor.js';
 import { applyConfigToDescriptor, toRaftMembers } from '../../src/common/shard/members.js';
-import { changeMembers } from '../../src/raft/members/algebra.js';
+import { nextConfState } from '../../src/raft/members/algebra.js';
 import { nextStep, type Placement, type Situation, type Step } from '../../src/raftstore/steps.js';
 
 type Shard = Pick<Descriptor, 'members' | 'nextReplica' | 'autoLeave' | 'membersEpoch'>;
@@ -48,8 +48,8 @@ function situation(descriptor: Shard, down: readonly number[] = []): Situation {
 
 /** What the shard's log makes of a step; a joint change is left by itself. */
 function take(shard: Shard, { change, placed }: Step): Shard {
-  const changed = changeMembers(toRaftMembers(shard as Descriptor), change);
-  if (!changed.ok) throw new Error(`the core refuses it: ${changed.why}`);
+  const changed = nextConfState(toRaftMembers(shard as Descriptor), change);
+  if (!changed.ok) throw new Error(`the core refuses it: ${changed.reason}`);
   const next = applyConfigToDescriptor(shard as Descriptor, { placed }, changed.members);
   return next.autoLeave ? take(next, { change: { kind: 'leave' }, placed: [] }) : next;
 }

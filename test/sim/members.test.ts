@@ -1,15 +1,15 @@
 /** The door for changes of members, on real nodes in a simulated world without faults. */
 import { describe, expect, it } from 'vitest';
 import { type GroupId, groupId, nodeId, type ReplicaId, replicaId } from '../../src/common/ids.js';
-import type { ConfigChange, ConfigStep } from '../../src/raft/types.js';
+import type { ConfChange, ConfChangeSingle } from '../../src/raft/types.js';
 import type { Replica } from '../../src/raftstore/replica/replica.js';
 import { Cluster } from './cluster.js';
 import { drawPlan } from './plan.js';
 
 const GROUP = groupId(1);
-const demote = (replica: ReplicaId): ConfigStep => ({ op: 'add-learner', replica });
-const promote = (replica: ReplicaId): ConfigStep => ({ op: 'add-voter', replica });
-const changeTo = (...steps: readonly ConfigStep[]): ConfigChange => ({
+const demote = (replica: ReplicaId): ConfChangeSingle => ({ op: 'add-learner', replica });
+const promote = (replica: ReplicaId): ConfChangeSingle => ({ op: 'add-voter', replica });
+const changeTo = (...steps: readonly ConfChangeSingle[]): ConfChange => ({
   kind: 'change',
   steps,
   autoLeave: true,
@@ -42,7 +42,7 @@ function leaderOf(cluster: Cluster, group: GroupId): Replica {
   return leader;
 }
 
-function change(cluster: Cluster, what: ConfigChange) {
+function change(cluster: Cluster, what: ConfChange) {
   const leader = leaderOf(cluster, GROUP);
   return cluster.nodes
     .find((node) => node.running?.host?.replicas.get(GROUP) === leader)
@@ -65,7 +65,7 @@ async function until(cluster: Cluster, so: () => boolean): Promise<void> {
 /** Who votes, in the descriptor and in the core of every replica; they must agree. */
 function votersOn(cluster: Cluster): (readonly ReplicaId[])[] {
   return replicasOf(cluster, GROUP).map(({ descriptor, core }) => {
-    const { voters, outgoing } = core.view().members;
+    const { voters, outgoing } = core.status().members;
     const described = descriptor.members.filter(({ role }) => role === 'voter');
     expect(described.map(({ replica }) => replica)).toEqual(voters);
     expect(outgoing).toEqual([]);
@@ -76,7 +76,7 @@ function votersOn(cluster: Cluster): (readonly ReplicaId[])[] {
 const allVote = (cluster: Cluster, voters: readonly ReplicaId[]): boolean =>
   replicasOf(cluster, GROUP).length === 3 &&
   replicasOf(cluster, GROUP).every(
-    ({ core }) => String(core.view().members.voters) === String(voters),
+    ({ core }) => String(core.status().members.voters) === String(voters),
   );
 
 describe('a change of members', () => {
@@ -128,7 +128,7 @@ describe('a change of members', () => {
     });
     const joint = (): boolean =>
       replicasOf(cluster, GROUP).length === 3 &&
-      replicasOf(cluster, GROUP).every(({ core }) => core.view().members.outgoing.length === 3);
+      replicasOf(cluster, GROUP).every(({ core }) => core.status().members.outgoing.length === 3);
     await until(cluster, joint);
     for (const node of cluster.nodes) node.kill('the test', true);
     for (const node of cluster.nodes) node.start();
@@ -136,7 +136,7 @@ describe('a change of members', () => {
     expect(joint()).toBe(true);
     expect(change(cluster, { kind: 'leave' })).toMatchObject({ ok: true });
     await until(cluster, () =>
-      replicasOf(cluster, GROUP).every(({ core }) => core.view().members.learners.length === 2),
+      replicasOf(cluster, GROUP).every(({ core }) => core.status().members.learners.length === 2),
     );
     votersOn(cluster);
     expect(cluster.violation).toBeNull();
@@ -156,7 +156,7 @@ describe('a change of members', () => {
     const back = (): Replica | undefined => away?.running?.host?.replicas.get(GROUP);
     await until(cluster, () => back()?.machine?.state.descriptor.membersEpoch === 2);
     expect(cluster.coverage.of('says: snapshot installed')).toBeGreaterThan(0);
-    expect(back()?.core.view().members.learners).toEqual([first]);
+    expect(back()?.core.status().members.learners).toEqual([first]);
     votersOn(cluster);
     expect(cluster.violation).toBeNull();
   });

@@ -10,66 +10,66 @@
 import { assert } from '../../common/assert.js';
 import type { LogIndex, Term } from '../../common/ids.js';
 import type {
+  ConfState,
+  EntryId,
   EntryKind,
   EntryMeta,
-  LogFloor,
-  Members,
+  InitialState,
   Range,
-  Restored,
   SnapshotToInstall,
 } from '../types.js';
-import { SizeSums } from './sizes.js';
+import { EntrySizes } from './sizes.js';
 import { TermRuns } from './terms.js';
 
-interface Special {
+interface ControlEntry {
   readonly index: LogIndex;
   readonly kind: 'noop' | 'config';
 }
 
 /** The entries of a Ready that is being persisted. `last` is lowered if they are overwritten. */
-interface Write {
+interface PendingWrite {
   readonly number: number;
   last: LogIndex;
 }
 
 export interface PendingSnapshot {
-  readonly floor: LogFloor;
-  readonly members: Members;
+  readonly floor: EntryId;
+  readonly members: ConfState;
 }
 
 const before = (index: LogIndex): LogIndex => (index - 1) as LogIndex;
 const after = (index: LogIndex): LogIndex => (index + 1) as LogIndex;
 
 export class RaftLog {
-  #floor: LogFloor;
+  #floor: EntryId;
   #runs: TermRuns;
-  #sizes: SizeSums;
+  #sizes: EntrySizes;
   /** Config and no-op entries above the floor, in index order. All other entries are normal. */
-  #specials: Special[] = [];
-  #writes: Write[] = [];
+  #controlEntries: ControlEntry[] = [];
+  #pendingWrites: PendingWrite[] = [];
   #committed: LogIndex;
   #applying: LogIndex;
   #applied: LogIndex;
   #durable: LogIndex;
-  #handed: LogIndex;
+  #submitted: LogIndex;
   /** The snapshot being installed. `number` is the Ready that carries it, or null before that. */
   #snapshot: { readonly snapshot: PendingSnapshot; number: number | null } | null = null;
 
-  constructor(restored: Restored) {
-    const { floor, hardState, applied } = restored;
+  constructor(initial: InitialState) {
+    const { floor, hardState, applied } = initial;
     this.#floor = floor;
     this.#runs = new TermRuns(floor.index, floor.term);
-    this.#sizes = new SizeSums(floor.index);
-    for (const entry of restored.entries) this.#push(entry);
+    this.#sizes = new EntrySizes(floor.index);
+    for (const entry of initial.entries) this.#push(entry);
     this.#applied = Math.max(applied, floor.index) as LogIndex;
     this.#applying = this.#applied;
     this.#committed = Math.max(hardState.commit, this.#applied) as LogIndex;
     this.#durable = this.last;
-    this.#handed = this.last;
-    this.mustHold();
+    this.#submitted = this.last;
+    this.checkInvariants();
   }
 
-  get floor(): LogFloor {
+  get floor(): EntryId {
     return this.#floor;
   }
   get last(): LogIndex {
@@ -91,7 +91,7 @@ export class RaftLog {
   get durable(): LogIndex {
     return this.#durable;
   }
-  get installing(): boolean {
+  get installingSnapshot(): boolean {
     return this.#snapshot !== null;
   }
 
@@ -99,19 +99,19 @@ export class RaftLog {
     return this.#runs.at(index);
   }
 
-  holds(index: LogIndex, term: Term): boolean {
+  matchTerm(index: LogIndex, term: Term): boolean {
     return this.#runs.at(index) === term;
   }
 
-  lastAtMost(index: LogIndex, term: Term): LogIndex {
-    return this.#runs.lastAtMost(index, term);
+  findConflictByTerm(index: LogIndex, term: Term): LogIndex {
+    return this.#runs.findConflictByTerm(index, term);
   }
 
   /**
    * Whether a log ending at (lastTerm, lastIndex) is at least as up to date as this one (Raft
    * paper, §5.4.1).
    */
-  isCoveredBy(lastTerm: Term, lastIndex: LogIndex): boolean {
+  isUpToDate(lastTerm: Term, lastIndex: LogIndex): boolean {
     return lastTerm > this.lastTerm || (lastTerm === this.lastTerm && lastIndex >= this.last);
   }
 
@@ -123,8 +123,8 @@ export class RaftLog {
     return this.#sizes.between(before(range.from), range.to);
   }
 
-  reach(from: LogIndex, maxBytes: number): LogIndex {
-    return this.#sizes.reach(from, this.last, maxBytes);
+  lastIndexWithin(from: LogIndex, maxBytes: number): LogIndex {
+    return this.#sizes.lastIndexWithin(from, this.last, maxBytes);
   }
 
   slice(from: LogIndex, to: LogIndex): EntryMeta[] {
@@ -132,16 +132,16 @@ export class RaftLog {
     for (let i = from; i <= to; i++) {
       const term = this.#runs.at(i);
       assert(term !== null && i > this.#floor.index, 'slice is out of the log bounds');
-      entries.push({ index: i, term, kind: this.#kindAt(i), size: this.#sizes.of(i) });
+      entries.push({ index: i, term, kind: this.#kindAt(i), size: this.#sizes.sizeAt(i) });
     }
     return entries;
   }
 
-  hasConfig(range: Range): boolean {
-    for (let i = this.#specials.length - 1; i >= 0; i--) {
-      const special = this.#specials[i]!;
-      if (special.index < range.from) return false;
-      if (special.kind === 'config' && special.index <= range.to) return true;
+  hasConfChange(range: Range): boolean {
+    for (let i = this.#controlEntries.length - 1; i >= 0; i--) {
+      const entry = this.#controlEntries[i]!;
+      if (entry.index < range.from) return false;
+      if (entry.kind === 'config' && entry.index <= range.to) return true;
     }
     return false;
   }
@@ -153,7 +153,7 @@ export class RaftLog {
   }
 
   /** Appends the leader's entries, first truncating any existing entries at the same indexes. */
-  replace(entries: readonly EntryMeta[]): void {
+  truncateAndAppend(entries: readonly EntryMeta[]): void {
     const first = entries[0];
     if (first === undefined) return;
     assert(first.index > this.#committed, 'cannot overwrite a committed entry');
@@ -180,28 +180,28 @@ export class RaftLog {
    * The next entries to apply: committed and locally durable. Null while a snapshot is being
    * installed.
    */
-  get toApply(): Range | null {
+  get nextCommitted(): Range | null {
     if (this.#snapshot !== null) return null;
     const to = Math.min(this.#committed, this.#durable) as LogIndex;
     return to > this.#applying ? { from: after(this.#applying), to } : null;
   }
 
   takeCommitted(): Range | null {
-    const range = this.toApply;
+    const range = this.nextCommitted;
     if (range !== null) this.#applying = range.to;
     return range;
   }
 
-  get hasUnwritten(): boolean {
-    return this.#handed < this.last;
+  get hasUnstableEntries(): boolean {
+    return this.#submitted < this.last;
   }
 
   /** Returns the entries not yet submitted to storage and assigns them to Ready `number`. */
-  takeUnwritten(number: number): EntryMeta[] {
-    if (!this.hasUnwritten) return [];
-    const entries = this.slice(after(this.#handed), this.last);
-    this.#handed = this.last;
-    this.#writes.push({ number, last: this.last });
+  takeUnstableEntries(number: number): EntryMeta[] {
+    if (!this.hasUnstableEntries) return [];
+    const entries = this.slice(after(this.#submitted), this.last);
+    this.#submitted = this.last;
+    this.#pendingWrites.push({ number, last: this.last });
     return entries;
   }
 
@@ -214,18 +214,18 @@ export class RaftLog {
     if (this.#snapshot === null || this.#snapshot.number !== null) return null;
     this.#snapshot.number = number;
     const { floor, members } = this.#snapshot.snapshot;
-    return { floor, members, keepsAbove: this.#handed > floor.index };
+    return { floor, members, keepsAbove: this.#submitted > floor.index };
   }
 
   /** Records that all Readys up to `number` have been persisted. */
-  durableTo(number: number): void {
-    while (this.#writes.length > 0 && this.#writes[0]!.number <= number) {
-      const { last } = this.#writes.shift()!;
+  stableTo(number: number): void {
+    while (this.#pendingWrites.length > 0 && this.#pendingWrites[0]!.number <= number) {
+      const { last } = this.#pendingWrites.shift()!;
       if (last > this.#durable) this.#durable = last;
     }
-    const installing = this.#snapshot;
-    if (installing?.number != null && installing.number <= number) {
-      const { index } = installing.snapshot.floor;
+    const installingSnapshot = this.#snapshot;
+    if (installingSnapshot?.number != null && installingSnapshot.number <= number) {
+      const { index } = installingSnapshot.snapshot.floor;
       if (index > this.#applied) this.#applied = index;
       this.#snapshot = null;
     }
@@ -237,7 +237,7 @@ export class RaftLog {
     assert(index <= this.#applied, 'cannot compact beyond the applied index');
     const term = this.#runs.at(index);
     assert(term !== null, 'compaction index is out of the log bounds');
-    this.#release({ index, term });
+    this.#compactTo({ index, term });
   }
 
   /**
@@ -247,7 +247,7 @@ export class RaftLog {
   restore(snapshot: PendingSnapshot): void {
     const { floor } = snapshot;
     assert(floor.index > this.#applied, 'snapshot must be ahead of the applied index');
-    if (this.holds(floor.index, floor.term)) this.#release(floor);
+    if (this.matchTerm(floor.index, floor.term)) this.#compactTo(floor);
     else this.#clear(floor);
     this.#committed = Math.max(this.#committed, floor.index) as LogIndex;
     this.#applying = floor.index;
@@ -255,62 +255,67 @@ export class RaftLog {
     this.#snapshot = { snapshot, number: null };
   }
 
-  mustHold(): void {
+  checkInvariants(): void {
     assert(this.#floor.index <= this.#applied, 'floor ≤ applied');
     assert(this.#applied <= this.#applying, 'applied ≤ applying');
     assert(this.#applying <= this.#committed, 'applying ≤ committed');
     assert(this.#committed <= this.last, 'committed ≤ last');
-    assert(this.#durable <= this.#handed, 'durable ≤ submitted');
-    assert(this.#handed <= this.last, 'submitted ≤ last');
+    assert(this.#durable <= this.#submitted, 'durable ≤ submitted');
+    assert(this.#submitted <= this.last, 'submitted ≤ last');
   }
 
   #push(entry: EntryMeta): void {
     assert(entry.index === after(this.last), 'log entries must be contiguous');
     this.#runs.append(entry.term);
     this.#sizes.append(entry.size);
-    if (entry.kind !== 'normal') this.#specials.push({ index: entry.index, kind: entry.kind });
+    if (entry.kind !== 'normal')
+      this.#controlEntries.push({ index: entry.index, kind: entry.kind });
   }
 
   #truncate(last: LogIndex): void {
     this.#runs.truncate(last);
     this.#sizes.truncate(last);
-    while (this.#specials.length > 0 && this.#specials[this.#specials.length - 1]!.index > last) {
-      this.#specials.pop();
+    while (
+      this.#controlEntries.length > 0 &&
+      this.#controlEntries[this.#controlEntries.length - 1]!.index > last
+    ) {
+      this.#controlEntries.pop();
     }
     this.#durable = Math.min(this.#durable, last) as LogIndex;
-    this.#handed = Math.min(this.#handed, last) as LogIndex;
+    this.#submitted = Math.min(this.#submitted, last) as LogIndex;
     // An in-flight write can complete after its entries were overwritten and then restored by a
     // third write (the ABA problem). It only proves durability of the prefix that was never
     // truncated.
-    for (const write of this.#writes) write.last = Math.min(write.last, last) as LogIndex;
+    for (const write of this.#pendingWrites) write.last = Math.min(write.last, last) as LogIndex;
   }
 
-  #release(floor: LogFloor): void {
-    this.#runs.release(floor.index);
-    this.#sizes.release(floor.index);
-    const kept = this.#specials.findIndex((special) => special.index > floor.index);
-    this.#specials.splice(0, kept < 0 ? this.#specials.length : kept);
+  #compactTo(floor: EntryId): void {
+    this.#runs.compact(floor.index);
+    this.#sizes.compact(floor.index);
+    const firstRetained = this.#controlEntries.findIndex((entry) => entry.index > floor.index);
+    this.#controlEntries.splice(0, firstRetained < 0 ? this.#controlEntries.length : firstRetained);
     this.#floor = floor;
     // Entries covered by a snapshot count as durable: acks and apply wait for the snapshot's Ready.
     this.#durable = Math.max(this.#durable, floor.index) as LogIndex;
-    this.#handed = Math.max(this.#handed, floor.index) as LogIndex;
+    this.#submitted = Math.max(this.#submitted, floor.index) as LogIndex;
   }
 
-  #clear(floor: LogFloor): void {
+  #clear(floor: EntryId): void {
     this.#floor = floor;
     this.#runs = new TermRuns(floor.index, floor.term);
-    this.#sizes = new SizeSums(floor.index);
-    this.#specials = [];
+    this.#sizes = new EntrySizes(floor.index);
+    this.#controlEntries = [];
     this.#durable = floor.index;
-    this.#handed = floor.index;
-    for (const write of this.#writes) write.last = Math.min(write.last, floor.index) as LogIndex;
+    this.#submitted = floor.index;
+    for (const write of this.#pendingWrites)
+      write.last = Math.min(write.last, floor.index) as LogIndex;
   }
 
   #kindAt(index: LogIndex): EntryKind {
-    for (let i = this.#specials.length - 1; i >= 0; i--) {
-      const special = this.#specials[i]!;
-      if (special.index < index) break;
-      if (special.index === index) return special.kind;
+    for (let i = this.#controlEntries.length - 1; i >= 0; i--) {
+      const entry = this.#controlEntries[i]!;
+      if (entry.index < index) break;
+      if (entry.index === index) return entry.kind;
     }
     return 'normal';
   }

@@ -6,9 +6,9 @@ import { assert } from '../../common/assert.js';
 import type { LogIndex } from '../../common/ids.js';
 
 /** Compacted sums are removed in bulk, once they reach this count and half of the array. */
-const TRIM_AT = 1024;
+const TRIM_THRESHOLD = 1024;
 
-export class SizeSums {
+export class EntrySizes {
   /** `sums[i]` is the cumulative size of all entries up to and including index `base + i`. */
   #sums: number[] = [0];
   #base: LogIndex;
@@ -26,10 +26,10 @@ export class SizeSums {
     this.#sums.length = last - this.#base + 1;
   }
 
-  release(index: LogIndex): void {
-    const dead = index - this.#base;
-    if (dead < TRIM_AT || dead * 2 < this.#sums.length) return;
-    this.#sums.splice(0, dead);
+  compact(index: LogIndex): void {
+    const compacted = index - this.#base;
+    if (compacted < TRIM_THRESHOLD || compacted * 2 < this.#sums.length) return;
+    this.#sums.splice(0, compacted);
     this.#base = index;
   }
 
@@ -38,14 +38,14 @@ export class SizeSums {
     return this.#at(to) - this.#at(after);
   }
 
-  of(index: LogIndex): number {
+  sizeAt(index: LogIndex): number {
     return this.#at(index) - this.#at((index - 1) as LogIndex);
   }
 
   /**
    * The last index in [from, to] such that the range fits in `maxBytes`; always at least `from`.
    */
-  reach(from: LogIndex, to: LogIndex, maxBytes: number): LogIndex {
+  lastIndexWithin(from: LogIndex, to: LogIndex, maxBytes: number): LogIndex {
     const limit = this.#at((from - 1) as LogIndex) + maxBytes;
     if (this.#at(to) <= limit) return to;
     let low: number = from;

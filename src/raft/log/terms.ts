@@ -29,7 +29,7 @@ export class TermRuns {
   /** The term at `index`, or null if it is below the floor or beyond the last index. */
   at(index: LogIndex): Term | null {
     if (index > this.#last || index < this.#starts[0]!) return null;
-    return this.#terms[this.#run(index)]!;
+    return this.#terms[this.#findRun(index)]!;
   }
 
   append(term: Term): LogIndex {
@@ -53,8 +53,8 @@ export class TermRuns {
   }
 
   /** Advances the floor to `index`, which must be in the log. */
-  release(index: LogIndex): void {
-    const run = this.#run(index);
+  compact(index: LogIndex): void {
+    const run = this.#findRun(index);
     this.#starts.splice(0, run);
     this.#terms.splice(0, run);
     this.#starts[0] = index;
@@ -64,17 +64,17 @@ export class TermRuns {
    * Returns the largest index ≤ `index` whose term is ≤ `term`: the last point at which the other
    * log could match (Raft paper, §5.3). The result is clamped to the bounds of this log.
    */
-  lastAtMost(index: LogIndex, term: Term): LogIndex {
-    let at = index > this.#last ? this.#last : index;
-    if (at <= this.#starts[0]!) return this.#starts[0]!;
-    for (let run = this.#run(at); run > 0; run--) {
-      if (this.#terms[run]! <= term) return at;
-      at = (this.#starts[run]! - 1) as LogIndex;
+  findConflictByTerm(index: LogIndex, term: Term): LogIndex {
+    let candidate = index > this.#last ? this.#last : index;
+    if (candidate <= this.#starts[0]!) return this.#starts[0]!;
+    for (let run = this.#findRun(candidate); run > 0; run--) {
+      if (this.#terms[run]! <= term) return candidate;
+      candidate = (this.#starts[run]! - 1) as LogIndex;
     }
-    return this.#terms[0]! <= term ? at : this.#starts[0]!;
+    return this.#terms[0]! <= term ? candidate : this.#starts[0]!;
   }
 
-  #run(index: LogIndex): number {
+  #findRun(index: LogIndex): number {
     let low = 0;
     let high = this.#starts.length - 1;
     if (index >= this.#starts[high]!) return high;

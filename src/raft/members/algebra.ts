@@ -7,19 +7,19 @@
  */
 import { assert } from '../../common/assert.js';
 import type { ReplicaId } from '../../common/ids.js';
-import type { ConfigChange, ConfigStep, Members } from '../types.js';
+import type { ConfChange, ConfChangeSingle, ConfState } from '../types.js';
 
 /** The new configuration, or the reason the change is invalid. */
-export type Changed =
-  | { readonly ok: true; readonly members: Members }
-  | { readonly ok: false; readonly why: string };
+export type ConfChangeResult =
+  | { readonly ok: true; readonly members: ConfState }
+  | { readonly ok: false; readonly reason: string };
 
-const refuse = (why: string): Changed => ({ ok: false, why });
+const invalid = (reason: string): ConfChangeResult => ({ ok: false, reason });
 
 /**
  * Whether the configuration is joint, i.e. requires majorities of both old and new voters (§4.3).
  */
-export const isJoint = (members: Members): boolean => members.outgoing.length > 0;
+export const isJoint = (members: ConfState): boolean => members.outgoing.length > 0;
 
 /**
  * Computes the result of a configuration change without modifying its arguments.
@@ -29,17 +29,17 @@ export const isJoint = (members: Members): boolean => members.outgoing.length > 
  *   configuration.
  * @returns The new configuration, or the reason the change is invalid.
  */
-export function changeMembers(members: Members, change: ConfigChange): Changed {
+export function nextConfState(members: ConfState, change: ConfChange): ConfChangeResult {
   // A change is a delta: applied to an empty configuration, `add-voter 4` would make 4 the sole
   // voter.
-  if (members.voters.length === 0) return refuse('the configuration is not initialized');
-  const changed = change.kind === 'leave' ? leave(members) : enter(members, change);
-  if (changed.ok) mustHold(changed.members);
+  if (members.voters.length === 0) return invalid('the configuration is not initialized');
+  const changed = change.kind === 'leave' ? leaveJoint(members) : applySteps(members, change);
+  if (changed.ok) checkConfInvariants(changed.members);
   return changed;
 }
 
-function leave(members: Members): Changed {
-  if (!isJoint(members)) return refuse('not in a joint configuration');
+function leaveJoint(members: ConfState): ConfChangeResult {
+  if (!isJoint(members)) return invalid('not in a joint configuration');
   const { voters, learners, learnersNext } = members;
   return {
     ok: true,
@@ -53,14 +53,14 @@ function leave(members: Members): Changed {
   };
 }
 
-function enter(
-  members: Members,
-  change: { readonly steps: readonly ConfigStep[]; readonly autoLeave: boolean },
-): Changed {
-  if (isJoint(members)) return refuse('already in a joint configuration');
+function applySteps(
+  members: ConfState,
+  change: { readonly steps: readonly ConfChangeSingle[]; readonly autoLeave: boolean },
+): ConfChangeResult {
+  if (isJoint(members)) return invalid('already in a joint configuration');
   const { steps, autoLeave } = change;
   if (new Set(steps.map((step) => step.replica)).size < steps.length) {
-    return refuse('a replica appears more than once');
+    return invalid('a replica appears more than once');
   }
   const voters = new Set(members.voters);
   const learners = new Set(members.learners);
@@ -70,12 +70,12 @@ function enter(
     if (op === 'add-voter') voters.add(replica);
     if (op === 'add-learner') learners.add(replica);
   }
-  if (voters.size === 0) return refuse('cannot remove all voters');
-  const touched = differing(new Set(members.voters), voters);
-  if (touched === 0 && differing(new Set(members.learners), learners) === 0) {
-    return refuse('nothing would change');
+  if (voters.size === 0) return invalid('cannot remove all voters');
+  const changedVoters = symmetricDifferenceSize(new Set(members.voters), voters);
+  if (changedVoters === 0 && symmetricDifferenceSize(new Set(members.learners), learners) === 0) {
+    return invalid('nothing would change');
   }
-  if (touched <= 1) return { ok: true, members: simple(voters, learners) };
+  if (changedVoters <= 1) return { ok: true, members: simple(voters, learners) };
   // A demoted voter becomes a learner only on leaving the joint configuration (§4.3).
   const demoted = members.voters.filter((replica) => learners.delete(replica));
   return {
@@ -90,7 +90,7 @@ function enter(
   };
 }
 
-function simple(voters: Iterable<ReplicaId>, learners: Iterable<ReplicaId>): Members {
+function simple(voters: Iterable<ReplicaId>, learners: Iterable<ReplicaId>): ConfState {
   return {
     voters: sorted(voters),
     outgoing: [],
@@ -102,14 +102,14 @@ function simple(voters: Iterable<ReplicaId>, learners: Iterable<ReplicaId>): Mem
 
 const sorted = (replicas: Iterable<ReplicaId>): ReplicaId[] => [...replicas].sort((a, b) => a - b);
 
-function differing(a: ReadonlySet<ReplicaId>, b: ReadonlySet<ReplicaId>): number {
+function symmetricDifferenceSize(a: ReadonlySet<ReplicaId>, b: ReadonlySet<ReplicaId>): number {
   let count = 0;
   for (const replica of a) if (!b.has(replica)) count++;
   for (const replica of b) if (!a.has(replica)) count++;
   return count;
 }
 
-export function mustHold(members: Members): void {
+export function checkConfInvariants(members: ConfState): void {
   const { voters, outgoing, learners, learnersNext, autoLeave } = members;
   assert(voters.length > 0, 'configuration must have a voter');
   const joint = outgoing.length > 0;

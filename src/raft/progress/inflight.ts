@@ -5,7 +5,7 @@
 import { assert } from '../../common/assert.js';
 import type { LogIndex } from '../../common/ids.js';
 
-export class Inflight {
+export class Inflights {
   readonly #maxMessages: number;
   readonly #maxBytes: number;
   /** Last index and bytes of each message, oldest at `#head`. */

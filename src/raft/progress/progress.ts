@@ -7,19 +7,19 @@
  */
 import { assert } from '../../common/assert.js';
 import type { LogIndex, ReplicaId } from '../../common/ids.js';
-import { Inflight } from './inflight.js';
+import { Inflights } from './inflight.js';
 
 export type ProgressState =
   | {
       readonly kind: 'probe';
       next: LogIndex;
       /** A probe is in flight. */
-      waiting: boolean;
+      probeSent: boolean;
       /** The follower rejected index 0: it has no configuration and needs a snapshot. */
-      readonly blank: boolean;
+      readonly uninitialized: boolean;
     }
-  | { readonly kind: 'replicate'; next: LogIndex; readonly inflight: Inflight }
-  | { readonly kind: 'snapshot' /* Index of the in-flight snapshot. */; pending: LogIndex };
+  | { readonly kind: 'replicate'; next: LogIndex; readonly inflight: Inflights }
+  | { readonly kind: 'snapshot' /* Index of the in-flight snapshot. */; pendingSnapshot: LogIndex };
 
 export interface Progress {
   readonly replica: ReplicaId;
@@ -27,19 +27,19 @@ export interface Progress {
   match: LogIndex;
   state: ProgressState;
   /** Whether the follower has responded since the last quorum check. */
-  active: boolean;
+  recentActive: boolean;
   /** Appends are paused while the application loads entry payloads for this follower. */
   paused: boolean;
   /** Highest commit index sent to the follower. */
-  commitSent: LogIndex;
+  sentCommit: LogIndex;
   /** Send an append even if it is empty, to recover from a lost message. */
-  nudge: boolean;
+  forceAppend: boolean;
   /** `match` at the previous heartbeat reply. No progress since then suggests a lost message. */
-  matchSeen: LogIndex;
+  matchAtLastHeartbeat: LogIndex;
   /** Latest heartbeat round the follower acknowledged. */
   round: number;
   /** First heartbeat round that carried the commit of the leader's own removal. */
-  told: number | null;
+  removalRound: number | null;
 }
 
 interface Limits {
@@ -50,18 +50,18 @@ interface Limits {
 const after = (index: LogIndex): LogIndex => (index + 1) as LogIndex;
 
 export function newProgress(replica: ReplicaId, last: LogIndex): Progress {
-  const none = 0 as LogIndex;
+  const zero = 0 as LogIndex;
   return {
     replica,
-    match: none,
-    state: { kind: 'probe', next: after(last), waiting: false, blank: false },
-    active: false,
+    match: zero,
+    state: { kind: 'probe', next: after(last), probeSent: false, uninitialized: false },
+    recentActive: false,
     paused: false,
-    commitSent: none,
-    nudge: false,
-    matchSeen: none,
+    sentCommit: zero,
+    forceAppend: false,
+    matchAtLastHeartbeat: zero,
     round: 0,
-    told: null,
+    removalRound: null,
   };
 }
 
@@ -71,50 +71,51 @@ export function newProgress(replica: ReplicaId, last: LogIndex): Progress {
  */
 export function becomeProbe(progress: Progress, snapshot: 'installed' | 'failed' = 'failed'): void {
   const { state, match } = progress;
-  const pending = state.kind === 'snapshot' && snapshot === 'installed' ? state.pending : match;
-  const next = after(Math.max(pending, match) as LogIndex);
-  const waiting = state.kind === 'snapshot' && pending === match;
-  progress.state = { kind: 'probe', next, waiting, blank: false };
+  const pendingSnapshot =
+    state.kind === 'snapshot' && snapshot === 'installed' ? state.pendingSnapshot : match;
+  const next = after(Math.max(pendingSnapshot, match) as LogIndex);
+  const probeSent = state.kind === 'snapshot' && pendingSnapshot === match;
+  progress.state = { kind: 'probe', next, probeSent, uninitialized: false };
 }
 
 export function becomeReplicate(progress: Progress, limits: Limits): void {
-  const inflight = new Inflight({
+  const inflight = new Inflights({
     maxMessages: limits.maxInflightMessages,
     maxBytes: limits.maxInflightBytes,
   });
   progress.state = { kind: 'replicate', next: after(progress.match), inflight };
 }
 
-export function becomeSnapshot(progress: Progress, pending: LogIndex): void {
-  progress.state = { kind: 'snapshot', pending };
+export function becomeSnapshot(progress: Progress, pendingSnapshot: LogIndex): void {
+  progress.state = { kind: 'snapshot', pendingSnapshot };
 }
 
 /** Handles an acknowledgment up to `match`. Returns whether the match index advanced. */
-export function onMatch(progress: Progress, match: LogIndex, limits: Limits): boolean {
-  const news = match > progress.match;
-  if (news) progress.match = match;
+export function maybeUpdate(progress: Progress, match: LogIndex, limits: Limits): boolean {
+  const advanced = match > progress.match;
+  if (advanced) progress.match = match;
   const { state } = progress;
   switch (state.kind) {
     case 'probe':
       // An ack at the current match index also ends probing, since the logs agree there.
-      if (news || match === progress.match) becomeReplicate(progress, limits);
+      if (advanced || match === progress.match) becomeReplicate(progress, limits);
       break;
     case 'replicate':
       if (state.next <= match) state.next = after(match);
       state.inflight.freeTo(match);
       break;
     case 'snapshot':
-      if (match >= state.pending) becomeReplicate(progress, limits);
+      if (match >= state.pendingSnapshot) becomeReplicate(progress, limits);
       break;
   }
-  return news;
+  return advanced;
 }
 
 /**
  * Handles a rejected append whose previous index was `rejected`; `hint` is where the logs may
  * match. Returns false if the rejection is stale.
  */
-export function onReject(progress: Progress, rejected: LogIndex, hint: LogIndex): boolean {
+export function maybeDecrTo(progress: Progress, rejected: LogIndex, hint: LogIndex): boolean {
   const { state } = progress;
   switch (state.kind) {
     case 'replicate':
@@ -125,7 +126,7 @@ export function onReject(progress: Progress, rejected: LogIndex, hint: LogIndex)
       if (state.next - 1 !== rejected) return false;
       const next = Math.max(Math.min(rejected, hint + 1), progress.match + 1) as LogIndex;
       assert(next > progress.match, 'next must be greater than match');
-      progress.state = { kind: 'probe', next, waiting: false, blank: rejected === 0 };
+      progress.state = { kind: 'probe', next, probeSent: false, uninitialized: rejected === 0 };
       return true;
     }
     case 'snapshot':
@@ -133,9 +134,9 @@ export function onReject(progress: Progress, rejected: LogIndex, hint: LogIndex)
   }
 }
 
-export function mayAppend(progress: Progress): boolean {
+export function canSendAppend(progress: Progress): boolean {
   if (progress.paused) return false;
   const { state } = progress;
-  if (state.kind === 'probe') return !state.waiting;
+  if (state.kind === 'probe') return !state.probeSent;
   return state.kind === 'replicate' && !state.inflight.full;
 }

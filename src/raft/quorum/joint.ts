@@ -2,19 +2,19 @@
  * Quorum calculations for joint configurations, which need a majority of both voter sets (§4.3).
  */
 import type { LogIndex, ReplicaId } from '../../common/ids.js';
-import type { Members } from '../types.js';
-import { majorityReached, majorityVote, type VoteResult } from './majority.js';
+import type { ConfState } from '../types.js';
+import { majorityAcked, majorityVote, type VoteResult } from './majority.js';
 
-type Halves = Pick<Members, 'voters' | 'outgoing'>;
+type JointConfig = Pick<ConfState, 'voters' | 'outgoing'>;
 
-export function jointReached(members: Halves, reached: (replica: ReplicaId) => number): number {
-  const incoming = majorityReached(members.voters, reached);
+export function jointAcked(members: JointConfig, acked: (replica: ReplicaId) => number): number {
+  const incoming = majorityAcked(members.voters, acked);
   if (members.outgoing.length === 0) return incoming;
-  return Math.min(incoming, majorityReached(members.outgoing, reached));
+  return Math.min(incoming, majorityAcked(members.outgoing, acked));
 }
 
 export function jointVote(
-  members: Halves,
+  members: JointConfig,
   vote: (replica: ReplicaId) => boolean | undefined,
 ): VoteResult {
   const incoming = majorityVote(members.voters, vote);
@@ -24,6 +24,9 @@ export function jointVote(
 }
 
 /** The highest index replicated on a quorum. The caller must still check its term (§3.6.2). */
-export function jointMatch(members: Halves, match: (replica: ReplicaId) => LogIndex): LogIndex {
-  return jointReached(members, match) as LogIndex;
+export function jointCommittedIndex(
+  members: JointConfig,
+  match: (replica: ReplicaId) => LogIndex,
+): LogIndex {
+  return jointAcked(members, match) as LogIndex;
 }

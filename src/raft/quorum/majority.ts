@@ -12,17 +12,18 @@ const scratch: number[] = [];
  * The highest value (log index or heartbeat round) acknowledged by a majority, or Infinity for an
  * empty set. `acked` returns 0 for a voter that has not responded.
  */
-export function majorityReached(
+export function majorityAcked(
   voters: readonly ReplicaId[],
-  reached: (replica: ReplicaId) => number,
+  acked: (replica: ReplicaId) => number,
 ): number {
   const count = voters.length;
   if (count === 0) return Number.POSITIVE_INFINITY;
   for (let i = 0; i < count; i++) {
-    const value = reached(voters[i]!);
-    let at = i;
-    for (; at > 0 && scratch[at - 1]! < value; at--) scratch[at] = scratch[at - 1]!;
-    scratch[at] = value;
+    const value = acked(voters[i]!);
+    let position = i;
+    for (; position > 0 && scratch[position - 1]! < value; position--)
+      scratch[position] = scratch[position - 1]!;
+    scratch[position] = value;
   }
   return scratch[count >> 1]!;
 }
@@ -36,9 +37,9 @@ export function majorityVote(
   let granted = 0;
   let missing = 0;
   for (const voter of voters) {
-    const answer = vote(voter);
-    if (answer === true) granted++;
-    else if (answer === undefined) missing++;
+    const response = vote(voter);
+    if (response === true) granted++;
+    else if (response === undefined) missing++;
   }
   const needed = (voters.length >> 1) + 1;
   if (granted >= needed) return 'won';

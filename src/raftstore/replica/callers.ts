@@ -62,7 +62,7 @@ export class Callers {
       monotonic: () => host.monotonic(),
       clusterNow: () => host.clusterNow(),
       needTime: (read) => this.#needTime(read),
-      leaseHolds: () => host.onTime() && core.leaseHolds(),
+      leaseHolds: () => host.onTime() && core.hasValidLease(),
       wake: parts.wake,
       fail: parts.fail,
       mayAsk: () => host.readPace.mayAsk(parts.group),

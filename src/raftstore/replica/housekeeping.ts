@@ -4,7 +4,7 @@
  * turn.
  */
 import type { EpochMs, LogIndex, MonoMs, Term } from '../../common/ids.js';
-import type { Proposal } from '../../raft/types.js';
+import type { ProposalResult } from '../../raft/types.js';
 import { encodeEntry } from '../../rpc/codec/entry/codec.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
 import { Flights } from './flights.js';
@@ -36,7 +36,7 @@ export class Housekeeping {
   }
 
   propose(stamp: EpochMs, propose: Propose, keep: Keep): void {
-    const append = (payload: EntryPayload): Proposal => {
+    const append = (payload: EntryPayload): ProposalResult => {
       const bytes = encodeEntry(payload);
       const proposal = propose([bytes.length]);
       if (proposal.ok) keep(proposal.index, proposal.term, bytes, payload);

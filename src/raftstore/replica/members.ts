@@ -7,7 +7,7 @@
 import type { LogIndex, ReplicaId, Term } from '../../common/ids.js';
 import type { Descriptor } from '../../common/shard/descriptor.js';
 import { applyConfigToDescriptor, type ReplicaLocation } from '../../common/shard/members.js';
-import type { ConfigChange, Proposal, Raft } from '../../raft/types.js';
+import type { ConfChange, ProposalResult, Raft } from '../../raft/types.js';
 import { encodeEntry } from '../../rpc/codec/entry/codec.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
 
@@ -21,15 +21,15 @@ type KeepConfig = (index: LogIndex, term: Term, bytes: Uint8Array, payload: Entr
 export function proposeMembers(
   core: Raft,
   descriptor: Descriptor,
-  change: ConfigChange,
+  change: ConfChange,
   placed: readonly ReplicaLocation[],
   keep: KeepConfig,
-): Proposal {
+): ProposalResult {
   if (descriptor.pact.kind !== 'none') return { ok: false, reason: 'config-pending' };
   if (!isPlaced(descriptor, change, placed)) return { ok: false, reason: 'config-invalid' };
   const payload: EntryPayload = { kind: 'config', change, placed };
   const bytes = encodeEntry(payload);
-  const proposal = core.proposeConfig(change, bytes.length);
+  const proposal = core.proposeConfChange(change, bytes.length);
   if (proposal.ok) keep(proposal.index, proposal.term, bytes, payload);
   return proposal;
 }
@@ -42,7 +42,7 @@ export function proposeMembers(
  */
 function isPlaced(
   { members, nextReplica }: Descriptor,
-  change: ConfigChange,
+  change: ConfChange,
   placed: readonly ReplicaLocation[],
 ): boolean {
   const known = new Set<ReplicaId>(members.map(({ replica }) => replica));
@@ -72,6 +72,6 @@ export function applyMembers(
 ): Partial<Descriptor> {
   if (descriptor.pact.kind !== 'none') return {};
   const config = payload?.kind === 'config' ? payload : null;
-  const members = core.applyConfig(config?.change ?? { kind: 'leave' }, index);
+  const members = core.applyConfChange(config?.change ?? { kind: 'leave' }, index);
   return applyConfigToDescriptor(descriptor, { placed: config?.placed ?? [] }, members);
 }

@@ -11,13 +11,13 @@ import type { LoadSampler } from '../../common/shard/load-sampler.js';
 import { type ReplicaLocation, toRaftMembers } from '../../common/shard/members.js';
 import type { AppliedEntry, CommittedEntry, Machine } from '../../kv/types.js';
 import type {
-  ConfigChange,
-  LogFloor,
+  ConfChange,
+  EntryId,
   Message,
   MessageOf,
-  Proposal,
+  ProposalResult,
   Raft,
-  RaftView,
+  RaftStatus,
   Ready,
   SoftState,
 } from '../../raft/types.js';
@@ -120,7 +120,7 @@ export class Replica implements Standing {
         fail: this.#fail,
       },
       parts.limits,
-      parts.machine?.state.descriptor.applied.index ?? core.view().applied,
+      parts.machine?.state.descriptor.applied.index ?? core.status().applied,
     );
   }
 
@@ -158,8 +158,8 @@ export class Replica implements Standing {
     return this.#callers.heat;
   }
 
-  view(): RaftView {
-    return this.core.view();
+  view(): RaftStatus {
+    return this.core.status();
   }
 
   write(pending: PendingWrite): void {
@@ -180,7 +180,7 @@ export class Replica implements Standing {
   }
 
   /** Proposes a change of the members (one at a time); `placed`: where new ones live. */
-  changeMembers(change: ConfigChange, placed: readonly ReplicaLocation[] = []): Proposal {
+  changeMembers(change: ConfChange, placed: readonly ReplicaLocation[] = []): ProposalResult {
     if (!this.#leads || this.silent) return { ok: false, reason: 'not-leader' };
     const keep: Keep = (index, term, bytes, payload) => {
       this.#cache.put({ index, term, kind: 'config', bytes, payload });
@@ -200,7 +200,7 @@ export class Replica implements Standing {
   }
 
   /** This entry is committed, whoever says so. */
-  learnCommit(entry: LogFloor): void {
+  learnCommit(entry: EntryId): void {
     if (this.#stopped) return;
     this.core.learnCommit(entry);
     this.wakeIfOwed();
@@ -249,7 +249,7 @@ export class Replica implements Standing {
   };
 
   #onReady(ready: Ready): void {
-    if (ready.soft !== null) this.#onSoft(ready.soft);
+    if (ready.softState !== null) this.#onSoft(ready.softState);
     const entries = ready.entries.map((meta) => this.#cache.take(meta));
     for (const message of ready.messages) this.#shipping.send(message);
     const records = recordsOf(ready, this, entries, (keepsAbove) =>
@@ -281,7 +281,7 @@ export class Replica implements Standing {
     this.#fenced = false;
     this.late = false;
     // Who votes may have changed in what was logged, but is not applied one by one.
-    this.core.adoptMembers(toRaftMembers(machine.state.descriptor), index);
+    this.core.restoreConfState(toRaftMembers(machine.state.descriptor), index);
     this.core.setMayLead(this.#host.mayLead());
     this.#applier.restart(index);
     this.#callers.onRun(this.#applier.applied);
@@ -365,7 +365,7 @@ export class Replica implements Standing {
       return;
     }
     const { index } = received.record;
-    const { commit, applied, term } = this.core.view();
+    const { commit, applied, term } = this.core.status();
     const floor = this.#host.logFloor(this.group)?.index ?? 0;
     // While this node may not lead the core would take one that its log reaches beyond, too, and
     // then hand out again what the applier has already.

@@ -14,7 +14,7 @@ import type { Command, ReadConsistency, ShardWrite } from '../../common/request.
 import type { Descriptor, Member } from '../../common/shard/descriptor.js';
 import type { AppliedMerge } from '../../common/shard/merge.js';
 import type { AppliedSplit, CommittedEntry, Machine } from '../../kv/types.js';
-import type { LogFloor, Message, Raft, SoftState } from '../../raft/types.js';
+import type { EntryId, Message, Raft, SoftState } from '../../raft/types.js';
 import type { LogRecord } from '../../storage/wal/log.js';
 import type { ReadLog, RecentLog } from './shipping.js';
 
@@ -84,7 +84,7 @@ export interface ReplicaHost {
   /** True while a frame is being written and little has gathered: proposals had better wait. */
   logBusy(): boolean;
   /** Up to where the log has let go of the group's entries. */
-  logFloor(group: GroupId): LogFloor | null;
+  logFloor(group: GroupId): EntryId | null;
   write(records: readonly LogRecord[], sync: boolean, onDurable: () => void): void;
   send(group: GroupId, to: NodeId, message: Message, payloads: readonly Uint8Array[]): void;
   onSoftState(group: GroupId, soft: SoftState): void;

@@ -5,7 +5,7 @@
 import type { EpochMs, LogIndex, MonoMs, Term } from '../../common/ids.js';
 import type { ShardWrite } from '../../common/request.js';
 import type { Outcome } from '../../kv/types.js';
-import type { Proposal } from '../../raft/types.js';
+import type { ProposalResult } from '../../raft/types.js';
 import { encodeEntry } from '../../rpc/codec/entry/codec.js';
 import { ENTRY_VERSION, type EntryPayload } from '../../rpc/codec/entry/types.js';
 import { Flights } from './flights.js';
@@ -14,7 +14,7 @@ import type { PendingWrite, ReplicaLimits, ShardAnswer } from './types.js';
 /** Hands over the bytes of an entry that was appended. */
 export type Keep = (index: LogIndex, term: Term, bytes: Uint8Array, payload: EntryPayload) => void;
 
-export type Propose = (sizes: readonly number[]) => Proposal;
+export type Propose = (sizes: readonly number[]) => ProposalResult;
 
 interface Batch {
   readonly payload: EntryPayload;
@@ -69,7 +69,7 @@ export class WriteQueue {
   }
 
   /** Proposes everything that waits, cut into entries; a refusal leaves it waiting. */
-  propose(stamp: EpochMs, propose: Propose, keep: Keep): Proposal | null {
+  propose(stamp: EpochMs, propose: Propose, keep: Keep): ProposalResult | null {
     if (this.#waiting.length === 0) return null;
     const batches = this.#cut(stamp);
     const proposal = propose(batches.map((batch) => batch.bytes.length));

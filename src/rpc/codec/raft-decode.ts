@@ -7,7 +7,7 @@
 import { unreachable } from '../../common/assert.js';
 import type { LogIndex, ReplicaId, Term } from '../../common/ids.js';
 import { groupId, logIndex, replicaId, term as termGate } from '../../common/ids.js';
-import type { EntryKind, EntryMeta, Members, Message, MessageOf } from '../../raft/types.js';
+import type { ConfState, EntryKind, EntryMeta, Message, MessageOf } from '../../raft/types.js';
 import type { ProtoReader } from './proto/reader.js';
 import { BODY, type GroupMessage } from './raft-encode.js';
 import { keep } from './slab.js';
@@ -158,7 +158,7 @@ function readReplicas(from: ProtoReader, tag: number, into: ReplicaId[]): void {
   from.leave(outer);
 }
 
-function readMembers(from: ProtoReader): Members {
+function readMembers(from: ProtoReader): ConfState {
   const lists: readonly ReplicaId[][] = [[], [], [], []];
   let autoLeave = false;
   const outer = from.enter();
@@ -179,7 +179,7 @@ function readMembers(from: ProtoReader): Members {
   return { voters, outgoing, learners, learnersNext, autoLeave };
 }
 
-const NOBODY: Members = {
+const NOBODY: ConfState = {
   voters: [],
   outgoing: [],
   learners: [],

@@ -7,7 +7,7 @@
  */
 import { assert, must, unreachable } from '../../common/assert.js';
 import type { GroupId } from '../../common/ids.js';
-import type { EntryKind, EntryMeta, Members, Message, MessageOf } from '../../raft/types.js';
+import type { ConfState, EntryKind, EntryMeta, Message, MessageOf } from '../../raft/types.js';
 import {
   bytesField,
   type ProtoWriter,
@@ -120,7 +120,7 @@ function writePacked(out: ProtoWriter, field: number, numbers: readonly number[]
   for (const number of numbers) out.varint(number);
 }
 
-const sizeOfMembers = (members: Members): number =>
+const sizeOfMembers = (members: ConfState): number =>
   sizeOfPacked(members.voters) +
   sizeOfPacked(members.outgoing) +
   sizeOfPacked(members.learners) +

@@ -5,16 +5,16 @@
  */
 import type { GroupId, LogIndex, ReplicaId, Term } from '../../common/ids.js';
 import { ZERO_INDEX, ZERO_TERM } from '../../common/ids.js';
-import type { LogFloor } from '../../raft/types.js';
+import type { EntryId } from '../../raft/types.js';
 import type { EntryRef, MetaRef, SnapshotRecord } from './refs.js';
 
-export const ZERO_FLOOR: LogFloor = { index: ZERO_INDEX, term: ZERO_TERM };
+export const ZERO_FLOOR: EntryId = { index: ZERO_INDEX, term: ZERO_TERM };
 
 export class GroupLog {
   readonly group: GroupId;
   readonly replica: ReplicaId;
   hardState: MetaRef | null = null;
-  floor: LogFloor = ZERO_FLOOR;
+  floor: EntryId = ZERO_FLOOR;
   /** The record that says so: a floor or a snapshot record. */
   floorRef: MetaRef | null = null;
   /** A snapshot record without its `installed`. */
@@ -99,7 +99,7 @@ export class GroupLog {
   }
 
   /** The log begins after `floor`; one that is below the present floor changes nothing. */
-  raiseFloor(floor: LogFloor, ref: MetaRef): void {
+  raiseFloor(floor: EntryId, ref: MetaRef): void {
     if (floor.index < this.floor.index) return;
     this.floorRef = ref;
     this.#setFloor(floor);
@@ -164,7 +164,7 @@ export class GroupLog {
     this.last = first - 1;
   }
 
-  #setFloor(floor: LogFloor): void {
+  #setFloor(floor: EntryId): void {
     this.#dropRange(this.floor.index + 1, Math.min(floor.index, this.last));
     this.floor = floor;
     if (this.last < floor.index) this.last = floor.index;

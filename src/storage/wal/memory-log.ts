@@ -5,7 +5,7 @@
  */
 import type { Clock } from '../../common/clock.js';
 import type { GroupId, LogIndex } from '../../common/ids.js';
-import type { LogFloor } from '../../raft/types.js';
+import type { EntryId } from '../../raft/types.js';
 import type { GroupLog } from './group-log.js';
 import type { Log, LogEntry, LogRecord, LogStats, RestoredGroup, RestoredLog } from './log.js';
 import { fromMemory } from './reader.js';
@@ -122,7 +122,7 @@ class MemoryLog implements Log {
     return this.#state.held(group);
   }
 
-  floor(group: GroupId): LogFloor | null {
+  floor(group: GroupId): EntryId | null {
     return this.#state.floor(group);
   }
 

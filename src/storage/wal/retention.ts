@@ -8,7 +8,7 @@
  */
 import type { LogIndex } from '../../common/ids.js';
 import { ZERO_INDEX } from '../../common/ids.js';
-import type { LogFloor } from '../../raft/types.js';
+import type { EntryId } from '../../raft/types.js';
 import { type GroupLog, termAt } from './group-log.js';
 import type { SegmentRef } from './refs.js';
 
@@ -58,7 +58,7 @@ export class Retention {
   }
 
   /** The floor a group over its bound should get; null when it is within, or may not move. */
-  overBound(log: GroupLog): LogFloor | null {
+  overBound(log: GroupLog): EntryId | null {
     const cut = this.cut(log);
     let bytes = log.bytes;
     let index: number = log.floor.index;
@@ -70,7 +70,7 @@ export class Retention {
   }
 
   /** The floor that frees a group's released entries from a segment; null when none is there. */
-  outOf(log: GroupLog, segment: SegmentRef): LogFloor | null {
+  outOf(log: GroupLog, segment: SegmentRef): EntryId | null {
     for (let i: number = this.cut(log); i > log.floor.index; i--) {
       if (log.get(i)?.frame?.segment === segment) return floorAt(log, i as LogIndex);
     }
@@ -78,7 +78,7 @@ export class Retention {
   }
 }
 
-function floorAt(log: GroupLog, index: LogIndex): LogFloor | null {
+function floorAt(log: GroupLog, index: LogIndex): EntryId | null {
   if (index <= log.floor.index || index === ZERO_INDEX) return null;
   const term = termAt(log, index);
   return term === null ? null : { index, term };

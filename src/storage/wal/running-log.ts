@@ -4,7 +4,7 @@
  */
 import type { Timer } from '../../common/clock.js';
 import type { GroupId, LogIndex } from '../../common/ids.js';
-import type { LogFloor } from '../../raft/types.js';
+import type { EntryId } from '../../raft/types.js';
 import { FrameCache } from './cache.js';
 import { Compactor } from './compaction.js';
 import { Descriptors } from './descriptors.js';
@@ -194,7 +194,7 @@ export class RunningLog implements Log {
     return this.#state.held(group);
   }
 
-  floor(group: GroupId): LogFloor | null {
+  floor(group: GroupId): EntryId | null {
     return this.#state.floor(group);
   }
 

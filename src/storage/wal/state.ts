@@ -5,7 +5,7 @@
 import { unreachable } from '../../common/assert.js';
 import type { GroupId, LogIndex, ReplicaId } from '../../common/ids.js';
 import { ZERO_INDEX, ZERO_TERM } from '../../common/ids.js';
-import type { HardState, LogFloor } from '../../raft/types.js';
+import type { EntryId, HardState } from '../../raft/types.js';
 import { GroupLog } from './group-log.js';
 import type { RestoredGroup, RestoredLog } from './log.js';
 import { pickRefs, type Wanted } from './reader.js';
@@ -67,7 +67,7 @@ export class LogState {
     return log === undefined ? null : restoreGroup(log);
   }
 
-  floor(group: GroupId): LogFloor | null {
+  floor(group: GroupId): EntryId | null {
     return this.groups.get(group)?.floor ?? null;
   }
 

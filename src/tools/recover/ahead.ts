@@ -10,7 +10,7 @@ import { applyMeta } from '../../cluster/metadata/commands.js';
 import { type LogIndex, META_GROUP } from '../../common/ids.js';
 import type { Descriptor } from '../../common/shard/descriptor.js';
 import { applyConfigToDescriptor, toRaftMembers } from '../../common/shard/members.js';
-import { changeMembers } from '../../raft/members/algebra.js';
+import { nextConfState } from '../../raft/members/algebra.js';
 import { decodeConfig, decodeEntry } from '../../rpc/codec/entry/codec.js';
 import type { ShardState } from '../../storage/store/types.js';
 import type { Log, LogEntry } from '../../storage/wal/log.js';
@@ -50,7 +50,7 @@ function after({ metadata, descriptor }: Ahead, { index, term, kind, bytes }: Lo
   if (kind === 'config') {
     const { change, placed } = decodeConfig(bytes);
     const before = toRaftMembers(descriptor);
-    const changed = changeMembers(before, change);
+    const changed = nextConfState(before, change);
     const members = changed.ok ? changed.members : before;
     const more = applyConfigToDescriptor(descriptor, { placed }, members);
     return { metadata, descriptor: { ...descriptor, ...more, applied } };

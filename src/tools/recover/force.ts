@@ -17,8 +17,8 @@ import type { Descriptor } from '../../common/shard/descriptor.js';
 import { applyConfigToDescriptor, toRaftMembers } from '../../common/shard/members.js';
 import { planMergeStep } from '../../common/shard/merge.js';
 import { createSplitRequest, planSplit } from '../../common/shard/split.js';
-import { changeMembers, isJoint } from '../../raft/members/algebra.js';
-import type { ConfigChange, ConfigStep, EntryKind, Members } from '../../raft/types.js';
+import { isJoint, nextConfState } from '../../raft/members/algebra.js';
+import type { ConfChange, ConfChangeSingle, ConfState, EntryKind } from '../../raft/types.js';
 import { encodeEntry } from '../../rpc/codec/entry/codec.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
 import type { LogEntry, LogRecord } from '../../storage/wal/log.js';
@@ -79,26 +79,26 @@ function nodeOf({ members, replica }: Descriptor) {
 }
 
 /** Each is one that Raft knows; only nobody is asked. */
-function changesTo(members: Members, self: ReplicaId): readonly ConfigChange[] {
-  const changes: ConfigChange[] = [];
+function changesTo(members: ConfState, self: ReplicaId): readonly ConfChange[] {
+  const changes: ConfChange[] = [];
   let now = members;
-  const go = (change: ConfigChange): void => {
+  const go = (change: ConfChange): void => {
     now = mustChange(now, change);
     changes.push(change);
   };
   if (isJoint(now)) go({ kind: 'leave' });
   const others = [...now.voters, ...now.learners].filter((replica) => replica !== self);
-  const steps: ConfigStep[] = others.map((replica) => ({ op: 'remove', replica }));
+  const steps: ConfChangeSingle[] = others.map((replica) => ({ op: 'remove', replica }));
   if (!now.voters.includes(self)) steps.push({ op: 'add-voter', replica: self });
   if (steps.length > 0) go({ kind: 'change', steps, autoLeave: true });
   if (isJoint(now)) go({ kind: 'leave' });
   return changes;
 }
 
-function mustChange(members: Members, change: ConfigChange): Members {
-  const changed = changeMembers(members, change);
+function mustChange(members: ConfState, change: ConfChange): ConfState {
+  const changed = nextConfState(members, change);
   if (changed.ok) return changed.members;
-  throw new Error(`the members cannot change: ${changed.why}`);
+  throw new Error(`the members cannot change: ${changed.reason}`);
 }
 
 /** One unit of the log: all of it is durable, or nothing. */

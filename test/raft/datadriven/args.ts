@@ -1,6 +1,6 @@
 /** What the words of a command mean: replica numbers, counts, logs, configuration steps. */
 import type { LogIndex, ReplicaId, Term } from '../../../src/common/ids.js';
-import type { ConfigChange, ConfigStep, EntryMeta, LogFloor } from '../../../src/raft/types.js';
+import type { ConfChange, ConfChangeSingle, EntryId, EntryMeta } from '../../../src/raft/types.js';
 import type { Command } from './script.js';
 import type { World } from './world.js';
 
@@ -30,7 +30,7 @@ export function targets(world: World, command: Command): ReplicaId[] {
 }
 
 /** `10/2`: index and term. */
-export function floor(text: string | undefined): LogFloor {
+export function floor(text: string | undefined): EntryId {
   const [at, term] = (text ?? '0/0').split('/');
   return { index: index(at), term: number(term) as Term };
 }
@@ -49,15 +49,15 @@ export function log(text: string | undefined, first: number): EntryMeta[] {
 const OPS = new Set<string>(['add-voter', 'add-learner', 'remove']);
 
 /** `add-voter:4 remove:1`, with `auto` if a joint configuration is to be left automatically. */
-export function change(words: readonly string[]): ConfigChange {
+export function change(words: readonly string[]): ConfChange {
   if (words[0] === 'leave') return { kind: 'leave' };
   const autoLeave = words.includes('auto');
   const steps = words.filter((word) => word !== 'auto').map(step);
   return { kind: 'change', steps, autoLeave };
 }
 
-function step(word: string): ConfigStep {
+function step(word: string): ConfChangeSingle {
   const [op = '', replica] = word.split(':');
   if (!OPS.has(op)) throw new Error(`'${word}' is no step of a change`);
-  return { op: op as ConfigStep['op'], replica: number(replica) as ReplicaId };
+  return { op: op as ConfChangeSingle['op'], replica: number(replica) as ReplicaId };
 }

@@ -3,25 +3,25 @@
  * must write it, a Ready at a time: snapshot, then entries, then hard state.
  */
 import type { LogIndex, ReplicaId, Term } from '../../../src/common/ids.js';
-import { describeEntries, describeFloor, describeHardState } from '../../../src/raft/describe.js';
+import { describeEntries, describeEntryId, describeHardState } from '../../../src/raft/describe.js';
 import type {
+  ConfState,
+  EntryId,
   EntryMeta,
   HardState,
-  LogFloor,
-  Members,
+  InitialState,
   Ready,
-  Restored,
 } from '../../../src/raft/types.js';
 
 export class Disk {
   hardState: HardState;
-  floor: LogFloor;
+  floor: EntryId;
   entries: EntryMeta[];
   /** Configurations by the applied index from which on they hold, ascending. */
-  readonly #configs: { readonly index: number; readonly members: Members }[];
+  readonly #configs: { readonly index: number; readonly members: ConfState }[];
   applied: LogIndex;
 
-  constructor(start: Restored) {
+  constructor(start: InitialState) {
     this.hardState = start.hardState;
     this.floor = start.floor;
     this.entries = [...start.entries];
@@ -52,7 +52,7 @@ export class Disk {
     if (hardState !== null) this.hardState = hardState;
   }
 
-  onApplied(index: LogIndex, members: Members): void {
+  onApplied(index: LogIndex, members: ConfState): void {
     this.applied = index;
     if (this.#configs.at(-1)!.members !== members) this.#configs.push({ index, members });
   }
@@ -69,7 +69,7 @@ export class Disk {
   }
 
   /** What a new process finds; the state machine may have lost what it applied after `applied`. */
-  restored(applied: LogIndex): Restored {
+  restored(applied: LogIndex): InitialState {
     while (this.#configs.length > 1 && this.#configs.at(-1)!.index > applied) this.#configs.pop();
     this.applied = applied;
     const { hardState, floor, entries } = this;
@@ -78,12 +78,12 @@ export class Disk {
 
   describe(): string {
     const { hardState, floor, entries, applied } = this;
-    const log = `${describeFloor(floor)} ${describeEntries(entries)}`;
+    const log = `${describeEntryId(floor)} ${describeEntries(entries)}`;
     return `disk ${describeHardState(hardState)} applied=${applied} log ${log}`;
   }
 }
 
-export const members = (lists: Partial<Record<keyof Members, readonly number[]>>): Members => ({
+export const members = (lists: Partial<Record<keyof ConfState, readonly number[]>>): ConfState => ({
   voters: (lists.voters ?? []) as ReplicaId[],
   outgoing: (lists.outgoing ?? []) as ReplicaId[],
   learners: (lists.learners ?? []) as ReplicaId[],

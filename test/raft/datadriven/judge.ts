@@ -10,11 +10,11 @@ export class Judge {
   readonly #applied = new Map<LogIndex, Term>();
   readonly #votes = new Map<string, ReplicaId>();
 
-  onReady(id: ReplicaId, { soft }: Ready): void {
-    if (soft?.role !== 'leader') return;
-    const other = this.#leaders.get(soft.term) ?? id;
-    if (other !== id) throw new Error(`${other} and ${id} both lead in term ${soft.term}`);
-    this.#leaders.set(soft.term, id);
+  onReady(id: ReplicaId, { softState }: Ready): void {
+    if (softState?.role !== 'leader') return;
+    const other = this.#leaders.get(softState.term) ?? id;
+    if (other !== id) throw new Error(`${other} and ${id} both lead in term ${softState.term}`);
+    this.#leaders.set(softState.term, id);
   }
 
   /** What is durable is a promise; what was lost before is not. */

@@ -7,12 +7,12 @@ import type { Prng } from '../../../src/common/prng.js';
 import type { RaftConfig } from '../../../src/raft/config.js';
 import { createRaft } from '../../../src/raft/core.js';
 import {
-  describeMember,
+  describeProgress,
   describeReady,
+  describeStatus,
   describeTrace,
-  describeView,
 } from '../../../src/raft/describe.js';
-import type { Raft, Ready, Restored, TraceEvent } from '../../../src/raft/types.js';
+import type { InitialState, Raft, Ready, TraceEvent } from '../../../src/raft/types.js';
 import { Disk } from './disk.js';
 import type { World } from './world.js';
 
@@ -31,7 +31,7 @@ const fixed = (value: number): Prng => ({ below: (bound) => Math.min(value, boun
 
 export interface ReplicaOptions {
   readonly config: RaftConfig;
-  readonly start: Restored;
+  readonly start: InitialState;
   readonly random: number;
   readonly async: boolean;
 }
@@ -139,7 +139,7 @@ export class Replica {
     this.#world.judge.onApplied(this.id, entry);
     if (entry.kind === 'config') {
       const change = this.#world.changeAt(entry);
-      this.run((raft) => this.disk.onApplied(index, raft.applyConfig(change, index)));
+      this.run((raft) => this.disk.onApplied(index, raft.applyConfChange(change, index)));
     } else {
       this.disk.applied = index;
     }
@@ -148,16 +148,16 @@ export class Replica {
 
   describe(): string[] {
     const writing = this.writing.map(({ number }) => number);
-    const lines = [`${this.id} ${this.up ? describeView(this.raft.view()) : 'down'}`];
+    const lines = [`${this.id} ${this.up ? describeStatus(this.raft.status()) : 'down'}`];
     if (this.up) {
-      for (const member of this.raft.view().progress) lines.push(`  ${describeMember(member)}`);
+      for (const member of this.raft.status().progress) lines.push(`  ${describeProgress(member)}`);
     }
     lines.push(`  ${this.disk.describe()}`);
     if (writing.length > 0) lines.push(`  writing ready ${writing.join(', ')}`);
     return lines;
   }
 
-  #create(start: Restored, random: number): Raft {
+  #create(start: InitialState, random: number): Raft {
     return createRaft(this.#config, start, fixed(random), (event) => {
       if (event.kind === 'config') this.#world.say(`${this.id} ~ ${describeTrace(event)}`);
       else if (SHOWN.has(event.kind)) this.#world.say(`${this.id} ~ ${describeTrace(event)}`);

@@ -53,7 +53,7 @@ describe('the runner', () => {
 
 describe('the judge', () => {
   const NOTHING = { soft: null, hardState: null } as unknown as Ready;
-  const leads: Ready = { ...NOTHING, soft: { role: 'leader', leader: id(1), term: term(2) } };
+  const leads: Ready = { ...NOTHING, softState: { role: 'leader', leader: id(1), term: term(2) } };
   const votes = (vote: number): Ready => ({
     ...NOTHING,
     hardState: { term: term(2), vote: id(vote), commit: at(0) },

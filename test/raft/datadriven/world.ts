@@ -1,7 +1,7 @@
 /** A story's world: replicas, the messages under way between them, and what there is to say. */
 import type { ReplicaId } from '../../../src/common/ids.js';
 import { describeMessage } from '../../../src/raft/describe.js';
-import type { ConfigChange, EntryMeta, Message } from '../../../src/raft/types.js';
+import type { ConfChange, EntryMeta, Message } from '../../../src/raft/types.js';
 import { Judge } from './judge.js';
 import type { Replica } from './replica.js';
 
@@ -13,7 +13,7 @@ export class World {
   /** Readys taken so far. */
   readys = 0;
   readonly #cut = new Set<string>();
-  readonly #changes = new Map<string, ConfigChange>();
+  readonly #changes = new Map<string, ConfChange>();
   #said: string[] = [];
 
   replica(id: ReplicaId): Replica {
@@ -73,12 +73,12 @@ export class World {
     this.#cut.clear();
   }
 
-  noteChange({ index, term }: { index: number; term: number }, change: ConfigChange): void {
+  noteChange({ index, term }: { index: number; term: number }, change: ConfChange): void {
     this.#changes.set(`${index}/${term}`, change);
   }
 
   /** What a config entry says: one of size 0 is the `leave` that a leader appends by itself. */
-  changeAt({ index, term, size }: EntryMeta): ConfigChange {
+  changeAt({ index, term, size }: EntryMeta): ConfChange {
     if (size === 0) return { kind: 'leave' };
     const change = this.#changes.get(`${index}/${term}`);
     if (change === undefined) throw new Error(`nobody proposed a change at ${index}/${term}`);

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { LogIndex } from '../../../src/common/ids.js';
 import { RaftLog } from '../../../src/raft/log/log.js';
-import { SizeSums } from '../../../src/raft/log/sizes.js';
+import { EntrySizes } from '../../../src/raft/log/sizes.js';
 import type { EntryMeta } from '../../../src/raft/types.js';
 import { at, entries, members, restored, term } from '../support/build.js';
 
@@ -72,7 +72,7 @@ function run(log: RaftLog, model: Model, step: Op, number: number): void {
     case 'replace': {
       const from = Math.max(model.committed, top - step.back) + 1;
       const list = entries([lastTerm + 1 + step.up], from);
-      log.replace(list);
+      log.truncateAndAppend(list);
       model.all = [...model.all.slice(0, from - 1), ...list];
       return;
     }
@@ -94,7 +94,7 @@ function run(log: RaftLog, model: Model, step: Op, number: number): void {
       log.compact(at(model.floor));
       return;
     case 'write': {
-      const list = log.takeUnwritten(number);
+      const list = log.takeUnstableEntries(number);
       if (list.length > 0) model.writing.push({ number, entries: list });
       return;
     }
@@ -102,7 +102,7 @@ function run(log: RaftLog, model: Model, step: Op, number: number): void {
       const write = model.writing.shift();
       if (write === undefined) return;
       model.write(write.entries);
-      log.durableTo(write.number);
+      log.stableTo(write.number);
     }
   }
 }
@@ -115,11 +115,11 @@ describe('log', () => {
         const model = new Model();
         steps.forEach((step, i) => {
           run(log, model, step, i + 1);
-          log.mustHold();
+          log.checkInvariants();
           expect(log.last).toBe(model.all.length);
           // Never more than the disk holds, whatever completes when.
           expect(log.durable).toBeLessThanOrEqual(model.durable);
-          if (model.writing.length === 0 && !log.hasUnwritten) {
+          if (model.writing.length === 0 && !log.hasUnstableEntries) {
             expect(log.durable).toBe(model.durable);
           }
           expect(log.slice(at(model.floor + 1), log.last)).toEqual(model.all.slice(model.floor));
@@ -133,15 +133,15 @@ describe('log', () => {
 
   it('append ABA: a late completion of overwritten entries changes nothing', () => {
     const log = fresh([]);
-    log.replace(entries([1, 1, 1]));
-    log.takeUnwritten(1);
+    log.truncateAndAppend(entries([1, 1, 1]));
+    log.takeUnstableEntries(1);
     // Term 2 overwrites 2 and 3; a leader of term 3 brings back what term 1 had at 2.
-    log.replace(entries([2], 2));
-    log.takeUnwritten(2);
-    log.replace(entries([1, 3], 2));
-    log.takeUnwritten(3);
+    log.truncateAndAppend(entries([2], 2));
+    log.takeUnstableEntries(2);
+    log.truncateAndAppend(entries([1, 3], 2));
+    log.takeUnstableEntries(3);
     const durable = [1, 2, 3].map((number) => {
-      log.durableTo(number);
+      log.stableTo(number);
       return log.durable;
     });
     // The first write held 2/1 as the log does now, but the disk is about to lose it again.
@@ -150,11 +150,11 @@ describe('log', () => {
 
   it('lastAtMost skips whole terms', () => {
     const log = fresh([1, 1, 3, 3, 5, 5]);
-    expect(log.lastAtMost(at(6), term(5))).toBe(6);
-    expect(log.lastAtMost(at(6), term(4))).toBe(4);
-    expect(log.lastAtMost(at(3), term(3))).toBe(3);
-    expect(log.lastAtMost(at(9), term(2))).toBe(2);
-    expect(log.lastAtMost(at(6), term(0))).toBe(0);
+    expect(log.findConflictByTerm(at(6), term(5))).toBe(6);
+    expect(log.findConflictByTerm(at(6), term(4))).toBe(4);
+    expect(log.findConflictByTerm(at(3), term(3))).toBe(3);
+    expect(log.findConflictByTerm(at(9), term(2))).toBe(2);
+    expect(log.findConflictByTerm(at(6), term(0))).toBe(0);
   });
 
   it('a floor record at birth: everything begins above it', () => {
@@ -170,7 +170,7 @@ describe('log', () => {
     const other = fresh([1, 1, 1, 2], [0, 0], 1);
     other.restore({ floor: { index: at(3), term: term(2) }, members: members([1]) });
     expect([other.last, other.committed, other.lastTerm]).toEqual([3, 3, 2]);
-    expect(other.toApply).toBeNull();
+    expect(other.nextCommitted).toBeNull();
   });
 
   it('tells the host which of the entries it was given stay above a snapshot', () => {
@@ -182,13 +182,13 @@ describe('log', () => {
     const cleared = fresh([1, 1, 1, 2]);
     restore(cleared, 2, 3);
     // What the host still has at 4 is of a log that is no more, though this one goes on, too.
-    cleared.replace(entries([3, 3], 3));
+    cleared.truncateAndAppend(entries([3, 3], 3));
     expect(cleared.takeSnapshot(1)?.keepsAbove).toBe(false);
-    expect(cleared.takeUnwritten(1)).toEqual(entries([3, 3], 3));
+    expect(cleared.takeUnstableEntries(1)).toEqual(entries([3, 3], 3));
     // Two of them before the host has its turn: the first one emptied the log.
     const twice = fresh([1, 1, 1, 2]);
     restore(twice, 1, 3);
-    twice.replace(entries([3], 2));
+    twice.truncateAndAppend(entries([3], 2));
     restore(twice, 2, 3);
     expect(twice.takeSnapshot(1)?.keepsAbove).toBe(false);
   });
@@ -197,21 +197,21 @@ describe('log', () => {
     const log = fresh([1, 1, 1, 1], [0, 0], 0);
     log.restore({ floor: { index: at(2), term: term(1) }, members: members([1]) });
     log.commitTo(at(4));
-    expect(log.toApply).toBeNull();
+    expect(log.nextCommitted).toBeNull();
     log.takeSnapshot(7);
-    log.durableTo(6);
-    expect(log.toApply).toBeNull();
-    log.durableTo(7);
+    log.stableTo(6);
+    expect(log.nextCommitted).toBeNull();
+    log.stableTo(7);
     expect(log.takeCommitted()).toEqual({ from: 3, to: 4 });
     expect(log.takeCommitted()).toBeNull();
   });
 
   it('knows how far bytes reach at any index', () => {
     for (const base of [0, 2 ** 31 - 50, 2 ** 31, 2 ** 40]) {
-      const sums = new SizeSums(base as LogIndex);
+      const sums = new EntrySizes(base as LogIndex);
       for (let i = 0; i < 100; i++) sums.append(10);
       const reach = (from: number, bytes: number) =>
-        sums.reach((base + from) as LogIndex, (base + 100) as LogIndex, bytes) - base;
+        sums.lastIndexWithin((base + from) as LogIndex, (base + 100) as LogIndex, bytes) - base;
       expect([reach(1, 5), reach(1, 10), reach(1, 255), reach(60, 99), reach(60, 9999)]).toEqual([
         1, 1, 25, 68, 100,
       ]);
@@ -220,7 +220,9 @@ describe('log', () => {
 
   it('what cannot be is fatal', () => {
     const log = fresh([1, 1], [0, 0], 2);
-    expect(() => log.replace(entries([2], 2))).toThrow('committed entries are never replaced');
+    expect(() => log.truncateAndAppend(entries([2], 2))).toThrow(
+      'committed entries are never replaced',
+    );
     expect(() => log.commitTo(at(3))).toThrow('only entries that are here can commit');
     expect(() => log.appliedTo(at(1))).toThrow('only what was handed out');
     expect(() => log.compact(at(2))).toThrow('only applied entries are released');

@@ -2,27 +2,27 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { ReplicaId } from '../../../src/common/ids.js';
-import { describeMembers } from '../../../src/raft/describe.js';
-import { changeMembers, isJoint, mustHold } from '../../../src/raft/members/algebra.js';
-import type { ConfigChange, ConfigStep, Members } from '../../../src/raft/types.js';
+import { describeConfState } from '../../../src/raft/describe.js';
+import { checkConfInvariants, isJoint, nextConfState } from '../../../src/raft/members/algebra.js';
+import type { ConfChange, ConfChangeSingle, ConfState } from '../../../src/raft/types.js';
 import { members } from '../support/build.js';
 
 const step = fc.record({
   op: fc.constantFrom('add-voter', 'add-learner', 'remove' as const),
   replica: fc.integer({ min: 1, max: 6 }),
-}) as fc.Arbitrary<ConfigStep>;
+}) as fc.Arbitrary<ConfChangeSingle>;
 const steps = fc.uniqueArray(step, { minLength: 1, maxLength: 4, selector: (s) => s.replica });
-const change: fc.Arbitrary<ConfigChange> = fc.oneof(
+const change: fc.Arbitrary<ConfChange> = fc.oneof(
   fc.record({ kind: fc.constant('change' as const), steps, autoLeave: fc.boolean() }),
   fc.constant({ kind: 'leave' as const }),
 );
 
-const changed = (from: Members, to: ConfigChange): string => {
-  const result = changeMembers(from, to);
-  return result.ok ? describeMembers(result.members) : result.why;
+const changed = (from: ConfState, to: ConfChange): string => {
+  const result = nextConfState(from, to);
+  return result.ok ? describeConfState(result.members) : result.reason;
 };
 
-const parse = (text: string, autoLeave = false): ConfigChange => ({
+const parse = (text: string, autoLeave = false): ConfChange => ({
   kind: 'change',
   autoLeave,
   steps: text.split(' ').map((word) => ({
@@ -37,11 +37,11 @@ describe('membership algebra', () => {
       fc.property(fc.array(change, { maxLength: 20 }), (chain) => {
         let now = members([1, 2, 3]);
         for (const next of chain) {
-          const result = changeMembers(now, next);
+          const result = nextConfState(now, next);
           if (!result.ok) continue;
           const before = now;
           now = result.members;
-          mustHold(now);
+          checkConfInvariants(now);
           if (isJoint(before) || isJoint(now)) continue;
           // Two neighbouring simple configurations share a majority.
           const differing =
@@ -57,12 +57,12 @@ describe('membership algebra', () => {
     fc.assert(
       fc.property(steps, fc.boolean(), (list, autoLeave) => {
         const start = members([1, 2, 3], { learners: [4] });
-        const once = changeMembers(start, { kind: 'change', steps: list, autoLeave });
+        const once = nextConfState(start, { kind: 'change', steps: list, autoLeave });
         if (!once.ok) return;
-        const left = isJoint(once.members) ? changeMembers(once.members, { kind: 'leave' }) : once;
+        const left = isJoint(once.members) ? nextConfState(once.members, { kind: 'leave' }) : once;
         expect(left.ok).toBe(true);
         if (!left.ok) return;
-        const again = changeMembers(left.members, { kind: 'change', steps: list, autoLeave });
+        const again = nextConfState(left.members, { kind: 'change', steps: list, autoLeave });
         expect(again).toEqual({ ok: false, why: 'nothing would change' });
       }),
     );
@@ -72,15 +72,15 @@ describe('membership algebra', () => {
     fc.assert(
       fc.property(steps, (list) => {
         const start = members([1, 2, 3], { learners: [4] });
-        const joint = changeMembers(start, { kind: 'change', steps: list, autoLeave: false });
+        const joint = nextConfState(start, { kind: 'change', steps: list, autoLeave: false });
         if (!joint.ok) return;
         const left = isJoint(joint.members)
-          ? changeMembers(joint.members, { kind: 'leave' })
+          ? nextConfState(joint.members, { kind: 'leave' })
           : joint;
         let oneByOne = start;
         const order = { 'add-voter': 0, 'add-learner': 1, remove: 2 };
         for (const one of [...list].sort((a, b) => order[a.op] - order[b.op])) {
-          const result = changeMembers(oneByOne, {
+          const result = nextConfState(oneByOne, {
             kind: 'change',
             steps: [one],
             autoLeave: false,
@@ -102,8 +102,8 @@ describe('membership algebra', () => {
 
   it('joint_autoleave and joint_learners_next', () => {
     const start = members([1, 2, 3]);
-    const joint = changeMembers(start, parse('v4 l3', true));
-    expect(joint.ok && describeMembers(joint.members)).toBe('(1 2 4)&(1 2 3) next=(3) auto');
+    const joint = nextConfState(start, parse('v4 l3', true));
+    expect(joint.ok && describeConfState(joint.members)).toBe('(1 2 4)&(1 2 3) next=(3) auto');
     if (!joint.ok) return;
     expect(changed(joint.members, parse('v5'))).toBe('the joint configuration must be left first');
     expect(changed(joint.members, { kind: 'leave' })).toBe('(1 2 4) learners=(3)');

@@ -2,8 +2,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { ReplicaId } from '../../../src/common/ids.js';
-import { jointReached, jointVote } from '../../../src/raft/quorum/joint.js';
-import { majorityReached, majorityVote } from '../../../src/raft/quorum/majority.js';
+import { jointAcked, jointVote } from '../../../src/raft/quorum/joint.js';
+import { majorityAcked, majorityVote } from '../../../src/raft/quorum/majority.js';
 
 const voters = fc.uniqueArray(fc.integer({ min: 1, max: 7 }), { minLength: 1, maxLength: 7 });
 const half = fc.uniqueArray(fc.integer({ min: 1, max: 7 }), { maxLength: 7 });
@@ -35,7 +35,7 @@ describe('quorum', () => {
     fc.assert(
       fc.property(voters, reached, (set, map) => {
         const value = (n: number) => map[String(n)] ?? 0;
-        expect(majorityReached(ids(set), value)).toBe(modelReached(set, value));
+        expect(majorityAcked(ids(set), value)).toBe(modelReached(set, value));
       }),
     );
   });
@@ -55,7 +55,7 @@ describe('quorum', () => {
         const value = (n: number) => map[String(n)] ?? 0;
         const both = { voters: ids(incoming), outgoing: ids(outgoing) };
         const model = Math.min(modelReached(incoming, value), modelReached(outgoing, value));
-        expect(jointReached(both, value)).toBe(model);
+        expect(jointAcked(both, value)).toBe(model);
       }),
     );
   });
@@ -76,7 +76,7 @@ describe('quorum', () => {
   });
 
   it('an empty set agrees to everything', () => {
-    expect(majorityReached([], () => 0)).toBe(Number.POSITIVE_INFINITY);
+    expect(majorityAcked([], () => 0)).toBe(Number.POSITIVE_INFINITY);
     expect(majorityVote([], () => undefined)).toBe('won');
   });
 });

@@ -6,15 +6,15 @@ import type { RaftConfig } from '../../../src/raft/config.js';
 import { createRaft } from '../../../src/raft/core.js';
 import { describeReady, describeTrace } from '../../../src/raft/describe.js';
 import type {
+  ConfState,
   EntryKind,
   EntryMeta,
-  Members,
+  InitialState,
   Message,
   MessageKind,
   MessageOf,
   Raft,
   Ready,
-  Restored,
 } from '../../../src/raft/types.js';
 
 export const id = (n: number): ReplicaId => n as ReplicaId;
@@ -26,7 +26,7 @@ export function members(
   rest: Partial<Record<'outgoing' | 'learners' | 'learnersNext', number[]>> & {
     autoLeave?: boolean;
   } = {},
-): Members {
+): ConfState {
   return {
     voters: voters as ReplicaId[],
     outgoing: (rest.outgoing ?? []) as ReplicaId[],
@@ -64,10 +64,10 @@ export interface State {
   /** Terms of the entries above the floor, or the entries. */
   readonly log?: number[] | EntryMeta[];
   readonly applied?: number;
-  readonly members?: Members;
+  readonly members?: ConfState;
 }
 
-export function restored(state: State, fallback: Members): Restored {
+export function restored(state: State, fallback: ConfState): InitialState {
   const [index, floorTerm] = state.floor ?? [0, 0];
   const log = state.log ?? [];
   const list = log.every((item) => typeof item === 'number')
@@ -165,7 +165,7 @@ export class Solo {
     this.drain();
     for (const kind of ['pre-vote-reply', 'vote-reply'] as const) {
       for (const from of [2, 3]) {
-        const { role, term: now } = this.raft.view();
+        const { role, term: now } = this.raft.status();
         if (role === 'pre-candidate' && kind === 'pre-vote-reply') {
           this.step(kind, from, now + 1, { granted: true });
         } else if (role === 'candidate' && kind === 'vote-reply') {

@@ -9,9 +9,9 @@ import type { RaftConfig } from '../../../src/raft/config.js';
 import { createRaft } from '../../../src/raft/core.js';
 import { describeMessage, describeTrace } from '../../../src/raft/describe.js';
 import type {
-  ConfigChange,
+  ConfChange,
+  ConfState,
   EntryMeta,
-  Members,
   Message,
   Raft,
   ReadState,
@@ -31,7 +31,7 @@ export interface NetOptions {
   /** By replica: what it starts from. */
   readonly states?: Readonly<Record<number, State>>;
   readonly configs?: Readonly<Record<number, Partial<RaftConfig>>>;
-  readonly members?: Members;
+  readonly members?: ConfState;
   readonly seed?: number;
 }
 
@@ -41,7 +41,7 @@ export class Net {
   sent: string[] = [];
   /** Messages for which this says true are lost. */
   drops: (message: Message) => boolean = () => false;
-  readonly #changes = new Map<string, ConfigChange>();
+  readonly #changes = new Map<string, ConfChange>();
   readonly #cut = new Set<string>();
 
   constructor(ids: readonly number[], options: NetOptions = {}) {
@@ -64,8 +64,8 @@ export class Net {
     return this.nodes.get(n)!.raft;
   }
 
-  view(n: number): ReturnType<Raft['view']> {
-    return this.raft(n).view();
+  view(n: number): ReturnType<Raft['status']> {
+    return this.raft(n).status();
   }
 
   /** Everything is delivered and completed until nothing is left. */
@@ -109,8 +109,8 @@ export class Net {
     return this.settle();
   }
 
-  change(n: number, change: ConfigChange): ReturnType<Raft['proposeConfig']> {
-    const proposal = this.raft(n).proposeConfig(change, 9);
+  change(n: number, change: ConfChange): ReturnType<Raft['proposeConfChange']> {
+    const proposal = this.raft(n).proposeConfChange(change, 9);
     if (proposal.ok) this.#changes.set(`${proposal.index}/${proposal.term}`, change);
     this.settle();
     return proposal;
@@ -147,7 +147,7 @@ export class Net {
   /** Each replica's log as terms, with its commit index. */
   logs(): string[] {
     return [...this.nodes.values()].map(
-      ({ raft, log }) => `${log.map((entry) => entry.term).join('')}|${raft.view().commit}`,
+      ({ raft, log }) => `${log.map((entry) => entry.term).join('')}|${raft.status().commit}`,
     );
   }
 
@@ -177,7 +177,7 @@ export class Net {
     const entry = node.log.find((candidate) => candidate.index === index)!;
     if (entry.kind === 'config') {
       const change = this.#changes.get(`${index}/${entry.term}`);
-      node.raft.applyConfig(entry.size === 0 ? { kind: 'leave' } : change!, index);
+      node.raft.applyConfChange(entry.size === 0 ? { kind: 'leave' } : change!, index);
     }
     node.applied = index;
     node.raft.advance({ kind: 'applied', index });

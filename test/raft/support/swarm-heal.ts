@@ -1,6 +1,6 @@
 /** What a swarm must come to after it was healed. */
 import type { LogIndex, ReplicaId } from '../../../src/common/ids.js';
-import type { Members, Raft } from '../../../src/raft/types.js';
+import type { ConfState, Raft } from '../../../src/raft/types.js';
 import type { Replica } from './swarm-types.js';
 
 /**
@@ -10,8 +10,8 @@ import type { Replica } from './swarm-types.js';
  */
 export function isKnownStall(replicas: readonly Replica[]): boolean {
   if (newestLeader(replicas) !== null) return false;
-  const views = replicas.map(({ id, raft }) => ({ id, view: raft!.view() }));
-  const isVoter = (id: ReplicaId, { voters, outgoing }: Members): boolean =>
+  const views = replicas.map(({ id, raft }) => ({ id, view: raft!.status() }));
+  const isVoter = (id: ReplicaId, { voters, outgoing }: ConfState): boolean =>
     voters.includes(id) || outgoing.includes(id);
   return views.some(
     ({ id, view }) =>
@@ -26,14 +26,14 @@ export function isKnownStall(replicas: readonly Replica[]): boolean {
 }
 
 export function newestLeader(replicas: readonly Replica[]): Raft | null {
-  const leaders = replicas.filter(({ raft }) => raft!.view().role === 'leader');
-  leaders.sort((a, b) => b.raft!.view().term - a.raft!.view().term);
+  const leaders = replicas.filter(({ raft }) => raft!.status().role === 'leader');
+  leaders.sort((a, b) => b.raft!.status().term - a.raft!.status().term);
   return leaders[0]?.raft ?? null;
 }
 
 /** Whether all members have applied `index`, and no change waits for its end. */
 export function hasReached(replicas: readonly Replica[], leader: Raft, index: LogIndex): boolean {
-  const { members } = leader.view();
+  const { members } = leader.status();
   if (members.outgoing.length > 0 && members.autoLeave) return false;
   return [...members.voters, ...members.learners].every((id) => replicas[id - 1]!.applied >= index);
 }

@@ -39,21 +39,21 @@ export class Judge {
 
   /** A leader answers its callers when it has applied what it proposed. */
   onAnswers(raft: Raft, index: LogIndex, proposedIn: Term): void {
-    const { role, term } = raft.view();
+    const { role, term } = raft.status();
     const answers = role === 'leader' && term === proposedIn;
     if (answers && index > this.#acknowledged) this.#acknowledged = index;
   }
 
   onReady(replica: Replica, ready: Ready, leads: boolean): void {
-    const { soft } = ready;
-    if (soft?.role === 'leader' && leads) {
-      const known = this.#leaders.get(soft.term);
-      check((known ?? replica.id) === replica.id, `election safety in term ${soft.term}`);
+    const { softState } = ready;
+    if (softState?.role === 'leader' && leads) {
+      const known = this.#leaders.get(softState.term);
+      check((known ?? replica.id) === replica.id, `election safety in term ${softState.term}`);
       if (known === undefined) {
         this.#stats.elections++;
         this.#checkComplete(replica, ready);
       }
-      this.#leaders.set(soft.term, replica.id);
+      this.#leaders.set(softState.term, replica.id);
     }
     for (const read of ready.reads) {
       const mustSee = this.#reads.get(read.context);
@@ -69,7 +69,7 @@ export class Judge {
   #checkComplete(replica: Replica, ready: Ready): void {
     const log = new Map(replica.log.map((entry) => [entry.index, entry.term]));
     for (const entry of ready.entries) log.set(entry.index, entry.term);
-    const { floor } = replica.raft!.view();
+    const { floor } = replica.raft!.status();
     for (const [index, term] of this.#committed) {
       if (index > floor.index) check(log.get(index) === term, `leader completeness at ${index}`);
     }
@@ -82,7 +82,7 @@ export class Judge {
       if (index <= disk.floor.index) return true;
       return disk.entries[index - disk.floor.index - 1]?.term === term;
     };
-    const { voters, outgoing } = replica.raft!.view().members;
+    const { voters, outgoing } = replica.raft!.status().members;
     for (const half of [voters, outgoing]) {
       const count = half.filter(holds).length;
       check(half.length === 0 || count * 2 > half.length, `durable on a majority: ${index}`);

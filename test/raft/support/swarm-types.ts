@@ -2,10 +2,10 @@
 import type { LogIndex, ReplicaId, Term } from '../../../src/common/ids.js';
 import type { RaftConfig } from '../../../src/raft/config.js';
 import type {
+  ConfState,
+  EntryId,
   EntryMeta,
   HardState,
-  LogFloor,
-  Members,
   Message,
   Raft,
   Ready,
@@ -34,11 +34,11 @@ export interface SwarmOptions {
 
 export interface Disk {
   hardState: HardState;
-  floor: LogFloor;
+  floor: EntryId;
   entries: EntryMeta[];
   /** The state machine as of its last flush. */
   applied: LogIndex;
-  members: Members;
+  members: ConfState;
 }
 
 export interface Replica {
@@ -49,7 +49,7 @@ export interface Replica {
   log: EntryMeta[];
   writing: Ready[];
   applied: LogIndex;
-  members: Members;
+  members: ConfState;
   paused: ReplicaId[];
   /** Offered to this boot; if it crashes, the sender hears that its stream broke. */
   offered: Message[];
@@ -72,7 +72,7 @@ export interface Stats {
   stalls: number;
 }
 
-export function firstMembers(options: SwarmOptions, id: ReplicaId): Members {
+export function firstMembers(options: SwarmOptions, id: ReplicaId): ConfState {
   const all = Array.from({ length: options.replicas }, (_, i) => i + 1);
   const founders = (options.voters ?? all) as ReplicaId[];
   return {
@@ -84,7 +84,7 @@ export function firstMembers(options: SwarmOptions, id: ReplicaId): Members {
   };
 }
 
-export function newReplica(id: ReplicaId, members: Members): Replica {
+export function newReplica(id: ReplicaId, members: ConfState): Replica {
   return {
     id,
     disk: {

@@ -8,7 +8,13 @@ import type { LogIndex, ReplicaId, Term } from '../../../src/common/ids.js';
 import { createPrng, type Prng } from '../../../src/common/prng.js';
 import { createRaft } from '../../../src/raft/core.js';
 import { describeMessage } from '../../../src/raft/describe.js';
-import type { ConfigChange, ConfigStep, Message, Raft, Ready } from '../../../src/raft/types.js';
+import type {
+  ConfChange,
+  ConfChangeSingle,
+  Message,
+  Raft,
+  Ready,
+} from '../../../src/raft/types.js';
 import { hasReached, isKnownStall, newestLeader } from './swarm-heal.js';
 import { Judge } from './swarm-judge.js';
 import {
@@ -36,7 +42,7 @@ export class Swarm {
   };
   #network: Message[] = [];
   readonly #judge: Judge;
-  #changes = new Map<string, ConfigChange>();
+  #changes = new Map<string, ConfChange>();
   #cut = new Set<string>();
   #calm = false;
   #ticked = new Set<ReplicaId>();
@@ -78,13 +84,13 @@ export class Swarm {
         maxUncommittedBytes: 400,
         quiesceTicks: 0,
         promoteLag: 10,
-        commitNews: this.options.seed % 2 === 0 ? 'heartbeat' : 'at-once',
+        commitBroadcast: this.options.seed % 2 === 0 ? 'heartbeat' : 'at-once',
         ...this.options.config,
       },
       { ...disk, members: disk.members, entries: disk.entries },
       createPrng(this.random.below(2 ** 31)),
       (event) => {
-        if (event.kind === 'commit' && replica.raft?.view().role === 'leader') {
+        if (event.kind === 'commit' && replica.raft?.status().role === 'leader') {
           this.#judge.onLeaderCommit(replica, event.index, event.term);
         }
       },
@@ -199,17 +205,17 @@ export class Swarm {
   }
 
   #change(raft: Raft): void {
-    const steps: ConfigStep[] = [];
+    const steps: ConfChangeSingle[] = [];
     for (let i = this.random.below(3); i >= 0; i--) {
       const op = this.#pick(['add-voter', 'add-learner', 'remove'] as const);
       const { id } = this.#pick(this.replicas);
       if (!steps.some(({ replica }) => replica === id)) steps.push({ op, replica: id });
     }
-    const change: ConfigChange =
+    const change: ConfChange =
       this.random.below(5) === 0
         ? { kind: 'leave' }
         : { kind: 'change', steps, autoLeave: this.random.below(3) > 0 };
-    const proposal = raft.proposeConfig(change, 8);
+    const proposal = raft.proposeConfChange(change, 8);
     if (proposal.ok) this.#changes.set(key(proposal.index, proposal.term), change);
   }
 
@@ -222,7 +228,7 @@ export class Swarm {
   /** The state machine becomes durable up to what is applied, and the log below may go. */
   #flush(replica: Replica, raft: Raft): void {
     const { disk } = replica;
-    if (raft.view().applied < replica.applied || disk.floor.index > replica.applied) return;
+    if (raft.status().applied < replica.applied || disk.floor.index > replica.applied) return;
     if (replica.applied > disk.entries.length + disk.floor.index) return;
     disk.applied = replica.applied;
     disk.members = replica.members;
@@ -280,7 +286,7 @@ export class Swarm {
 
   #take(replica: Replica, raft: Raft): void {
     if (!raft.hasReady()) return;
-    const before = raft.view();
+    const before = raft.status();
     const ready = raft.ready();
     this.#judge.onReady(replica, ready, before.role === 'leader');
     if (ready.snapshot !== null) {
@@ -325,9 +331,9 @@ export class Swarm {
       this.#judge.onApplied(index, entry.term);
       replica.applied = index;
       if (entry.kind === 'config') {
-        const change: ConfigChange =
+        const change: ConfChange =
           entry.size === 0 ? { kind: 'leave' } : this.#changes.get(key(index, entry.term))!;
-        replica.members = raft.applyConfig(change, index);
+        replica.members = raft.applyConfChange(change, index);
         this.stats.changes++;
       }
       raft.advance({ kind: 'applied', index });
@@ -352,7 +358,7 @@ export class Swarm {
       this.#settle();
       const leader = newestLeader(this.replicas);
       if (leader === null) continue;
-      if (proposed === null || proposed.term !== leader.view().term) {
+      if (proposed === null || proposed.term !== leader.status().term) {
         const proposal = leader.propose([1]);
         if (proposal.ok) proposed = proposal;
         continue;
@@ -363,7 +369,7 @@ export class Swarm {
       this.stats.stalls++;
       return;
     }
-    const views = this.replicas.map(({ raft }) => JSON.stringify(raft!.view())).join('\n');
+    const views = this.replicas.map(({ raft }) => JSON.stringify(raft!.status())).join('\n');
     throw new Error(`broken: no progress after healing\n${views}`);
   }
 

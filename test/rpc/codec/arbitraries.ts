@@ -1,7 +1,7 @@
 /** Arbitrary raft messages, for properties of codecs and transports. */
 import fc from 'fast-check';
 import { groupId, logIndex, replicaId, term } from '../../../src/common/ids.js';
-import type { EntryKind, Members, Message } from '../../../src/raft/types.js';
+import type { ConfState, EntryKind, Message } from '../../../src/raft/types.js';
 import type { GroupMessage } from '../../../src/rpc/codec/raft-encode.js';
 
 const MAX = Number.MAX_SAFE_INTEGER;
@@ -13,7 +13,7 @@ const anyKind = fc.constantFrom<EntryKind>('normal', 'noop', 'config');
 const anyCount = fc.maxSafeNat();
 const head = { from: anyReplica, to: anyReplica, term: anyTerm };
 
-const anyMembers: fc.Arbitrary<Members> = fc.record({
+const anyMembers: fc.Arbitrary<ConfState> = fc.record({
   voters: fc.array(anyReplica, { maxLength: 5 }),
   outgoing: fc.array(anyReplica, { maxLength: 5 }),
   learners: fc.array(anyReplica, { maxLength: 5 }),

@@ -4,7 +4,7 @@
  */
 import { assert, must, unreachable } from '../../../src/common/assert.js';
 
-import type { EntryKind, Members, MessageOf } from '../../../src/raft/types.js';
+import type { ConfState, EntryKind, MessageOf } from '../../../src/raft/types.js';
 import { rkv } from '../../../src/rpc/codec/generated/peer.js';
 import type { GroupMessage } from '../../../src/rpc/codec/raft-encode.js';
 
@@ -37,7 +37,7 @@ function encodeAppendReply(message: MessageOf<'append-reply'>): rkv.raft.AppendR
   return { rejection: { rejected, hintIndex, hintTerm }, round };
 }
 
-function encodeMembers(members: Members): rkv.raft.Members.$Properties {
+function encodeMembers(members: ConfState): rkv.raft.Members.$Properties {
   return {
     voters: [...members.voters],
     outgoing: [...members.outgoing],

@@ -9,7 +9,7 @@
 import { type GroupId, META_GROUP, nodeId, type ReplicaId } from '../../../src/common/ids.js';
 import { initialGroups } from '../../../src/common/shard/bootstrap.js';
 import type { Descriptor, Member } from '../../../src/common/shard/descriptor.js';
-import type { ConfigChange, ConfigStep } from '../../../src/raft/types.js';
+import type { ConfChange, ConfChangeSingle } from '../../../src/raft/types.js';
 import type { Host } from '../../../src/raftstore/host.js';
 import type { Replica } from '../../../src/raftstore/replica/replica.js';
 import type { Cluster } from '../cluster.js';
@@ -113,9 +113,9 @@ export class Operator {
   }
 
   /** What is wanted and not so; the node of a member that has ended for good never catches up. */
-  #steps(group: GroupId, members: readonly Member[]): ConfigStep[] {
+  #steps(group: GroupId, members: readonly Member[]): ConfChangeSingle[] {
     const demoted = this.#demoted.get(group) ?? NOBODY;
-    return this.votersOf(group).flatMap(({ replica, node }): ConfigStep[] => {
+    return this.votersOf(group).flatMap(({ replica, node }): ConfChangeSingle[] => {
       const role = members.find((one) => one.replica === replica)?.role;
       if (demoted.has(replica)) return role === 'voter' ? [{ op: 'add-learner', replica }] : [];
       if (role === 'voter' || this.#cluster.nodes[node - 1]?.retired !== null) return [];
@@ -123,7 +123,7 @@ export class Operator {
     });
   }
 
-  #next(group: GroupId, { members, autoLeave }: Descriptor): ConfigChange | null {
+  #next(group: GroupId, { members, autoLeave }: Descriptor): ConfChange | null {
     if (members.some(({ outgoing }) => outgoing !== null)) {
       const leaves = !autoLeave && this.#chance.below(JOINT_LOOKS) === 0;
       return leaves ? { kind: 'leave' } : null;
@@ -152,14 +152,14 @@ export class Operator {
   }
 }
 
-function votersAfter(members: readonly Member[], steps: readonly ConfigStep[]): Member[] {
+function votersAfter(members: readonly Member[], steps: readonly ConfChangeSingle[]): Member[] {
   return members.filter(({ replica, role }) => {
     const step = steps.find((one) => one.replica === replica);
     return step === undefined ? role === 'voter' : step.op === 'add-voter';
   });
 }
 
-const wordsOf = (change: ConfigChange): string =>
+const wordsOf = (change: ConfChange): string =>
   change.kind === 'leave'
     ? 'leave'
     : change.steps.map(({ op, replica }) => `${op} ${replica}`).join(', ') +

@@ -10,7 +10,7 @@ import {
   type Term,
 } from '../../../src/common/ids.js';
 import type { Machine } from '../../../src/kv/types.js';
-import type { Members, TraceEvent } from '../../../src/raft/types.js';
+import type { ConfState, TraceEvent } from '../../../src/raft/types.js';
 import { isQuorum, VotingHistory } from './voting.js';
 
 const GROUP: GroupId = groupId(1);
@@ -45,7 +45,7 @@ const commits = (index: number): TraceEvent => ({
   index: index as LogIndex,
   term: 7 as Term,
 });
-const changes = (index: number, more: Partial<Members>): TraceEvent => ({
+const changes = (index: number, more: Partial<ConfState>): TraceEvent => ({
   kind: 'config',
   index: index as LogIndex,
   members: {

@@ -6,7 +6,7 @@
 import type { GroupId, NodeId, ReplicaId } from '../../../src/common/ids.js';
 import { type ReplicaLocation, toRaftMembers } from '../../../src/common/shard/members.js';
 import type { Machine } from '../../../src/kv/types.js';
-import type { Members, TraceEvent } from '../../../src/raft/types.js';
+import type { ConfState, TraceEvent } from '../../../src/raft/types.js';
 import type { Watcher } from '../node/observer.js';
 
 /** The nodes of both halves; `outgoing` is empty unless the configuration is joint. */
@@ -19,7 +19,7 @@ interface GroupVoting {
   readonly nodes: Map<ReplicaId, NodeId>;
   committed: number;
   /** From an index on, until the next of them. */
-  readonly history: { readonly from: number; readonly members: Members }[];
+  readonly history: { readonly from: number; readonly members: ConfState }[];
 }
 
 const isMajority = (nodes: readonly NodeId[], holds: (node: NodeId) => boolean): boolean =>
@@ -30,7 +30,7 @@ export const isQuorum = ({ voters, outgoing }: Voting, holds: (node: NodeId) => 
 
 export class VotingHistory implements Watcher {
   readonly #groups = new Map<GroupId, GroupVoting>();
-  readonly #inForce = new Map<string, Members>();
+  readonly #inForce = new Map<string, ConfState>();
   readonly #leads = new Set<string>();
 
   #of(group: GroupId): GroupVoting {
@@ -70,7 +70,7 @@ export class VotingHistory implements Watcher {
     }
   }
 
-  #onCommit(group: GroupId, to: number, members: Members | undefined): void {
+  #onCommit(group: GroupId, to: number, members: ConfState | undefined): void {
     const known = this.#of(group);
     if (members === undefined || to <= known.committed) return;
     if (known.history.at(-1)?.members !== members) {

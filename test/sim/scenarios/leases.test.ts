@@ -62,7 +62,7 @@ describe('a lease', () => {
     const { process } = stage.node(2).running ?? {};
     process?.pause();
     await stage.pass(ELECTION_MS);
-    const holds = (): boolean => replicaOf(stage, 1)?.core.leaseHolds() === true;
+    const holds = (): boolean => replicaOf(stage, 1)?.core.hasValidLease() === true;
     expect(holds()).toBe(false);
     process?.resume(true);
     await stage.until('node 2 has promised anew', holds, 200);
@@ -146,7 +146,7 @@ describe('the old leader of a shard answers no lease read with what is over', ()
       const plan = { kind: 'split', args: { shard: SHARD, at: 128, into: 2 } } as const;
       tellMeta(stage.cluster, { op: 'start-job', request: 'split it', plan });
       await stage.until('it is split, and has a lease', () => {
-        return replicaOf(stage, 1, OTHER)?.core.leaseHolds() === true;
+        return replicaOf(stage, 1, OTHER)?.core.hasValidLease() === true;
       });
       // It speaks, and hears nobody: not who took over either.
       const { network } = stage.cluster;

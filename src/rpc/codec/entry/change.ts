@@ -1,6 +1,6 @@
 /** A membership change inside a config entry. */
 import { replicaId } from '../../../common/ids.js';
-import type { ConfigChange, ConfigStep } from '../../../raft/types.js';
+import type { ConfChange, ConfChangeSingle } from '../../../raft/types.js';
 import type { ByteReader } from './reader.js';
 import { readFlag } from './reply.js';
 import { UnknownEntry } from './unknown.js';
@@ -11,13 +11,13 @@ const CHANGE = 1;
 
 /** Numbers of steps on disk and wire; never reused. */
 const STEP = { 'add-voter': 0, 'add-learner': 1, remove: 2 } as const satisfies Record<
-  ConfigStep['op'],
+  ConfChangeSingle['op'],
   number
 >;
 
-const STEPS = Object.keys(STEP) as ConfigStep['op'][];
+const STEPS = Object.keys(STEP) as ConfChangeSingle['op'][];
 
-export function writeChange(out: ByteWriter, change: ConfigChange): void {
+export function writeChange(out: ByteWriter, change: ConfChange): void {
   if (change.kind === 'leave') {
     out.byte(LEAVE);
     return;
@@ -31,12 +31,12 @@ export function writeChange(out: ByteWriter, change: ConfigChange): void {
   }
 }
 
-export function readChange(from: ByteReader): ConfigChange {
+export function readChange(from: ByteReader): ConfChange {
   const kind = from.byte();
   if (kind === LEAVE) return { kind: 'leave' };
   if (kind !== CHANGE) throw new UnknownEntry(`membership change ${kind}`);
   const autoLeave = readFlag(from);
-  const steps: ConfigStep[] = [];
+  const steps: ConfChangeSingle[] = [];
   for (let left = from.count(); left > 0; left--) {
     const op = STEPS[from.byte()];
     if (op === undefined) throw new UnknownEntry('membership step');

@@ -4,7 +4,7 @@ import type { Reply } from '../../../common/reply.js';
 import type { RequestId, ShardWrite } from '../../../common/request.js';
 import type { CommitMergeRequest, MergeStepRequest } from '../../../common/shard/merge.js';
 import type { SplitRequest } from '../../../common/shard/split.js';
-import type { ConfigChange } from '../../../raft/types.js';
+import type { ConfChange } from '../../../raft/types.js';
 
 /** A key that has come due, void unless this deadline still stands. */
 export interface Due {
@@ -69,7 +69,7 @@ export type EntryPayload =
   | { readonly kind: 'digest'; readonly stamp: EpochMs }
   | {
       readonly kind: 'config';
-      readonly change: ConfigChange;
+      readonly change: ConfChange;
       /** Where new replicas live; their ReplicaIds come from the descriptor's counter. */
       readonly placed: readonly { readonly replica: ReplicaId; readonly node: NodeId }[];
     }

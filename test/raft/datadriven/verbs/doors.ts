@@ -1,7 +1,7 @@
 /** The doors of one replica, by their names: what a caller or the host tells the core. */
 import type { ReplicaId } from '../../../../src/common/ids.js';
 import { describeProposal } from '../../../../src/raft/describe.js';
-import type { Proposal, Raft } from '../../../../src/raft/types.js';
+import type { ProposalResult, Raft } from '../../../../src/raft/types.js';
 import { change, index, number, targets } from '../args.js';
 import type { Command } from '../script.js';
 import type { World } from '../world.js';
@@ -16,7 +16,7 @@ const door =
 
 /** A door that answers. */
 const asking =
-  (ask: (raft: Raft, command: Command, world: World) => Proposal): Verb =>
+  (ask: (raft: Raft, command: Command, world: World) => ProposalResult): Verb =>
   (world, command) => {
     for (const id of targets(world, command)) {
       world.replica(id).run((raft) => {
@@ -43,7 +43,7 @@ export const DOORS: Verbs = {
   /** `propose-config 1 add-voter:4 remove:1 auto`, `propose-config 1 leave`. */
   'propose-config': asking((raft, { words }, world) => {
     const wanted = change(words.slice(1));
-    const proposal = raft.proposeConfig(wanted, 9);
+    const proposal = raft.proposeConfChange(wanted, 9);
     if (proposal.ok) world.noteChange(proposal, wanted);
     return proposal;
   }),
@@ -58,7 +58,9 @@ export const DOORS: Verbs = {
 
   'lease-holds'(world, command) {
     for (const id of targets(world, command)) {
-      world.say(`${id} lease ${world.replica(id).raft.leaseHolds() ? 'holds' : 'does not hold'}`);
+      world.say(
+        `${id} lease ${world.replica(id).raft.hasValidLease() ? 'holds' : 'does not hold'}`,
+      );
     }
   },
 

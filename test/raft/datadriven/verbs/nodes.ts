@@ -5,7 +5,7 @@
  */
 import type { ReplicaId, Term } from '../../../../src/common/ids.js';
 import type { RaftConfig } from '../../../../src/raft/config.js';
-import type { Restored } from '../../../../src/raft/types.js';
+import type { InitialState } from '../../../../src/raft/types.js';
 import { floor, index, log, number, replicas, targets } from '../args.js';
 import { members } from '../disk.js';
 import { Replica } from '../replica.js';
@@ -42,11 +42,11 @@ function configOf({ words, options }: Command, self: ReplicaId): RaftConfig {
     self,
     preVote: words.includes('pre-vote'),
     checkQuorum: words.includes('check-quorum'),
-    commitNews: words.includes('late-commit-news') ? 'heartbeat' : 'at-once',
+    commitBroadcast: words.includes('late-commit-news') ? 'heartbeat' : 'at-once',
   };
 }
 
-function startOf({ options }: Command): Restored {
+function startOf({ options }: Command): InitialState {
   const base = floor(options.get('floor'));
   const entries = log(options.get('log'), base.index + 1);
   const commit = options.has('commit') ? index(options.get('commit')) : base.index;

@@ -20,7 +20,7 @@ import {
 } from '../../../../src/common/reply.js';
 import type { RequestId, ShardWrite } from '../../../../src/common/request.js';
 import type { MergeStepRequest } from '../../../../src/common/shard/merge.js';
-import type { ConfigChange } from '../../../../src/raft/types.js';
+import type { ConfChange } from '../../../../src/raft/types.js';
 import type { Effect, EntryPayload } from '../../../../src/rpc/codec/entry/types.js';
 
 const whole = <T extends number>(min = 0) =>
@@ -95,8 +95,8 @@ export const reply: fc.Arbitrary<Reply> = fc.oneof(
 );
 
 const replica = whole<ReplicaId>(1);
-const change: fc.Arbitrary<ConfigChange> = fc.oneof(
-  fc.constant<ConfigChange>({ kind: 'leave' }),
+const change: fc.Arbitrary<ConfChange> = fc.oneof(
+  fc.constant<ConfChange>({ kind: 'leave' }),
   fc.record({
     kind: fc.constant('change' as const),
     autoLeave: fc.boolean(),
