@@ -15,8 +15,12 @@ export {
   term,
 } from '../common/ids.js';
 export { createPrng, type Prng } from '../common/prng.js';
+export {
+  type ConfChangeResult as Changed,
+  isJoint,
+  nextConfState as changeMembers,
+} from './confchange.js';
 export type { RaftConfig } from './config.js';
-export { createRaft } from './core.js';
 export {
   describeConfChange as describeChange,
   describeConfState as describeMembers,
@@ -33,9 +37,5 @@ export {
   describeStatus as describeView,
   describeTrace,
 } from './describe.js';
-export {
-  type ConfChangeResult as Changed,
-  isJoint,
-  nextConfState as changeMembers,
-} from './members/algebra.js';
+export { createRaft } from './raw-node.js';
 export type * from './types.js';

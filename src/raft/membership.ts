@@ -6,15 +6,15 @@
 import { assert } from '../common/assert.js';
 import type { LogIndex, ReplicaId } from '../common/ids.js';
 import { maybeCommit } from './commit.js';
+import { isJoint, nextConfState } from './confchange.js';
 import { dropLease } from './lease.js';
-import { isJoint, nextConfState } from './members/algebra.js';
 import { send } from './outbox.js';
-import { newProgress } from './progress/progress.js';
 import { jointVote } from './quorum/joint.js';
 import { onRoundAck } from './read-index.js';
 import { appendEntry } from './replication.js';
 import { becomeFollower } from './role.js';
 import { allMembers, type Core, isVoter, type Leader } from './state.js';
+import { newProgress } from './tracker/progress.js';
 import { abortTransfer, bestSuccessor } from './transfer.js';
 import type { ConfChange, ConfState, ProposalRejection, ProposalResult } from './types.js';
 

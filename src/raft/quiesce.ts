@@ -5,9 +5,9 @@
  */
 
 import { commitTo } from './commit.js';
-import { recordLeaderContact } from './follow.js';
+import { isJoint } from './confchange.js';
+import { recordLeaderContact } from './follower.js';
 import { dropLease } from './lease.js';
-import { isJoint } from './members/algebra.js';
 import { send } from './outbox.js';
 import type { Core, Leader } from './state.js';
 import type { Message, MessageOf } from './types.js';

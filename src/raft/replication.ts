@@ -7,6 +7,8 @@ import type { LogIndex, Term } from '../common/ids.js';
 import { maybeCommit } from './commit.js';
 import { extendLease, leasesEnabled, recordRoundSent } from './lease.js';
 import { send } from './outbox.js';
+import { beginRound, onRoundAck } from './read-index.js';
+import type { Core, Leader } from './state.js';
 import {
   becomeProbe,
   becomeSnapshot,
@@ -14,9 +16,7 @@ import {
   maybeDecrTo,
   maybeUpdate,
   type Progress,
-} from './progress/progress.js';
-import { beginRound, onRoundAck } from './read-index.js';
-import type { Core, Leader } from './state.js';
+} from './tracker/progress.js';
 import { maybeSendTimeoutNow } from './transfer.js';
 import type { EntryKind, EntryMeta, MessageOf } from './types.js';
 

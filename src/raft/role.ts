@@ -4,10 +4,10 @@
  */
 import { assert } from '../common/assert.js';
 import type { LogIndex, ReplicaId, Term } from '../common/ids.js';
-import { newProgress, type Progress } from './progress/progress.js';
 import { failPendingReads } from './read-index.js';
 import { appendEntry } from './replication.js';
 import { allMembers, type Core, type Leader, type Role } from './state.js';
+import { newProgress, type Progress } from './tracker/progress.js';
 
 export function resetElectionTimeout(core: Core): void {
   core.electionElapsed = 0;

@@ -6,15 +6,14 @@
  * so that its term catches up.
  */
 import type { ReplicaId } from '../common/ids.js';
+import { dispatch, traceIgnored } from './dispatch.js';
 import { sendVoteReply } from './election.js';
 import { hasRecentLeaderContact } from './lease.js';
 import { maybeFinishLeaderRemoval } from './membership.js';
 import { send } from './outbox.js';
 import { shouldWake, wake } from './quiesce.js';
 import { becomeFollower } from './role.js';
-import { staleness } from './staleness.js';
 import type { Core } from './state.js';
-import { dispatch, traceIgnored } from './table.js';
 import type { Message } from './types.js';
 
 export function step(core: Core, message: Message): void {
@@ -89,4 +88,16 @@ function onStale(core: Core, message: Message): void {
     send(core, { kind: 'heartbeat-reply', from, to: message.from, term, round: 0 });
   }
   traceIgnored(core, message, 'stale term');
+}
+
+/**
+ * How a message's term compares with the local term. `local` marks a message from this replica
+ * itself, which is ignored.
+ */
+type TermRelation = 'local' | 'stale' | 'current' | 'newer';
+
+function classifyTerm(core: Core, message: Message): TermRelation {
+  if (message.from === core.self) return 'local';
+  if (message.term < core.term) return 'stale';
+  return message.term === core.term ? 'current' : 'newer';
 }

@@ -10,7 +10,7 @@ import type { Descriptor } from '../common/shard/descriptor.js';
 import { toRaftMembers } from '../common/shard/members.js';
 import type { Machine } from '../kv/types.js';
 import type { RaftConfig } from '../raft/config.js';
-import { createRaft } from '../raft/core.js';
+import { createRaft } from '../raft/raw-node.js';
 import type { ConfState, InitialState } from '../raft/types.js';
 import type { RestoredGroup } from '../storage/wal/log.js';
 import { Replica } from './replica/replica.js';

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { epoch, type NodeId, nodeId, replicaId } from '../../src/common/ids.js';
 import type { Descriptor, Member } from '../../src/common/shard/descriptor.js';
 import { applyConfigToDescriptor, toRaftMembers } from '../../src/common/shard/members.js';
-import { nextConfState } from '../../src/raft/members/algebra.js';
+import { nextConfState } from '../../src/raft/confchange.js';
 import { nextStep, type Placement, type Situation, type Step } from '../../src/raftstore/steps.js';
 
 type Shard = Pick<Descriptor, 'members' | 'nextReplica' | 'autoLeave' | 'membersEpoch'>;

@@ -10,7 +10,7 @@ import { applyMeta } from '../../cluster/metadata/commands.js';
 import { type LogIndex, META_GROUP } from '../../common/ids.js';
 import type { Descriptor } from '../../common/shard/descriptor.js';
 import { applyConfigToDescriptor, toRaftMembers } from '../../common/shard/members.js';
-import { nextConfState } from '../../raft/members/algebra.js';
+import { nextConfState } from '../../raft/confchange.js';
 import { decodeConfig, decodeEntry } from '../../rpc/codec/entry/codec.js';
 import type { ShardState } from '../../storage/store/types.js';
 import type { Log, LogEntry } from '../../storage/wal/log.js';

@@ -17,7 +17,7 @@ import type { Descriptor } from '../../common/shard/descriptor.js';
 import { applyConfigToDescriptor, toRaftMembers } from '../../common/shard/members.js';
 import { planMergeStep } from '../../common/shard/merge.js';
 import { createSplitRequest, planSplit } from '../../common/shard/split.js';
-import { isJoint, nextConfState } from '../../raft/members/algebra.js';
+import { isJoint, nextConfState } from '../../raft/confchange.js';
 import type { ConfChange, ConfChangeSingle, ConfState, EntryKind } from '../../raft/types.js';
 import { encodeEntry } from '../../rpc/codec/entry/codec.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';

@@ -5,13 +5,13 @@
 import type { LogIndex, ReplicaId } from '../../../src/common/ids.js';
 import type { Prng } from '../../../src/common/prng.js';
 import type { RaftConfig } from '../../../src/raft/config.js';
-import { createRaft } from '../../../src/raft/core.js';
 import {
   describeProgress,
   describeReady,
   describeStatus,
   describeTrace,
 } from '../../../src/raft/describe.js';
+import { createRaft } from '../../../src/raft/raw-node.js';
 import type { InitialState, Raft, Ready, TraceEvent } from '../../../src/raft/types.js';
 import { Disk } from './disk.js';
 import type { World } from './world.js';

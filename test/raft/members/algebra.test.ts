@@ -2,8 +2,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { ReplicaId } from '../../../src/common/ids.js';
+import { checkConfInvariants, isJoint, nextConfState } from '../../../src/raft/confchange.js';
 import { describeConfState } from '../../../src/raft/describe.js';
-import { checkConfInvariants, isJoint, nextConfState } from '../../../src/raft/members/algebra.js';
 import type { ConfChange, ConfChangeSingle, ConfState } from '../../../src/raft/types.js';
 import { members } from '../support/build.js';
 

@@ -1,6 +1,6 @@
 /** Progress: the window, and the moves between its states. */
 import { describe, expect, it } from 'vitest';
-import { Inflights } from '../../../src/raft/progress/inflight.js';
+import { Inflights } from '../../../src/raft/tracker/inflights.js';
 import {
   becomeProbe,
   becomeReplicate,
@@ -10,7 +10,7 @@ import {
   maybeUpdate,
   newProgress,
   type Progress,
-} from '../../../src/raft/progress/progress.js';
+} from '../../../src/raft/tracker/progress.js';
 import { at, id } from '../support/build.js';
 
 const LIMITS = { maxInflightMessages: 2, maxInflightBytes: 100 };

@@ -3,8 +3,8 @@
 import type { LogIndex, ReplicaId, Term } from '../../../src/common/ids.js';
 import { createPrng, type Prng } from '../../../src/common/prng.js';
 import type { RaftConfig } from '../../../src/raft/config.js';
-import { createRaft } from '../../../src/raft/core.js';
 import { describeReady, describeTrace } from '../../../src/raft/describe.js';
+import { createRaft } from '../../../src/raft/raw-node.js';
 import type {
   ConfState,
   EntryKind,

@@ -6,8 +6,8 @@
 import type { LogIndex, ReplicaId } from '../../../src/common/ids.js';
 import { createPrng } from '../../../src/common/prng.js';
 import type { RaftConfig } from '../../../src/raft/config.js';
-import { createRaft } from '../../../src/raft/core.js';
 import { describeMessage, describeTrace } from '../../../src/raft/describe.js';
+import { createRaft } from '../../../src/raft/raw-node.js';
 import type {
   ConfChange,
   ConfState,

@@ -6,8 +6,8 @@
 
 import type { LogIndex, ReplicaId, Term } from '../../../src/common/ids.js';
 import { createPrng, type Prng } from '../../../src/common/prng.js';
-import { createRaft } from '../../../src/raft/core.js';
 import { describeMessage } from '../../../src/raft/describe.js';
+import { createRaft } from '../../../src/raft/raw-node.js';
 import type {
   ConfChange,
   ConfChangeSingle,

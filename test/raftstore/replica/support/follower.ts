@@ -11,7 +11,7 @@ import { createPrng } from '../../../../src/common/prng.js';
 import type { Descriptor } from '../../../../src/common/shard/descriptor.js';
 import { emptyDescriptor } from '../../../../src/common/shard/descriptor.js';
 import type { CommittedEntry, Machine } from '../../../../src/kv/types.js';
-import { createRaft } from '../../../../src/raft/core.js';
+import { createRaft } from '../../../../src/raft/raw-node.js';
 import type { Message, MessageOf } from '../../../../src/raft/types.js';
 import { Replica } from '../../../../src/raftstore/replica/replica.js';
 import type { ReplicaHost, ReplicaLimits } from '../../../../src/raftstore/replica/types.js';

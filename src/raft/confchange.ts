@@ -5,9 +5,9 @@
  * Invariants: there is at least one voter, learners are in neither voter set, and `learnersNext` is
  * a subset of `outgoing` that is disjoint from `voters`.
  */
-import { assert } from '../../common/assert.js';
-import type { ReplicaId } from '../../common/ids.js';
-import type { ConfChange, ConfChangeSingle, ConfState } from '../types.js';
+import { assert } from '../common/assert.js';
+import type { ReplicaId } from '../common/ids.js';
+import type { ConfChange, ConfChangeSingle, ConfState } from './types.js';
 
 /** The new configuration, or the reason the change is invalid. */
 export type ConfChangeResult =

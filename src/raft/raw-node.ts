@@ -6,25 +6,25 @@ import { assert } from '../common/assert.js';
 import type { LogIndex, ReplicaId, Tick } from '../common/ids.js';
 import type { Prng } from '../common/prng.js';
 import { commitTo } from './commit.js';
+import { checkConfInvariants } from './confchange.js';
 import type { RaftConfig } from './config.js';
 import { validateConfig } from './config.js';
 import { maybeCampaign, onConnectionLost } from './election.js';
 import { hasValidLease } from './lease.js';
 import { RaftLog } from './log/log.js';
-import { checkConfInvariants } from './members/algebra.js';
 import { applyConfChange, proposeConfChange, restoreConfState } from './membership.js';
-import { becomeProbe, type Progress } from './progress/progress.js';
 import { wake } from './quiesce.js';
 import { readIndex } from './read-index.js';
 import { advance, hasReady, takeReady } from './ready.js';
 import { appendEntry, onUnreachable } from './replication.js';
 import { newFollower, resetElectionTimeout } from './role.js';
 import type { Core, Leader } from './state.js';
+import { getStatus } from './status.js';
 import { step } from './step.js';
 import { tick, transferOrStepDown } from './tick.js';
+import { becomeProbe, type Progress } from './tracker/progress.js';
 import { startTransfer } from './transfer.js';
 import type { InitialState, ProposalRejection, ProposalResult, Raft, Trace } from './types.js';
-import { getStatus } from './view.js';
 
 /**
  * Creates a Raft replica from its persisted state. It starts as a follower.

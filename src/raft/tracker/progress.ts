@@ -7,7 +7,7 @@
  */
 import { assert } from '../../common/assert.js';
 import type { LogIndex, ReplicaId } from '../../common/ids.js';
-import { Inflights } from './inflight.js';
+import { Inflights } from './inflights.js';
 
 export type ProgressState =
   | {

@@ -3,7 +3,7 @@
  * ignored messages are traced with a reason. `step` has already applied the term rules.
  */
 import { maybeCampaign, onPreVoteReply, onVoteReply, onVoteRequest } from './election.js';
-import { handleAppendEntries, handleHeartbeat, handleSnapshot } from './follow.js';
+import { handleAppendEntries, handleHeartbeat, handleSnapshot } from './follower.js';
 import { onQuiesce } from './quiesce.js';
 import { onReadIndex, onReadIndexReply } from './read-index.js';
 import { onAppendReply, onHeartbeatReply } from './replication.js';
