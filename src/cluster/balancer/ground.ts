@@ -1,4 +1,4 @@
-/** What a plan asks of nodes and shards again and again, looked up once. */
+/** Precomputed node and shard lookups for the planner. */
 
 import { isOver } from '../jobs/job.js';
 import { mayVote, type ShardRecord } from '../metadata/cluster-metadata.js';
@@ -10,11 +10,11 @@ interface Place extends NodeSight {
   readonly votes: boolean;
 }
 
-/** Who is not known is away: it has just joined, or was not reached. */
-const UNSEEN: NodeSight = { state: 'away', roomBytes: null };
+/** A node without a report has just joined or could not be reached. */
+const UNSEEN: NodeSight = { state: 'unreachable', roomBytes: null };
 
 export class Ground {
-  /** Nodes that may vote, are to stay and are counted on. */
+  /** Nodes over which voters are balanced; see `canKeepVoter`. */
   readonly counted: readonly number[];
   readonly #places = new Map<number, Place>();
   readonly #busy = new Set<number>();
@@ -22,13 +22,13 @@ export class Ground {
   constructor({ metadata: { nodes, jobs }, nodes: seen }: Sight) {
     for (const node of nodes) {
       const { id, labels, duty } = node;
-      const votes = mayVote(node);
-      const place = { zone: labels.zone ?? null, serves: duty === 'serving', votes };
+
+      const place = { zone: labels.zone ?? null, serves: duty === 'serving', votes: mayVote(node) };
       this.#places.set(id, { ...(seen.get(id) ?? UNSEEN), ...place });
     }
     this.counted = nodes.map(({ id }) => id).filter((id) => this.belongs(id));
     for (const job of jobs) {
-      // Who cancels a job of the balancer has the last word for as long as it is remembered.
+      // If an operator cancels a balancer job, skip its shard while the job remains in the history.
       const shards = isOver(job) ? [refused(job) ?? 0] : job.shards;
       for (const shard of shards) this.#busy.add(shard);
     }
@@ -46,25 +46,24 @@ export class Ground {
     return this.#places.get(node)?.votes === true;
   }
 
-  /** A voter may stay there. */
+  /** Whether the node may vote and is neither draining nor lost. */
   belongs(node: number): boolean {
     const place = this.#places.get(node);
     return place?.serves === true && place.votes && place.state !== 'lost';
   }
 
-  /** It is there, is to stay, and has room for so much and as much again. */
+  /** Whether the node is up, serving, and has more than twice `bytes` available. */
   hasRoom(node: number, bytes: number): boolean {
     const place = this.#places.get(node);
     if (place?.serves !== true || place.state !== 'up') return false;
     return place.roomBytes === null || place.roomBytes > 2 * bytes;
   }
 
-  /** A voter may come there. */
   takes(node: number, bytes: number): boolean {
     return this.votes(node) && this.hasRoom(node, bytes);
   }
 
-  /** Somebody is at work on it, will be, or wants it left alone. */
+  /** Whether the shard has a pending change, an unfinished job or a canceled balancer job. */
   isBusy({ id, wanted, cut }: ShardRecord): boolean {
     return wanted !== null || cut !== null || this.#busy.has(id);
   }

@@ -1,11 +1,11 @@
-/** Where shards shall be led: away from who leaves, in the preferred zone, evenly. Pure. */
+/** Plans leader transfers: off draining nodes, into the preferred zone, and evenly spread. */
 import { preferredLeader } from '../../common/shard/preferred-leader.js';
 import type { ShardRecord } from '../metadata/cluster-metadata.js';
 import { Ground } from './ground.js';
 import { type Sight, sizeOf } from './sight.js';
 import { type Change, type Piece, spread } from './spread.js';
 
-/** Worse than any zone. */
+/** Larger than any zone penalty. */
 export const NOT_THERE = 10;
 
 export const homeOf = ({ id, members, leaderWish }: ShardRecord): number | null =>
@@ -17,7 +17,7 @@ function pieceOf(sight: Sight, ground: Ground, shard: ShardRecord): Piece | null
   const { leaderZone } = sight.rules;
   const isElsewhere = (there: number): number =>
     leaderZone !== null && ground.zoneOf(there) !== leaderZone ? 1 : 0;
-  const chosen = shard.leaderWish?.by === 'person';
+  const chosen = shard.leaderWish?.by === 'operator';
   const busy = ground.isBusy(shard);
   const votes = (there: number): boolean =>
     shard.members.some((member) => member.node === there && member.role === 'voter');

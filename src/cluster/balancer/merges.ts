@@ -1,10 +1,9 @@
 /**
- * Neighbours that have become small together: one shard again. The balancer takes back its own
- * cuts and no others, so what a cluster was born with, or a person has split, stays (and there are
- * never fewer shards than that). Pure.
+ * Plans merges of small adjacent shards. The balancer only undoes its own splits; initial and
+ * operator-made boundaries stay.
  *
- * Split and merge never follow each other in circles: what is made here is small by every limit
- * that splits, and has been so for a while (`Sight.calm`).
+ * Hysteresis prevents split/merge cycles: the merged shard must be well below every split
+ * threshold, and must have been so for a while (`ClusterView.stableBoundaries`).
  */
 
 import { isOver } from '../jobs/job.js';
@@ -17,17 +16,17 @@ import { type Sight, sizeOf } from './sight.js';
 export interface Merge {
   readonly target: ShardRecord;
   readonly source: ShardRecord;
-  /** First bucket of the right one: the cut that is taken back. */
+  /** First bucket of the right-hand shard. */
   readonly border: number;
 }
 
-/** Of what splits a shard, two may have at most this part to become one. */
+/** Two shards merge only if their total is at most this fraction of the split thresholds. */
 const SMALL = 0.25;
 
-/** All that would be small as one shard, whether it has been for long or not. */
+/** Adjacent pairs that are currently small enough to merge, regardless of for how long. */
 export function smallNeighbours(sight: Sight): readonly Merge[] {
   const { metadata, rules } = sight;
-  // Without a size that splits, nothing says what small is.
+  // The merge threshold is derived from the split size, so merging requires one.
   if (rules.mergeAfterMs === 0 || rules.splitBytes === 0) return [];
   const shards = [...metadata.shards].sort((a, b) => a.range.first - b.range.first);
   return shards.flatMap((right, i): readonly Merge[] => {
@@ -35,7 +34,7 @@ export function smallNeighbours(sight: Sight): readonly Merge[] {
     const border = right.range.first;
     if (left === undefined || left.range.last + 1 !== border) return [];
     if (!metadata.ownCuts.includes(border) || !isSmall(sight, left, right)) return [];
-    // The elder keeps its name: the one that the other was split off from.
+    // The older shard (the parent of the split) keeps its ID.
     const [target, source] = left.id < right.id ? [left, right] : [right, left];
     return [{ target, source, border }];
   });
@@ -44,22 +43,22 @@ export function smallNeighbours(sight: Sight): readonly Merge[] {
 function isSmall(sight: Sight, left: ShardRecord, right: ShardRecord): boolean {
   const { splitBytes, splitLoad } = sight.rules;
   const [a, b] = [sight.shards.get(left.id), sight.shards.get(right.id)];
-  // Nobody has told of it: that does not make it small.
+  // A shard without a report has an unknown size.
   if (a === undefined || b === undefined) return false;
   const isIdle = splitLoad === 0 || a.load + b.load <= splitLoad * SMALL;
   return isIdle && a.bytes + b.bytes <= splitBytes * SMALL;
 }
 
-/** One at a time, and only when nobody has anything else to do. */
+/** Picks one merge, and only when no job is queued or running. */
 export function nextMerge(sight: Sight): Merge | null {
   if (!sight.metadata.jobs.every(isOver)) return null;
   const ground = new Ground(sight);
   const isFree = (shard: ShardRecord): boolean =>
     !ground.isBusy(shard) &&
-    // Somebody wants it where it is.
-    shard.leaderWish?.by !== 'person' &&
+    // Leave a shard alone if an operator chose its leader.
+    shard.leaderWish?.by !== 'operator' &&
     shard.members.every(({ node }) => ground.isUp(node));
-  // Each attempt holds up writes for a moment, and what it is for can wait.
+  // Each attempt briefly blocks writes, so do not repeat a merge that keeps aborting.
   const isVain = ({ target, source }: Merge): boolean =>
     sight.metadata.jobs.some(
       ({ kind, args, tries }) =>
@@ -76,12 +75,12 @@ export function nextMerge(sight: Sight): Merge | null {
       isFree(merge.source) &&
       !isVain(merge),
   );
-  // Those that live together need no copies.
+  // Prefer colocated pairs: they need no data copied.
   const together = free.find(({ target, source }) => isPlaced(source, placementOf(target)));
   return together ?? free.find((merge) => canMove(sight, ground, merge)) ?? null;
 }
 
-/** The source can come to where the target is. */
+/** Whether the target's nodes have capacity for the source's replicas. */
 function canMove(sight: Sight, ground: Ground, { target, source }: Merge): boolean {
   const { bytes } = sizeOf(sight, source.id);
   const held = new Set(source.members.map(({ node }) => node));

@@ -1,6 +1,6 @@
 /**
- * The balancer's plan: steps, one at a time, each from what would be after the one before. Pure, so
- * that what `--dry-run` shows is what would happen.
+ * The balancer's planner. Each step is computed from the simulated result of the previous one. The
+ * functions are pure, so `--dry-run` shows what the balancer would do.
  */
 import type { BalanceStep } from '../../common/balance.js';
 import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
@@ -16,11 +16,11 @@ import { nextSplit } from './splits.js';
 import type { Change, Reason } from './spread.js';
 
 const WHY = {
-  copy: { place: 'a replica to read from in each zone' },
+  copy: { place: 'one read replica per zone' },
   split: { bytes: 'a large shard', load: 'a busy shard' },
-  merge: { bytes: 'small neighbours' },
+  merge: { bytes: 'small adjacent shards' },
   lead: {
-    place: 'to a node that stays, in the preferred zone',
+    place: 'leader on a serving node in the preferred zone',
     count: 'leaders by number',
     bytes: 'leaders by size',
     load: 'leaders by load',
@@ -42,7 +42,7 @@ const stepsOf = (kind: 'lead' | 'move', change: Change | null): readonly Balance
     why: WHY[kind][change.reason],
   })) ?? [];
 
-/** Steps that belong together; none: nothing is to be done. Shards split before they move. */
+/** Returns the next split, set of related moves or new read replica, in that order of priority. */
 export function nextMoves(sight: Sight): readonly BalanceStep[] {
   const split = nextSplit(sight);
   if (split !== null) {
@@ -58,7 +58,7 @@ export function nextMoves(sight: Sight): readonly BalanceStep[] {
 export const nextLeaders = (sight: Sight): readonly BalanceStep[] =>
   stepsOf('lead', spreadLeaders(sight));
 
-/** Last of all: it is never urgent. */
+/** Merges are never urgent, so they have the lowest priority. */
 export function nextMerges(sight: Sight): readonly BalanceStep[] {
   const merge = nextMerge(sight);
   if (merge === null) return [];
@@ -66,7 +66,7 @@ export function nextMerges(sight: Sight): readonly BalanceStep[] {
   return [{ do: 'merge', shard: source.id, into: target.id, why: WHY.merge.bytes }];
 }
 
-/** What comes next, whatever it is. */
+/** Returns the next steps of any kind, or none if the cluster is balanced. */
 export function nextSteps(sight: Sight): readonly BalanceStep[] {
   for (const next of [nextMoves, nextLeaders, nextMerges]) {
     const steps = next(sight);
@@ -93,7 +93,7 @@ function changed(
   return { ...shard, members, leaderWish: leaderWish?.node === from ? null : leaderWish };
 }
 
-/** Each half has half of everything, as far as anybody can know. */
+/** Assumes that size and load divide evenly. */
 function divided(sight: Sight, shard: ShardRecord, at: number): Sight {
   const { metadata } = sight;
   const child = metadata.nextShard;
@@ -110,7 +110,7 @@ function divided(sight: Sight, shard: ShardRecord, at: number): Sight {
   };
 }
 
-/** The target keeps its places, and has all that both had. */
+/** The target keeps its placement and gains the source's size and load. */
 function joined(sight: Sight, source: ShardRecord, target: ShardRecord): Sight {
   const { metadata } = sight;
   const [a, b] = [sizeOf(sight, source.id), sizeOf(sight, target.id)];
@@ -127,7 +127,7 @@ function joined(sight: Sight, source: ShardRecord, target: ShardRecord): Sight {
   };
 }
 
-/** As it will be when these are done. */
+/** Returns the view as it will be after the steps complete. */
 export function whenDone(sight: Sight, steps: readonly BalanceStep[]): Sight {
   let now = sight;
   for (const step of steps) {
@@ -145,10 +145,10 @@ export function whenDone(sight: Sight, steps: readonly BalanceStep[]): Sight {
   return now;
 }
 
-/** So many steps are shown at most. */
+/** Upper bound on planning rounds in `planAll`. */
 const MAX_STEPS = 1_000;
 
-/** All that is to be done as things are, step by step: each takes a while to find. */
+/** Generates the complete plan lazily, because each step is expensive to compute. */
 export function* planAll(sight: Sight): Generator<BalanceStep> {
   let now = sight;
   for (let i = 0; i < MAX_STEPS; i++) {

@@ -1,7 +1,4 @@
-/**
- * Replicas to read from (DESIGN section 7, "Placement"): where nodes do not vote, each shard has
- * one learner in each of their zones. Pure.
- */
+/** Plans read replicas: each shard gets one learner in every zone that has non-voting nodes. */
 import { mayVote, type ShardRecord } from '../metadata/cluster-metadata.js';
 import { isReader } from '../metadata/places.js';
 import type { Ground } from './ground.js';

@@ -1,7 +1,6 @@
 /**
- * Where replicas shall live: no two of a shard in one zone if there are others, and evenly. They
- * stay where they are as long as a node is away: the cluster needs its hands for other things then,
- * and what would be moved may be back in a moment. Pure.
+ * Plans replica moves that spread each shard's voters across zones and balance the nodes. Nothing
+ * moves while a node is unreachable: the cluster is already degraded, and the node may soon return.
  */
 import type { ShardMember, ShardRecord } from '../metadata/cluster-metadata.js';
 import { Ground } from './ground.js';
@@ -27,7 +26,7 @@ function pieceOf(sight: Sight, ground: Ground, shard: ShardRecord, member: Shard
     node,
     ...size,
     chosen: false,
-    // Who leads would have to hand over; a small one is copied sooner.
+    // Prefer followers (no leader transfer needed), then small replicas (faster to copy).
     effort: size.bytes + (homeOf(shard) === node ? Number.MAX_SAFE_INTEGER / 4 : 0),
     faultsAt(there) {
       if (there === node) return ground.votes(node) ? shared(node) : NOT_THERE;
@@ -43,7 +42,7 @@ export function spreadReplicas(sight: Sight): Change | null {
   if (!counted.every((id) => ground.isUp(id))) return null;
   const pieces = sight.metadata.shards.flatMap((shard) =>
     shard.members
-      // A voter where none may be has to leave.
+      // Include voters on non-voting nodes, because they must be moved off.
       .filter(({ node, role }) => role === 'voter' && (ground.belongs(node) || !ground.votes(node)))
       .map((member) => pieceOf(sight, ground, shard, member)),
   );

@@ -1,34 +1,38 @@
 /**
- * What the balancer decides by: the catalogue, and what nodes and shards have told of themselves.
- * The second is in no log: whoever plans gathers it, and may be wrong about it without harm.
+ * The planner's input: cluster metadata plus node and shard statistics. The statistics are not
+ * replicated; stale values affect only the quality of the plan.
  */
 
 import type { JobRecord } from '../jobs/job.js';
 import type { ClusterMetadata, ShardRecord } from '../metadata/cluster-metadata.js';
 
 export interface NodeSight {
-  /** `away`: silent, and expected back; `lost`: for so long that nobody counts on it. */
-  readonly state: 'up' | 'away' | 'lost';
-  /** What it may still store; null: nobody knows of a bound. */
+  /**
+   * `unreachable`: not responding but expected back. `lost`: down long enough to be written off.
+   */
+  readonly state: 'up' | 'unreachable' | 'lost';
+  /** Remaining disk capacity, or null if unknown or unlimited. */
   readonly roomBytes: number | null;
 }
 
 export interface ShardSight {
   readonly bytes: number;
-  /** Reads and writes a second. */
+  /** Reads plus writes per second. */
   readonly load: number;
-  /** The bucket border that halves its load best, and the part of the lighter half. */
+  /** The bucket boundary that best halves the load, and the lighter half's fraction of it. */
   readonly halves: { readonly at: number; readonly part: number } | null;
 }
 
 export interface BalanceRules {
-  /** Shards are led there where they can; null: anywhere. */
+  /** Preferred zone for leaders, or null for no preference. */
   readonly leaderZone: string | null;
-  /** A larger shard is split; 0: none is. */
+  /** Shards above this size are split. 0 disables splitting by size. */
   readonly splitBytes: number;
-  /** So is one with more requests a second, if it has more than a node's part; 0: none is. */
+  /**
+   * Requests per second above which a shard that exceeds a node's fair share is split. 0 disables.
+   */
   readonly splitLoad: number;
-  /** Neighbours must have been small for so long before they merge; 0: none do. */
+  /** How long adjacent shards must stay small before they merge. 0 disables merging. */
   readonly mergeAfterMs: number;
 }
 
@@ -37,7 +41,7 @@ export interface Sight {
   readonly nodes: ReadonlyMap<number, NodeSight>;
   readonly shards: ReadonlyMap<number, ShardSight>;
   readonly rules: BalanceRules;
-  /** Borders (first buckets) beside which it has been small for long enough; null: all. */
+  /** Boundaries whose two shards have been small for `mergeAfterMs`. Null waives the wait. */
   readonly calm: ReadonlySet<number> | null;
 }
 
@@ -48,7 +52,9 @@ export const sizeOf = (sight: Sight, shard: number): ShardSight =>
 
 const OWN = 'balance-';
 
-/** What the balancer calls a job: sent twice it starts one. After one that failed another may. */
+/**
+ * Idempotency key for a balancer job. It changes after a failure so that the job can be retried.
+ */
 export function jobName({ jobs }: ClusterMetadata, shard: ShardRecord): string {
   const { id, rangeEpoch, membersEpoch } = shard;
   const name = `${OWN}${id}-${rangeEpoch}-${membersEpoch}`;
@@ -56,14 +62,14 @@ export function jobName({ jobs }: ClusterMetadata, shard: ShardRecord): string {
   return failed === undefined ? name : `${name}-${failed.id}`;
 }
 
-/** A job that the cluster has given itself. */
+/** Whether the cluster started the job itself, as opposed to an operator. */
 export const isOwn = ({ kind, request }: JobRecord): boolean =>
   kind === 'rebalance' || request.startsWith(OWN);
 
-/** The shard that a job of the balancer is for. */
+/** The shard that a balancer job targets, or null for other jobs. */
 const shardOfOwn = ({ request }: JobRecord): number | null =>
   request.startsWith(OWN) ? Number.parseInt(request.slice(OWN.length), 10) : null;
 
-/** The shard that a job of the balancer was for, if somebody did not want it. */
+/** The shard that a canceled balancer job targeted, or null for other jobs. */
 export const refused = (job: JobRecord): number | null =>
   job.state === 'cancelled' ? shardOfOwn(job) : null;

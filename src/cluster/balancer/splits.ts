@@ -1,6 +1,6 @@
 /**
- * Shards that have outgrown their place: too large to be copied soon, or with more load than a
- * node's fair part, which no move of whole shards can even out. Pure.
+ * Plans splits of shards that are too large to copy quickly, or that carry more than a node's fair
+ * share of the load, which moving whole shards cannot fix.
  */
 import type { ShardRecord } from '../metadata/cluster-metadata.js';
 import { Ground } from './ground.js';
@@ -13,12 +13,12 @@ export interface Split {
   readonly reason: 'bytes' | 'load';
 }
 
-/** So much above a node's fair part of the load. */
+/** A shard is overloaded at this multiple of the mean load per node. */
 const ABOVE = 1.25;
-/** The lighter half has at least this part of it: a single hot key cannot be split. */
+/** Minimum share of the load for the lighter half. Splitting does not help a single hot key. */
 const LEAST_PART = 0.25;
 
-/** The one with the most of it goes first. */
+/** Picks the largest oversized shard, or else the busiest overloaded one. */
 export function nextSplit(sight: Sight): Split | null {
   const ground = new Ground(sight);
   const free = sight.metadata.shards.filter(
@@ -53,7 +53,7 @@ function byLoad(sight: Sight, shards: readonly ShardRecord[], nodes: number): Sp
   const split = shards.filter(({ id, range }) => {
     const { load, halves } = sizeOf(sight, id);
     if (load <= limit || halves === null || halves.part < LEAST_PART) return false;
-    // What was sampled before the last split may lie outside.
+    // Samples taken before the last split may be outside the current range.
     return range.first < halves.at && halves.at <= range.last;
   });
   const shard = most(split, ({ id }) => sizeOf(sight, id).load);

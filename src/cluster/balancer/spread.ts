@@ -1,10 +1,10 @@
 /**
- * Pieces that weigh on nodes, and the next change that spreads them better: one piece that goes
- * elsewhere, two that change places, or a chain of them, each to where the next one was. Pure.
+ * Greedy local search that spreads weighted items (replicas or leaders) over nodes. A change is a
+ * single move, a swap, or a chain of moves.
  *
- * What counts is, in this order: no piece where it should not be; equal numbers; bytes, then load,
- * of every node near the mean. A change must better one of them and worsen none that stands before
- * it. There are only so many ways to place the pieces, so it comes to an end and never goes round.
+ * The objectives, in priority order, are: no placement penalties, equal item counts, bytes near the
+ * mean, load near the mean. A change must improve one objective without worsening a higher one.
+ * There are finitely many placements, so the search terminates and never cycles.
  */
 import { must } from '../../common/assert.js';
 
@@ -13,11 +13,11 @@ export interface Piece {
   readonly node: number;
   readonly bytes: number;
   readonly load: number;
-  /** How wrong it is, or would be, on that node; null: it cannot go there. */
+  /** Placement penalty on the given node, or null if the item cannot move there. */
   readonly faultsAt: (node: number) => number | null;
-  /** Somebody chose this place: it leaves for the sake of place or number alone, and last. */
+  /** Placed by an operator. Moved last, and only to fix a penalty or unequal counts. */
   readonly chosen: boolean;
-  /** Among equals the one with the least goes. */
+  /** Tie-breaker: the cheapest item moves. */
   readonly effort: number;
 }
 
@@ -26,7 +26,7 @@ export interface Shift {
   readonly to: number;
 }
 
-/** One that can be, and how much more wrong the piece is there than where it is. */
+/** A feasible move with the resulting change in placement penalty. */
 interface Way extends Shift {
   readonly faults: number;
 }
@@ -44,7 +44,7 @@ export interface Change {
   readonly reason: Reason;
 }
 
-/** Nobody moves for less than that, nor for less than this part of the mean. */
+/** Deviations from the mean below the absolute amount or below the fraction are ignored. */
 const SLACK = { bytes: 64 * 1024 * 1024, load: 1_000, part: 0.2 };
 
 interface Weight {
@@ -62,7 +62,7 @@ const plus = (a: Weight, b: Weight, sign: 1 | -1 = 1): Weight => ({
 const NOTHING: Weight = { count: 0, bytes: 0, load: 0 };
 const weightOf = ({ bytes, load }: Piece): Weight => ({ count: 1, bytes, load });
 
-/** How far outside a band around the mean; whole numbers, so that nothing is lost in sums. */
+/** The acceptable range around the mean. Bounds are integers so that sums stay exact. */
 class Band {
   readonly #low: number;
   readonly #high: number;
@@ -84,7 +84,7 @@ class Scales {
   readonly #bytes: Band;
   readonly #load: Band;
 
-  /** Measures by which some node is far from the mean. */
+  /** Metrics for which some node is outside the tolerance band. */
   readonly uneven: readonly ('bytes' | 'load')[];
 
   constructor(pieces: readonly Piece[], nodes: readonly number[]) {
@@ -105,12 +105,12 @@ class Scales {
     ];
   }
 
-  /** What the shifts cost by number, bytes and load: below zero is better. */
+  /** Returns the change in count, bytes and load imbalance. Negative values are improvements. */
   costs(shifts: readonly Shift[]): readonly [number, number, number] {
     const then = new Map<number, Weight>();
     const add = (node: number, weight: Weight, sign: 1 | -1): void => {
       const there = then.get(node) ?? this.on.get(node);
-      // Who is on the way out is not counted.
+      // Ineligible nodes, such as draining ones, are not tracked.
       if (there !== undefined) then.set(node, plus(there, weight, sign));
     };
     for (const { piece, to } of shifts) {
@@ -127,7 +127,9 @@ class Scales {
     return costs;
   }
 
-  /** Tells what it costs that so much of it goes from one node to the other. */
+  /**
+   * Returns a function giving the change in imbalance when an amount moves between the two nodes.
+   */
   between(what: 'bytes' | 'load', from: number, to: number): (amount: number) => number {
     const band = what === 'bytes' ? this.#bytes : this.#load;
     const here = this.on.get(from)?.[what] ?? 0;
@@ -136,14 +138,14 @@ class Scales {
     return (amount) => band.excess(here - amount) + band.excess(there + amount) - now;
   }
 
-  /** The nodes with the most and the least of it. */
+  /** Returns the heaviest and the lightest node. */
   ends(what: 'bytes' | 'load'): readonly [number, number] {
     const nodes = [...this.on].sort(([, a], [, b]) => b[what] - a[what]);
     return [must(nodes[0], 'a node')[0], must(nodes.at(-1), 'a node')[0]];
   }
 }
 
-/** The smaller rank is the better change. */
+/** Ranks compare lexicographically; lower is better. */
 interface Ranked extends Change {
   readonly rank: readonly number[];
 }
@@ -173,7 +175,7 @@ function isLess(a: readonly number[], b: readonly number[]): boolean {
 }
 
 function* shiftsOf(pieces: readonly Piece[], scales: Scales): Generator<readonly Way[]> {
-  // So much more a node must have for a piece of it to go: most never need to be weighed.
+  // Pruning: consider a move only if the source has this many more items than the target.
   const least = scales.uneven.length > 0 ? 1 : 2;
   for (const piece of pieces) {
     const isWrong = piece.faultsAt(piece.node) !== 0;
@@ -191,9 +193,8 @@ function* shiftsOf(pieces: readonly Piece[], scales: Scales): Generator<readonly
 }
 
 /**
- * Pieces of the nodes with the most and the least of it that change places. In a large cluster
- * there are thousands of such pairs: each is weighed at once, and only what is better than all
- * before it is a change to be looked at.
+ * Generates swaps between the heaviest and the lightest node. A large cluster has thousands of
+ * pairs, so each is scored cheaply here and yielded only if it beats all earlier ones.
  */
 function* swapsOf(
   pieces: readonly Piece[],
@@ -205,7 +206,7 @@ function* swapsOf(
   const back = waysBetween(pieces, fewest, most);
   const bytes = scales.between('bytes', most, fewest);
   const load = scales.between('load', most, fewest);
-  // Ranks as `judge` gives them, from the one that a change has to better.
+  // Same ordering as `rankChange`. The initial value stands for making no change.
   let best: readonly number[] = [0, 0, 0, 0, Number.NEGATIVE_INFINITY];
   for (const one of waysBetween(pieces, most, fewest)) {
     for (const other of back) {
@@ -231,8 +232,8 @@ const waysBetween = (pieces: readonly Piece[], from: number, to: number): readon
   pieces.flatMap((piece) => (piece.node === from ? (wayOf(piece, to) ?? []) : []));
 
 /**
- * The shortest way from the fullest node that has one to a node with two pieces less, from piece to
- * piece: where no piece of the one can go to the other itself.
+ * Finds the shortest chain of moves from a node (fullest first) to one with at least two fewer
+ * items. This evens out counts when no item can move between the two directly.
  */
 function chainOf(pieces: readonly Piece[], scales: Scales): readonly Way[] | null {
   const countOn = (node: number): number => scales.on.get(node)?.count ?? 0;
@@ -240,7 +241,7 @@ function chainOf(pieces: readonly Piece[], scales: Scales): readonly Way[] | nul
   if (countOn(nodes[0] ?? 0) - countOn(nodes.at(-1) ?? 0) < 2) return null;
   for (const start of nodes) {
     const ways = new Map<number, readonly Way[]>([[start, []]]);
-    // Who is added meanwhile has its turn, too.
+    // Breadth-first search: Map iteration also visits entries added during the loop.
     for (const [from, way] of ways) {
       if (countOn(from) <= countOn(start) - 2) return way;
       for (const piece of pieces.filter(({ node }) => node === from)) {
@@ -255,7 +256,7 @@ function chainOf(pieces: readonly Piece[], scales: Scales): readonly Way[] | nul
   return null;
 }
 
-/** The best change there is; null: it is as good as it gets. `nodes`: those that are counted. */
+/** Returns the best change for balancing over `nodes`, or null if none is an improvement. */
 export function spread(pieces: readonly Piece[], nodes: readonly number[]): Change | null {
   if (nodes.length === 0) return null;
   const scales = new Scales(pieces, nodes);

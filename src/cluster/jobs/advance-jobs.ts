@@ -1,7 +1,6 @@
 /**
- * Jobs move on by themselves (DESIGN section 7): after every command of the meta group each job
- * looks at what the shards' leaders have reported. When nothing is wished of its shards any more it
- * sets the next wish, or it is over. Pure, and the same on every replica.
+ * Advances jobs after every metadata command. Once a job's shards have no pending change, the job
+ * sets the next desired state or finishes. Runs during apply, so it must be deterministic.
  */
 import { must } from '../../common/assert.js';
 import { contains } from '../../common/shard/descriptor.js';
@@ -23,10 +22,10 @@ import { checkPlan, cutsOfPlan, nextStep, type Step, shardsOfPlan } from './job-
 import { dutyWhile, failWaitingFor, markFailed } from './jobs.js';
 import { beginMerge, clearMerges, mergeOf } from './merges.js';
 
-/** Those that are over and still shown: the ones that ended last. */
+/** Number of most recently finished jobs kept as history. */
 export const FINISHED_JOBS = 64;
 
-/** Moves every job on as far as the catalogue allows; the same catalogue when none can. */
+/** Advances every job as far as possible. Returns the same object if nothing changed. */
 export function advanceJobs(metadata: ClusterMetadata): ClusterMetadata {
   let now = takeBack(chooseAgain(clearMerges(clearFulfilled(metadata))));
   const taken = new Map<number, number>();
@@ -40,7 +39,7 @@ export function advanceJobs(metadata: ClusterMetadata): ClusterMetadata {
   return forgetOldJobs(now);
 }
 
-/** A wish that the reports show fulfilled is none any more. */
+/** Clears desired placements and pending splits that the shard reports show as complete. */
 function clearFulfilled(metadata: ClusterMetadata): ClusterMetadata {
   let now = metadata;
   for (const shard of metadata.shards) {
@@ -58,14 +57,16 @@ function clearFulfilled(metadata: ClusterMetadata): ClusterMetadata {
 }
 
 /**
- * Who has what was to be cut off: the child, or another one, since a split that was cancelled may
- * have been decided all the same. Undefined until one of them tells; their parent may be first.
+ * Finds the shard that owns the split-off range. It may differ from the planned child, because a
+ * canceled split can still commit. Undefined until that shard reports; the parent may report first.
  */
 const heirOf = ({ shards }: ClusterMetadata, { id }: ShardRecord, { at, child }: ShardCut) =>
   shards.find((one) => one.id === child) ??
   shards.find((one) => one.id !== id && contains(one.range, at));
 
-/** The job that was to make `child`, which will never be, goes on with what is there instead. */
+/**
+ * If the planned child will never exist, points its job at the shard that owns the range instead.
+ */
 function withHeir(metadata: ClusterMetadata, child: number, heir: number): ClusterMetadata {
   const job = metadata.jobs.find((one) => !isOver(one) && one.shards.includes(child));
   if (job === undefined || child === heir) return metadata;
@@ -73,7 +74,9 @@ function withHeir(metadata: ClusterMetadata, child: number, heir: number): Clust
   return withJob(metadata, { ...job, shards: [...shards] });
 }
 
-/** Where a drain moves a replica is its own choice: not to a node that has gone silent since. */
+/**
+ * Clears a drain's desired placement if the target became unreachable, so that it picks another.
+ */
 function chooseAgain(metadata: ClusterMetadata): ClusterMetadata {
   let now = metadata;
   for (const { kind, state, shards } of metadata.jobs) {
@@ -90,9 +93,9 @@ const isWished = (metadata: ClusterMetadata, shard: ShardRecord): boolean =>
   shard.wanted !== null || shard.cut !== null || mergeOf(metadata, shard.id) !== undefined;
 
 /**
- * Learners that were to become voters go when nobody wishes that any more. By what the shards
- * report, not by what a cancelled job had wished: its leader may have added one before it heard of
- * the end, may tell of it much later, and a split may have given the child one, too.
+ * Removes learners that are no longer going to be promoted. This uses the reported members, not the
+ * canceled job's plan: the leader may have added a learner before it saw the cancellation and
+ * report it much later, and a split may have copied the learner to the child.
  */
 function takeBack(metadata: ClusterMetadata): ClusterMetadata {
   let now = metadata;
@@ -112,13 +115,13 @@ function begin(
 ): ClusterMetadata {
   const shards = shardsOfPlan(metadata, job);
   const ahead = shards.map((shard) => taken.get(shard)).find((id) => id !== undefined);
-  if (ahead !== undefined) return wait(metadata, job, shards, `waits for job ${ahead}`);
+  if (ahead !== undefined) return wait(metadata, job, shards, `waiting for job ${ahead}`);
   const unsettled = shards.find((id) => {
     const shard = shardOf(metadata, id);
     return shard !== undefined && isWished(metadata, shard);
   });
   if (unsettled !== undefined) {
-    return wait(metadata, job, shards, `waits until shard ${unsettled} has settled`);
+    return wait(metadata, job, shards, `waiting for a pending change to shard ${unsettled}`);
   }
   const refusal = checkPlan(metadata, job);
   if (refusal !== null) return markFailed(metadata, job, refusal.message);
@@ -129,11 +132,11 @@ function begin(
   return proceed(ready, { ...job, state: 'running', shards, cuts });
 }
 
-/** Without the work of others that could not end beside this. */
+/** Ends other jobs that could never finish once this one runs. */
 function madeRoom(metadata: ClusterMetadata, job: JobPlan): ClusterMetadata {
-  // Who leaves is not waited for any more.
+  // Stop waiting for a replacement disk on a node that is leaving.
   if (job.kind === 'drain') return unawaited(metadata, job.args.node);
-  // Others may have begun while this one had to wait.
+  // Other jobs may have started while this one was queued.
   return job.kind === 'replace' ? failWaitingFor(metadata, job.args.node) : metadata;
 }
 
@@ -156,7 +159,7 @@ function wait(
   return withJob(metadata, { ...job, shards, step });
 }
 
-/** Sets the next wish, unless one stands: then the shard's leader is at work. */
+/** Takes the job's next step, unless a shard leader is still working on the previous one. */
 function proceed(metadata: ClusterMetadata, job: JobRecord): ClusterMetadata {
   const busy = job.shards.some((id) => {
     const shard = shardOf(metadata, id);
@@ -179,19 +182,20 @@ function proceed(metadata: ClusterMetadata, job: JobRecord): ClusterMetadata {
 function wish(
   metadata: ClusterMetadata,
   job: JobRecord,
-  step: Extract<Step, { readonly do: 'cut' | 'place' | 'merge' }>,
+  step: Extract<Step, { readonly do: 'split' | 'place' | 'merge' }>,
 ): ClusterMetadata {
   if (step.do === 'merge') {
-    const text = `merges shard ${step.source} into shard ${step.target}`;
+    const text = `merging shard ${step.source} into shard ${step.target}`;
     return withJob(beginMerge(metadata, job, step), { ...job, step: text });
   }
-  const shard = must(shardOf(metadata, step.shard), 'shard of a wish');
-  // A shard that came to a draining node since: whoever wishes something of it goes first.
+  const shard = must(shardOf(metadata, step.shard), 'shard of the job step');
+  // The shard may have reached the draining node after the job began. Let its pending change
+  // finish.
   if (isWished(metadata, shard)) return metadata;
   const shards = [...new Set([...job.shards, shard.id])];
   if (step.do === 'place') {
     const nodes = step.wanted.map((one) => one.node).sort((a, b) => a - b);
-    const text = `moves shard ${shard.id} to nodes ${nodes.join(', ')}`;
+    const text = `moving shard ${shard.id} to nodes ${nodes.join(', ')}`;
     const placed = withShard(metadata, { ...shard, wanted: step.wanted });
     return withJob(placed, { ...job, shards, step: text });
   }
@@ -200,18 +204,24 @@ function wish(
     ...shard,
     cut: { at: step.at, child, attempt: metadata.nextAttempt },
   });
-  const text = `splits shard ${shard.id} at slot ${step.at * SLOTS_PER_BUCKET}`;
+  const text = `splitting shard ${shard.id} at slot ${step.at * SLOTS_PER_BUCKET}`;
   const next = withJob(cut, { ...job, shards: [...shards, child], step: text });
-  return { ...next, nextShard: child + 1, ownCuts: ownCuts(metadata, job, step.at) };
+  return { ...next, nextShard: child + 1, ownCuts: updateAutoBoundaries(metadata, job, step.at) };
 }
 
-/** Who cuts last at a place says whose border it is. */
-function ownCuts({ ownCuts }: ClusterMetadata, job: JobRecord, at: number): readonly number[] {
+/** The most recent split at a boundary determines whether the balancer may merge across it. */
+function updateAutoBoundaries(
+  { ownCuts }: ClusterMetadata,
+  job: JobRecord,
+  at: number,
+): readonly number[] {
   const others = ownCuts.filter((one) => one !== at);
   return isOwn(job) ? [...others, at].sort((a, b) => a - b) : others;
 }
 
-/** Who waits for the end of a job finds it there, however long ago the job was started. */
+/**
+ * Prunes by finish order, not by ID, so that a client watching a long job still sees its result.
+ */
 function forgetOldJobs(metadata: ClusterMetadata): ClusterMetadata {
   const over = metadata.jobs.filter(isOver);
   let ends = Math.max(0, ...over.map(({ ended = 0 }) => ended));

@@ -1,8 +1,7 @@
 /**
- * Replicas on their way to where none shall come: to a node that leaves, or one that has gone
- * silent before it had them. Whoever wished them hears why not; what has come all the same, because
- * its shard had decided it before it heard of the end, leaves again. Pure; asked after every
- * command of the meta group, as jobs are.
+ * Cancels replica moves whose target node is draining or unreachable, and fails their jobs with the
+ * reason. If a move to a draining node had already committed, the node is drained again. Runs after
+ * every metadata command.
  */
 import { isOwn } from '../balancer/sight.js';
 import { type ClusterMetadata, nodeOf, shardOf, withShard } from '../metadata/cluster-metadata.js';
@@ -22,19 +21,19 @@ function withoutVain(metadata: ClusterMetadata, id: number): ClusterMetadata {
   const job = metadata.jobs.find((one) => one.state === 'running' && one.shards.includes(id));
   const leaving = nodes.find((node) => nodeOf(metadata, node)?.duty === 'draining');
   if (leaving !== undefined) {
-    // A drain chooses another node.
+    // A drain job picks another target instead of failing.
     if (job !== undefined && job.kind !== 'drain') {
       return failJob(metadata, job.id, `node ${leaving} is being drained`);
     }
     return withShard(metadata, { ...shard, wanted: null });
   }
   const silent = nodes.find((node) => metadata.silentNodes.includes(node));
-  // A person may know that the node comes back.
+  // Keep operator-requested moves: the outage may be temporary.
   if (silent === undefined || job === undefined || !isOwn(job)) return metadata;
   return failJob(metadata, job.id, `node ${silent} is down`);
 }
 
-/** Nobody else would look after what comes when the drain is over. */
+/** Starts a new drain if a replica arrived on a node after its drain finished. */
 function drainAgain(metadata: ClusterMetadata): ClusterMetadata {
   let now = metadata;
   for (const { id: node, duty } of metadata.nodes) {

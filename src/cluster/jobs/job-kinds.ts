@@ -1,6 +1,6 @@
 /**
- * What each kind of job needs, works on and does next. `next` looks at the catalogue alone: a step
- * that has happened shows there, so nothing is done twice and nothing depends on who asks.
+ * Validation and step logic for each kind of job. `next` depends only on the cluster metadata,
+ * which reflects completed steps, so no step is repeated and every replica computes the same one.
  */
 import { assert } from '../../common/assert.js';
 import { effectiveReplicationFactor } from '../../common/shard/bootstrap.js';
@@ -44,21 +44,23 @@ import {
   type JobRecord,
 } from './job.js';
 
-/** A wish for a shard that has none, or the end. */
+/** What a job does next. */
 export type Step =
-  | { readonly do: 'cut'; readonly shard: number; readonly at: number }
+  | { readonly do: 'split'; readonly shard: number; readonly at: number }
   | { readonly do: 'place'; readonly shard: number; readonly wanted: readonly Placement[] }
-  /** For something that will show in the catalogue. */
+  /** Wait for a later metadata change. */
   | { readonly do: 'wait'; readonly why: string }
   | { readonly do: 'merge'; readonly target: number; readonly source: number }
   | { readonly do: 'finish' }
   | { readonly do: 'fail'; readonly why: string };
 
 export interface KindRules<K extends JobKind> {
-  /** Why it cannot be done as things are; asked when it is requested and again when it begins. */
+  /**
+   * Returns why the job cannot run, or null. Called on submission and again when the job starts.
+   */
   check(metadata: ClusterMetadata, args: JobArgsOf[K]): Refusal | null;
   shards(metadata: ClusterMetadata, args: JobArgsOf[K]): readonly number[];
-  /** Where it will cut, settled when it begins. */
+  /** The buckets to split at. Computed once, when the job starts. */
   cuts(metadata: ClusterMetadata, args: JobArgsOf[K]): readonly number[];
   next(
     metadata: ClusterMetadata,
@@ -71,28 +73,36 @@ export interface KindRules<K extends JobKind> {
 const firstSlot = (bucket: number): number => bucket * SLOTS_PER_BUCKET;
 const slots = ({ first, last }: ShardRecord['range']): string =>
   `${firstSlot(first)}-${firstSlot(last + 1) - 1}`;
-const gone = (shard: number): Step => ({ do: 'fail', why: `shard ${shard} is gone` });
+const gone = (shard: number): Step => ({ do: 'fail', why: `shard ${shard} no longer exists` });
 const none = (): readonly number[] => [];
 
-/** The last cut that is still due comes first: so the shard keeps all that lie before it. */
+/**
+ * Splits at the highest remaining point first, so that the lower points stay in the parent shard.
+ */
 function nextCut(shards: readonly ShardRecord[], cuts: readonly number[]): Step | null {
   for (const at of [...cuts].reverse()) {
     const shard = shards.find(({ range }) => range.first < at && at <= range.last);
-    if (shard !== undefined) return { do: 'cut', shard: shard.id, at };
+    if (shard !== undefined) return { do: 'split', shard: shard.id, at };
   }
   return null;
 }
 
-function place(metadata: ClusterMetadata, shard: ShardRecord, wanted: readonly Placement[]): Step {
+function placementStep(
+  metadata: ClusterMetadata,
+  shard: ShardRecord,
+  wanted: readonly Placement[],
+): Step {
   if (isPlaced(shard, wanted)) return { do: 'finish' };
   const lost = wanted.find((one) => nodeOf(metadata, one.node) === undefined);
-  if (lost !== undefined) return { do: 'fail', why: `node ${lost.node} was removed meanwhile` };
-  const gone = wanted.find((one) => nodeOf(metadata, one.node)?.duty === 'lost');
-  if (gone !== undefined) return { do: 'fail', why: `node ${gone.node} has lost its disk` };
+  if (lost !== undefined)
+    return { do: 'fail', why: `node ${lost.node} was removed while the job was running` };
+  const diskless = wanted.find((one) => nodeOf(metadata, one.node)?.duty === 'lost');
+  if (diskless !== undefined) return { do: 'fail', why: `node ${diskless.node} has lost its disk` };
   const held = new Set(shard.members.map((member) => member.node));
-  // A new learner there would be taken back as soon as it has come.
+  // A new learner on a voting node would be removed again as an orphan.
   const odd = wanted.find((one) => !held.has(one.node) && isUnderWay(metadata, one));
-  if (odd !== undefined) return { do: 'fail', why: `node ${odd.node} takes replicas that vote` };
+  if (odd !== undefined)
+    return { do: 'fail', why: `node ${odd.node} is a voting node and cannot host a read replica` };
   const leaving = newNodesOf({ ...shard, wanted }).find(
     (node) => nodeOf(metadata, node)?.duty === 'draining',
   );
@@ -110,17 +120,20 @@ const split: KindRules<'split'> = {
     if (at === null) {
       const buckets = last - first + 1;
       if (into >= 2 && into <= buckets) return null;
-      return conflict(`shard ${id} has ${buckets} x 64 slots: it cannot become ${into} shards`);
+      return conflict(
+        `shard ${id} has only ${buckets} x 64 slots and cannot be split into ${into} shards`,
+      );
     }
     if (first < at && at <= last) return null;
-    if (at === first) return conflict(`shard ${id} begins at slot ${firstSlot(at)} already`);
+    if (at === first)
+      return conflict(`shard ${id} already starts at slot ${firstSlot(at)}; choose a higher slot`);
     return conflict(`slot ${firstSlot(at)} is not in shard ${id}, which has ${slots(shard.range)}`);
   },
   shards: (_, { shard }) => [shard],
   cuts(metadata, { shard: id, at, into }) {
     if (at !== null) return [at];
     const shard = shardOf(metadata, id);
-    assert(shard !== undefined, 'a split that begins has its shard');
+    assert(shard !== undefined, 'the shard must exist when its split starts');
     const { first, last } = shard.range;
     const buckets = last - first + 1;
     return Array.from(
@@ -130,7 +143,8 @@ const split: KindRules<'split'> = {
   },
   next(metadata, { shard: id }, cuts, shards) {
     if (shardOf(metadata, id) === undefined) return gone(id);
-    // An earlier split, cancelled too late, may have left some of its cuts to another part.
+    // An earlier split that was canceled too late may have moved some split points to another
+    // shard.
     const parts = shardsOf(metadata, shards);
     return nextCut(parts, cuts) ?? { do: 'finish' };
   },
@@ -144,9 +158,13 @@ const move: KindRules<'move'> = {
     const nodes = shard.members.map((member) => member.node);
     const leaving = shard.members.find((member) => member.node === from);
     if (leaving === undefined) {
-      return conflict(`node ${from} has no replica of shard ${id}: nodes ${nodes.join(', ')} have`);
+      return conflict(
+        `node ${from} has no replica of shard ${id}; its replicas are on nodes ` +
+          `${nodes.join(', ')}`,
+      );
     }
-    if (nodes.includes(to)) return conflict(`node ${to} has a replica of shard ${id} already`);
+    if (nodes.includes(to))
+      return conflict(`node ${to} already has a replica of shard ${id}; choose another node`);
     return cannotHold(metadata, { node: to, role: leaving.role });
   },
   shards: (_, { shard }) => [shard],
@@ -155,16 +173,19 @@ const move: KindRules<'move'> = {
     const shard = shardOf(metadata, id);
     if (shard === undefined) return gone(id);
     if (!shard.members.some(({ node }) => node === from || node === to)) {
-      return { do: 'fail', why: `shard ${id} has left node ${from} for another` };
+      return {
+        do: 'fail',
+        why: `shard ${id} has already moved from node ${from} to a different node`,
+      };
     }
-    return place(metadata, shard, replaceNode(placementOf(shard), from, to));
+    return placementStep(metadata, shard, replaceNode(placementOf(shard), from, to));
   },
 };
 
 const drain: KindRules<'drain'> = {
   check(metadata, { node: id }) {
     if (nodeOf(metadata, id) === undefined) return absent(`node ${id}`);
-    // What is on its way now has come, or gone, when this begins.
+    // Check the desired placements: pending moves finish before the drain starts.
     const stuck = heldOn(metadata, id)
       .map(whenPlaced)
       .filter(({ members }) => members.some((member) => member.node === id))
@@ -181,18 +202,18 @@ const drain: KindRules<'drain'> = {
     if (shard === undefined) return whenNoneComes(metadata, node);
     const to = successorOf(metadata, shard, node);
     if (to === null && isReadAt(metadata, shard, node)) {
-      return place(metadata, shard, without(shard, node));
+      return placementStep(metadata, shard, without(shard, node));
     }
     if (to === null) {
       const why = `no other node can take shard ${shard.id}`;
       const silent = silentBeside(metadata, node);
       return silent.length === 0 ? { do: 'fail', why } : { do: 'wait', why };
     }
-    return place(metadata, shard, replaceNode(placementOf(shard), node, to.id));
+    return placementStep(metadata, shard, replaceNode(placementOf(shard), node, to.id));
   },
 };
 
-/** Who leaves is not to be started first. */
+/** Excludes the drained node, since starting it would not provide a target. */
 const silentBeside = (metadata: ClusterMetadata, node: number): readonly number[] =>
   metadata.silentNodes.filter((id) => id !== node);
 
@@ -205,13 +226,13 @@ function whenNoneComes(metadata: ClusterMetadata, node: number): Step {
   return { do: 'wait', why: `waits until shard ${coming.id} has settled` };
 }
 
-/** The shard is whole without its replica there. */
+/** A read replica can be dropped without a replacement. */
 const isReadAt = (metadata: ClusterMetadata, shard: ShardRecord, node: number): boolean =>
   shard.members.some((member) => member.node === node && isReader(metadata, member));
 
 /**
- * First without the lost disk, shard after shard; then, when the node has come with another one,
- * each that is not whole without it gets a replica there again.
+ * Replaces a lost disk in two phases. First, remove the node's replicas, one shard at a time. Then,
+ * once the node rejoins with a new disk, add replicas back to the shards that need them.
  */
 const replace: KindRules<'replace'> = {
   check(metadata, { node: id }) {
@@ -220,18 +241,22 @@ const replace: KindRules<'replace'> = {
       ({ members }) => !members.some(({ node, role }) => node !== id && role === 'voter'),
     );
     if (only === undefined) return null;
-    return conflict(`shard ${only.id} was on node ${id} alone: nobody else has its data`);
+    return conflict(
+      `cannot replace node ${id}: it had the only voting replica of shard ${only.id}`,
+    );
   },
   shards: (metadata, { node }) => shardsOn(metadata, node).map((shard) => shard.id),
   cuts: none,
   next(metadata, { node: id }, _, shards) {
     const node = nodeOf(metadata, id);
-    if (node === undefined) return { do: 'fail', why: `node ${id} was removed meanwhile` };
+    if (node === undefined)
+      return { do: 'fail', why: `node ${id} was removed while the job was running` };
     if (node.duty === 'draining') return { do: 'fail', why: `node ${id} is being drained` };
     const [held] = shardsOn(metadata, id);
     if (node.duty === 'lost') {
-      if (held === undefined) return { do: 'wait', why: `waits for node ${id} with a new disk` };
-      return place(metadata, held, without(held, id));
+      if (held === undefined)
+        return { do: 'wait', why: `waiting for node ${id} to rejoin with a new disk` };
+      return placementStep(metadata, held, without(held, id));
     }
     const votes = mayVote(node);
     const bare = shardsOf(metadata, shards)
@@ -239,11 +264,11 @@ const replace: KindRules<'replace'> = {
       .find(({ members }) => !members.some((one) => one.node === id));
     if (bare === undefined) return { do: 'finish' };
     const back = { node: id, role: votes ? 'voter' : 'learner' } as const;
-    return place(metadata, bare, [...placementOf(bare), back]);
+    return placementStep(metadata, bare, [...placementOf(bare), back]);
   },
 };
 
-/** Of three voters, two of them lost, one is left: an odd number, and not whole. */
+/** An odd voter count is not sufficient: losing two of three voters leaves one. */
 function isWhole(metadata: ClusterMetadata, { members }: ShardRecord): boolean {
   const voters = members.filter(({ role }) => role === 'voter').length;
   const voting = metadata.nodes.filter((node) => node.duty === 'serving' && mayVote(node));
@@ -257,11 +282,11 @@ const create: KindRules<'create'> = {
   check(metadata, { first, last, nodes }) {
     const within = overlapping(metadata, first, last);
     const [shard] = within;
-    if (shard === undefined) return conflict('no shard has these slots at the moment');
+    if (shard === undefined) return conflict('no shard currently owns these slots; retry shortly');
     if (within.length > 1) return conflict(divided(within));
     if (nodes === null) {
       const same = shard.range.first === first && shard.range.last === last;
-      return same ? conflict(`shard ${shard.id} has exactly these slots already`) : null;
+      return same ? conflict(`shard ${shard.id} already has exactly these slots`) : null;
     }
     return cannotLiveOn(metadata, nodes);
   },
@@ -269,25 +294,25 @@ const create: KindRules<'create'> = {
     overlapping(metadata, first, last).map((shard) => shard.id),
   cuts(metadata, { first, last }) {
     const [shard] = overlapping(metadata, first, last);
-    assert(shard !== undefined, 'a shard that is cut out has one around it');
+    assert(shard !== undefined, 'the new shard must lie within an existing shard');
     return [first, last + 1].filter((at) => shard.range.first < at && at <= shard.range.last);
   },
   next(metadata, { first, last, nodes }, cuts) {
     const within = overlapping(metadata, first, last);
-    // By an earlier split, cancelled too late.
+    // An earlier split that was canceled too late has divided the range.
     if (within.length > 1) return { do: 'fail', why: divided(within) };
     const cut = nextCut(within, cuts);
     if (cut !== null) return cut;
     const [shard] = within;
-    if (shard === undefined) return { do: 'fail', why: 'no shard has these slots any more' };
+    if (shard === undefined) return { do: 'fail', why: 'no shard owns these slots anymore' };
     if (nodes === null) return { do: 'finish' };
-    return place(metadata, shard, votersOn(nodes));
+    return placementStep(metadata, shard, votersOn(nodes));
   },
 };
 
 const divided = (shards: readonly ShardRecord[]): string => {
   const ids = shards.map(({ id }) => id).join(', ');
-  return `these slots are in shards ${ids}: a new shard is cut out of one`;
+  return `these slots are in shards ${ids}; choose a range within a single shard`;
 };
 
 const overlapping = (
@@ -302,7 +327,7 @@ const rebalance: KindRules<'rebalance'> = {
     const shard = shardOf(metadata, id);
     if (shard === undefined) return absent(`shard ${id}`);
     if (!wanted.some((one) => one.role === 'voter')) {
-      return conflict(`shard ${id} needs a replica that votes`);
+      return conflict(`shard ${id} needs at least one voting replica`);
     }
     const held = new Set(shard.members.map((member) => member.node));
     return firstRefusal(
@@ -314,7 +339,7 @@ const rebalance: KindRules<'rebalance'> = {
   cuts: none,
   next(metadata, { shard: id, wanted }) {
     const shard = shardOf(metadata, id);
-    return shard === undefined ? gone(id) : place(metadata, shard, wanted);
+    return shard === undefined ? gone(id) : placementStep(metadata, shard, wanted);
   },
 };
 
@@ -326,7 +351,7 @@ const merge: KindRules<'merge'> = {
     if (from === undefined) return absent(`shard ${source}`);
     if (areAdjacent(into.range, from.range)) return null;
     const have = `they have slots ${slots(into.range)} and ${slots(from.range)}`;
-    return conflict(`shards ${target} and ${source} are no neighbours: ${have}`);
+    return conflict(`shards ${target} and ${source} are not adjacent: ${have}`);
   },
   shards: (_, { target, source }) => [target, source],
   cuts: none,
@@ -337,12 +362,14 @@ const merge: KindRules<'merge'> = {
       const isPart = metadata.merged.some((one) => one.shard === source && one.into === target);
       return isPart ? { do: 'finish' } : gone(source);
     }
-    // The target takes over what lies beside it, on each of its nodes.
+    // Each target replica absorbs the source replica on its node, so the shards must be colocated.
     const places = placementOf(into);
-    // The job that looks after the loss waits for this one.
+    // Fail to avoid a deadlock: the replace job is queued behind this one.
     const lost = places.find(({ node }) => isBeingReplaced(metadata.jobs, node));
     if (lost !== undefined) return { do: 'fail', why: `node ${lost.node} has lost its disk` };
-    return isPlaced(from, places) ? { do: 'merge', target, source } : place(metadata, from, places);
+    return isPlaced(from, places)
+      ? { do: 'merge', target, source }
+      : placementStep(metadata, from, places);
   },
 };
 
@@ -356,7 +383,7 @@ const KINDS: { readonly [K in JobKind]: KindRules<K> } = {
   rebalance,
 };
 
-/** The compiler cannot see that a plan's kind and arguments belong together through a table. */
+/** The cast is needed because TypeScript cannot correlate `kind` and `args` through a lookup. */
 const rulesOf = (plan: JobPlan): KindRules<JobKind> => KINDS[plan.kind] as KindRules<JobKind>;
 
 export const checkPlan = (metadata: ClusterMetadata, plan: JobPlan): Refusal | null =>

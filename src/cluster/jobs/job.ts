@@ -1,62 +1,65 @@
 /**
- * Jobs as the catalogue keeps them. A job has no process that could die: it sets wishes on shards,
- * their leaders work towards these, and their reports show when it is done (docs/adr/0012).
+ * Job records in the cluster metadata. A job has no coordinator process that could crash: it sets
+ * the desired state of shards, their leaders reconcile toward it, and their reports complete the
+ * job (ADR 12).
  */
 import type { Placement } from '../metadata/cluster-metadata.js';
 
-/** What is asked for, by kind. Buckets, never slots. */
+/** Arguments of each job kind. Positions are buckets, not slots. */
 export interface JobArgsOf {
   readonly split: {
     readonly shard: number;
-    /** First bucket of the new shard; null: `into` equal parts. */
+    /** First bucket of the new shard, or null to split into `into` equal parts. */
     readonly at: number | null;
     readonly into: number;
   };
   readonly move: { readonly shard: number; readonly from: number; readonly to: number };
-  /** All replicas leave the node; it is given no new ones. */
+  /** Moves all replicas off the node and stops placing new ones on it. */
   readonly drain: { readonly node: number };
-  /** The node's disk is lost: what it held is forgotten, and given to the disk it comes with. */
+  /** Removes the replicas of a lost disk and rebuilds them when the node rejoins with a new one. */
   readonly replace: { readonly node: number };
-  /** A shard of exactly these buckets; `nodes` null: its replicas stay where they are. */
+  /**
+   * Splits out a shard with exactly these buckets. If `nodes` is null, its replicas do not move.
+   */
   readonly create: {
     readonly first: number;
     readonly last: number;
     readonly nodes: readonly number[] | null;
   };
-  /** The buckets of `source` go to its neighbour `target`, which keeps its name. */
+  /** Merges `source` into the adjacent `target`, which keeps its ID. */
   readonly merge: { readonly target: number; readonly source: number };
-  /** One shard's replicas to other places, or to more of them. */
+  /** Moves or adds replicas of one shard. */
   readonly rebalance: { readonly shard: number; readonly wanted: readonly Placement[] };
 }
 
 export type JobKind = keyof JobArgsOf;
 export type JobState = 'queued' | 'running' | 'done' | 'failed' | 'cancelled';
 
-/** A kind with what it needs: what `start-job` carries. */
+/** The payload of `start-job`: a job kind with its arguments. */
 export type PlanOf<K extends JobKind> = { readonly kind: K; readonly args: JobArgsOf[K] };
 export type JobPlan = { [K in JobKind]: PlanOf<K> }[JobKind];
 
 export type JobRecord = JobPlan & {
   readonly id: number;
-  /** Chosen by who asked: a command that was sent twice starts one job. */
+  /** Idempotency key chosen by the requester. */
   readonly request: string;
   readonly state: JobState;
-  /** What it does or waits for now, for people. */
+  /** Human-readable description of the current step. */
   readonly step: string;
-  /** Those it works on and those it has made; later jobs on any of them wait. */
+  /** Shards that the job changes or has created. Later jobs on any of them are queued. */
   readonly shards: readonly number[];
-  /** First buckets of the shards that a running job cuts off, ascending. */
+  /** First buckets of the shards that a running job splits off, ascending. */
   readonly cuts: readonly number[];
-  /** Attempts to merge that were given up. */
+  /** Number of aborted merge attempts. */
   readonly tries: number;
   readonly error: string | null;
-  /** Counted over all jobs in the order of their ends; unset: it is not over. */
+  /** Position in the order in which jobs finished. Unset until the job finishes. */
   readonly ended?: number;
 };
 
 export const isOver = (job: JobRecord): boolean =>
   job.state !== 'queued' && job.state !== 'running';
 
-/** Somebody has said that its disk is lost. */
+/** Whether a replace job for the node is queued or running. */
 export const isBeingReplaced = (jobs: readonly JobRecord[], node: number): boolean =>
   jobs.some((job) => job.kind === 'replace' && job.args.node === node && !isOver(job));

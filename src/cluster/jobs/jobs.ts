@@ -1,7 +1,5 @@
 /**
- * What is said to the meta group about jobs (DESIGN section 7): one is started, cancelled, or fails
- * because of something else. How they move on is in advance-jobs.ts. Pure, and the same on every
- * replica.
+ * Metadata commands that start, cancel and fail jobs. See advance-jobs.ts for how jobs progress.
  */
 import { isOwn } from '../balancer/sight.js';
 import {
@@ -9,7 +7,6 @@ import {
   type Duty,
   jobOf,
   nodeOf,
-  SECOND_RULES,
   type ShardRecord,
   shardOf,
   shardsOf,
@@ -23,14 +20,18 @@ import { isOver, type JobPlan, type JobRecord } from './job.js';
 import { checkPlan, shardsOfPlan } from './job-kinds.js';
 import { abortMerge } from './merges.js';
 
-/** Above it a new job is refused. */
+/** Limit on queued plus running jobs. */
 export const OPEN_JOBS = 64;
 
 export function startJob(metadata: ClusterMetadata, request: string, plan: JobPlan): MetaResult {
   const same = metadata.jobs.find((job) => job.request === request || isSameErrand(job, plan));
   if (same !== undefined) return startAgain(metadata, same, request);
   if (metadata.jobs.filter((job) => !isOver(job)).length >= OPEN_JOBS) {
-    return refuse(metadata, 'OVERLOADED', `${OPEN_JOBS} jobs are waiting or running`);
+    return refuse(
+      metadata,
+      'OVERLOADED',
+      `${OPEN_JOBS} jobs are already queued or running; wait for some to finish or cancel them`,
+    );
   }
   const refusal = checkPlan(metadata, plan);
   if (refusal !== null) return refuse(metadata, refusal.code, refusal.message);
@@ -39,7 +40,7 @@ export function startJob(metadata: ClusterMetadata, request: string, plan: JobPl
     id: metadata.nextJob,
     request,
     state: 'queued',
-    step: 'waits',
+    step: 'waiting',
     shards: shardsOfPlan(metadata, plan),
     cuts: [],
     tries: 0,
@@ -50,21 +51,21 @@ export function startJob(metadata: ClusterMetadata, request: string, plan: JobPl
   return changed({ ...before, jobs, nextJob: job.id + 1 }, { job: job.id });
 }
 
-/** A node is drained, and a lost disk replaced, once, however often somebody says so. */
+/** A node has at most one unfinished drain job and one unfinished replace job. */
 const isSameErrand = (job: JobRecord, plan: JobPlan): boolean =>
   (plan.kind === 'drain' || plan.kind === 'replace') &&
   job.kind === plan.kind &&
   job.args.node === plan.args.node &&
   !isOver(job);
 
-/** The disk that came for the lost one may be lost as well: its replacement begins anew. */
+/** Returns the existing job. A replace job restarts if the replacement disk was lost as well. */
 function startAgain(metadata: ClusterMetadata, job: JobRecord, request: string): MetaResult {
   const goesOn = unchanged(metadata, { job: job.id });
   if (job.request === request || job.kind !== 'replace' || job.state !== 'running') return goesOn;
   const { node } = job.args;
   if (nodeOf(metadata, node)?.duty !== 'serving') return goesOn;
   if (!metadata.silentNodes.includes(node)) {
-    const why = `node ${node} has just got another disk: say in 10 s that this one is lost, too`;
+    const why = `node ${node} has just rejoined with a new disk; if that disk is also lost, retry in 10 s`;
     return refuse(metadata, 'NOT_READY', why);
   }
   const shards = [...new Set([...job.shards, ...shardsOfPlan(metadata, job)])];
@@ -72,11 +73,11 @@ function startAgain(metadata: ClusterMetadata, job: JobRecord, request: string):
   return changed(failWaitingFor(withJob(lost, { ...job, request, shards }), node), { job: job.id });
 }
 
-/** A change of members that the shard has decided can only go forward. */
+/** A membership change that the shard has committed cannot be rolled back. */
 const goesForward = (shard: ShardRecord): boolean =>
   shard.wanted !== null && isDecided(shard, shard.wanted);
 
-/** What a running job has begun with its shards is taken back. */
+/** Withdraws a running job's desired placements and pending splits, where still possible. */
 function withoutWishes(metadata: ClusterMetadata, job: JobRecord): ClusterMetadata {
   let next = metadata;
   for (const shard of shardsOf(metadata, job.shards)) {
@@ -85,7 +86,7 @@ function withoutWishes(metadata: ClusterMetadata, job: JobRecord): ClusterMetada
   return next;
 }
 
-/** Jobs that would wait for a lost node to take a replica end, and merges that need one there. */
+/** Fails the jobs and aborts the merges that need a replica on a node whose disk is lost. */
 export function failWaitingFor(metadata: ClusterMetadata, node: number): ClusterMetadata {
   const isThere = (place: { readonly node: number }): boolean => place.node === node;
   const why = `node ${node} has lost its disk`;
@@ -93,7 +94,7 @@ export function failWaitingFor(metadata: ClusterMetadata, node: number): Cluster
   for (const { id, state, shards } of metadata.jobs) {
     const waits = shards.some((shard) => shardOf(metadata, shard)?.wanted?.some(isThere));
     if (state !== 'running' || !waits) continue;
-    now = failJob(now, id, why, metadata.clusterVersion < SECOND_RULES);
+    now = failJob(now, id, why);
   }
   for (const { attempt, target } of metadata.merges) {
     if (shardOf(metadata, target)?.members.some(isThere) !== true) continue;
@@ -103,63 +104,62 @@ export function failWaitingFor(metadata: ClusterMetadata, node: number): Cluster
 }
 
 /**
- * As if cancelled, which nobody has wanted; as it is when it ends in a moment anyway. What the
- * cluster has given itself may begin anew, as often as that happens: its name is free for the next,
- * unless it `keepsName`.
+ * Rolls a job back like `cancelJob` and marks it failed. Does nothing if it is too late to cancel.
+ * An automatic job releases its idempotency key, so that it can be started again.
  */
-export function failJob(
-  metadata: ClusterMetadata,
-  id: number,
-  why: string,
-  keepsName = false,
-): ClusterMetadata {
+export function failJob(metadata: ClusterMetadata, id: number, why: string): ClusterMetadata {
   const now = cancelJob(metadata, id).metadata;
   const job = jobOf(now, id);
   if (job?.state !== 'cancelled') return metadata;
-  const request = isOwn(job) && !keepsName ? `${job.request}#${id}` : job.request;
+  const request = isOwn(job) ? `${job.request}#${id}` : job.request;
   return markFailed(now, { ...job, request }, why);
 }
 
 /**
- * What is done stays done; what was begun is taken back, except a change of members that a shard
- * has decided: that would copy everything once more.
+ * Cancels a job. Completed steps stay and the current step is rolled back, except for a committed
+ * membership change: undoing that would copy all the data again.
  */
 export function cancelJob(metadata: ClusterMetadata, id: number): MetaResult {
   const job = jobOf(metadata, id);
   if (job === undefined) return refuse(metadata, 'NOT_FOUND', `there is no job ${id}`);
   if (job.state === 'cancelled') return unchanged(metadata, { job: id });
-  if (isOver(job)) return refuse(metadata, 'CONFLICT', `job ${id} is over: ${job.state}`);
+  if (isOver(job))
+    return refuse(
+      metadata,
+      'CONFLICT',
+      `cannot cancel job ${id}: it has already finished (${job.state})`,
+    );
   let next = metadata;
   if (job.state === 'running') {
     const decided = shardsOf(metadata, job.shards).find(goesForward);
-    // Of a drain only that one shard goes on: the others stay.
+    // A drain can still be canceled: that one move completes and the other shards stay.
     if (decided !== undefined && job.kind !== 'drain') {
-      const message = `shard ${decided.id} has decided its new members: job ${id} ends in a moment`;
+      const message = `too late to cancel job ${id}: shard ${decided.id} has committed its new members`;
       return refuse(metadata, 'CONFLICT', message);
     }
     const merge = metadata.merges.find((one) => one.job === id);
     if (merge?.phase === 'commit') {
-      const message = `shards ${merge.target} and ${merge.source} are merging: job ${id} ends soon`;
+      const message = `too late to cancel job ${id}: shards ${merge.target} and ${merge.source} are merging`;
       return refuse(metadata, 'CONFLICT', message);
     }
     if (merge !== undefined) {
-      next = abortMerge(metadata, merge.attempt, 'it was cancelled').metadata;
+      next = abortMerge(metadata, merge.attempt, 'the job was canceled').metadata;
     }
     next = withoutWishes(next, job);
     const duty = dutyWhile(job);
     const isSo = duty !== null && nodeOf(next, duty.node)?.duty === duty.duty;
-    // A disk that was taken for lost may come back then.
+    // After a canceled replace, this lets the node return with its original disk.
     if (isSo) next = withDuty(next, duty.node, 'serving');
   }
   return changed(withJob(next, { ...job, state: 'cancelled', step: 'cancelled' }), { job: id });
 }
 
-/** What a drain has moved away comes back when the balancer finds it right. */
+/** Returns a drained node to service. The balancer moves replicas back as needed. */
 export function serveNode(metadata: ClusterMetadata, id: number): MetaResult {
   const node = nodeOf(metadata, id);
   if (node === undefined) return refuse(metadata, 'NOT_FOUND', `there is no node ${id}`);
   if (node.duty === 'lost') {
-    return refuse(metadata, 'CONFLICT', `node ${id} has lost its disk, and is being replaced`);
+    return refuse(metadata, 'CONFLICT', `node ${id} has lost its disk and is being replaced`);
   }
   const drain = metadata.jobs.find(
     (job) => job.kind === 'drain' && job.args.node === id && !isOver(job),
@@ -174,7 +174,7 @@ export const markFailed = (
   error: string,
 ): ClusterMetadata => withJob(metadata, { ...job, state: 'failed', step: 'failed', error });
 
-/** What a node is as soon as the job has begun. */
+/** The lifecycle state that a job puts its node in when it starts, if any. */
 export function dutyWhile(job: JobPlan): { readonly node: number; readonly duty: Duty } | null {
   if (job.kind === 'drain') return { node: job.args.node, duty: 'draining' };
   return job.kind === 'replace' ? { node: job.args.node, duty: 'lost' } : null;

@@ -1,8 +1,7 @@
 /**
- * Merges as the catalogue decides them (DESIGN section 7, "Merge"). An attempt binds two
- * neighbours; their leaders prepare it, and whether it comes to be is settled here, once: whoever
- * asks later finds it settled. It is forgotten when the reports show that both have acted on it.
- * Pure.
+ * The metadata group's role in a shard merge: it is the coordinator of a two-phase commit. The
+ * leaders of two adjacent shards prepare an attempt, and its outcome is decided here exactly once.
+ * The record is deleted when the reports show that both shards have acted on the decision.
  */
 import type { MergeState } from '../../common/shard/descriptor.js';
 import { areAdjacent } from '../../common/shard/merge.js';
@@ -18,12 +17,12 @@ import { changed, type MetaResult, unchanged } from '../metadata/result.js';
 import { reportShard } from '../metadata/shards.js';
 import { isOver, type JobRecord } from './job.js';
 
-/** Attempts of one job that may be given up before it is. */
+/** A merge job fails after this many aborted attempts. */
 export const MAX_TRIES = 5;
-/** Shards that are part of others by now, and still known by name. */
+/** Number of merged-away shards kept in `ClusterMetadata.merged`. */
 const REMEMBERED = 256;
 
-/** The attempt that binds a shard. */
+/** Finds the merge attempt in which the shard is the source or the target. */
 export const mergeOf = ({ merges }: ClusterMetadata, shard: number): MergeRecord | undefined =>
   merges.find(({ target, source }) => target === shard || source === shard);
 
@@ -65,7 +64,11 @@ export function abortMerge(metadata: ClusterMetadata, attempt: number, why: stri
   return changed(settle(metadata, attempt, { phase: 'abort', why }));
 }
 
-/** `source`: as it froze; every replica of it holds that freeze. The target is known to be held. */
+/**
+ * Commits an attempt if the target is held and the source is frozen.
+ *
+ * @param source - The source as of its freeze entry, which all of its replicas must have.
+ */
 export function commitMerge(
   metadata: ClusterMetadata,
   attempt: number,
@@ -76,9 +79,9 @@ export function commitMerge(
   if (merge?.phase !== 'prepare' || merge.source !== source.id) return unchanged(metadata);
   if (target === undefined) return unchanged(metadata);
   if (!isBound(target.pact, 'held', attempt)) {
-    // Only a catalogue that was recovered can be behind what it had decided.
+    // Only metadata restored by `rkv recover` can be behind its own earlier decision.
     return isPast(target, attempt)
-      ? abortMerge(metadata, attempt, 'the target was let go')
+      ? abortMerge(metadata, attempt, 'the target shard was released')
       : unchanged(metadata);
   }
   if (!isBound(source.pact, 'frozen', attempt)) return unchanged(metadata);
@@ -91,9 +94,9 @@ export function commitMerge(
 const isBound = (pact: MergeState, kind: MergeState['kind'], attempt: number): boolean =>
   pact.kind === kind && pact.attempt === attempt;
 
-/** What bound them could not see of each other: a change decided just before. */
+/** Detects a split or membership change that committed just before the shards prepared. */
 function obstacle(target: ShardFacts, source: ShardFacts): string | null {
-  if (!areAdjacent(target.range, source.range)) return 'they are no neighbours any more';
+  if (!areAdjacent(target.range, source.range)) return 'the shards are no longer adjacent';
   const places = ({ members }: ShardFacts): string =>
     members
       .map(({ node, role }) => `${node} ${role}`)
@@ -102,14 +105,14 @@ function obstacle(target: ShardFacts, source: ShardFacts): string | null {
   return places(target) === places(source) ? null : 'their replicas are on different nodes';
 }
 
-/** No entry of this attempt can do anything to the shard any more. */
+/** Whether log entries of this attempt can no longer affect the shard. */
 const isPast = (shard: ShardFacts | undefined, attempt: number): boolean =>
   shard === undefined || (shard.pact.kind === 'none' && shard.pact.attempt >= attempt);
 
 /**
- * A catalogue that was recovered may have forgotten what binds two shards: it goes on from where
- * they stand. It gives out no attempt that one of them has heard of: that shard would neither merge
- * by it nor be split.
+ * Recreates merge records that disaster recovery lost, from the shards' reported merge states. Also
+ * advances `nextAttempt` past every attempt that a shard has seen, because a shard ignores merges
+ * and splits that carry an old attempt number.
  */
 function recall(metadata: ClusterMetadata): ClusterMetadata {
   let { merges, nextAttempt } = metadata;
@@ -125,13 +128,13 @@ function recall(metadata: ClusterMetadata): ClusterMetadata {
   return knew ? metadata : { ...metadata, merges, nextAttempt };
 }
 
-/** Attempts that both shards have acted on are none any more. */
+/** Deletes the attempts that both shards have acted on. */
 export function clearMerges(metadata: ClusterMetadata): ClusterMetadata {
   let now = recall(metadata);
   for (const merge of now.merges) {
     const { attempt, target, source, phase } = merge;
     if (!isPast(shardOf(now, target), attempt)) continue;
-    // Taken over, as a catalogue that was recovered did not know.
+    // A missing source in `prepare` means that the merge committed and recovery lost the decision.
     if (phase === 'prepare' && shardOf(now, source) !== undefined) continue;
     if (phase === 'abort' && !isPast(shardOf(now, source), attempt)) continue;
     now = { ...now, merges: now.merges.filter((one) => one !== merge) };
@@ -151,16 +154,16 @@ function done(metadata: ClusterMetadata, merge: MergeRecord): ClusterMetadata {
   };
 }
 
-/** Its job tries again, some times. */
+/** Lets the job retry, or fails it after `MAX_MERGE_ATTEMPTS`. */
 function givenUp(metadata: ClusterMetadata, merge: MergeRecord): ClusterMetadata {
   const job = jobOf(metadata, merge.job);
   if (job === undefined || isOver(job)) return metadata;
   const tries = job.tries + 1;
-  const why = merge.why ?? 'given up';
-  const error = `${tries} attempts were given up, the last one because ${why}`;
+  const why = merge.why ?? 'the attempt was aborted';
+  const error = `${tries} merge attempts were aborted, the last one because ${why}`;
   const next: JobRecord =
     tries >= MAX_TRIES
       ? { ...job, tries, state: 'failed', step: 'failed', error }
-      : { ...job, tries, step: `tries again: ${why}` };
+      : { ...job, tries, step: `retrying: ${why}` };
   return withJob(metadata, next);
 }

@@ -7,6 +7,7 @@ export interface StepsDone {
   readonly total: number;
 }
 
+/** Counts a job's completed and total steps from the shard reports. */
 export function stepsOf(metadata: ClusterMetadata, job: JobRecord): StepsDone {
   const begins = new Set(metadata.shards.map((shard) => shard.range.first));
   const cuts = job.cuts.filter((at) => begins.has(at)).length;

@@ -1,6 +1,6 @@
 /**
- * The meta group's state: nodes, shards, cluster version. A value that commands replace; every
- * replica holds the same one, so the routing table is local everywhere (DESIGN section 1).
+ * The cluster metadata: nodes, shards, jobs and the cluster version. It is an immutable value
+ * replicated by the metadata group. Every node has a replica, so routing lookups are local.
  */
 
 import type { BucketRange, MemberRole, MergeState } from '../../common/shard/descriptor.js';
@@ -8,38 +8,32 @@ import type { Addresses } from '../../common/status.js';
 import type { JobRecord } from '../jobs/job.js';
 import { byId } from './result.js';
 
-export const METADATA_VERSION = 6;
-/**
- * The cluster's version from which on a shard is refused fewer nodes than it has replicas, nearly
- * full nodes are chosen last, and what the cluster has begun for a node that is lost by now may
- * begin anew. Before it replicas of an older build apply the same log, and know none of this.
- */
-export const SECOND_RULES = 2;
+export const METADATA_VERSION = 7;
 
 export interface NodeRecord {
   readonly id: number;
-  /** Null until the node has registered: its identity is pinned then. */
+  /** Null until the node first registers, which pins its disk. */
   readonly diskId: string | null;
   readonly addresses: Addresses;
   readonly labels: Readonly<Record<string, string>>;
   readonly release: string | null;
   /**
-   * Cluster versions at which the node can work: from the one that its data directory is marked
-   * with, so that older builds refuse it, up to what its build speaks.
+   * Cluster versions that the node can run at. `min` is recorded in its data directory, which makes
+   * older builds refuse to open it. `max` is the highest version that its build supports.
    */
   readonly versions: { readonly min: number; readonly max: number };
-  /** Free disk space is below its reserve: others get new replicas, if there are any. */
+  /** Free disk space is below the reserve, so other nodes are preferred for new replicas. */
   readonly nearlyFull?: true;
   readonly duty: Duty;
 }
 
 /**
- * `draining`: its replicas leave, and it is given no new ones. `lost`: its disk is gone for good;
- * its replicas are removed, and it is a peer again when it comes with another disk.
+ * `draining`: replicas are moved off the node and it gets no new ones. `lost`: its disk is
+ * permanently lost; its replicas are removed, and it can rejoin with a new disk.
  */
 export type Duty = 'serving' | 'draining' | 'lost';
 
-/** What a node tells of itself; its duty is the operator's. */
+/** What a node reports about itself. The operator controls its lifecycle. */
 export type NodeFacts = Omit<NodeRecord, 'duty'>;
 
 export interface Placement {
@@ -53,58 +47,59 @@ export interface ShardMember {
   readonly role: MemberRole;
 }
 
-/** Where a shard shall be led. What a person chose the balancer moves last. */
+/** The node that should lead a shard. The balancer overrides an operator's choice last. */
 export interface LeaderWish {
   readonly node: number;
-  readonly by: 'person' | 'balancer';
+  readonly by: 'operator' | 'balancer';
 }
 
-/** A copy of what the shard's own log decided; the larger epochs win. */
+/** A shard's last reported state (its own log is authoritative) and its desired state. */
 export interface ShardRecord {
   readonly id: number;
   readonly range: BucketRange;
   readonly rangeEpoch: number;
   readonly membersEpoch: number;
   readonly members: readonly ShardMember[];
-  /** All ReplicaIds below it were given out, to members of today or of former times. */
+  /** All lower replica IDs have been assigned, to current or former members. */
   readonly nextReplica: number;
-  /** Null: its voters take turns (`leaderHome`). */
+  /** Null selects the default, which spreads leaders round-robin by shard ID. */
   readonly leaderWish: LeaderWish | null;
-  /** What binds it to a neighbour while they merge. */
+  /** The shard's part in a merge, if any. */
   readonly pact: MergeState;
-  /** Where its replicas shall live; null: as they are. The shard's leader works towards it. */
+  /** The placement that the shard's leader reconciles toward, or null if no change is pending. */
   readonly wanted: readonly Placement[] | null;
-  /** The first bucket that shall leave for a new shard of this id; null: none. */
+  /** A requested split: buckets from `at` onward move to the new shard `child`. */
   readonly cut: ShardCut | null;
 }
 
-/** What a shard's own log has decided, without anybody's wishes. */
+/** The state committed in a shard's own log, without the desired state. */
 export type ShardFacts = Omit<ShardRecord, 'leaderWish' | 'wanted' | 'cut'>;
 
 export interface ShardCut {
   readonly at: number;
   readonly child: number;
   /**
-   * Merges from this attempt on came later. A shard that has heard of one was cut already, and may
-   * have got its child back: a leader with an old catalogue must not cut it off once more.
+   * The next merge attempt number when the split was requested. A shard that has seen this attempt
+   * or a later one has already split, and may have merged the child back. This stops a leader with
+   * stale metadata from repeating the split.
    */
   readonly attempt: number;
 }
 
-/** An attempt to make one shard of two neighbours; `source` becomes part of `target`. */
+/** One attempt to merge `source` into the adjacent `target`. */
 export interface MergeRecord {
-  /** Counted over all merges: what is left of an older one does nothing. */
+  /** Increases across all merges, so that entries from older attempts can be ignored. */
   readonly attempt: number;
   readonly job: number;
-  /** Attempts of that job that were given up before. */
+  /** Number of earlier aborted attempts of the same job. */
   readonly tries: number;
   readonly target: number;
   readonly source: number;
-  /** Settled once, by a command of this group: only what it says then is ever proposed. */
+  /** Decided once by the metadata group. Shard leaders only propose the decided outcome. */
   readonly phase: 'prepare' | 'commit' | 'abort';
-  /** Of a commit: the source as it froze, for good. */
+  /** Set on commit: the final state of the frozen source. */
   readonly frozen: ShardFacts | null;
-  /** Why it was given up. */
+  /** Set on abort. */
   readonly why: string | null;
 }
 
@@ -112,7 +107,7 @@ export interface MergedShard {
   readonly shard: number;
   readonly into: number;
   readonly attempt: number;
-  /** Its last ones; any other had been removed before, and may have missed that. */
+  /** Its replicas at the time of the merge. Any other was removed earlier and may not know it. */
   readonly replicas: readonly number[];
 }
 
@@ -122,32 +117,32 @@ export interface ClusterMetadata {
   readonly clusterVersion: number;
   readonly nodes: readonly NodeRecord[];
   readonly shards: readonly ShardRecord[];
-  /** Ids are never given out again: not a shard's, not a node's, not a job's. */
+  /** Shard, node and job IDs are never reused. */
   readonly nextShard: number;
   readonly nextNode: number;
   readonly removedNodes: readonly number[];
-  /** Not heard of for a while, by the word of this group's leader: they are given nothing new. */
+  /** Nodes that the metadata leader has not heard from recently. They get no new replicas. */
   readonly silentNodes: readonly number[];
-  /** Replicas of a shard as asked for; with fewer nodes there are fewer. */
+  /** Configured voters per shard. The effective number is lower if there are too few nodes. */
   readonly factor: number;
-  /** By id; of those that are over the `FINISHED_JOBS` that ended last. */
+  /** Unfinished jobs and the last `MAX_FINISHED_JOBS` finished ones, sorted by ID. */
   readonly jobs: readonly JobRecord[];
   readonly nextJob: number;
-  /** Leaders and replicas are spread, shards split and merged, without anybody asking. */
+  /** Whether the balancer is enabled. */
   readonly balancing: boolean;
   /**
-   * Buckets before which the balancer was the last to cut, ascending: it may take that back. All
-   * other borders between shards are somebody's wish, or there from birth.
+   * Shard boundaries (buckets, ascending) that the balancer created and may therefore merge away.
+   * All other boundaries come from bootstrap or an operator.
    */
   readonly ownCuts: readonly number[];
-  /** Under way; a shard has at most one. */
+  /** Merges in progress, at most one per shard. */
   readonly merges: readonly MergeRecord[];
   readonly nextAttempt: number;
-  /** The last ones: a replica of theirs that slept through it is removed by name. */
+  /** Recently merged-away shards, kept so that replicas that missed the merge can be removed. */
   readonly merged: readonly MergedShard[];
 }
 
-/** Label `votes=no`: its replicas follow and are read from, but no majority waits for them. */
+/** A node labeled `votes=no` hosts read replicas, which do not count toward a quorum. */
 export const mayVote = ({ labels }: Pick<NodeRecord, 'labels'>): boolean => labels.votes !== 'no';
 
 export const nodeOf = (metadata: ClusterMetadata, id: number): NodeRecord | undefined =>
@@ -156,7 +151,7 @@ export const nodeOf = (metadata: ClusterMetadata, id: number): NodeRecord | unde
 export const shardOf = (metadata: ClusterMetadata, id: number): ShardRecord | undefined =>
   metadata.shards.find((shard) => shard.id === id);
 
-/** Those of them that are there. */
+/** Skips IDs that do not exist. */
 export const shardsOf = (
   metadata: ClusterMetadata,
   ids: readonly number[],

@@ -1,4 +1,7 @@
-/** Meta commands, replies and the catalogue as versioned JSON: small, rare, readable in a dump. */
+/**
+ * JSON encoding of the cluster metadata and its commands. They are small and infrequent, and JSON
+ * is readable in a WAL dump.
+ */
 import { type ClusterMetadata, METADATA_VERSION } from './cluster-metadata.js';
 import type { MetaCommand } from './commands.js';
 import type { MetaReply } from './result.js';
@@ -9,12 +12,12 @@ const bytes = new TextEncoder();
 export const encodeMetadata = (metadata: ClusterMetadata): Uint8Array =>
   bytes.encode(JSON.stringify(metadata));
 
-/** Throws when the bytes are of another format: a catalogue is never guessed. */
+/** @throws {RangeError} If the metadata has a different format version. */
 export function decodeMetadata(encoded: Uint8Array): ClusterMetadata {
   const metadata = JSON.parse(text.decode(encoded)) as ClusterMetadata;
   if (metadata.formatVersion !== METADATA_VERSION) {
-    const format = `catalogue format ${metadata.formatVersion}`;
-    throw new RangeError(`${format} is not the one of this build, ${METADATA_VERSION}`);
+    const format = `cluster metadata format ${metadata.formatVersion}`;
+    throw new RangeError(`${format} is not supported; this build reads format ${METADATA_VERSION}`);
   }
   return metadata;
 }

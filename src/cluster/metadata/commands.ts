@@ -1,6 +1,6 @@
 /**
- * Commands of the meta group: what each does to the catalogue. Pure; the reply says if it was
- * taken. All may be repeated safely: each says what shall be, not what to add.
+ * Commands of the metadata group, as pure functions of the cluster metadata. Every command is
+ * idempotent, so it is safe to retry.
  */
 import { unreachable } from '../../common/assert.js';
 import { advanceJobs } from '../jobs/advance-jobs.js';
@@ -16,43 +16,54 @@ import { changed, type MetaResult, refuse, unchanged } from './result.js';
 import { reportShard, wishLeader } from './shards.js';
 
 export type MetaCommand =
-  /** A node tells its identity and addresses; another disk under a known id is refused. */
+  /**
+   * Records a node's identity and addresses. Rejected if the node is known with a different disk.
+   */
   | { readonly op: 'register-node'; readonly node: NodeFacts }
-  /** A new member; `id` null: the next free one. The reply says which. */
+  /** Adds a node. A null `id` allocates the next free one, which the reply contains. */
   | {
       readonly op: 'join-node';
       readonly id: number | null;
       readonly node: Omit<NodeFacts, 'id'> & { readonly diskId: string };
     }
-  /** A drain is taken back, or what it has come to: the node is given replicas again. */
+  /** Cancels or reverses a drain, so that the node receives replicas again. */
   | { readonly op: 'serve-node'; readonly node: number }
-  /** What the leader of this group hears of the others; ascending. */
-  | { readonly op: 'report-silent'; readonly nodes: readonly number[] }
-  /** For good; refused while it holds anything. */
+  /** The nodes that the metadata leader cannot reach, ascending. */
+  | { readonly op: 'report-unreachable'; readonly nodes: readonly number[] }
+  /** Removes a node permanently. Rejected while it hosts replicas. */
   | { readonly op: 'remove-node'; readonly node: number }
-  /** `request` is chosen by who asks: sent twice it starts one job. The reply says which. */
+  /** `request` is an idempotency key. The reply contains the job ID. */
   | { readonly op: 'start-job'; readonly request: string; readonly plan: JobPlan }
   | { readonly op: 'cancel-job'; readonly job: number }
-  /** A leader reports its shard until the catalogue shows it. */
+  /** Sent by a shard's leader until the metadata reflects the shard's state. */
   | { readonly op: 'report-shard'; readonly shard: ShardFacts }
-  | { readonly op: 'wish-leader'; readonly shard: number; readonly wish: LeaderWish | null }
-  /** Pauses the balancer, or lets it go on. */
+  | {
+      readonly op: 'set-preferred-leader';
+      readonly shard: number;
+      readonly wish: LeaderWish | null;
+    }
+  /** Pauses or resumes the balancer. */
   | { readonly op: 'set-balancing'; readonly on: boolean }
-  /** The source's leader: all its replicas hold the freeze. The first of these two settles it. */
+  /**
+   * Sent by the source's leader once all its replicas have the freeze. The first commit or abort
+   * wins.
+   */
   | { readonly op: 'commit-merge'; readonly attempt: number; readonly source: ShardFacts }
-  /** Either leader: it cannot be, or takes too long. */
+  /** Sent by either leader if the merge is impossible or times out. */
   | { readonly op: 'abort-merge'; readonly attempt: number; readonly why: string }
-  /** Written by `rkv recover apply` into the log of who is left, never proposed. */
+  /** Never proposed: `rkv recover apply` writes it directly into a survivor's log. */
   | { readonly op: 'recover'; readonly recovery: Recovery }
-  /** Raised only when every node speaks it. */
+  /** Rejected unless every node supports the version. */
   | { readonly op: 'raise-version'; readonly version: number };
 
-/** Two are the rule: the second finds nothing to do. */
+/** Two passes are typical; the second one changes nothing. */
 const MAX_PASSES = 8;
 
 /**
- * What the command does, and what the jobs then can do. `homes`: nodes with a replica of the meta
- * group as of this command, which no shard tells.
+ * Applies a command and then advances the jobs.
+ *
+ * @param metaGroupNodes - Nodes with a replica of the metadata group as of this command. The shard
+ *   records do not cover that group.
  */
 export function applyMeta(
   metadata: ClusterMetadata,
@@ -61,7 +72,7 @@ export function applyMeta(
 ): MetaResult {
   const result = run(metadata, command, homes);
   if (result.metadata === metadata) return result;
-  // A job that has just ended may leave a shard that can grow now, and nobody may ask again.
+  // Iterate to a fixed point: a finished job can enable another, and no further command may arrive.
   let now = result.metadata;
   for (let pass = 0; pass < MAX_PASSES; pass++) {
     const next = moveOn(now);
@@ -86,7 +97,7 @@ function run(
       return joinNode(metadata, command.id, command.node, homes);
     case 'serve-node':
       return serveNode(metadata, command.node);
-    case 'report-silent':
+    case 'report-unreachable':
       return reportSilent(metadata, command.nodes);
     case 'remove-node':
       return removeNode(metadata, command.node);
@@ -100,7 +111,7 @@ function run(
       return commitMerge(metadata, command.attempt, command.source);
     case 'abort-merge':
       return abortMerge(metadata, command.attempt, command.why);
-    case 'wish-leader':
+    case 'set-preferred-leader':
       return wishLeader(metadata, command.shard, command.wish);
     case 'set-balancing':
       if (metadata.balancing === command.on) return unchanged(metadata);
@@ -118,7 +129,11 @@ function raiseVersion(metadata: ClusterMetadata, version: number): MetaResult {
   if (version <= metadata.clusterVersion) return unchanged(metadata);
   const behind = metadata.nodes.find((node) => node.versions.max < version);
   if (behind !== undefined) {
-    return refuse(metadata, 'CONFLICT', `node ${behind.id} does not speak version ${version}`);
+    return refuse(
+      metadata,
+      'CONFLICT',
+      `node ${behind.id} does not support cluster version ${version}; upgrade it first`,
+    );
   }
   return changed({ ...metadata, clusterVersion: version });
 }

@@ -1,7 +1,6 @@
 /**
- * Replicas that a young cluster had no nodes for come once there are some: born on one node, a
- * cluster that has grown to three keeps each shard three times. Pure; asked after every command of
- * the meta group, as jobs are.
+ * Adds replicas to under-replicated shards when nodes become available, for example when a
+ * single-node cluster grows to three. Runs after every metadata command.
  */
 
 import { isOver } from '../jobs/job.js';
@@ -14,7 +13,7 @@ import {
 } from './cluster-metadata.js';
 import { factorInForce, isReader, placementOf, successorOf, votingHomes } from './places.js';
 
-/** The others are for people. */
+/** Leaves most of the job queue for operators. */
 const MAX_JOBS = OPEN_JOBS / 4;
 
 /** Starts a job for each shard that has fewer replicas than it could have. */
@@ -27,15 +26,15 @@ export function growShards(metadata: ClusterMetadata): ClusterMetadata {
     if (open.length >= MAX_JOBS) break;
     const there = withoutRemoved(metadata, shard);
     const members = there.members.filter((member) => !isReader(metadata, member));
-    // Another learner is on its way somewhere, or about to be taken back.
+    // Any remaining learner is about to be promoted or removed.
     const plain = members.every(({ role }) => role === 'voter');
     const busy = open.some((job) => job.shards.includes(shard.id));
     if (members.length >= factor || !plain || busy) continue;
     const wanted = placesFor({ ...now, nodes }, there, factor - members.length);
     if (wanted === null) continue;
-    // Once for each configuration: who cancels the job has the last word. One that was given up for
-    // a node that was lost or drained has left its name free (`failJob`); one that failed otherwise
-    // is followed by one for each other choice of nodes, as the same would fail again.
+    // One job per membership epoch, so a job that an operator cancels is not restarted. A job that
+    // failed because a node was lost or drained has released its key (see `failJob`). After any
+    // other failure, try once per choice of nodes, since the same choice would fail again.
     const name = `grow-${shard.id}-${shard.membersEpoch}`;
     const hasFailed = now.jobs.some(({ request, state }) => request === name && state === 'failed');
     const request = hasFailed ? `${name}-${wanted.map(({ node }) => node).join('-')}` : name;
@@ -48,8 +47,8 @@ export function growShards(metadata: ClusterMetadata): ClusterMetadata {
 }
 
 /**
- * A shard may tell late that it had moved to a node, which was removed before anybody knew. Unless
- * nothing is left of it elsewhere, what it has there is replaced.
+ * A late report can show a replica on a node that has since been removed. Ignore such replicas so
+ * that they get replaced, unless no other voter is left.
  */
 function withoutRemoved(metadata: ClusterMetadata, shard: ShardRecord): ShardRecord {
   if (shard.wanted !== null) return shard;
@@ -57,7 +56,7 @@ function withoutRemoved(metadata: ClusterMetadata, shard: ShardRecord): ShardRec
   return members.some(({ role }) => role === 'voter') ? { ...shard, members } : shard;
 }
 
-/** Where its replicas are, and `more` voters beside them; null: there are not so many nodes. */
+/** Returns the current placement plus `count` voters, or null if there are too few nodes. */
 function placesFor(
   metadata: ClusterMetadata,
   shard: ShardRecord,

@@ -1,13 +1,13 @@
 /**
- * The catalogue of one replica of the meta group: applied to by its log, kept as one row, watched
- * by the node (routing, peers, leader wishes).
+ * This node's copy of the cluster metadata. It is updated from the metadata group's log, stored as
+ * a single record, and watched by routing, the transport and the reconciler.
  */
 import type { ShardState } from '../../storage/store/types.js';
 import type { ClusterMetadata } from './cluster-metadata.js';
 import { decodeMetaCommand, decodeMetadata, encodeMetadata, encodeMetaReply } from './codec.js';
 import { applyMeta } from './commands.js';
 
-const ROW_KEY = 'catalogue';
+const ROW_KEY = 'metadata';
 
 export class MetaState {
   #metadata: ClusterMetadata;
@@ -22,30 +22,30 @@ export class MetaState {
     return this.#metadata;
   }
 
-  /** It is what this node's own replica has applied. */
+  /** Whether the metadata comes from this node's own replica. */
   get isOwn(): boolean {
     return this.#isOwn;
   }
 
-  /** What others know, for a node without a replica of its own; afterwards it changes nothing. */
+  /** Uses metadata fetched from a peer. Ignored once this node has its own replica. */
   adopt(metadata: ClusterMetadata): void {
     if (!this.#isOwn) this.#become(metadata);
   }
 
-  /** Called now and after every change. */
+  /** Calls the watcher immediately and after every change. Returns an unsubscribe function. */
   watch(watcher: (metadata: ClusterMetadata) => void): () => void {
     this.#watchers.add(watcher);
     watcher(this.#metadata);
     return () => this.#watchers.delete(watcher);
   }
 
-  /** The rows at birth of the group: what the first snapshot of it must carry. */
+  /** Stores the initial metadata at bootstrap, so that the group's first snapshot includes it. */
   writeInitial(state: ShardState): void {
     this.#isOwn = true;
     state.putRecord('m', 0, ROW_KEY, encodeMetadata(this.#metadata), true);
   }
 
-  /** Takes the stored catalogue (at start, or after a snapshot was installed). */
+  /** Loads the stored metadata, at startup or after a snapshot is installed. */
   async restore(state: ShardState): Promise<void> {
     for await (const row of state.records('m')) {
       if (row.key !== ROW_KEY) continue;

@@ -1,4 +1,4 @@
-/** Nodes in the catalogue: they join, tell their facts, and leave for good. Pure. */
+/** Metadata commands that add, register and remove nodes. */
 
 import { BUCKETS } from '../../common/shard/slot.js';
 import { isBeingReplaced } from '../jobs/job.js';
@@ -10,31 +10,33 @@ import {
 } from './cluster-metadata.js';
 import { byId, changed, type MetaResult, type Refusal, refuse, unchanged } from './result.js';
 
-/** Above it there is no node id. */
 const LAST_NODE = 65_535;
 
-/** A build that does not speak the cluster's version cannot take part. */
+/** Rejects a node whose build does not support the cluster version. */
 function tooOld(
   metadata: ClusterMetadata,
   node: Omit<NodeFacts, 'id'>,
   name: string,
 ): Refusal | null {
   if (node.versions.max >= metadata.clusterVersion) return null;
-  const speaks = `${name} speaks versions up to ${node.versions.max}`;
-  return { code: 'CONFLICT', message: `${speaks}, the cluster is at ${metadata.clusterVersion}` };
+  const speaks = `${name} supports cluster versions up to ${node.versions.max}`;
+  return {
+    code: 'CONFLICT',
+    message: `${speaks}, but the cluster is at ${metadata.clusterVersion}; upgrade rkv on that node`,
+  };
 }
 
 const lowest = (versions: readonly number[]): number =>
   versions.length === 0 ? 0 : Math.min(...versions);
 
-/** What every node speaks: the cluster is at this version, or soon will be. */
+/** The highest version that all nodes support. The cluster is at this version or soon will be. */
 export const versionAhead = ({ nodes, clusterVersion }: ClusterMetadata): number =>
   Math.max(clusterVersion, lowest(nodes.map(({ versions }) => versions.max)));
 
 /**
- * The version to raise the cluster to; null: it stays as it is. Every data directory is marked with
- * it by then: a node that is stopped, or has not heard of it yet, could otherwise be started by a
- * build that does not know what it is sent.
+ * The version to raise the cluster to, or null. Every data directory must record the version first.
+ * Otherwise a stopped or lagging node could be restarted with a build that cannot read the new
+ * entries.
  */
 export function nextVersion({ nodes, clusterVersion }: ClusterMetadata): number | null {
   const ready = lowest(nodes.map(({ versions }) => versions.min));
@@ -48,7 +50,12 @@ export function registerNode(metadata: ClusterMetadata, facts: NodeFacts): MetaR
   }
   if (known.duty === 'lost') return refuse(metadata, 'WRONG_IDENTITY', replaced(facts.id));
   if (known.diskId !== null && known.diskId !== facts.diskId) {
-    return refuse(metadata, 'WRONG_IDENTITY', `node ${facts.id} is known with another disk`);
+    return refuse(
+      metadata,
+      'WRONG_IDENTITY',
+      `node ${facts.id} is registered with a different disk; start it with its original data ` +
+        'directory',
+    );
   }
   const refusal = tooOld(metadata, facts, `node ${facts.id}`);
   if (refusal !== null) return refuse(metadata, refusal.code, refusal.message);
@@ -57,14 +64,14 @@ export function registerNode(metadata: ClusterMetadata, facts: NodeFacts): MetaR
   return changed({ ...metadata, nodes: byId(metadata.nodes, node) });
 }
 
-/** Whether the catalogue shows a node as it tells itself. */
+/** Whether the record matches what the node reports. */
 export function sameFacts(known: NodeRecord | undefined, facts: NodeFacts): boolean {
   if (known === undefined) return false;
   const { duty: _, ...shown } = known;
   return JSON.stringify(shown) === JSON.stringify(facts);
 }
 
-/** The next id; behind the last one, the lowest that no node has ever had. Null: there is none. */
+/** The next sequential ID or, past the maximum, the lowest never used. Null if none is left. */
 export function freeNode({ nodes, removedNodes, nextNode }: ClusterMetadata): number | null {
   if (nextNode <= LAST_NODE) return nextNode;
   const used = new Set([...nodes.map(({ id }) => id), ...removedNodes]);
@@ -73,8 +80,8 @@ export function freeNode({ nodes, removedNodes, nextNode }: ClusterMetadata): nu
 }
 
 /**
- * A new node becomes a member: `id` null takes the next free one. The same disk asking again gets
- * the id it has, so a joining node may repeat its request and may die at any point of it.
+ * Adds a node; a null `id` allocates one. A repeated request from the same disk returns the same
+ * ID, so a joining node can retry or crash at any point.
  */
 export function joinNode(
   metadata: ClusterMetadata,
@@ -93,20 +100,28 @@ export function joinNode(
     return refuse(metadata, 'WRONG_IDENTITY', `this disk belongs to node ${sameDisk.id}`);
   }
   const given = id ?? freeNode(metadata);
-  if (given === null) return refuse(metadata, 'CONFLICT', 'this cluster has no node id left');
+  if (given === null) return refuse(metadata, 'CONFLICT', 'this cluster has used up all node IDs');
   if (metadata.removedNodes.includes(given)) {
-    const message = `node ${given} was removed from this cluster; its number is never used again`;
+    const message =
+      `node ${given} was removed from this cluster and its ID cannot be reused; join with a ` +
+      'new ID';
     return refuse(metadata, 'CONFLICT', message);
   }
   const before = nodeOf(metadata, given);
   const isAwaited = isBeingReplaced(metadata.jobs, given);
   if (before !== undefined && before.duty !== 'lost' && !isAwaited) {
-    const message = `node ${given} is known with another disk; is that one lost: rkv node replace ${given}`;
+    const message =
+      `node ${given} is registered with a different disk; if that disk is lost, run: rkv node ` +
+      `replace ${given}`;
     return refuse(metadata, 'WRONG_IDENTITY', message);
   }
   const isGone = !homes.includes(given) && isForgotten(metadata, given);
   if (before !== undefined && !(before.duty === 'lost' && isGone)) {
-    return refuse(metadata, 'NOT_READY', `replicas of node ${given}'s lost disk are still members`);
+    return refuse(
+      metadata,
+      'NOT_READY',
+      `the replicas on the lost disk of node ${given} are still being removed; retry shortly`,
+    );
   }
   const refusal = tooOld(metadata, facts, 'the new node');
   if (refusal !== null) return refuse(metadata, refusal.code, refusal.message);
@@ -122,16 +137,17 @@ export function joinNode(
   };
   const nextNode = Math.max(metadata.nextNode, given + 1);
   const nodes = byId(metadata.nodes, node);
-  // It is about to start.
+  // The node is about to start, so treat it as reachable.
   const silentNodes = metadata.silentNodes.filter((one) => one !== given);
   return changed({ ...metadata, nodes, nextNode, silentNodes }, { node: given });
 }
 
-const replaced = (id: number): string => `this disk of node ${id} was taken for lost, and replaced`;
+const replaced = (id: number): string =>
+  `this disk of node ${id} was declared lost and replaced; rejoin with an empty data directory`;
 
 /**
- * No shard has a replica on the node, or may get one by a change that was not reported yet. Where
- * buckets have no owner, a shard that a split has made is yet to tell where it lives.
+ * Whether no shard has a replica on the node or could get one from a pending change. Unowned
+ * buckets mean that a split child has not reported its members yet.
  */
 function isForgotten({ shards }: ClusterMetadata, id: number): boolean {
   const owned = shards.reduce((sum, { range }) => sum + range.last - range.first + 1, 0);
@@ -143,9 +159,8 @@ function isForgotten({ shards }: ClusterMetadata, id: number): boolean {
 }
 
 /**
- * For each shard the newest ReplicaId that a node may have had before its present disk. Whoever
- * asks for one of these has missed that it was removed, and must not find it again without its
- * memory.
+ * For each shard, the highest replica ID that the node could have had on an earlier disk. A message
+ * from a stale peer must not recreate such a replica, because its log and vote are lost.
  */
 export const formerReplicas = (
   { shards }: ClusterMetadata,
@@ -162,14 +177,18 @@ export function reportSilent(metadata: ClusterMetadata, nodes: readonly number[]
   return changed({ ...metadata, silentNodes });
 }
 
-/** Only a node that holds nothing any more may go: drain it first. */
+/** The node must be drained first. */
 export function removeNode(metadata: ClusterMetadata, id: number): MetaResult {
   if (metadata.removedNodes.includes(id)) return unchanged(metadata);
   if (nodeOf(metadata, id) === undefined) {
     return refuse(metadata, 'NOT_FOUND', `there is no node ${id}`);
   }
   if (metadata.nodes.length === 1) {
-    return refuse(metadata, 'CONFLICT', `node ${id} is the last one of this cluster`);
+    return refuse(
+      metadata,
+      'CONFLICT',
+      `cannot remove node ${id}: it is the last node of this cluster`,
+    );
   }
   const held = metadata.shards.filter(
     (shard) =>
@@ -178,7 +197,11 @@ export function removeNode(metadata: ClusterMetadata, id: number): MetaResult {
   );
   if (held.length > 0) {
     const shards = held.map((shard) => shard.id).join(', ');
-    return refuse(metadata, 'CONFLICT', `node ${id} holds replicas of shards ${shards}`);
+    return refuse(
+      metadata,
+      'CONFLICT',
+      `node ${id} holds replicas of shards ${shards}; drain it first`,
+    );
   }
   return changed({
     ...metadata,

@@ -1,33 +1,32 @@
 /**
- * Where the meta group lives: every node has a replica of it, so that the routing table is local
- * everywhere. 1, 3 or 5 of them vote, spread over zones; who votes already is preferred, so that a
- * node that comes or flaps moves nobody.
+ * Placement of the metadata group. Every node has a replica, so routing lookups are local. One,
+ * three or five replicas vote, spread across zones. Current voters are preferred, so that a joining
+ * or flapping node causes no churn.
  */
 import { effectiveReplicationFactor } from '../../common/shard/bootstrap.js';
 import { mayVote, type NodeRecord, type Placement } from './cluster-metadata.js';
 
 const MAX_VOTERS = 5;
-/** One of them may fail. */
 const FEWEST_SAFE = 3;
 
 export interface Standing {
-  /** Votes in the meta group now. */
+  /** Whether the node is currently a voter of the metadata group. */
   readonly votes: (node: number) => boolean;
-  /** Is heard of. */
+  /** Whether the node sends heartbeats. */
   readonly alive: (node: number) => boolean;
-  /** Was not heard of for so long that it is replaced. */
+  /** Whether the node has been down long enough to be replaced as a voter. */
   readonly lost: (node: number) => boolean;
 }
 
 /**
- * A node that has lost its disk has no place until it comes with another one. It counts as before:
- * two voters that wait for a third are safer than one.
+ * A node with a lost disk gets no replica until it rejoins, but still counts toward the number of
+ * voters: two voters waiting for a third are safer than one.
  */
 export function metaPlacement(known: readonly NodeRecord[], standing: Standing): Placement[] {
   const nodes = known.filter(({ duty }) => duty !== 'lost');
   const staying = known.filter(({ duty }) => duty !== 'draining');
   const willing = effectiveReplicationFactor(staying.filter(mayVote).length, MAX_VOTERS);
-  // A vote too many is better than a catalogue that is lost with one node.
+  // Keep a voter on a `votes=no` node if the metadata would otherwise depend on a single node.
   const unasked = staying.filter((node) => mayVote(node) || standing.votes(node.id)).length;
   const count = Math.max(willing, effectiveReplicationFactor(unasked, FEWEST_SAFE));
   const voters = new Set(chooseVoters(nodes, standing, count).map(({ id }) => id));
@@ -43,9 +42,9 @@ function chooseVoters(
   const serving = nodes.filter((node) => node.duty === 'serving' && mayVote(node));
   const able = serving.filter(({ id }) => (votes(id) ? !lost(id) : alive(id)));
   const present = nodes.filter(({ id }) => votes(id));
-  // Too few to choose from: as it is, it is safer.
+  // With too few candidates, keeping the current voters is safer.
   if (able.length < count) return present;
-  // Fewer than before, and some of them down, may be no majority: those that are up go first.
+  // When shrinking, prefer live nodes. Otherwise the smaller group might have no quorum.
   const fewer = able.filter(({ id }) => votes(id)).length > count;
   const inZone = new Map<string, number>();
   const chosen: NodeRecord[] = [];

@@ -1,4 +1,4 @@
-/** Where replicas live and shall live: comparisons and choices. Pure. */
+/** Compares current and desired replica placements, and picks nodes for new replicas. */
 import { effectiveReplicationFactor } from '../../common/shard/bootstrap.js';
 import { isBeingReplaced } from '../jobs/job.js';
 import {
@@ -7,7 +7,6 @@ import {
   type NodeRecord,
   nodeOf,
   type Placement,
-  SECOND_RULES,
   type ShardRecord,
 } from './cluster-metadata.js';
 
@@ -17,34 +16,34 @@ export const placementOf = (shard: ShardRecord): readonly Placement[] =>
 const has = (places: readonly Placement[], wanted: Placement): boolean =>
   places.some((place) => place.node === wanted.node && place.role === wanted.role);
 
-/** Every wanted replica is there, in its role: the change is decided, others may still leave. */
+/** Whether every desired replica exists in its role. Old replicas may still await removal. */
 export const isDecided = (shard: ShardRecord, wanted: readonly Placement[]): boolean =>
   wanted.every((place) => has(shard.members, place));
 
-/** The replicas are where they shall be, and nowhere else. */
+/** Whether the members match the desired placement exactly. */
 export const isPlaced = (shard: ShardRecord, wanted: readonly Placement[]): boolean =>
   shard.members.length === wanted.length && isDecided(shard, wanted);
 
-/** As it will be when its replicas are where they shall be. */
+/** The shard as it will be once it reaches its desired placement. */
 export const whenPlaced = (shard: ShardRecord): ShardRecord =>
   shard.wanted === null
     ? shard
     : { ...shard, members: shard.wanted.map((place) => ({ ...place, replica: 0 })) };
 
-/** A replica that would be new waits for a node that is silent. */
+/** Whether the desired placement includes an unreachable node that is not a voter yet. */
 export const waitsForSilent = ({ silentNodes }: ClusterMetadata, shard: ShardRecord): boolean =>
   (shard.wanted ?? []).some(
     (place) => silentNodes.includes(place.node) && !votesOn(shard, place.node),
   );
 
-/** Where a replica is to come, or to get another role. */
+/** Nodes that gain a replica or change role under the desired placement. */
 export const newNodesOf = ({ members, wanted }: ShardRecord): readonly number[] =>
   (wanted ?? []).filter((place) => !has(members, place)).map(({ node }) => node);
 
 const votesOn = ({ members }: ShardRecord, node: number): boolean =>
   members.some((member) => member.node === node && member.role === 'voter');
 
-/** `to` in the place of `from`, in its role; as they are when `from` has none. */
+/** Substitutes `to` for `from`, in the same role. No change if `from` has no replica. */
 export function replaceNode(
   places: readonly Placement[],
   from: number,
@@ -59,25 +58,25 @@ export function replaceNode(
 export const shardsOn = (metadata: ClusterMetadata, node: number): readonly ShardRecord[] =>
   metadata.shards.filter((shard) => shard.members.some((member) => member.node === node));
 
-/** Those with a replica there that is not just on its way. */
+/** Shards with a voter or a read replica on the node. */
 export const heldOn = (metadata: ClusterMetadata, node: number): readonly ShardRecord[] =>
   shardsOn(metadata, node).filter(({ members }) =>
     members.some((member) => member.node === node && !isUnderWay(metadata, member)),
   );
 
-/** It stands there to be read from, for good. */
+/** A read replica is a permanent learner on a non-voting node. */
 export function isReader(metadata: ClusterMetadata, { node, role }: Placement): boolean {
   const home = nodeOf(metadata, node);
   return role === 'learner' && home !== undefined && !mayVote(home);
 }
 
-/** Where nodes vote, a learner is on its way to become a voter, or left of a job that is over. */
+/** A learner on a voting node is awaiting promotion, or is left over from a finished job. */
 export const isUnderWay = (metadata: ClusterMetadata, place: Placement): boolean =>
   place.role === 'learner' && !isReader(metadata, place);
 
 /**
- * Nodes that no majority waits for: readers and those that are drained, without a vote in any
- * shard. Who would rather not vote still does where no other node can.
+ * Non-voting and draining nodes that are not a voter of any shard. Such a node remains a voter as
+ * long as no other node can take over.
  */
 export function outsidersOf({ nodes, shards }: ClusterMetadata): readonly number[] {
   const voting = new Set<number>();
@@ -95,22 +94,24 @@ const replicasOn = (metadata: ClusterMetadata, node: number): number =>
   ).length;
 
 /**
- * Nodes for replicas that vote. Who has joined counts when it has come, and who has lost its disk
- * when it is back.
+ * Nodes that can host voters. A new node counts once it has registered its address, and a replaced
+ * node once its replace job has finished.
  */
 export const votingHomes = ({ nodes, jobs }: ClusterMetadata): readonly NodeRecord[] =>
   nodes
     .filter((node) => node.duty === 'serving' && node.addresses.peer !== null && mayVote(node))
     .filter(({ id }) => !isBeingReplaced(jobs, id));
 
-/** So many voters each shard gets, whatever it was made with. */
+/** The number of voters that every shard should have, given the available nodes. */
 export const factorInForce = (metadata: ClusterMetadata): number =>
   effectiveReplicationFactor(votingHomes(metadata).length, metadata.factor);
 
 /**
- * The node to take over a replica from `from`: one that serves, is heard of and has none of this
- * shard, with room on its disk and in a zone of its own if there is one, with the fewest replicas,
- * with the lowest number. For a voter it is one that may vote, for a reader another that may not.
+ * Picks the node to take over the replica on `from`, or null if there is none.
+ *
+ * Candidates are serving, reachable and not yet members: voting nodes for a voter, non-voting nodes
+ * for a read replica. They are ranked by not being nearly full, being in an unused zone, fewest
+ * replicas, and lowest ID.
  */
 export function successorOf(
   metadata: ClusterMetadata,
@@ -122,14 +123,14 @@ export function successorOf(
   const stay = shard.members.filter((member) => member.node !== from);
   const zoneOf = (id: number) => metadata.nodes.find((node) => node.id === id)?.labels.zone;
   const zones = new Set(stay.map((member) => zoneOf(member.node)));
-  const seesRoom = metadata.clusterVersion >= SECOND_RULES;
+
   const ranked = metadata.nodes
     .filter((node) => node.duty === 'serving' && node.id !== from && mayVote(node) !== reads)
     .filter((node) => !metadata.silentNodes.includes(node.id))
     .filter((node) => !stay.some((member) => member.node === node.id))
     .map((node) => ({
       node,
-      isFull: seesRoom && node.nearlyFull === true ? 1 : 0,
+      isFull: node.nearlyFull === true ? 1 : 0,
       sharesZone: node.labels.zone !== undefined && zones.has(node.labels.zone) ? 1 : 0,
       replicas: replicasOn(metadata, node.id),
     }))

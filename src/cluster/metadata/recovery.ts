@@ -1,6 +1,6 @@
 /**
- * The catalogue of a cluster that has lost a majority for good, as `rkv recover apply` writes it
- * into the log of what is left: only who is there counts from now on. Pure.
+ * Rewrites the cluster metadata after a permanent loss of quorum, keeping only the surviving nodes.
+ * `rkv recover apply` writes the command into a survivor's log.
  */
 
 import { isOver } from '../jobs/job.js';
@@ -14,47 +14,49 @@ import {
 import { changed, type MetaResult, refuse, unchanged } from './result.js';
 
 export interface Recovery {
-  /** Nodes that never take part again, whatever comes back of them. */
+  /** Nodes that are removed permanently, even if they come back. */
   readonly lost: readonly number[];
-  /** All shards, as the surviving logs have them; together they own every bucket. */
+  /** All shards according to the surviving logs. Together they own every bucket. */
   readonly shards: readonly ShardFacts[];
-  /** Those that go on from one copy: no merge binds them any more. */
+  /** Shards that lost quorum and restart from a single replica. Their merges are aborted. */
   readonly kept: readonly number[];
-  /** Above every id that was ever given out, also by those who are lost. */
+  /** Higher than every shard ID ever allocated, including by the lost nodes. */
   readonly nextShard: number;
 }
 
-/** A shard that has kept its majority lets go of the others by itself. */
+/** A shard that still has a quorum removes its lost replicas by a normal membership change. */
 function without({ members }: ShardFacts, lost: readonly number[]): readonly Placement[] | null {
   const left = members.filter(({ node }) => !lost.includes(node));
   return left.length === members.length ? null : left.map(({ node, role }) => ({ node, role }));
 }
 
 /**
- * Both shards have kept their majority, or neither has: they live on the same nodes. Those that
- * have go on with it, since it may stand in the target's log already.
+ * Merging shards are colocated, so either both kept their quorum or neither did. If they did, the
+ * merge continues, since its commit may already be in the target's log.
  */
 function standing(merge: MergeRecord, metadata: ClusterMetadata, recovery: Recovery): MergeRecord {
   const { attempt, target, source } = merge;
   const { kept, shards } = recovery;
   const bound = shards.filter(({ id }) => id === target || id === source);
   const isThere = bound.some(({ id }) => id === source);
-  // An earlier `apply` that was interrupted may have let them go.
+  // An earlier, interrupted `rkv recover apply` may have released the shards.
   const isFree =
     isThere && bound.some(({ pact }) => pact.kind === 'none' && pact.attempt >= attempt);
   if (isFree || bound.some(({ id }) => kept.includes(id))) {
-    return { ...merge, phase: 'abort', frozen: null, why: 'the cluster lost its majority' };
+    return { ...merge, phase: 'abort', frozen: null, why: 'the cluster lost its quorum' };
   }
   if (isThere) return merge;
-  // Taken over, though not on every node: there its replicas are still to be known by name.
+  // The merge committed, but some nodes have not applied it and still need the source's replica
+  // IDs.
   return { ...merge, phase: 'commit', frozen: merge.frozen ?? shardOf(metadata, source) ?? null };
 }
 
 export function recover(metadata: ClusterMetadata, recovery: Recovery): MetaResult {
   const { lost, shards, nextShard } = recovery;
   const nodes = metadata.nodes.filter(({ id }) => !lost.includes(id));
-  if (nodes.length === 0) return refuse(metadata, 'CONFLICT', 'nobody would be left');
-  // Asked for again by a repeated `apply`: the cluster has gone on since.
+  if (nodes.length === 0)
+    return refuse(metadata, 'CONFLICT', 'recovery would remove every node of the cluster');
+  // A repeated `rkv recover apply` must not overwrite changes made since the first one.
   if (nodes.length === metadata.nodes.length && nextShard <= metadata.nextShard) {
     return unchanged(metadata);
   }
@@ -70,7 +72,7 @@ export function recover(metadata: ClusterMetadata, recovery: Recovery): MetaResu
     jobs: metadata.jobs.map((job) =>
       isOver(job)
         ? job
-        : { ...job, state: 'failed', step: 'failed', error: 'the cluster lost its majority' },
+        : { ...job, state: 'failed', step: 'failed', error: 'the cluster lost its quorum' },
     ),
   });
 }

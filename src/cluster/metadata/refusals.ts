@@ -1,11 +1,5 @@
-/** Why jobs are refused: what several kinds of them have in common. Pure. */
-import {
-  type ClusterMetadata,
-  mayVote,
-  nodeOf,
-  type Placement,
-  SECOND_RULES,
-} from './cluster-metadata.js';
+/** Validation shared by several job kinds. Each check returns a rejection, or null if it passes. */
+import { type ClusterMetadata, mayVote, nodeOf, type Placement } from './cluster-metadata.js';
 import { factorInForce } from './places.js';
 import type { Refusal } from './result.js';
 
@@ -15,7 +9,7 @@ export const absent = (what: string): Refusal => ({
   message: `there is no ${what}`,
 });
 
-/** Why a node cannot take a replica. */
+/** Checks that the node can accept a replica in the given role. */
 export function cannotHold(
   metadata: ClusterMetadata,
   { node: id, role }: Placement,
@@ -25,7 +19,7 @@ export function cannotHold(
   if (node.duty === 'lost') return conflict(`node ${id} has lost its disk`);
   if (node.duty === 'draining') return conflict(`node ${id} is being drained`);
   if (role === 'learner' || mayVote(node)) return null;
-  return conflict(`node ${id} takes no replicas that vote: its label says votes=no`);
+  return conflict(`node ${id} cannot host a voting replica because it is labeled votes=no`);
 }
 
 export const firstRefusal = (
@@ -37,23 +31,24 @@ export const firstRefusal = (
 export const votersOn = (nodes: readonly number[]): readonly Placement[] =>
   nodes.map((node) => ({ node, role: 'voter' }));
 
-/** Why a shard cannot have its replicas, all of which vote, on just these nodes. */
+/** Checks that a shard can have its voters on exactly these nodes. */
 export const cannotLiveOn = (metadata: ClusterMetadata, nodes: readonly number[]): Refusal | null =>
   cannotVote(nodes) ?? tooFew(metadata, nodes) ?? firstRefusal(metadata, votersOn(nodes));
 
-/** Whatever the cluster is like. */
+/** Checks that do not depend on the cluster's state. */
 function cannotVote(nodes: readonly number[]): Refusal | null {
   const twice = nodes.find((node, i) => nodes.indexOf(node) < i);
-  if (twice !== undefined) return { code: 'USAGE', message: `node ${twice} stands there twice` };
+  if (twice !== undefined) return { code: 'USAGE', message: `node ${twice} is listed twice` };
   if (nodes.length % 2 === 1) return null;
-  const message = `replicas vote, so their number is odd: a shard cannot have ${nodes.length}`;
+  const message = `a shard needs an odd number of voting replicas, not ${nodes.length}`;
   return { code: 'USAGE', message };
 }
 
-/** The cluster would add the others at once. */
+/** Rejects too few nodes, because up-replication would add the missing replicas immediately. */
 function tooFew(metadata: ClusterMetadata, { length }: readonly number[]): Refusal | null {
-  if (metadata.clusterVersion < SECOND_RULES) return null;
   const factor = factorInForce(metadata);
   if (length >= factor) return null;
-  return conflict(`shards have ${factor} replicas here: name ${factor} nodes, not ${length}`);
+  return conflict(
+    `shards in this cluster have ${factor} replicas; list ${factor} nodes, not ${length}`,
+  );
 }

@@ -1,4 +1,4 @@
-/** What a meta command comes to: the next catalogue and the reply. */
+/** The result of a metadata command: the new metadata and the reply. */
 import type { ErrorCode } from '../../common/errors.js';
 import type { ClusterMetadata } from './cluster-metadata.js';
 
@@ -6,9 +6,9 @@ export type MetaReply =
   | {
       readonly ok: true;
       readonly changed: boolean;
-      /** The job that was started, or asked for before under the same request. */
+      /** The new job, or the existing one with the same idempotency key. */
       readonly job?: number;
-      /** The node that joined, or is a member already with this disk. */
+      /** The new node, or the existing one with the same disk. */
       readonly node?: number;
     }
   | { readonly ok: false; readonly code: ErrorCode; readonly message: string };
@@ -23,7 +23,6 @@ export interface Refusal {
   readonly message: string;
 }
 
-/** What a command made, by id. */
 type Made = { readonly job?: number; readonly node?: number };
 
 export const refuse = (

@@ -1,6 +1,5 @@
 /**
- * Shards in the catalogue: a copy of what their own logs decided, put together bucket by bucket,
- * the larger range epoch wins. Pure.
+ * Applies shard reports to the cluster metadata. Where ranges overlap, the higher range epoch wins.
  */
 import type { BucketRange, MergeState } from '../../common/shard/descriptor.js';
 import {
@@ -13,16 +12,16 @@ import {
 } from './cluster-metadata.js';
 import { byId, changed, type MetaResult, refuse, unchanged } from './result.js';
 
-/** Along a shard's log its pacts only go up in this number. */
+/** Maps a merge state to a number that only increases along the shard's log. */
 const pactStep = ({ kind, attempt }: MergeState): number => 2 * attempt - (kind === 'none' ? 0 : 1);
 
 type Epochs = Pick<ShardFacts, 'rangeEpoch' | 'membersEpoch'>;
 
-/** Whether range and members are those of the report, or newer. */
+/** Whether the known range and members are at least as new as the report's. */
 export const isAsNew = (known: Epochs, report: Epochs): boolean =>
   known.rangeEpoch >= report.rangeEpoch && known.membersEpoch >= report.membersEpoch;
 
-/** Whether the catalogue shows what this report says, or newer. */
+/** Whether the metadata already contains this report or a newer one. */
 export const isShown = (known: ShardFacts | undefined, report: ShardFacts): boolean =>
   known !== undefined && isAsNew(known, report) && pactStep(known.pact) >= pactStep(report.pact);
 
@@ -30,7 +29,7 @@ export function reportShard(metadata: ClusterMetadata, report: ShardFacts): Meta
   const known = shardOf(metadata, report.id);
   if (isShown(known, report)) return unchanged(metadata);
   const others = metadata.shards.filter((other) => other.id !== report.id);
-  // A leader that slept through a split or merge tells of buckets that others own by now.
+  // A stale leader that missed a split or merge may report buckets that other shards now own.
   const range = others.reduce<BucketRange | null>(
     (rest, other) => (other.rangeEpoch >= report.rangeEpoch ? without(rest, other.range) : rest),
     report.range,
@@ -55,8 +54,8 @@ export function reportShard(metadata: ClusterMetadata, report: ShardFacts): Meta
 }
 
 /**
- * What a range keeps when another takes some of its buckets: the part before them, or else the part
- * behind; null when nothing is left. What lies on the far side has an owner that will tell.
+ * Returns the part of `range` before `taken`, or else the part after it, or null if nothing is
+ * left. If both parts exist, the owner of the second one will report it.
  */
 function without(range: BucketRange | null, taken: BucketRange): BucketRange | null {
   if (range === null || range.last < taken.first || taken.last < range.first) return range;
@@ -73,7 +72,11 @@ export function wishLeader(
   const shard = shardOf(metadata, id);
   if (shard === undefined) return refuse(metadata, 'NOT_FOUND', `there is no shard ${id}`);
   if (wish !== null && !hasVoter(shard, wish.node)) {
-    return refuse(metadata, 'CONFLICT', `node ${wish.node} holds no voter of shard ${id}`);
+    return refuse(
+      metadata,
+      'CONFLICT',
+      `node ${wish.node} has no voting replica of shard ${id}; move one there first`,
+    );
   }
   const { leaderWish } = shard;
   if (leaderWish?.node === wish?.node && leaderWish?.by === wish?.by) return unchanged(metadata);

@@ -1,7 +1,7 @@
 /**
- * One command for one shard, from choosing a node to its answer. What was surely not applied is
- * tried again inside the deadline; what may be applied is asked again under the same stamp only,
- * and is `unknown` when the deadline passes (DESIGN section 8).
+ * Sends one command to one shard and retries until the deadline. A write that may have been applied
+ * is only retried with the same request ID, and fails with `OUTCOME_UNKNOWN` if the deadline
+ * passes.
  */
 import { unreachable } from '../../common/assert.js';
 import { naming } from '../../common/commands/buckets.js';
@@ -19,15 +19,17 @@ export interface AttemptParts {
   readonly ports: RouterPorts;
   readonly sessions: OwnSessions;
   readonly relays: Relays;
-  /** How often something that may matter has changed. */
+  /** Number of routing changes so far. */
   readonly changes: () => number;
-  /** Runs the attempt again when something has changed `since`, or soon. */
+  /**
+   * Schedules a retry: right away if the change count has passed `since`, otherwise after a delay.
+   */
   readonly retry: (attempt: Attempt, since: number) => void;
 }
 
 /**
- * How long a read waits at the nearest replica for what the leader has committed, and anything at a
- * node that is cut off: its caller may reach others.
+ * How long a read waits for the local replica to catch up, and how long any request waits on an
+ * isolated node. It is short because another node may be able to serve the request.
  */
 const HERE_MS = 1_000;
 
@@ -36,25 +38,25 @@ const NOTHING = {};
 
 export interface AttemptRequest {
   readonly bucket: number;
-  /** Other buckets whose keys belong together with that one's: one shard must have them all. */
+  /** Further buckets of an atomic command. They must be in the same shard as `bucket`. */
   readonly others: readonly number[];
   readonly command: Command;
   readonly access: 'read' | 'write';
-  /** It is of all the shard's keys. */
+  /** Whether the command covers all keys of the shard, as a scan does. */
   readonly whole: boolean;
   readonly stamp: RequestId | null;
   readonly read: ReadMode;
   readonly deadline: MonoMs;
-  /** What became of the whole that this was a part of. */
+  /** Set if this request replaces part of one that a shard split divided. */
   readonly before: Before | null;
-  /** The command in parts, as the shards are by now; null: it never needs more than one. */
+  /** Partitions the command by the current shards. Null if it always runs on a single shard. */
   readonly cut: (() => readonly Part[]) | null;
-  /** It is answered by these instead. */
+  /** Called instead of `done` if the command now spans several shards. */
   readonly onCut: (parts: readonly Part[]) => void;
   readonly done: (answer: RoutedAnswer) => void;
 }
 
-/** A shard that has taken over others is asked for this part alone: theirs are asked for, too. */
+/** Limits a shard-wide command to the part's buckets. After a merge, other parts cover the rest. */
 function commandOf(part: Part | undefined, { command }: AttemptRequest): Command {
   if (part?.narrow !== true) return command;
   return naming(command, { first: part.bucket, last: part.last ?? part.bucket });
@@ -65,16 +67,15 @@ export class Attempt {
   readonly #request: AttemptRequest;
   #own: { readonly group: GroupId; readonly stamp: RequestId } | null = null;
   #mayBeApplied = false;
-  /** As the shard that is asked must understand it. */
+  /** The command as sent, possibly restricted to a bucket range. */
   #command: Command;
   #tries = 0;
-  /** What had changed when it was last tried. */
   #since = 0;
-  /** Until when it waits for what this node alone could do; 0: it has not failed here yet. */
+  /** End of the `LOCAL_WAIT_MS` period, or 0 if it has not started. */
   #waitUntil = 0 as MonoMs;
 
-  constructor(parts: AttemptParts, request: AttemptRequest) {
-    this.#parts = parts;
+  constructor(deps: AttemptParts, request: AttemptRequest) {
+    this.#parts = deps;
     this.#request = request;
     this.#command = request.command;
     this.#mayBeApplied = request.before?.mayBeApplied === true;
@@ -106,7 +107,7 @@ export class Attempt {
     }
   }
 
-  /** A split came between: each shard gets what is its own, under the stamp of earlier tries. */
+  /** After a split, hands the command to one request per shard, keeping the original request ID. */
   #handOver(parts: readonly Part[]): void {
     const own = this.#mayBeApplied ? this.#own : null;
     const mayBeApplied = this.#mayBeApplied;
@@ -121,7 +122,7 @@ export class Attempt {
     this.#request.onCut(parts.map((part) => ({ ...part, before: { stamp, mayBeApplied, end } })));
   }
 
-  /** Asked at every try: a split may have come between. */
+  /** Checked on every try, because the shard may have split. */
   #isSpread({ group }: ShardPlace): boolean {
     const { others } = this.#request;
     return (
@@ -156,7 +157,7 @@ export class Attempt {
     else ports.forward(node, forward, timeoutMs, this.#onAnswer);
   }
 
-  /** By another node, if one knows the leader that is not known here. */
+  /** Sends the request through another node, which may know the leader. */
   #relay(place: ShardPlace, forward: ForwardRequest): void {
     const { ports, relays } = this.#parts;
     const node = relays.next(place);
@@ -170,7 +171,7 @@ export class Attempt {
     });
   }
 
-  /** The caller's stamp, or one of the node's own that stays the same for every try. */
+  /** The client's request ID, or one allocated by this node that stays the same across retries. */
   #stamp(group: GroupId): RequestId {
     if (this.#request.stamp !== null) return this.#request.stamp;
     if (this.#own === null || (this.#own.group !== group && !this.#mayBeApplied)) {
@@ -193,7 +194,7 @@ export class Attempt {
     if (node === null || (node === ports.node && this.#knowsNoLeader(place))) {
       this.#relay(place, forward);
     } else if (node === ports.node && local !== null) {
-      // One that lags behind its leader may do so for long: then that one is asked.
+      // A follower may lag for a long time, so limit the first wait and then try the leader.
       const isPatient = local.leads || this.#tries > 1;
       if (!isPatient) this.#waitUntil = (ports.monotonic() + HERE_MS) as MonoMs;
       const waitUntil = isPatient ? deadline : this.#waitUntil;
@@ -203,12 +204,12 @@ export class Attempt {
     }
   }
 
-  /** A replica here that was asked already asks a leader it does not hear. */
+  /** Retrying on the local replica is pointless while it has no leader to ask for a read index. */
   #knowsNoLeader({ group }: ShardPlace): boolean {
     return this.#tries > 1 && this.#parts.ports.leader(group) === null;
   }
 
-  /** The nearest replica that may serve this mode; after a failed try the leader, then any. */
+  /** Picks the nearest replica that can serve the read mode. Retries prefer the leader. */
   #readNode(place: ShardPlace, local: LocalShard | null): NodeId | null {
     const { ports } = this.#parts;
     const leader = ports.leader(place.group);
@@ -219,7 +220,7 @@ export class Attempt {
       return others[this.#tries % Math.max(1, others.length)] ?? leader ?? here;
     }
     if (this.#request.read.kind === 'lease') return leader ?? here;
-    // Any replica will do, also when nobody leads: one here, then each in turn.
+    // Stale reads need no leader. Alternate between the local replica and each remote one.
     if (this.#request.read.kind === 'stale') {
       if (here !== null && this.#tries % 2 === 1) return here;
       const others = place.nodes.filter((node) => node !== ports.node && ports.alive(node));
@@ -256,7 +257,7 @@ export class Attempt {
   };
 
   #onRefused(code: keyof typeof ERRORS): void {
-    // A refusal is of this try alone: an earlier one that was lost may be applied all the same.
+    // The rejection covers only this try. An earlier try whose response was lost may still apply.
     if (this.#isUncertain) {
       if (ERRORS[code].retryable) this.#retry();
       else this.#finish(this.#overdue());
@@ -265,7 +266,7 @@ export class Attempt {
     } else this.#finish(code === 'FULL' ? this.#full() : new RkvError(code, ERRORS[code].help));
   }
 
-  /** Which disk it is: others may have room in plenty. */
+  /** Names the node whose disk is full, since the others may have plenty of space. */
   #full(): RkvError {
     const { ports } = this.#parts;
     const place = ports.place(this.#request.bucket);
@@ -285,11 +286,11 @@ export class Attempt {
     const isCutOff = place === null || this.#parts.ports.isCutOff();
     if (isCutOff || leader === null) {
       const what = isCutOff
-        ? 'the node does not hear enough of the others'
+        ? 'this node cannot reach a majority of the cluster'
         : `shard ${place.group} has no leader`;
       return new RkvError('NO_LEADER', what, details);
     }
-    return new RkvError('TIMEOUT', 'the request did not finish inside its deadline', details);
+    return new RkvError('TIMEOUT', 'the request did not finish before its deadline', details);
   }
 
   #retry(): void {

@@ -1,7 +1,4 @@
-/**
- * Asks the parts of a command, so many at once, and puts their answers together by the catalogue's
- * rules.
- */
+/** Sends the parts of a multi-shard command with bounded concurrency and merges their replies. */
 import { mergeReplies, type ReplyPart } from '../../common/commands/route.js';
 import type { CommandRow } from '../../common/commands/row.js';
 import { RkvError } from '../../common/errors.js';
@@ -17,8 +14,8 @@ export type Each = (
 ) => void;
 
 /**
- * Reads of one round are looked up in one go when their index is applied, so few go together;
- * writes share entries, whose size is limited, and would wait for the disks in turn.
+ * Reads that share a read index execute in one burst, so few run at once. Writes need more
+ * concurrency to fill log entries; otherwise each would wait for its own fsync.
  */
 const READS_AT_ONCE = 4;
 const WRITES_AT_ONCE = 16;
@@ -33,14 +30,14 @@ export function piecesOf(row: CommandRow, split: readonly Part[]): Pieces {
 
 interface Pieces {
   readonly pieces: readonly Part[];
-  /** The next one begins when one of so many is answered. */
+  /** Maximum number of chunks in flight. */
   readonly atOnce: number;
 }
 
 /**
- * Waits for all pieces. When one fails no further one begins and the whole fails: `unknown` if a
- * write's outcome is, else the first error (pieces before it may have been applied: several shards
- * are not atomic).
+ * Runs all chunks. After a failure no more are started, and the command fails with
+ * `OUTCOME_UNKNOWN` if any write may have been applied, or else with the first error. Multi-shard
+ * commands are not atomic.
  */
 export function gather(
   request: RoutedRequest,
@@ -58,11 +55,11 @@ export function gather(
   let error: RkvError | null = null;
   const finish = (): void => {
     for (const part of pieces.slice(begun)) part.before?.end();
-    // Where a piece was taken apart there is a hole.
+    // Skip the array holes left by repartitioned chunks.
     const found = replies.filter(() => true);
     if (error === null) done(mergeReplies(row, request.command, found));
     else if (row.access === 'write' && applied && error.kind === 'refused') {
-      const message = `a part was applied, another was refused: ${error.message}`;
+      const message = `the command was only partly applied because one shard rejected it: ${error.message}`;
       done(new RkvError('OUTCOME_UNKNOWN', message, { cause: error }));
     } else done(error);
   };
@@ -76,7 +73,7 @@ export function gather(
         if (answered === begun) finish();
         return;
       }
-      // Parts that are answered at once have begun the next ones already, or told the end.
+      // Recheck each time: a part that completes synchronously starts the next one or finishes.
       for (const _ of parts) if (!failed && begun < pieces.length) begin();
     };
     const onAnswer = (answer: RoutedAnswer): void => {
@@ -96,6 +93,6 @@ export function gather(
   while (!failed && begun < Math.min(atOnce, pieces.length)) begin();
 }
 
-/** The numbers that the keys of a part's part have in the whole command. */
+/** Maps a child part's key positions to positions in the original command. */
 const inWhole = ({ positions }: Part, of: Part): Part['positions'] =>
   positions?.map((at) => of.positions?.[at] ?? at) ?? of.positions;

@@ -1,7 +1,4 @@
-/**
- * A command taken apart by shard: which buckets it concerns, and what each of their shards is
- * asked. The command's row in the catalogue says how (`routing`).
- */
+/** Partitions a command by shard, according to the `routing` field of its command spec. */
 import { unreachable } from '../../common/assert.js';
 import type { Buckets } from '../../common/commands/buckets.js';
 import { bytesOption, isProblem, parseOptions } from '../../common/commands/grammar.js';
@@ -16,32 +13,32 @@ import type { RoutedRequest } from './types.js';
 
 export interface Part {
   readonly bucket: number;
-  /** Other buckets whose keys belong together with that one's. */
+  /** Further buckets of an atomic command. They must be in the same shard as `bucket`. */
   readonly others: readonly number[];
   readonly command: Command;
-  /** Numbers of the keys in the whole command; null: all of them. */
+  /** Positions of this part's keys in the original command, or null if it has all of them. */
   readonly positions: readonly number[] | null;
-  /** Of a command of all keys: the last bucket it is to look after. */
+  /** For a shard-wide command: the last bucket that this part covers. */
   readonly last?: number;
-  /** Of a command of all keys: its shard has others, too, that another part is for. */
+  /** For a shard-wide command: the shard also has buckets outside this part. */
   readonly narrow?: true;
-  /** A part of a part that a split has cut in two. */
+  /** Set if this part replaces part of a request that a shard split divided. */
   readonly before?: Before;
 }
 
-/** What became of the whole before it was cut. */
+/** State inherited from a request that was repartitioned. */
 export interface Before {
-  /** It may be applied under this stamp, which then knows it, bucket by bucket. */
+  /** The ID of earlier tries. Deduplication is per bucket, so it still works after a split. */
   readonly stamp: RequestId | null;
   readonly mayBeApplied: boolean;
-  /** Nobody waits for this part any more. */
+  /** Called when this part completes or is abandoned. */
   readonly end: () => void;
 }
 
 const NONE: readonly number[] = [];
 const ALL: Buckets = { first: 0, last: BUCKETS - 1 };
 
-/** A command as one part, for the shard of this bucket. */
+/** Wraps an entire command as one part for the shard that owns `bucket`. */
 export const whole = (bucket: number, command: Command, others = NONE): Part => ({
   bucket,
   others,
@@ -49,7 +46,7 @@ export const whole = (bucket: number, command: Command, others = NONE): Part => 
   positions: null,
 });
 
-/** The parts of a command, each named by a bucket of its shard; none: no routing table yet. */
+/** Returns one part per shard, or none if there is no routing table yet. */
 export function partsOf(
   ports: RouterPorts,
   row: CommandRow,
@@ -75,7 +72,7 @@ export function partsOf(
   }
 }
 
-/** A part, as the shards are by now: one that was split since has become two. */
+/** Partitions a part again by the current shards, which may have split. */
 export function partsOfPart(ports: RouterPorts, row: CommandRow, part: Part): readonly Part[] {
   const { command, bucket, last } = part;
   return row.routing === 'shards'
@@ -83,7 +80,7 @@ export function partsOfPart(ports: RouterPorts, row: CommandRow, part: Part): re
     : partsByKey(ports, row, command);
 }
 
-/** A prefix with a whole hash tag names one bucket, and no other is asked. */
+/** A prefix that contains a complete hash tag can only match keys in one bucket. */
 function bucketsOfPrefix(row: CommandRow, { args }: Command, buckets: Buckets): Buckets {
   const options = parseOptions(row, args);
   const prefix = isProblem(options) ? undefined : bytesOption(options, 'PREFIX');
@@ -93,7 +90,7 @@ function bucketsOfPrefix(row: CommandRow, { args }: Command, buckets: Buckets): 
   return contains(buckets, bucket) ? { first: bucket, last: bucket } : buckets;
 }
 
-/** As many parts as shards have buckets of the range; one may have more than these. */
+/** Returns one part for each shard that overlaps the bucket range. */
 function partsOfRange(
   ports: RouterPorts,
   command: Command,
@@ -106,7 +103,7 @@ function partsOfRange(
   const parts = [first, ...begins.filter((bucket) => bucket > first && bucket <= last)];
   return parts.map((bucket, i) => {
     const end = parts[i + 1] ?? last + 1;
-    const narrow = isBorder(bucket) && isBorder(end) ? {} : { narrow: true as const };
+    const narrow = isBorder(bucket) && isBorder(end) ? {} : { isPartialShard: true as const };
     return { ...whole(bucket, command), last: end - 1, ...narrow };
   });
 }

@@ -1,18 +1,14 @@
 /**
- * A command with very many keys in several shards is not atomic anyway, so each shard gets it in
- * pieces, one after the other: no shard's apply or read holds its node's loop for long (scenario 97
- * of docs/testing.md). What lies in one shard stays whole.
+ * Divides a large multi-shard command into chunks, so that no single apply or read blocks the event
+ * loop for long. Such commands are not atomic anyway. Single-shard commands are never chunked.
  */
 import { keyBucket } from '../../common/shard/slot.js';
 import type { Part } from './parts.js';
 
-/** Keys of one piece, unless one bucket has more. */
+/** Exceeded only if a single bucket has more keys. */
 export const PIECE_KEYS = 1024;
 
-/**
- * A session knows by the bucket what it has done of a request. So no two pieces share one, and a
- * bucket with very many keys is a piece of its own.
- */
+/** Requests are deduplicated per bucket, so all keys of a bucket must be in the same chunk. */
 function cut(part: Part, stride: number): readonly Part[] {
   const { positions, command } = part;
   if (positions === null || positions.length <= PIECE_KEYS) return [part];
@@ -46,7 +42,7 @@ function cut(part: Part, stride: number): readonly Part[] {
   });
 }
 
-/** The pieces of all parts, those of different shards in turn; `stride` words belong to a key. */
+/** Chunks every part and interleaves the shards. `stride` is the number of arguments per key. */
 export function inPieces(parts: readonly Part[], stride: number): readonly Part[] {
   if (parts.length < 2) return parts;
   const cuts = parts.map((part) => cut(part, stride));

@@ -7,14 +7,14 @@ import type { Command, ReadConsistency, ShardWrite } from '../../common/request.
 export interface ShardPlace {
   readonly group: GroupId;
   readonly rangeEpoch: Epoch;
-  /** Nodes that hold a voter. */
+  /** Nodes that host a voter. */
   readonly nodes: readonly NodeId[];
 }
 
 /** A replica on this node. */
 export interface LocalShard {
   readonly leads: boolean;
-  /** Can serve linearizable reads by a read index. */
+  /** Whether the replica can serve linearizable reads using ReadIndex. */
   readonly readable: boolean;
   write(pending: {
     readonly write: ShardWrite;
@@ -31,19 +31,20 @@ export interface LocalShard {
   }): void;
 }
 
+/** The router's access to the routing table, local replicas and other nodes. */
 export interface RouterPorts {
   readonly node: NodeId;
   monotonic(): MonoMs;
   clusterNow(): EpochMs;
   after(ms: number, run: () => void): void;
   endOfTurn(run: () => void): void;
-  /** Where the bucket's shard is; null: no routing table yet. */
+  /** The route to the bucket's shard, or null if there is no routing table yet. */
   place(bucket: number): ShardPlace | null;
   /** Every shard's first bucket, in order. */
   firstBuckets(): readonly number[];
   leader(group: GroupId): NodeId | null;
   alive(node: NodeId): boolean;
-  /** This node hears less than a majority: nothing can be asked of it, maybe of others. */
+  /** Whether this node cannot reach a majority. Other nodes may still be able to serve requests. */
   isCutOff(): boolean;
   local(group: GroupId): LocalShard | null;
   forward(
@@ -52,7 +53,7 @@ export interface RouterPorts {
     timeoutMs: number,
     done: (answer: RouteResult) => void,
   ): void;
-  /** Calls back when a leader, a shard's place or a node's life changed. */
+  /** Subscribes to changes of leaders, routes and node liveness. */
   onChange(listener: () => void): void;
   /** 16 random bytes as a latin1 string. */
   newSession(): string;

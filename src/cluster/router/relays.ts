@@ -1,20 +1,21 @@
 /**
- * Ways to a leader that this node cannot hear: when only the link between the two is cut, the
- * leader stays, and another replica's node knows it. Which one is found out by one request at a
- * time; the others wait as they would for an election, and go the same way once one got through.
+ * Finds a relay to a leader that this node cannot reach. In a partial partition the leader stays in
+ * office, and another replica's node can still reach it. One request at a time probes the
+ * candidates. The others wait as they would for an election, and use the relay once a probe
+ * succeeds.
  */
 import type { GroupId, MonoMs, NodeId } from '../../common/ids.js';
 import type { RouterPorts, ShardPlace } from './ports.js';
 
-/** Elections after a death are mostly over by then. */
+/** Delay before the first probe. Most elections after a leader crash finish within it. */
 const PATIENCE_MS = 300;
-/** Between an answer and the next question for one shard. */
+/** Delay between a response and the next probe for the same shard. */
 const ASK_EVERY_MS = 100;
-/** An answer that takes longer is not waited for. */
+/** The next probe is sent after this long without a response. */
 const ASK_PATIENCE_MS = 500;
 
 interface Search {
-  /** Got the last one through; null: still looking. */
+  /** The node that last relayed successfully, or null while searching. */
   via: NodeId | null;
   askAt: MonoMs;
   turn: number;
@@ -28,12 +29,12 @@ export class Relays {
     this.#ports = ports;
   }
 
-  /** The leader is known here: no way around is needed. */
+  /** Ends the search because the leader is known again. */
   onLeader(group: GroupId): void {
     if (this.#searches.size > 0) this.#searches.delete(group);
   }
 
-  /** Whom to hand a request of a shard without a known leader; null: wait. */
+  /** Returns the node to relay a request through, or null if the request should wait. */
   next({ group, nodes }: ShardPlace): NodeId | null {
     const { node: self, monotonic, alive } = this.#ports;
     const now = monotonic();
@@ -53,7 +54,7 @@ export class Relays {
     return node;
   }
 
-  /** What came of handing it to `node`. */
+  /** Records the outcome of relaying through `node`. */
   onAnswer(group: GroupId, node: NodeId, gotThrough: boolean): void {
     const search = this.#searches.get(group);
     if (search === undefined) return;

@@ -1,7 +1,7 @@
 /**
- * From a checked request to its answer: slot → shard → here or there, taken apart by shard when it
- * has several keys, and put together again by the catalogue's rules. Several shards: each part is
- * linearizable, the whole is no snapshot and not atomic (DESIGN section 8).
+ * Routes a validated request to the local or remote replicas of its shards. A multi-shard command
+ * is partitioned and its replies are merged. Each part is linearizable, but the command as a whole
+ * is neither atomic nor a snapshot.
  */
 
 import { rowOf } from '../../common/commands/route.js';
@@ -19,12 +19,12 @@ import { OwnSessions } from './sessions.js';
 import type { RoutedAnswer, RoutedRequest, Router } from './types.js';
 
 /**
- * Scans put together at once: each holds a page of every shard, more than anything else that waits
- * here. Two keep this thread busy; with eight, pages live long enough to be taken for old by the
- * collector, memory grows four times as fast, and a third of the puts go through.
+ * Limits concurrent scans, since each buffers a page from every shard. Two saturate the thread.
+ * With eight, pages get promoted to V8's old generation, memory grows four times as fast, and write
+ * throughput drops to a third.
  */
 const SCANS: SemaphoreLimits = { permits: 2, maxWaiters: 1024 };
-/** A retry comes when something changed since the last try, or after this long. */
+/** Retry delay when the routing has not changed. */
 const RETRY_MS = 25;
 
 export function createRouter(ports: RouterPorts): Router {
@@ -58,7 +58,7 @@ export function createRouter(ports: RouterPorts): Router {
     changes: () => changes,
     retry: (attempt, since) => {
       waiting.push(attempt);
-      // The news of a new leader may overtake the refusal of the old one.
+      // The new leader may become known before the old leader's rejection arrives.
       if (since === changes) arm();
       else ports.endOfTurn(runWaiting);
     },
@@ -81,7 +81,7 @@ export function createRouter(ports: RouterPorts): Router {
         done(new RkvError('NO_LEADER', 'there is no routing table yet', { hint: 'rkv status' }));
         return;
       }
-      const each: Each = (part, answer, onCut) => attempt(request, row, part, answer, onCut);
+      const each: Each = (part, onDone, onCut) => attempt(request, row, part, onDone, onCut);
       if (split.length === 1 && row.routing !== 'shards') {
         attempt(request, row, only, done, (cut) =>
           gather(request, row, { pieces: cut, atOnce: cut.length }, each, done),
@@ -96,7 +96,7 @@ export function createRouter(ports: RouterPorts): Router {
   };
 }
 
-/** Runs `work` when its turn comes; its answer makes room for the next. */
+/** Runs `work` while holding a permit, which is released when the work completes. */
 function inTurn(
   turnstile: Semaphore,
   deadline: MonoMs,
@@ -110,13 +110,19 @@ function inTurn(
         turnstile.release();
         done(answer);
       }),
-    onRejected: () => done(new RkvError('TIMEOUT', 'the scan waited until its deadline')),
+    onRejected: () =>
+      done(
+        new RkvError(
+          'TIMEOUT',
+          'the scan timed out waiting for other scans; retry with fewer concurrent scans',
+        ),
+      ),
   });
-  if (!entered) done(new RkvError('OVERLOADED', 'too many scans wait already'));
+  if (!entered) done(new RkvError('OVERLOADED', 'too many scans are queued; retry later'));
 }
 
 const never = (): void => {
-  throw new Error('a command of one shard is not taken apart');
+  throw new Error('a single-key command cannot be repartitioned');
 };
 
 type Try = (

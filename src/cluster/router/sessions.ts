@@ -1,6 +1,6 @@
 /**
- * The node's own sessions: requests that come without a stamp (plain doors) get one, so that a
- * retry inside the cluster is applied once all the same. One session per shard and node start.
+ * Allocates request IDs for requests that arrive without one (from Redis clients, for example), so
+ * that retries within the cluster are deduplicated. There is one session per shard and node start.
  */
 import type { EpochMs, GroupId } from '../../common/ids.js';
 import type { RequestId } from '../../common/request.js';
@@ -44,7 +44,7 @@ export class OwnSessions {
     return session.begin(now);
   }
 
-  /** Nobody waits for this one any more: its record may go. */
+  /** Marks the request as complete, so that its deduplication record can be dropped. */
   end(group: GroupId, stamp: RequestId): void {
     this.#sessions.get(group)?.end(stamp.sequence);
   }

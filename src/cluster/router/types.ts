@@ -1,4 +1,4 @@
-/** The router's door: one request in, one answer out, whichever nodes it takes. */
+/** The router's interface and dependencies. */
 
 import type { Buckets } from '../../common/commands/buckets.js';
 import type { RkvError } from '../../common/errors.js';
@@ -8,20 +8,18 @@ import type { Command, ReadMode, RequestId } from '../../common/request.js';
 
 export interface RoutedRequest {
   readonly command: Command;
-  /** Null: the node's own session is used, so a retry inside the cluster is exact all the same. */
+  /** If null, the node allocates an ID so that its own retries are still deduplicated. */
   readonly stamp: RequestId | null;
   readonly read: ReadMode;
   /** On the node's monotonic clock. */
   readonly deadline: MonoMs;
-  /** Of a command of all keys: those of these buckets alone. */
+  /** Restricts a shard-wide command to these buckets. */
   readonly buckets?: Buckets;
 }
 
 export type RoutedAnswer = Reply | RkvError;
 
 export interface Router {
-  /**
-   * `done` is called exactly once, never inside this call's own stack before it returns a value.
-   */
+  /** Routes the request and calls `done` exactly once. */
   execute(request: RoutedRequest, done: (answer: RoutedAnswer) => void): void;
 }

@@ -131,7 +131,7 @@ async function transfer(
   }
   const deadline = parts.clock.monotonic() + timeoutMs;
   const reply = await parts.metaClient.propose(
-    { op: 'wish-leader', shard: id, wish: { node: to, by: 'person' } },
+    { op: 'set-preferred-leader', shard: id, wish: { node: to, by: 'operator' } },
     timeoutMs,
   );
   if (!reply.ok) throw new RkvError(reply.code, reply.message, { shard: id });

@@ -138,7 +138,7 @@ export class Balancer {
     const report = reports.get(node);
     if (report !== undefined) return { state: 'up', roomBytes: report.roomBytes };
     const lost = this.#parts.host.beats.lost(node);
-    return { state: lost ? 'lost' : 'away', roomBytes: null };
+    return { state: lost ? 'lost' : 'unreachable', roomBytes: null };
   }
 
   #steadied(sight: Sight): Sight {
@@ -217,7 +217,7 @@ export class Balancer {
 function commandOf({ metadata }: Sight, step: BalanceStep): MetaCommand {
   const { shard: id } = step;
   if (step.do === 'lead') {
-    return { op: 'wish-leader', shard: id, wish: { node: step.to, by: 'balancer' } };
+    return { op: 'set-preferred-leader', shard: id, wish: { node: step.to, by: 'balancer' } };
   }
   const shard = must(shardOf(metadata, id), 'shard of a step');
   const request = jobName(metadata, shard);

@@ -123,7 +123,9 @@ export class Registration {
       .map(({ id }) => id)
       .filter((id) => host.beats.silentMs(nodeId(id)) > SILENT_MS);
     if (nodes.join() === silentNodes.join()) return;
-    await metaClient.propose({ op: 'report-silent', nodes }, REPORT_TIMEOUT_MS).catch(() => null);
+    await metaClient
+      .propose({ op: 'report-unreachable', nodes }, REPORT_TIMEOUT_MS)
+      .catch(() => null);
   }
 
   /** After the last node of an upgrade: only now may anybody propose what the old build did not. */

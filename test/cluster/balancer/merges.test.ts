@@ -21,7 +21,7 @@ const SMALL: ShardSight = { bytes: MIB, load: 10, halves: null };
 function split(
   metadata: ClusterMetadata,
   shard: number,
-  by: 'balancer' | 'person',
+  by: 'balancer' | 'operator',
 ): ClusterMetadata {
   const request =
     by === 'balancer' ? jobName(metadata, theShard(metadata, shard)) : `person ${shard}`;
@@ -58,7 +58,7 @@ describe('small neighbours', () => {
 
   it('stay apart where a person has cut, or the cluster was born so', () => {
     expect(mergesOf(seen(newMetadata()))).toEqual([]);
-    const byPerson = split(newMetadata(), 4, 'person');
+    const byPerson = split(newMetadata(), 4, 'operator');
     expect(mergesOf(seen(byPerson))).toEqual([]);
     // Who cuts where the balancer has cut before means it.
     const merge = { kind: 'merge', args: { target: 4, source: 5 } } as const;
@@ -66,7 +66,7 @@ describe('small neighbours', () => {
     const running = taken(own, { op: 'start-job', request: 'merge', plan: merge });
     const merged = new ModelLeaders(running).settle(running);
     expect(merged.shards).toHaveLength(4);
-    expect(mergesOf(seen(split(merged, 4, 'person')))).toEqual([]);
+    expect(mergesOf(seen(split(merged, 4, 'operator')))).toEqual([]);
   });
 
   it('are small by what splits a shard: a quarter of it, both together', () => {
@@ -104,8 +104,10 @@ describe('a merge', () => {
   });
 
   it('leaves alone what a person leads somewhere, has refused, or what has a node down', () => {
-    const wish = { node: 2, by: 'person' } as const;
-    expect(mergesOf(seen(taken(metadata, { op: 'wish-leader', shard: 5, wish })))).toEqual([]);
+    const wish = { node: 2, by: 'operator' } as const;
+    expect(mergesOf(seen(taken(metadata, { op: 'set-preferred-leader', shard: 5, wish })))).toEqual(
+      [],
+    );
     const plan = { kind: 'merge', args: { target: 1, source: 5 } } as const;
     const request = jobName(metadata, theShard(metadata, 5));
     const running = taken(metadata, { op: 'start-job', request, plan });
@@ -113,7 +115,7 @@ describe('a merge', () => {
     const refused = taken(running, { op: 'cancel-job', job: job?.id ?? 0 });
     expect(mergesOf(seen(new ModelLeaders(refused).settle(refused)))).toEqual([]);
     const sight = seen(metadata);
-    const nodes = new Map(sight.nodes).set(3, { state: 'away', roomBytes: null });
+    const nodes = new Map(sight.nodes).set(3, { state: 'unreachable', roomBytes: null });
     expect(mergesOf({ ...sight, nodes })).toEqual([]);
   });
 

@@ -134,9 +134,9 @@ describe('the balancer', () => {
   });
 
   it('moves nothing while a node is away, and counts on it no more when it is lost', () => {
-    const withFourth = (state: 'away' | 'lost') =>
+    const withFourth = (state: 'unreachable' | 'lost') =>
       sightOf([PLAIN, PLAIN, PLAIN, PLAIN, { ...PLAIN, state }], Array(4).fill(small));
-    expect(nextMoves(withFourth('away'))).toEqual([]);
+    expect(nextMoves(withFourth('unreachable'))).toEqual([]);
     expect(nextMoves(withFourth('lost'))).toMatchObject([{ to: 4 }]);
   });
 
@@ -150,7 +150,7 @@ describe('the balancer', () => {
 
   it('leads in the preferred zone, except where a person chose otherwise', () => {
     const zones = (['a', 'b', 'c'] as const).map((zone) => ({ ...PLAIN, zone }));
-    const chosen: DrawnShard = { ...small, leaderWish: { node: 1, by: 'person' } };
+    const chosen: DrawnShard = { ...small, leaderWish: { node: 1, by: 'operator' } };
     const plan = planOf(sightOf(zones, [small, small, small, chosen], 'b'));
     expect(plan).toMatchObject([
       { do: 'lead', shard: 1, to: 2 },

@@ -36,7 +36,7 @@ export interface DrawnShard extends ShardSight {
 export const anyNode: fc.Arbitrary<Drawn> = fc.record({
   zone: fc.constantFrom('a', 'b', 'c', null),
   duty: fc.constantFrom('serving', 'serving', 'serving', 'draining'),
-  state: fc.constantFrom('up', 'up', 'up', 'up', 'up', 'lost', 'away'),
+  state: fc.constantFrom('up', 'up', 'up', 'up', 'up', 'lost', 'unreachable'),
   roomBytes: fc.constantFrom(null, null, 0, 500 * MIB, 1e12),
   votes: fc.constantFrom(true, true, true, true, false),
 });
@@ -47,7 +47,10 @@ export const anyShard: fc.Arbitrary<DrawnShard> = fc.record({
   load: fc.constantFrom(0, 10, 900, 20_000),
   halves: fc.option(fc.record({ at: fc.nat(255), part: fc.constantFrom(0.1, 0.3, 0.5) })),
   leaderWish: fc.option(
-    fc.record({ node: fc.integer({ min: 1, max: 9 }), by: fc.constantFrom('person', 'balancer') }),
+    fc.record({
+      node: fc.integer({ min: 1, max: 9 }),
+      by: fc.constantFrom('operator', 'balancer'),
+    }),
   ),
 });
 

@@ -77,7 +77,7 @@ describe('a node that is drained', () => {
   });
 
   it('and is dead is not to be started first', () => {
-    const now = taken(newMetadata(), { op: 'report-silent', nodes: [3] });
+    const now = taken(newMetadata(), { op: 'report-unreachable', nodes: [3] });
     expect(applyMeta(now, drain(3)).reply).toMatchObject({
       message: 'no other node can take shard 1 from node 3: add a node first',
     });
@@ -85,14 +85,14 @@ describe('a node that is drained', () => {
 });
 
 describe('a node that dies before it has its replica', () => {
-  const dead = { op: 'report-silent', nodes: [4] } as const;
+  const dead = { op: 'report-unreachable', nodes: [4] } as const;
 
   it('is not waited for by the cluster itself, which may try again', () => {
     const now = taken(four(), give(), dead);
     expect(ends(now)).toEqual([['rebalance', 'failed', 'node 4 is down']]);
     expect(theShard(now, 1).wanted).toBeNull();
     taken(now, drain(4), { op: 'remove-node', node: 4 });
-    const again = taken(now, { op: 'report-silent', nodes: [] }, give());
+    const again = taken(now, { op: 'report-unreachable', nodes: [] }, give());
     expect(homesOf(new ModelLeaders(again).settle(again))).toEqual([1, 2, 4]);
   });
 
@@ -109,9 +109,9 @@ describe('a node that dies before it has its replica', () => {
     };
     let now = taken(newMetadata(1, 1), join(2), join(3));
     for (let i = 0; i < 4; i++) {
-      now = taken(now, { op: 'report-silent', nodes: [3] });
+      now = taken(now, { op: 'report-unreachable', nodes: [3] });
       expect(theShard(now, 1).wanted).toBeNull();
-      now = taken(now, { op: 'report-silent', nodes: [] });
+      now = taken(now, { op: 'report-unreachable', nodes: [] });
     }
     expect(homesOf(new ModelLeaders(now).settle(now))).toEqual([1, 2, 3]);
   });

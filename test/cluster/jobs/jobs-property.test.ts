@@ -119,7 +119,7 @@ it('all jobs end, whatever their leaders sleep through', () => {
           const job = metadata.jobs.find(({ id }) => id === one.id);
           apply({ op: 'cancel-job', job: one.id });
           if (job !== undefined) apply({ op: 'start-job', request: `${i}`, plan: job });
-        } else if (one.do === 'silent') apply({ op: 'report-silent', nodes: one.nodes });
+        } else if (one.do === 'silent') apply({ op: 'report-unreachable', nodes: one.nodes });
         else if (one.do === 'leave') apply({ op: 'remove-node', node: one.id });
         else if (one.do === 'work')
           leaders.work(one.id, past.at(-1 - (one.ago % past.length)) as ClusterMetadata);
@@ -130,7 +130,7 @@ it('all jobs end, whatever their leaders sleep through', () => {
           if (verdict !== null) apply(verdict);
         } else if (leaders.shards.has(one.id)) apply(leaders.report(one.id));
       });
-      apply({ op: 'report-silent', nodes: [] });
+      apply({ op: 'report-unreachable', nodes: [] });
       metadata = leaders.settle(metadata, applyChecked);
       // Whose disk was lost comes with another one as soon as it is let in.
       for (let lost = lostNode(metadata); lost !== undefined; lost = lostNode(metadata)) {

@@ -250,7 +250,7 @@ describe('a drained node', () => {
     const running = started(five, drain(2));
     const [first] = running.shards.filter(({ wanted }) => wanted !== null);
     const chosen = first?.wanted?.find(({ node }) => node > 3)?.node ?? 0;
-    const silent = taken(running, { op: 'report-silent', nodes: [chosen] });
+    const silent = taken(running, { op: 'report-unreachable', nodes: [chosen] });
     const places = theShard(silent, first?.id ?? 0).wanted?.map(({ node }) => node);
     expect(places).toEqual(expect.arrayContaining([9 - chosen]));
     const done = settle(silent);
@@ -261,16 +261,16 @@ describe('a drained node', () => {
   });
 
   it('without another node that is up is refused, or waits for one', () => {
-    const silent = taken(fourNodes(), { op: 'report-silent', nodes: [4] });
+    const silent = taken(fourNodes(), { op: 'report-unreachable', nodes: [4] });
     expect(start(silent, drain(2)).reply).toMatchObject({
       message: 'no other node can take shard 1 from node 2: start node 4 first',
     });
-    const waiting = taken(started(fourNodes(), drain(2)), { op: 'report-silent', nodes: [4] });
+    const waiting = taken(started(fourNodes(), drain(2)), { op: 'report-unreachable', nodes: [4] });
     expect(theJob(waiting)).toMatchObject({
       state: 'running',
       step: 'no other node can take shard 1',
     });
-    const back = taken(waiting, { op: 'report-silent', nodes: [] });
+    const back = taken(waiting, { op: 'report-unreachable', nodes: [] });
     expect(theJob(settle(back)).state).toBe('done');
   });
 });

@@ -39,16 +39,16 @@ describe('nodes in the catalogue', () => {
 describe('shards in the catalogue', () => {
   it('the larger epoch wins, an older report changes nothing, the wish stays', () => {
     const wished = applyMeta(newMetadata(), {
-      op: 'wish-leader',
+      op: 'set-preferred-leader',
       shard: 2,
-      wish: { node: 3, by: 'person' },
+      wish: { node: 3, by: 'operator' },
     }).metadata;
     const { leaderWish: _, wanted, cut, ...known } = shardOf(wished, 2) ?? expect.fail('shard 2');
     const newer = { ...known, membersEpoch: 5 };
     const reported = applyMeta(wished, { op: 'report-shard', shard: newer });
     expect(shardOf(reported.metadata, 2)).toEqual({
       ...newer,
-      leaderWish: { node: 3, by: 'person' },
+      leaderWish: { node: 3, by: 'operator' },
       wanted,
       cut,
     });
@@ -58,14 +58,20 @@ describe('shards in the catalogue', () => {
 
   it('a leader can be wished for among the voters only', () => {
     expect(
-      applyMeta(newMetadata(), { op: 'wish-leader', shard: 1, wish: { node: 9, by: 'person' } })
-        .reply,
+      applyMeta(newMetadata(), {
+        op: 'set-preferred-leader',
+        shard: 1,
+        wish: { node: 9, by: 'operator' },
+      }).reply,
     ).toMatchObject({
       code: 'CONFLICT',
     });
     expect(
-      applyMeta(newMetadata(), { op: 'wish-leader', shard: 77, wish: { node: 1, by: 'person' } })
-        .reply,
+      applyMeta(newMetadata(), {
+        op: 'set-preferred-leader',
+        shard: 77,
+        wish: { node: 1, by: 'operator' },
+      }).reply,
     ).toMatchObject({
       code: 'NOT_FOUND',
     });
