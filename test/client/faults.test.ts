@@ -18,7 +18,7 @@ describe('retries', () => {
     });
     const client = await connectTo([node]);
     expect(await client.incr('n')).toBe(1n);
-    const requestIds = node.requests.map((request) => request.stamp);
+    const requestIds = node.requests.map((request) => request.requestId);
     expect(requestIds.length).toBe(4);
     expect(new Set(requestIds.map((requestId) => requestId?.sequence))).toEqual(new Set([1]));
   });
@@ -199,7 +199,7 @@ describe('sessions', () => {
     const node = await fakeNode();
     const held: (() => void)[] = [];
     node.setHandler((request, respond, store) => {
-      if (request.stamp?.sequence === 2) held.push(() => respond(store.run(request)));
+      if (request.requestId?.sequence === 2) held.push(() => respond(store.run(request)));
       else respond(store.run(request));
     });
     const client = await connectTo([node]);
@@ -210,7 +210,7 @@ describe('sessions', () => {
     held[0]!();
     await second;
     await client.set('e', '5');
-    const watermarks = node.requests.map(({ stamp: requestId }) => [
+    const watermarks = node.requests.map(({ requestId }) => [
       requestId?.sequence,
       requestId?.ackWatermark,
     ]);
@@ -221,9 +221,7 @@ describe('sessions', () => {
       [4, 2],
       [5, 5],
     ]);
-    expect(node.requests.every(({ stamp: requestId }) => requestId?.session.length === 16)).toBe(
-      true,
-    );
+    expect(node.requests.every(({ requestId }) => requestId?.session.length === 16)).toBe(true);
   });
 
   it.each([
@@ -248,7 +246,7 @@ describe('sessions', () => {
     node.setTopology(oneNodeTopology(node.address, 2));
     held[1]!();
     await second;
-    const watermarks = node.requests.map(({ stamp: requestId }) => [
+    const watermarks = node.requests.map(({ requestId }) => [
       requestId?.sequence,
       requestId?.ackWatermark,
     ]);
@@ -257,7 +255,7 @@ describe('sessions', () => {
       [2, 1],
       [2, mark],
     ]);
-    const [, once, again] = node.requests.map(({ stamp: requestId }) => requestId!.firstAttempt);
+    const [, once, again] = node.requests.map(({ requestId }) => requestId!.firstAttempt);
     expect(again! - once! > 50_000).toBe(mark === 2);
   });
 
@@ -276,9 +274,7 @@ describe('sessions', () => {
     await client.set('b', '2');
     await pushClusterTime(ahead + 300_000);
     await client.set('c', '3');
-    const watermarks = node.requests.flatMap(
-      ({ stamp: requestId }) => requestId?.ackWatermark ?? [],
-    );
+    const watermarks = node.requests.flatMap(({ requestId }) => requestId?.ackWatermark ?? []);
     expect(watermarks).toEqual([1, 1, 3]);
   });
 
@@ -293,7 +289,7 @@ describe('sessions', () => {
     node.setTopology(oneNodeTopology(node.address, 2));
     await client.get('k');
     await client.set('b', '2');
-    expect(node.requests.at(-1)?.stamp?.ackWatermark).toBe(2);
+    expect(node.requests.at(-1)?.requestId?.ackWatermark).toBe(2);
   });
 
   it('attaches request IDs to writes only, using cluster time', async () => {
@@ -301,8 +297,8 @@ describe('sessions', () => {
     const client = await connectTo([node]);
     await client.get('k');
     await client.set('k', 'v');
-    expect(node.requests[0]!.stamp).toBeNull();
-    expect(Math.abs(node.requests[1]!.stamp!.firstAttempt - Date.now())).toBeLessThan(5000);
+    expect(node.requests[0]!.requestId).toBeNull();
+    expect(Math.abs(node.requests[1]!.requestId!.firstAttempt - Date.now())).toBeLessThan(5000);
   });
 });
 
@@ -312,7 +308,7 @@ describe('cluster time', () => {
     node.setNow(null);
     const client = await connectTo([node]);
     await client.set('k', 'v');
-    expect(Math.abs(node.requests[0]!.stamp!.firstAttempt - Date.now())).toBeLessThan(5000);
+    expect(Math.abs(node.requests[0]!.requestId!.firstAttempt - Date.now())).toBeLessThan(5000);
   });
 
   it('retries writes with a new timestamp after a suspend', async () => {
@@ -321,12 +317,12 @@ describe('cluster time', () => {
     const later = Date.now() + 3_600_000;
     node.setNow(later);
     node.setHandler((request, respond, store) => {
-      const late = request.stamp!.firstAttempt < later - 600_000;
+      const late = request.requestId!.firstAttempt < later - 600_000;
       respond(late ? new RkvError('EXPIRED', 'below the horizon') : store.run(request));
     });
     const writes = await Promise.all([client.incr('n'), client.incr('n')]);
     expect(writes).toEqual([1n, 2n]);
-    expect(node.requests.map(({ stamp: requestId }) => requestId?.sequence)).toEqual([1, 2, 1, 2]);
+    expect(node.requests.map(({ requestId }) => requestId?.sequence)).toEqual([1, 2, 1, 2]);
   });
 
   it.each([
@@ -339,7 +335,7 @@ describe('cluster time', () => {
     node.setNow(Date.now());
     let rejections = 2;
     node.setHandler((request, respond, store) => {
-      const isWrong = Math.abs(request.stamp!.firstAttempt - Date.now()) > 600_000;
+      const isWrong = Math.abs(request.requestId!.firstAttempt - Date.now()) > 600_000;
       if (rejections-- > 0) respond(new RkvError('NO_LEADER', 'election', { shard: 1 }));
       else respond(isWrong ? new RkvError('EXPIRED', 'out of the window') : store.run(request));
     });
@@ -354,9 +350,7 @@ describe('cluster time', () => {
       respond(new RkvError(code, 'it took too long'));
     });
     await expect(client.set('k', 'v')).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' });
-    expect(new Set(node.requests.map(({ stamp: requestId }) => requestId?.firstAttempt)).size).toBe(
-      1,
-    );
+    expect(new Set(node.requests.map(({ requestId }) => requestId?.firstAttempt)).size).toBe(1);
     expect(node.requests.length).toBe(2);
   });
 });

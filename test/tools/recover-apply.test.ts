@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { encodeMetaCommand } from '../../src/cluster/metadata/codec.js';
 import type { MetaCommand } from '../../src/cluster/metadata/commands.js';
-import { MetaState } from '../../src/cluster/metadata/meta-state.js';
+import { MetadataState } from '../../src/cluster/metadata/meta-state.js';
 import { type EpochMs, META_GROUP, nodeId, replicaId } from '../../src/common/ids.js';
 import { initialGroups } from '../../src/common/shard/bootstrap.js';
 import { defaultOptions, hardOptions } from '../../src/config/options.js';
@@ -39,7 +39,7 @@ async function born(left: readonly number[], nodes: number): Promise<void> {
     await opened.markBootstrapped();
     await opened.release();
     await withStorage(dir, async ({ log, state }) => {
-      const meta = new MetaState(initialMetadata('test', peers, plans, 3));
+      const meta = new MetadataState(initialMetadata('test', peers, plans, 3));
       await createFirstGroups(nodeId(node), plans, meta, log, state);
     });
   }

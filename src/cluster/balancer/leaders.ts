@@ -1,46 +1,51 @@
 /** Plans leader transfers: off draining nodes, into the preferred zone, and evenly spread. */
 import { preferredLeader } from '../../common/shard/preferred-leader.js';
 import type { ShardRecord } from '../metadata/cluster-metadata.js';
-import { Ground } from './ground.js';
-import { type Sight, sizeOf } from './sight.js';
-import { type Change, type Piece, spread } from './spread.js';
+import { PlannerIndex } from './ground.js';
+import { type ClusterView, shardStats } from './sight.js';
+import { type Change, type Item, spread } from './spread.js';
 
 /** Larger than any zone penalty. */
-export const NOT_THERE = 10;
+export const INELIGIBLE_NODE_PENALTY = 10;
 
-export const homeOf = ({ id, members, leaderWish }: ShardRecord): number | null =>
-  preferredLeader(id, members, leaderWish?.node ?? null);
+export const preferredLeaderNode = ({
+  id,
+  members,
+  preferredLeader: leaderWish,
+}: ShardRecord): number | null => preferredLeader(id, members, leaderWish?.node ?? null);
 
-function pieceOf(sight: Sight, ground: Ground, shard: ShardRecord): Piece | null {
-  const node = homeOf(shard);
+function leaderItem(view: ClusterView, index: PlannerIndex, shard: ShardRecord): Item | null {
+  const node = preferredLeaderNode(shard);
   if (node === null) return null;
-  const { leaderZone } = sight.rules;
-  const isElsewhere = (there: number): number =>
-    leaderZone !== null && ground.zoneOf(there) !== leaderZone ? 1 : 0;
-  const chosen = shard.leaderWish?.by === 'operator';
-  const busy = ground.isBusy(shard);
-  const votes = (there: number): boolean =>
-    shard.members.some((member) => member.node === there && member.role === 'voter');
+  const { leaderZone } = view.policy;
+  const zonePenalty = (candidate: number): number =>
+    leaderZone !== null && index.zone(candidate) !== leaderZone ? 1 : 0;
+  const pinned = shard.preferredLeader?.by === 'operator';
+  const busy = index.isBusy(shard);
+  const hasVoterOn = (candidate: number): boolean =>
+    shard.members.some((member) => member.node === candidate && member.role === 'voter');
   return {
     shard: shard.id,
     node,
-    ...sizeOf(sight, shard.id),
-    chosen,
-    effort: 0,
-    faultsAt(there) {
-      if (there === node) {
-        if (!ground.belongs(node)) return NOT_THERE;
-        return chosen ? 0 : isElsewhere(node);
+    ...shardStats(view, shard.id),
+    pinned,
+    moveCost: 0,
+    penaltyAt(candidate) {
+      if (candidate === node) {
+        if (!index.canKeepVoter(node)) return INELIGIBLE_NODE_PENALTY;
+        return pinned ? 0 : zonePenalty(node);
       }
-      return busy || !votes(there) || !ground.takes(there, 0) ? null : isElsewhere(there);
+      return busy || !hasVoterOn(candidate) || !index.canAcceptVoter(candidate, 0)
+        ? null
+        : zonePenalty(candidate);
     },
   };
 }
 
-export function spreadLeaders(sight: Sight): Change | null {
-  const ground = new Ground(sight);
-  const { counted } = ground;
-  const pieces = sight.metadata.shards.flatMap((shard) => pieceOf(sight, ground, shard) ?? []);
-  const preferred = counted.filter((id) => ground.zoneOf(id) === sight.rules.leaderZone);
-  return spread(pieces, preferred.length > 0 ? preferred : counted);
+export function spreadLeaders(view: ClusterView): Change | null {
+  const index = new PlannerIndex(view);
+  const { eligibleNodes } = index;
+  const items = view.metadata.shards.flatMap((shard) => leaderItem(view, index, shard) ?? []);
+  const preferred = eligibleNodes.filter((id) => index.zone(id) === view.policy.leaderZone);
+  return spread(items, preferred.length > 0 ? preferred : eligibleNodes);
 }

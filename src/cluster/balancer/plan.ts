@@ -4,18 +4,18 @@
  */
 import type { BalanceStep } from '../../common/balance.js';
 import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
-import { type ShardRecord, shardOf } from '../metadata/cluster-metadata.js';
-import { byId } from '../metadata/result.js';
-import { Ground } from './ground.js';
+import { findShard, type ShardRecord } from '../metadata/cluster-metadata.js';
+import { upsertById } from '../metadata/result.js';
+import { PlannerIndex } from './ground.js';
 import { spreadLeaders } from './leaders.js';
 import { nextMerge } from './merges.js';
-import { nextReader } from './readers.js';
+import { nextReadReplica } from './readers.js';
 import { spreadReplicas } from './replicas.js';
-import { type Sight, sizeOf } from './sight.js';
+import { type ClusterView, shardStats } from './sight.js';
 import { nextSplit } from './splits.js';
 import type { Change, Reason } from './spread.js';
 
-const WHY = {
+const STEP_REASONS = {
   copy: { place: 'one read replica per zone' },
   split: { bytes: 'a large shard', load: 'a busy shard' },
   merge: { bytes: 'small adjacent shards' },
@@ -33,54 +33,54 @@ const WHY = {
   },
 } as const satisfies Record<BalanceStep['do'], Partial<Record<Reason, string>>>;
 
-const stepsOf = (kind: 'lead' | 'move', change: Change | null): readonly BalanceStep[] =>
-  change?.shifts.map(({ piece, to }) => ({
+const toSteps = (kind: 'lead' | 'move', change: Change | null): readonly BalanceStep[] =>
+  change?.moves.map(({ item, to }) => ({
     do: kind,
-    shard: piece.shard,
-    from: piece.node,
+    shard: item.shard,
+    from: item.node,
     to,
-    why: WHY[kind][change.reason],
+    why: STEP_REASONS[kind][change.reason],
   })) ?? [];
 
 /** Returns the next split, set of related moves or new read replica, in that order of priority. */
-export function nextMoves(sight: Sight): readonly BalanceStep[] {
-  const split = nextSplit(sight);
+export function nextMoves(view: ClusterView): readonly BalanceStep[] {
+  const split = nextSplit(view);
   if (split !== null) {
     const { shard, at, reason } = split;
-    return [{ do: 'split', shard, at: at * SLOTS_PER_BUCKET, why: WHY.split[reason] }];
+    return [{ do: 'split', shard, at: at * SLOTS_PER_BUCKET, why: STEP_REASONS.split[reason] }];
   }
-  const moves = stepsOf('move', spreadReplicas(sight));
+  const moves = toSteps('move', spreadReplicas(view));
   if (moves.length > 0) return moves;
-  const copy = nextReader(sight, new Ground(sight));
-  return copy === null ? [] : [{ do: 'copy', ...copy, why: WHY.copy.place }];
+  const copy = nextReadReplica(view, new PlannerIndex(view));
+  return copy === null ? [] : [{ do: 'copy', ...copy, why: STEP_REASONS.copy.place }];
 }
 
-export const nextLeaders = (sight: Sight): readonly BalanceStep[] =>
-  stepsOf('lead', spreadLeaders(sight));
+export const nextLeaderTransfers = (view: ClusterView): readonly BalanceStep[] =>
+  toSteps('lead', spreadLeaders(view));
 
 /** Merges are never urgent, so they have the lowest priority. */
-export function nextMerges(sight: Sight): readonly BalanceStep[] {
-  const merge = nextMerge(sight);
+export function nextMerges(view: ClusterView): readonly BalanceStep[] {
+  const merge = nextMerge(view);
   if (merge === null) return [];
   const { source, target } = merge;
-  return [{ do: 'merge', shard: source.id, into: target.id, why: WHY.merge.bytes }];
+  return [{ do: 'merge', shard: source.id, into: target.id, why: STEP_REASONS.merge.bytes }];
 }
 
 /** Returns the next steps of any kind, or none if the cluster is balanced. */
-export function nextSteps(sight: Sight): readonly BalanceStep[] {
-  for (const next of [nextMoves, nextLeaders, nextMerges]) {
-    const steps = next(sight);
+export function nextSteps(view: ClusterView): readonly BalanceStep[] {
+  for (const next of [nextMoves, nextLeaderTransfers, nextMerges]) {
+    const steps = next(view);
     if (steps.length > 0) return steps;
   }
   return [];
 }
 
-function changed(
+function simulateShardStep(
   shard: ShardRecord,
   step: Exclude<BalanceStep, { readonly do: 'split' | 'merge' }>,
 ): ShardRecord {
   const { to } = step;
-  if (step.do === 'lead') return { ...shard, leaderWish: { node: to, by: 'balancer' } };
+  if (step.do === 'lead') return { ...shard, preferredLeader: { node: to, by: 'balancer' } };
   const replica = Math.max(...shard.members.map((member) => member.replica)) + 1;
   if (step.do === 'copy') {
     return { ...shard, members: [...shard.members, { replica, node: to, role: 'learner' }] };
@@ -89,72 +89,76 @@ function changed(
   const members = shard.members.map((member) =>
     member.node === from ? { ...member, replica, node: to } : member,
   );
-  const { leaderWish } = shard;
-  return { ...shard, members, leaderWish: leaderWish?.node === from ? null : leaderWish };
+  const { preferredLeader } = shard;
+  return {
+    ...shard,
+    members,
+    preferredLeader: preferredLeader?.node === from ? null : preferredLeader,
+  };
 }
 
 /** Assumes that size and load divide evenly. */
-function divided(sight: Sight, shard: ShardRecord, at: number): Sight {
-  const { metadata } = sight;
+function simulateSplit(view: ClusterView, shard: ShardRecord, at: number): ClusterView {
+  const { metadata } = view;
   const child = metadata.nextShard;
-  const { bytes, load } = sizeOf(sight, shard.id);
+  const { bytes, load } = shardStats(view, shard.id);
   const half = { bytes: Math.ceil(bytes / 2), load: Math.ceil(load / 2), halves: null };
   const parent = { ...shard, range: { first: shard.range.first, last: at - 1 } };
   const range = { first: at, last: shard.range.last };
-  const shards = byId(byId(metadata.shards, parent), { ...shard, id: child, range });
-  const ownCuts = [...metadata.ownCuts, at];
+  const shards = upsertById(upsertById(metadata.shards, parent), { ...shard, id: child, range });
+  const autoBoundaries = [...metadata.autoBoundaries, at];
   return {
-    ...sight,
-    metadata: { ...metadata, shards, nextShard: child + 1, ownCuts },
-    shards: new Map([...sight.shards, [shard.id, half], [child, half]]),
+    ...view,
+    metadata: { ...metadata, shards, nextShard: child + 1, autoBoundaries },
+    shards: new Map([...view.shards, [shard.id, half], [child, half]]),
   };
 }
 
 /** The target keeps its placement and gains the source's size and load. */
-function joined(sight: Sight, source: ShardRecord, target: ShardRecord): Sight {
-  const { metadata } = sight;
-  const [a, b] = [sizeOf(sight, source.id), sizeOf(sight, target.id)];
+function simulateMerge(view: ClusterView, source: ShardRecord, target: ShardRecord): ClusterView {
+  const { metadata } = view;
+  const [a, b] = [shardStats(view, source.id), shardStats(view, target.id)];
   const size = { bytes: a.bytes + b.bytes, load: a.load + b.load, halves: null };
   const range = {
     first: Math.min(source.range.first, target.range.first),
     last: Math.max(source.range.last, target.range.last),
   };
-  const left = metadata.shards.filter(({ id }) => id !== source.id);
+  const remaining = metadata.shards.filter(({ id }) => id !== source.id);
   return {
-    ...sight,
-    metadata: { ...metadata, shards: byId(left, { ...target, range }) },
-    shards: new Map([...sight.shards, [target.id, size]]),
+    ...view,
+    metadata: { ...metadata, shards: upsertById(remaining, { ...target, range }) },
+    shards: new Map([...view.shards, [target.id, size]]),
   };
 }
 
 /** Returns the view as it will be after the steps complete. */
-export function whenDone(sight: Sight, steps: readonly BalanceStep[]): Sight {
-  let now = sight;
+export function simulateSteps(view: ClusterView, steps: readonly BalanceStep[]): ClusterView {
+  let current = view;
   for (const step of steps) {
-    const shard = shardOf(now.metadata, step.shard);
+    const shard = findShard(current.metadata, step.shard);
     if (shard === undefined) continue;
-    if (step.do === 'split') now = divided(now, shard, step.at / SLOTS_PER_BUCKET);
+    if (step.do === 'split') current = simulateSplit(current, shard, step.at / SLOTS_PER_BUCKET);
     else if (step.do === 'merge') {
-      const target = shardOf(now.metadata, step.into);
-      if (target !== undefined) now = joined(now, shard, target);
+      const target = findShard(current.metadata, step.into);
+      if (target !== undefined) current = simulateMerge(current, shard, target);
     } else {
-      const shards = byId(now.metadata.shards, changed(shard, step));
-      now = { ...now, metadata: { ...now.metadata, shards } };
+      const shards = upsertById(current.metadata.shards, simulateShardStep(shard, step));
+      current = { ...current, metadata: { ...current.metadata, shards } };
     }
   }
-  return now;
+  return current;
 }
 
 /** Upper bound on planning rounds in `planAll`. */
 const MAX_STEPS = 1_000;
 
 /** Generates the complete plan lazily, because each step is expensive to compute. */
-export function* planAll(sight: Sight): Generator<BalanceStep> {
-  let now = sight;
+export function* planAll(view: ClusterView): Generator<BalanceStep> {
+  let current = view;
   for (let i = 0; i < MAX_STEPS; i++) {
-    const steps = nextSteps(now);
+    const steps = nextSteps(current);
     if (steps.length === 0) return;
     yield* steps;
-    now = whenDone(now, steps);
+    current = simulateSteps(current, steps);
   }
 }

@@ -3,48 +3,57 @@
  * moves while a node is unreachable: the cluster is already degraded, and the node may soon return.
  */
 import type { ShardMember, ShardRecord } from '../metadata/cluster-metadata.js';
-import { Ground } from './ground.js';
-import { homeOf, NOT_THERE } from './leaders.js';
-import { type Sight, sizeOf } from './sight.js';
-import { type Change, type Piece, spread } from './spread.js';
+import { PlannerIndex } from './ground.js';
+import { INELIGIBLE_NODE_PENALTY, preferredLeaderNode } from './leaders.js';
+import { type ClusterView, shardStats } from './sight.js';
+import { type Change, type Item, spread } from './spread.js';
 
-function pieceOf(sight: Sight, ground: Ground, shard: ShardRecord, member: ShardMember): Piece {
+function replicaItem(
+  view: ClusterView,
+  index: PlannerIndex,
+  shard: ShardRecord,
+  member: ShardMember,
+): Item {
   const { node } = member;
-  const size = sizeOf(sight, shard.id);
+  const size = shardStats(view, shard.id);
   const others = shard.members.filter((other) => other.node !== node);
   const voters = others.filter(({ role }) => role === 'voter');
-  const isWhole = shard.members.every(
-    (one) => ground.isUp(one.node) && (one.role === 'voter' || !ground.votes(one.node)),
+  const isHealthy = shard.members.every(
+    (replica) =>
+      index.isUp(replica.node) && (replica.role === 'voter' || !index.mayVote(replica.node)),
   );
-  const stays = !isWhole || ground.isBusy(shard);
-  const shared = (there: number): number => {
-    const zone = ground.zoneOf(there);
-    return zone === null ? 0 : voters.filter(({ node }) => ground.zoneOf(node) === zone).length;
+  const isImmovable = !isHealthy || index.isBusy(shard);
+  const votersInSameZone = (candidate: number): number => {
+    const zone = index.zone(candidate);
+    return zone === null ? 0 : voters.filter(({ node }) => index.zone(node) === zone).length;
   };
   return {
     shard: shard.id,
     node,
     ...size,
-    chosen: false,
+    pinned: false,
     // Prefer followers (no leader transfer needed), then small replicas (faster to copy).
-    effort: size.bytes + (homeOf(shard) === node ? Number.MAX_SAFE_INTEGER / 4 : 0),
-    faultsAt(there) {
-      if (there === node) return ground.votes(node) ? shared(node) : NOT_THERE;
-      if (stays || others.some((other) => other.node === there)) return null;
-      return ground.takes(there, size.bytes) ? shared(there) : null;
+    moveCost: size.bytes + (preferredLeaderNode(shard) === node ? Number.MAX_SAFE_INTEGER / 4 : 0),
+    penaltyAt(candidate) {
+      if (candidate === node)
+        return index.mayVote(node) ? votersInSameZone(node) : INELIGIBLE_NODE_PENALTY;
+      if (isImmovable || others.some((other) => other.node === candidate)) return null;
+      return index.canAcceptVoter(candidate, size.bytes) ? votersInSameZone(candidate) : null;
     },
   };
 }
 
-export function spreadReplicas(sight: Sight): Change | null {
-  const ground = new Ground(sight);
-  const { counted } = ground;
-  if (!counted.every((id) => ground.isUp(id))) return null;
-  const pieces = sight.metadata.shards.flatMap((shard) =>
+export function spreadReplicas(view: ClusterView): Change | null {
+  const index = new PlannerIndex(view);
+  const { eligibleNodes } = index;
+  if (!eligibleNodes.every((id) => index.isUp(id))) return null;
+  const items = view.metadata.shards.flatMap((shard) =>
     shard.members
       // Include voters on non-voting nodes, because they must be moved off.
-      .filter(({ node, role }) => role === 'voter' && (ground.belongs(node) || !ground.votes(node)))
-      .map((member) => pieceOf(sight, ground, shard, member)),
+      .filter(
+        ({ node, role }) => role === 'voter' && (index.canKeepVoter(node) || !index.mayVote(node)),
+      )
+      .map((member) => replicaItem(view, index, shard, member)),
   );
-  return spread(pieces, counted);
+  return spread(items, eligibleNodes);
 }

@@ -6,24 +6,24 @@
 import type { JobRecord } from '../jobs/job.js';
 import type { ClusterMetadata, ShardRecord } from '../metadata/cluster-metadata.js';
 
-export interface NodeSight {
+export interface NodeView {
   /**
    * `unreachable`: not responding but expected back. `lost`: down long enough to be written off.
    */
   readonly state: 'up' | 'unreachable' | 'lost';
   /** Remaining disk capacity, or null if unknown or unlimited. */
-  readonly roomBytes: number | null;
+  readonly availableBytes: number | null;
 }
 
-export interface ShardSight {
+export interface ShardStats {
   readonly bytes: number;
   /** Reads plus writes per second. */
   readonly load: number;
   /** The bucket boundary that best halves the load, and the lighter half's fraction of it. */
-  readonly halves: { readonly at: number; readonly part: number } | null;
+  readonly loadSplit: { readonly at: number; readonly part: number } | null;
 }
 
-export interface BalanceRules {
+export interface BalancePolicy {
   /** Preferred zone for leaders, or null for no preference. */
   readonly leaderZone: string | null;
   /** Shards above this size are split. 0 disables splitting by size. */
@@ -36,40 +36,44 @@ export interface BalanceRules {
   readonly mergeAfterMs: number;
 }
 
-export interface Sight {
+export interface ClusterView {
   readonly metadata: ClusterMetadata;
-  readonly nodes: ReadonlyMap<number, NodeSight>;
-  readonly shards: ReadonlyMap<number, ShardSight>;
-  readonly rules: BalanceRules;
+  readonly nodes: ReadonlyMap<number, NodeView>;
+  readonly shards: ReadonlyMap<number, ShardStats>;
+  readonly policy: BalancePolicy;
   /** Boundaries whose two shards have been small for `mergeAfterMs`. Null waives the wait. */
-  readonly calm: ReadonlySet<number> | null;
+  readonly stableBoundaries: ReadonlySet<number> | null;
 }
 
-const UNKNOWN: ShardSight = { bytes: 0, load: 0, halves: null };
+const EMPTY_STATS: ShardStats = { bytes: 0, load: 0, loadSplit: null };
 
-export const sizeOf = (sight: Sight, shard: number): ShardSight =>
-  sight.shards.get(shard) ?? UNKNOWN;
+export const shardStats = (view: ClusterView, shard: number): ShardStats =>
+  view.shards.get(shard) ?? EMPTY_STATS;
 
-const OWN = 'balance-';
+const BALANCER_PREFIX = 'balance-';
 
 /**
  * Idempotency key for a balancer job. It changes after a failure so that the job can be retried.
  */
-export function jobName({ jobs }: ClusterMetadata, shard: ShardRecord): string {
+export function balancerRequestId({ jobs }: ClusterMetadata, shard: ShardRecord): string {
   const { id, rangeEpoch, membersEpoch } = shard;
-  const name = `${OWN}${id}-${rangeEpoch}-${membersEpoch}`;
-  const failed = jobs.filter((job) => job.state === 'failed' && shardOfOwn(job) === id).at(-1);
+  const name = `${BALANCER_PREFIX}${id}-${rangeEpoch}-${membersEpoch}`;
+  const failed = jobs
+    .filter((job) => job.state === 'failed' && balancerJobShard(job) === id)
+    .at(-1);
   return failed === undefined ? name : `${name}-${failed.id}`;
 }
 
 /** Whether the cluster started the job itself, as opposed to an operator. */
-export const isOwn = ({ kind, request }: JobRecord): boolean =>
-  kind === 'rebalance' || request.startsWith(OWN);
+export const isAutomaticJob = ({ kind, request }: JobRecord): boolean =>
+  kind === 'rebalance' || request.startsWith(BALANCER_PREFIX);
 
 /** The shard that a balancer job targets, or null for other jobs. */
-const shardOfOwn = ({ request }: JobRecord): number | null =>
-  request.startsWith(OWN) ? Number.parseInt(request.slice(OWN.length), 10) : null;
+const balancerJobShard = ({ request }: JobRecord): number | null =>
+  request.startsWith(BALANCER_PREFIX)
+    ? Number.parseInt(request.slice(BALANCER_PREFIX.length), 10)
+    : null;
 
 /** The shard that a canceled balancer job targeted, or null for other jobs. */
-export const refused = (job: JobRecord): number | null =>
-  job.state === 'cancelled' ? shardOfOwn(job) : null;
+export const canceledBalancerShard = (job: JobRecord): number | null =>
+  job.state === 'cancelled' ? balancerJobShard(job) : null;

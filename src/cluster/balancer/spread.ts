@@ -8,44 +8,46 @@
  */
 import { must } from '../../common/assert.js';
 
-export interface Piece {
+export interface Item {
   readonly shard: number;
   readonly node: number;
   readonly bytes: number;
   readonly load: number;
   /** Placement penalty on the given node, or null if the item cannot move there. */
-  readonly faultsAt: (node: number) => number | null;
+  readonly penaltyAt: (node: number) => number | null;
   /** Placed by an operator. Moved last, and only to fix a penalty or unequal counts. */
-  readonly chosen: boolean;
+  readonly pinned: boolean;
   /** Tie-breaker: the cheapest item moves. */
-  readonly effort: number;
+  readonly moveCost: number;
 }
 
-export interface Shift {
-  readonly piece: Piece;
+export interface Move {
+  readonly item: Item;
   readonly to: number;
 }
 
 /** A feasible move with the resulting change in placement penalty. */
-interface Way extends Shift {
-  readonly faults: number;
+interface ScoredMove extends Move {
+  readonly penalty: number;
 }
 
-function wayOf(piece: Piece, to: number): Way | null {
-  const there = piece.faultsAt(to);
-  return there === null ? null : { piece, to, faults: there - (piece.faultsAt(piece.node) ?? 0) };
+function scoreMove(item: Item, to: number): ScoredMove | null {
+  const targetPenalty = item.penaltyAt(to);
+  return targetPenalty === null
+    ? null
+    : { item, to, penalty: targetPenalty - (item.penaltyAt(item.node) ?? 0) };
 }
 
 export const REASONS = ['place', 'count', 'bytes', 'load'] as const;
 export type Reason = (typeof REASONS)[number];
 
 export interface Change {
-  readonly shifts: readonly Shift[];
+  readonly moves: readonly Move[];
   readonly reason: Reason;
 }
 
 /** Deviations from the mean below the absolute amount or below the fraction are ignored. */
-const SLACK = { bytes: 64 * 1024 * 1024, load: 1_000, part: 0.2 };
+const TOLERANCE = { bytes: 64 * 1024 * 1024, load: 1_000, fraction: 0.2 };
 
 interface Weight {
   readonly count: number;
@@ -59,19 +61,19 @@ const plus = (a: Weight, b: Weight, sign: 1 | -1 = 1): Weight => ({
   load: a.load + sign * b.load,
 });
 
-const NOTHING: Weight = { count: 0, bytes: 0, load: 0 };
-const weightOf = ({ bytes, load }: Piece): Weight => ({ count: 1, bytes, load });
+const ZERO_WEIGHT: Weight = { count: 0, bytes: 0, load: 0 };
+const itemWeight = ({ bytes, load }: Item): Weight => ({ count: 1, bytes, load });
 
 /** The acceptable range around the mean. Bounds are integers so that sums stay exact. */
-class Band {
+class ToleranceBand {
   readonly #low: number;
   readonly #high: number;
 
-  constructor(total: number, nodes: number, least: number) {
+  constructor(total: number, nodes: number, minTolerance: number) {
     const mean = total / Math.max(1, nodes);
-    const slack = Math.max(least, mean * SLACK.part);
-    this.#low = Math.floor(mean - slack);
-    this.#high = Math.ceil(mean + slack);
+    const tolerance = Math.max(minTolerance, mean * TOLERANCE.fraction);
+    this.#low = Math.floor(mean - tolerance);
+    this.#high = Math.ceil(mean + tolerance);
   }
 
   excess(weight: number): number {
@@ -79,50 +81,50 @@ class Band {
   }
 }
 
-class Scales {
-  readonly on = new Map<number, Weight>();
-  readonly #bytes: Band;
-  readonly #load: Band;
+class NodeWeights {
+  readonly byNode = new Map<number, Weight>();
+  readonly #bytes: ToleranceBand;
+  readonly #load: ToleranceBand;
 
   /** Metrics for which some node is outside the tolerance band. */
-  readonly uneven: readonly ('bytes' | 'load')[];
+  readonly imbalancedMetrics: readonly ('bytes' | 'load')[];
 
-  constructor(pieces: readonly Piece[], nodes: readonly number[]) {
-    for (const node of nodes) this.on.set(node, NOTHING);
-    let total = NOTHING;
-    for (const piece of pieces) {
-      const weight = weightOf(piece);
+  constructor(items: readonly Item[], nodes: readonly number[]) {
+    for (const node of nodes) this.byNode.set(node, ZERO_WEIGHT);
+    let total = ZERO_WEIGHT;
+    for (const item of items) {
+      const weight = itemWeight(item);
       total = plus(total, weight);
-      const there = this.on.get(piece.node);
-      if (there !== undefined) this.on.set(piece.node, plus(there, weight));
+      const current = this.byNode.get(item.node);
+      if (current !== undefined) this.byNode.set(item.node, plus(current, weight));
     }
-    this.#bytes = new Band(total.bytes, nodes.length, SLACK.bytes);
-    this.#load = new Band(total.load, nodes.length, SLACK.load);
-    const weights = [...this.on.values()];
-    this.uneven = [
+    this.#bytes = new ToleranceBand(total.bytes, nodes.length, TOLERANCE.bytes);
+    this.#load = new ToleranceBand(total.load, nodes.length, TOLERANCE.load);
+    const weights = [...this.byNode.values()];
+    this.imbalancedMetrics = [
       ...(weights.some(({ bytes }) => this.#bytes.excess(bytes) > 0) ? (['bytes'] as const) : []),
       ...(weights.some(({ load }) => this.#load.excess(load) > 0) ? (['load'] as const) : []),
     ];
   }
 
   /** Returns the change in count, bytes and load imbalance. Negative values are improvements. */
-  costs(shifts: readonly Shift[]): readonly [number, number, number] {
-    const then = new Map<number, Weight>();
+  costs(moves: readonly Move[]): readonly [number, number, number] {
+    const updated = new Map<number, Weight>();
     const add = (node: number, weight: Weight, sign: 1 | -1): void => {
-      const there = then.get(node) ?? this.on.get(node);
+      const current = updated.get(node) ?? this.byNode.get(node);
       // Ineligible nodes, such as draining ones, are not tracked.
-      if (there !== undefined) then.set(node, plus(there, weight, sign));
+      if (current !== undefined) updated.set(node, plus(current, weight, sign));
     };
-    for (const { piece, to } of shifts) {
-      add(piece.node, weightOf(piece), -1);
-      add(to, weightOf(piece), 1);
+    for (const { item, to } of moves) {
+      add(item.node, itemWeight(item), -1);
+      add(to, itemWeight(item), 1);
     }
     const costs: [number, number, number] = [0, 0, 0];
-    for (const [node, { count, bytes, load }] of then) {
-      const now = this.on.get(node) ?? NOTHING;
-      costs[0] += count ** 2 - now.count ** 2;
-      costs[1] += this.#bytes.excess(bytes) - this.#bytes.excess(now.bytes);
-      costs[2] += this.#load.excess(load) - this.#load.excess(now.load);
+    for (const [node, { count, bytes, load }] of updated) {
+      const before = this.byNode.get(node) ?? ZERO_WEIGHT;
+      costs[0] += count ** 2 - before.count ** 2;
+      costs[1] += this.#bytes.excess(bytes) - this.#bytes.excess(before.bytes);
+      costs[2] += this.#load.excess(load) - this.#load.excess(before.load);
     }
     return costs;
   }
@@ -130,41 +132,41 @@ class Scales {
   /**
    * Returns a function giving the change in imbalance when an amount moves between the two nodes.
    */
-  between(what: 'bytes' | 'load', from: number, to: number): (amount: number) => number {
-    const band = what === 'bytes' ? this.#bytes : this.#load;
-    const here = this.on.get(from)?.[what] ?? 0;
-    const there = this.on.get(to)?.[what] ?? 0;
-    const now = band.excess(here) + band.excess(there);
-    return (amount) => band.excess(here - amount) + band.excess(there + amount) - now;
+  transferCost(metric: 'bytes' | 'load', from: number, to: number): (amount: number) => number {
+    const band = metric === 'bytes' ? this.#bytes : this.#load;
+    const fromWeight = this.byNode.get(from)?.[metric] ?? 0;
+    const toWeight = this.byNode.get(to)?.[metric] ?? 0;
+    const before = band.excess(fromWeight) + band.excess(toWeight);
+    return (amount) => band.excess(fromWeight - amount) + band.excess(toWeight + amount) - before;
   }
 
   /** Returns the heaviest and the lightest node. */
-  ends(what: 'bytes' | 'load'): readonly [number, number] {
-    const nodes = [...this.on].sort(([, a], [, b]) => b[what] - a[what]);
+  extremes(metric: 'bytes' | 'load'): readonly [number, number] {
+    const nodes = [...this.byNode].sort(([, a], [, b]) => b[metric] - a[metric]);
     return [must(nodes[0], 'a node')[0], must(nodes.at(-1), 'a node')[0]];
   }
 }
 
 /** Ranks compare lexicographically; lower is better. */
-interface Ranked extends Change {
+interface RankedChange extends Change {
   readonly rank: readonly number[];
 }
 
-function judge(shifts: readonly Way[], scales: Scales): Ranked | null {
-  let faults = 0;
-  let effort = 0;
-  for (const way of shifts) {
-    faults += way.faults;
-    effort += way.piece.effort;
+function rankChange(moves: readonly ScoredMove[], nodeWeights: NodeWeights): RankedChange | null {
+  let penalty = 0;
+  let moveCost = 0;
+  for (const move of moves) {
+    penalty += move.penalty;
+    moveCost += move.item.moveCost;
   }
-  const [count, bytes, load] = scales.costs(shifts);
-  const costs = [faults, count, bytes, load];
-  const at = costs.findIndex((cost) => cost !== 0);
-  if (at < 0 || (costs[at] as number) > 0) return null;
-  const chosen = shifts.some(({ piece }) => piece.chosen);
-  if (chosen && at > 1) return null;
-  const rank = [faults, chosen ? 1 : 0, count, shifts.length, bytes, load, effort];
-  return { shifts, reason: REASONS[at] as Reason, rank };
+  const [count, bytes, load] = nodeWeights.costs(moves);
+  const costs = [penalty, count, bytes, load];
+  const firstDifference = costs.findIndex((cost) => cost !== 0);
+  if (firstDifference < 0 || (costs[firstDifference] as number) > 0) return null;
+  const pinned = moves.some(({ item }) => item.pinned);
+  if (pinned && firstDifference > 1) return null;
+  const rank = [penalty, pinned ? 1 : 0, count, moves.length, bytes, load, moveCost];
+  return { moves, reason: REASONS[firstDifference] as Reason, rank };
 }
 
 function isLess(a: readonly number[], b: readonly number[]): boolean {
@@ -174,81 +176,88 @@ function isLess(a: readonly number[], b: readonly number[]): boolean {
   return false;
 }
 
-function* shiftsOf(pieces: readonly Piece[], scales: Scales): Generator<readonly Way[]> {
+function* candidateMoves(
+  items: readonly Item[],
+  nodeWeights: NodeWeights,
+): Generator<readonly ScoredMove[]> {
   // Pruning: consider a move only if the source has this many more items than the target.
-  const least = scales.uneven.length > 0 ? 1 : 2;
-  for (const piece of pieces) {
-    const isWrong = piece.faultsAt(piece.node) !== 0;
-    const here = scales.on.get(piece.node)?.count ?? 0;
-    for (const [to, { count }] of scales.on) {
-      if (to === piece.node || !(isWrong || here - count >= least)) continue;
-      const way = wayOf(piece, to);
-      if (way !== null) yield [way];
+  const minCountGap = nodeWeights.imbalancedMetrics.length > 0 ? 1 : 2;
+  for (const item of items) {
+    const isMisplaced = item.penaltyAt(item.node) !== 0;
+    const sourceCount = nodeWeights.byNode.get(item.node)?.count ?? 0;
+    for (const [to, { count }] of nodeWeights.byNode) {
+      if (to === item.node || !(isMisplaced || sourceCount - count >= minCountGap)) continue;
+      const move = scoreMove(item, to);
+      if (move !== null) yield [move];
     }
   }
-  const ofNobody = pieces.filter(({ chosen }) => !chosen);
-  const chain = chainOf(ofNobody, scales) ?? chainOf(pieces, scales);
+  const unpinned = items.filter(({ pinned }) => !pinned);
+  const chain = findMoveChain(unpinned, nodeWeights) ?? findMoveChain(items, nodeWeights);
   if (chain !== null) yield chain;
-  for (const what of scales.uneven) yield* swapsOf(pieces, scales, what);
+  for (const metric of nodeWeights.imbalancedMetrics)
+    yield* candidateSwaps(items, nodeWeights, metric);
 }
 
 /**
  * Generates swaps between the heaviest and the lightest node. A large cluster has thousands of
  * pairs, so each is scored cheaply here and yielded only if it beats all earlier ones.
  */
-function* swapsOf(
-  pieces: readonly Piece[],
-  scales: Scales,
-  what: 'bytes' | 'load',
-): Generator<readonly Way[]> {
-  const [most, fewest] = scales.ends(what);
-  if (most === fewest) return;
-  const back = waysBetween(pieces, fewest, most);
-  const bytes = scales.between('bytes', most, fewest);
-  const load = scales.between('load', most, fewest);
+function* candidateSwaps(
+  items: readonly Item[],
+  nodeWeights: NodeWeights,
+  metric: 'bytes' | 'load',
+): Generator<readonly ScoredMove[]> {
+  const [heaviest, lightest] = nodeWeights.extremes(metric);
+  if (heaviest === lightest) return;
+  const reverseMoves = movesBetween(items, lightest, heaviest);
+  const bytes = nodeWeights.transferCost('bytes', heaviest, lightest);
+  const load = nodeWeights.transferCost('load', heaviest, lightest);
   // Same ordering as `rankChange`. The initial value stands for making no change.
   let best: readonly number[] = [0, 0, 0, 0, Number.NEGATIVE_INFINITY];
-  for (const one of waysBetween(pieces, most, fewest)) {
-    for (const other of back) {
-      const faults = one.faults + other.faults;
-      if (faults > (best[0] as number)) continue;
-      const a = one.piece;
-      const b = other.piece;
+  for (const forward of movesBetween(items, heaviest, lightest)) {
+    for (const reverse of reverseMoves) {
+      const penalty = forward.penalty + reverse.penalty;
+      if (penalty > (best[0] as number)) continue;
+      const a = forward.item;
+      const b = reverse.item;
       const rank = [
-        faults,
-        a.chosen || b.chosen ? 1 : 0,
+        penalty,
+        a.pinned || b.pinned ? 1 : 0,
         bytes(a.bytes - b.bytes),
         load(a.load - b.load),
-        a.effort + b.effort,
+        a.moveCost + b.moveCost,
       ];
       if (!isLess(rank, best)) continue;
       best = rank;
-      yield [one, other];
+      yield [forward, reverse];
     }
   }
 }
 
-const waysBetween = (pieces: readonly Piece[], from: number, to: number): readonly Way[] =>
-  pieces.flatMap((piece) => (piece.node === from ? (wayOf(piece, to) ?? []) : []));
+const movesBetween = (items: readonly Item[], from: number, to: number): readonly ScoredMove[] =>
+  items.flatMap((item) => (item.node === from ? (scoreMove(item, to) ?? []) : []));
 
 /**
  * Finds the shortest chain of moves from a node (fullest first) to one with at least two fewer
  * items. This evens out counts when no item can move between the two directly.
  */
-function chainOf(pieces: readonly Piece[], scales: Scales): readonly Way[] | null {
-  const countOn = (node: number): number => scales.on.get(node)?.count ?? 0;
-  const nodes = [...scales.on.keys()].sort((a, b) => countOn(b) - countOn(a));
+function findMoveChain(
+  items: readonly Item[],
+  nodeWeights: NodeWeights,
+): readonly ScoredMove[] | null {
+  const countOn = (node: number): number => nodeWeights.byNode.get(node)?.count ?? 0;
+  const nodes = [...nodeWeights.byNode.keys()].sort((a, b) => countOn(b) - countOn(a));
   if (countOn(nodes[0] ?? 0) - countOn(nodes.at(-1) ?? 0) < 2) return null;
   for (const start of nodes) {
-    const ways = new Map<number, readonly Way[]>([[start, []]]);
+    const paths = new Map<number, readonly ScoredMove[]>([[start, []]]);
     // Breadth-first search: Map iteration also visits entries added during the loop.
-    for (const [from, way] of ways) {
-      if (countOn(from) <= countOn(start) - 2) return way;
-      for (const piece of pieces.filter(({ node }) => node === from)) {
-        if (way.some((shift) => shift.piece.shard === piece.shard)) continue;
+    for (const [from, path] of paths) {
+      if (countOn(from) <= countOn(start) - 2) return path;
+      for (const item of items.filter(({ node }) => node === from)) {
+        if (path.some((move) => move.item.shard === item.shard)) continue;
         for (const to of nodes) {
-          const next = ways.has(to) ? null : wayOf(piece, to);
-          if (next !== null && next.faults <= 0) ways.set(to, [...way, next]);
+          const next = paths.has(to) ? null : scoreMove(item, to);
+          if (next !== null && next.penalty <= 0) paths.set(to, [...path, next]);
         }
       }
     }
@@ -257,13 +266,13 @@ function chainOf(pieces: readonly Piece[], scales: Scales): readonly Way[] | nul
 }
 
 /** Returns the best change for balancing over `nodes`, or null if none is an improvement. */
-export function spread(pieces: readonly Piece[], nodes: readonly number[]): Change | null {
+export function spread(items: readonly Item[], nodes: readonly number[]): Change | null {
   if (nodes.length === 0) return null;
-  const scales = new Scales(pieces, nodes);
-  let best: Ranked | null = null;
-  for (const shifts of shiftsOf(pieces, scales)) {
-    const found = judge(shifts, scales);
-    if (found !== null && (best === null || isLess(found.rank, best.rank))) best = found;
+  const nodeWeights = new NodeWeights(items, nodes);
+  let best: RankedChange | null = null;
+  for (const moves of candidateMoves(items, nodeWeights)) {
+    const ranked = rankChange(moves, nodeWeights);
+    if (ranked !== null && (best === null || isLess(ranked.rank, best.rank))) best = ranked;
   }
   return best;
 }

@@ -5,151 +5,185 @@
 import { must } from '../../common/assert.js';
 import { contains } from '../../common/shard/descriptor.js';
 import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
-import { isOwn } from '../balancer/sight.js';
+import { isAutomaticJob } from '../balancer/sight.js';
 import {
   type ClusterMetadata,
-  jobOf,
-  type ShardCut,
+  findJob,
+  findShard,
+  type PendingSplit,
   type ShardRecord,
-  shardOf,
-  withDuty,
   withJob,
+  withLifecycle,
   withShard,
 } from '../metadata/cluster-metadata.js';
-import { isPlaced, isUnderWay, placementOf, waitsForSilent } from '../metadata/places.js';
-import { isOver, type JobPlan, type JobRecord } from './job.js';
-import { checkPlan, cutsOfPlan, nextStep, type Step, shardsOfPlan } from './job-kinds.js';
-import { dutyWhile, failWaitingFor, markFailed } from './jobs.js';
-import { beginMerge, clearMerges, mergeOf } from './merges.js';
+import {
+  currentPlacement,
+  hasUnreachableTarget,
+  isPlaced,
+  isTransientLearner,
+} from '../metadata/places.js';
+import { isFinished, type JobPlan, type JobRecord } from './job.js';
+import { affectedShards, checkPlan, nextStep, planSplitPoints, type Step } from './job-kinds.js';
+import { failJobsWaitingForNode, lifecycleDuringJob, markFailed } from './jobs.js';
+import { beginMerge, clearFinishedMerges, findMerge } from './merges.js';
 
 /** Number of most recently finished jobs kept as history. */
-export const FINISHED_JOBS = 64;
+export const MAX_FINISHED_JOBS = 64;
 
 /** Advances every job as far as possible. Returns the same object if nothing changed. */
 export function advanceJobs(metadata: ClusterMetadata): ClusterMetadata {
-  let now = takeBack(chooseAgain(clearMerges(clearFulfilled(metadata))));
-  const taken = new Map<number, number>();
+  let current = removeOrphanedLearners(
+    resetUnreachableDrainTargets(clearFinishedMerges(clearFulfilled(metadata))),
+  );
+  const jobByShard = new Map<number, number>();
   for (const { id } of metadata.jobs) {
-    const job = must(jobOf(now, id), 'job');
-    if (isOver(job)) continue;
-    now = job.state === 'queued' ? begin(now, job, taken) : proceed(now, job);
-    const after = must(jobOf(now, id), 'job');
-    if (!isOver(after)) for (const shard of after.shards) taken.set(shard, taken.get(shard) ?? id);
+    const job = must(findJob(current, id), 'job');
+    if (isFinished(job)) continue;
+    current =
+      job.state === 'queued' ? beginJob(current, job, jobByShard) : advanceJob(current, job);
+    const after = must(findJob(current, id), 'job');
+    if (!isFinished(after))
+      for (const shard of after.shards) jobByShard.set(shard, jobByShard.get(shard) ?? id);
   }
-  return forgetOldJobs(now);
+  return pruneFinishedJobs(current);
 }
 
 /** Clears desired placements and pending splits that the shard reports show as complete. */
 function clearFulfilled(metadata: ClusterMetadata): ClusterMetadata {
-  let now = metadata;
+  let current = metadata;
   for (const shard of metadata.shards) {
-    const { wanted } = shard;
-    if (wanted !== null && isPlaced(shard, wanted))
-      now = withShard(now, { ...shard, wanted: null });
+    const { desired } = shard;
+    if (desired !== null && isPlaced(shard, desired))
+      current = withShard(current, { ...shard, desired: null });
   }
-  for (const shard of now.shards) {
-    const { cut } = shard;
-    const heir = cut === null ? undefined : heirOf(now, shard, cut);
-    if (cut === null || heir === undefined) continue;
-    now = withHeir(withShard(now, { ...shard, cut: null }), cut.child, heir.id);
+  for (const shard of current.shards) {
+    const { pendingSplit } = shard;
+    const owner = pendingSplit === null ? undefined : findSplitChild(current, shard, pendingSplit);
+    if (pendingSplit === null || owner === undefined) continue;
+    current = substituteSplitChild(
+      withShard(current, { ...shard, pendingSplit: null }),
+      pendingSplit.child,
+      owner.id,
+    );
   }
-  return now;
+  return current;
 }
 
 /**
  * Finds the shard that owns the split-off range. It may differ from the planned child, because a
  * canceled split can still commit. Undefined until that shard reports; the parent may report first.
  */
-const heirOf = ({ shards }: ClusterMetadata, { id }: ShardRecord, { at, child }: ShardCut) =>
-  shards.find((one) => one.id === child) ??
-  shards.find((one) => one.id !== id && contains(one.range, at));
+const findSplitChild = (
+  { shards }: ClusterMetadata,
+  { id }: ShardRecord,
+  { at, child }: PendingSplit,
+) =>
+  shards.find((shard) => shard.id === child) ??
+  shards.find((shard) => shard.id !== id && contains(shard.range, at));
 
 /**
  * If the planned child will never exist, points its job at the shard that owns the range instead.
  */
-function withHeir(metadata: ClusterMetadata, child: number, heir: number): ClusterMetadata {
-  const job = metadata.jobs.find((one) => !isOver(one) && one.shards.includes(child));
-  if (job === undefined || child === heir) return metadata;
-  const shards = new Set(job.shards.map((id) => (id === child ? heir : id)));
+function substituteSplitChild(
+  metadata: ClusterMetadata,
+  child: number,
+  owner: number,
+): ClusterMetadata {
+  const job = metadata.jobs.find(
+    (candidate) => !isFinished(candidate) && candidate.shards.includes(child),
+  );
+  if (job === undefined || child === owner) return metadata;
+  const shards = new Set(job.shards.map((id) => (id === child ? owner : id)));
   return withJob(metadata, { ...job, shards: [...shards] });
 }
 
 /**
  * Clears a drain's desired placement if the target became unreachable, so that it picks another.
  */
-function chooseAgain(metadata: ClusterMetadata): ClusterMetadata {
-  let now = metadata;
+function resetUnreachableDrainTargets(metadata: ClusterMetadata): ClusterMetadata {
+  let current = metadata;
   for (const { kind, state, shards } of metadata.jobs) {
     for (const id of kind === 'drain' && state === 'running' ? shards : []) {
-      const shard = shardOf(now, id);
-      if (shard === undefined || !waitsForSilent(now, shard)) continue;
-      now = withShard(now, { ...shard, wanted: null });
+      const shard = findShard(current, id);
+      if (shard === undefined || !hasUnreachableTarget(current, shard)) continue;
+      current = withShard(current, { ...shard, desired: null });
     }
   }
-  return now;
+  return current;
 }
 
-const isWished = (metadata: ClusterMetadata, shard: ShardRecord): boolean =>
-  shard.wanted !== null || shard.cut !== null || mergeOf(metadata, shard.id) !== undefined;
+const hasPendingChange = (metadata: ClusterMetadata, shard: ShardRecord): boolean =>
+  shard.desired !== null ||
+  shard.pendingSplit !== null ||
+  findMerge(metadata, shard.id) !== undefined;
 
 /**
  * Removes learners that are no longer going to be promoted. This uses the reported members, not the
  * canceled job's plan: the leader may have added a learner before it saw the cancellation and
  * report it much later, and a split may have copied the learner to the child.
  */
-function takeBack(metadata: ClusterMetadata): ClusterMetadata {
-  let now = metadata;
+function removeOrphanedLearners(metadata: ClusterMetadata): ClusterMetadata {
+  let current = metadata;
   for (const shard of metadata.shards) {
-    if (isWished(metadata, shard)) continue;
-    const places = placementOf(shard);
-    const wanted = places.filter((place) => !isUnderWay(metadata, place));
-    if (wanted.length < places.length) now = withShard(now, { ...shard, wanted });
+    if (hasPendingChange(metadata, shard)) continue;
+    const placements = currentPlacement(shard);
+    const desired = placements.filter((placement) => !isTransientLearner(metadata, placement));
+    if (desired.length < placements.length) current = withShard(current, { ...shard, desired });
   }
-  return now;
+  return current;
 }
 
-function begin(
+function beginJob(
   metadata: ClusterMetadata,
   job: JobRecord,
-  taken: ReadonlyMap<number, number>,
+  jobByShard: ReadonlyMap<number, number>,
 ): ClusterMetadata {
-  const shards = shardsOfPlan(metadata, job);
-  const ahead = shards.map((shard) => taken.get(shard)).find((id) => id !== undefined);
-  if (ahead !== undefined) return wait(metadata, job, shards, `waiting for job ${ahead}`);
-  const unsettled = shards.find((id) => {
-    const shard = shardOf(metadata, id);
-    return shard !== undefined && isWished(metadata, shard);
+  const shards = affectedShards(metadata, job);
+  const blockingJob = shards.map((shard) => jobByShard.get(shard)).find((id) => id !== undefined);
+  if (blockingJob !== undefined)
+    return keepQueued(metadata, job, shards, `waiting for job ${blockingJob}`);
+  const busyShard = shards.find((id) => {
+    const shard = findShard(metadata, id);
+    return shard !== undefined && hasPendingChange(metadata, shard);
   });
-  if (unsettled !== undefined) {
-    return wait(metadata, job, shards, `waiting for a pending change to shard ${unsettled}`);
+  if (busyShard !== undefined) {
+    return keepQueued(metadata, job, shards, `waiting for a pending change to shard ${busyShard}`);
   }
-  const refusal = checkPlan(metadata, job);
-  if (refusal !== null) return markFailed(metadata, job, refusal.message);
-  const cuts = cutsOfPlan(metadata, job);
-  const begun = withJob(madeRoom(metadata, job), { ...job, state: 'running', shards, cuts });
-  const duty = dutyWhile(job);
-  const ready = duty === null ? begun : withDuty(begun, duty.node, duty.duty);
-  return proceed(ready, { ...job, state: 'running', shards, cuts });
+  const rejection = checkPlan(metadata, job);
+  if (rejection !== null) return markFailed(metadata, job, rejection.message);
+  const splitPoints = planSplitPoints(metadata, job);
+  const started = withJob(endConflictingJobs(metadata, job), {
+    ...job,
+    state: 'running',
+    shards,
+    splitPoints,
+  });
+  const lifecycle = lifecycleDuringJob(job);
+  const ready =
+    lifecycle === null ? started : withLifecycle(started, lifecycle.node, lifecycle.lifecycle);
+  return advanceJob(ready, { ...job, state: 'running', shards, splitPoints });
 }
 
 /** Ends other jobs that could never finish once this one runs. */
-function madeRoom(metadata: ClusterMetadata, job: JobPlan): ClusterMetadata {
+function endConflictingJobs(metadata: ClusterMetadata, job: JobPlan): ClusterMetadata {
   // Stop waiting for a replacement disk on a node that is leaving.
-  if (job.kind === 'drain') return unawaited(metadata, job.args.node);
+  if (job.kind === 'drain') return cancelReplaceJob(metadata, job.args.node);
   // Other jobs may have started while this one was queued.
-  return job.kind === 'replace' ? failWaitingFor(metadata, job.args.node) : metadata;
+  return job.kind === 'replace' ? failJobsWaitingForNode(metadata, job.args.node) : metadata;
 }
 
-const isLossOf = (job: JobRecord, node: number): boolean =>
+const isReplaceJobFor = (job: JobRecord, node: number): boolean =>
   job.kind === 'replace' && job.args.node === node;
 
-function unawaited(metadata: ClusterMetadata, node: number): ClusterMetadata {
-  const waiting = metadata.jobs.find((job) => job.state === 'running' && isLossOf(job, node));
+function cancelReplaceJob(metadata: ClusterMetadata, node: number): ClusterMetadata {
+  const waiting = metadata.jobs.find(
+    (job) => job.state === 'running' && isReplaceJobFor(job, node),
+  );
   if (waiting === undefined) return metadata;
   return withJob(metadata, { ...waiting, state: 'cancelled', step: 'cancelled' });
 }
 
-function wait(
+function keepQueued(
   metadata: ClusterMetadata,
   job: JobRecord,
   shards: readonly number[],
@@ -160,10 +194,10 @@ function wait(
 }
 
 /** Takes the job's next step, unless a shard leader is still working on the previous one. */
-function proceed(metadata: ClusterMetadata, job: JobRecord): ClusterMetadata {
+function advanceJob(metadata: ClusterMetadata, job: JobRecord): ClusterMetadata {
   const busy = job.shards.some((id) => {
-    const shard = shardOf(metadata, id);
-    return shard !== undefined && isWished(metadata, shard);
+    const shard = findShard(metadata, id);
+    return shard !== undefined && hasPendingChange(metadata, shard);
   });
   if (busy) return metadata;
   const step = nextStep(metadata, job);
@@ -171,15 +205,15 @@ function proceed(metadata: ClusterMetadata, job: JobRecord): ClusterMetadata {
     case 'finish':
       return withJob(metadata, { ...job, state: 'done', step: 'done' });
     case 'fail':
-      return markFailed(metadata, job, step.why);
+      return markFailed(metadata, job, step.reason);
     case 'wait':
-      return job.step === step.why ? metadata : withJob(metadata, { ...job, step: step.why });
+      return job.step === step.reason ? metadata : withJob(metadata, { ...job, step: step.reason });
     default:
-      return wish(metadata, job, step);
+      return applyStep(metadata, job, step);
   }
 }
 
-function wish(
+function applyStep(
   metadata: ClusterMetadata,
   job: JobRecord,
   step: Extract<Step, { readonly do: 'split' | 'place' | 'merge' }>,
@@ -188,49 +222,56 @@ function wish(
     const text = `merging shard ${step.source} into shard ${step.target}`;
     return withJob(beginMerge(metadata, job, step), { ...job, step: text });
   }
-  const shard = must(shardOf(metadata, step.shard), 'shard of the job step');
+  const shard = must(findShard(metadata, step.shard), 'shard of the job step');
   // The shard may have reached the draining node after the job began. Let its pending change
   // finish.
-  if (isWished(metadata, shard)) return metadata;
+  if (hasPendingChange(metadata, shard)) return metadata;
   const shards = [...new Set([...job.shards, shard.id])];
   if (step.do === 'place') {
-    const nodes = step.wanted.map((one) => one.node).sort((a, b) => a - b);
+    const nodes = step.desired.map((placement) => placement.node).sort((a, b) => a - b);
     const text = `moving shard ${shard.id} to nodes ${nodes.join(', ')}`;
-    const placed = withShard(metadata, { ...shard, wanted: step.wanted });
+    const placed = withShard(metadata, { ...shard, desired: step.desired });
     return withJob(placed, { ...job, shards, step: text });
   }
   const child = metadata.nextShard;
-  const cut = withShard(metadata, {
+  const withSplit = withShard(metadata, {
     ...shard,
-    cut: { at: step.at, child, attempt: metadata.nextAttempt },
+    pendingSplit: { at: step.at, child, attempt: metadata.nextAttempt },
   });
   const text = `splitting shard ${shard.id} at slot ${step.at * SLOTS_PER_BUCKET}`;
-  const next = withJob(cut, { ...job, shards: [...shards, child], step: text });
-  return { ...next, nextShard: child + 1, ownCuts: updateAutoBoundaries(metadata, job, step.at) };
+  const next = withJob(withSplit, { ...job, shards: [...shards, child], step: text });
+  return {
+    ...next,
+    nextShard: child + 1,
+    autoBoundaries: updateAutoBoundaries(metadata, job, step.at),
+  };
 }
 
 /** The most recent split at a boundary determines whether the balancer may merge across it. */
 function updateAutoBoundaries(
-  { ownCuts }: ClusterMetadata,
+  { autoBoundaries }: ClusterMetadata,
   job: JobRecord,
   at: number,
 ): readonly number[] {
-  const others = ownCuts.filter((one) => one !== at);
-  return isOwn(job) ? [...others, at].sort((a, b) => a - b) : others;
+  const others = autoBoundaries.filter((candidate) => candidate !== at);
+  return isAutomaticJob(job) ? [...others, at].sort((a, b) => a - b) : others;
 }
 
 /**
  * Prunes by finish order, not by ID, so that a client watching a long job still sees its result.
  */
-function forgetOldJobs(metadata: ClusterMetadata): ClusterMetadata {
-  const over = metadata.jobs.filter(isOver);
-  let ends = Math.max(0, ...over.map(({ ended = 0 }) => ended));
-  let now = metadata;
-  for (const job of over) {
-    if (job.ended === undefined) now = withJob(now, { ...job, ended: ++ends });
+function pruneFinishedJobs(metadata: ClusterMetadata): ClusterMetadata {
+  const finished = metadata.jobs.filter(isFinished);
+  let lastFinishOrder = Math.max(0, ...finished.map(({ finishOrder = 0 }) => finishOrder));
+  let current = metadata;
+  for (const job of finished) {
+    if (job.finishOrder === undefined)
+      current = withJob(current, { ...job, finishOrder: ++lastFinishOrder });
   }
-  if (over.length <= FINISHED_JOBS) return now;
-  const newestFirst = now.jobs.filter(isOver).sort((a, b) => (b.ended ?? 0) - (a.ended ?? 0));
-  const old = new Set(newestFirst.slice(FINISHED_JOBS));
-  return { ...now, jobs: now.jobs.filter((job) => !old.has(job)) };
+  if (finished.length <= MAX_FINISHED_JOBS) return current;
+  const newestFirst = current.jobs
+    .filter(isFinished)
+    .sort((a, b) => (b.finishOrder ?? 0) - (a.finishOrder ?? 0));
+  const old = new Set(newestFirst.slice(MAX_FINISHED_JOBS));
+  return { ...current, jobs: current.jobs.filter((job) => !old.has(job)) };
 }

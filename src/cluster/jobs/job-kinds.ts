@@ -8,37 +8,37 @@ import { areAdjacent } from '../../common/shard/merge.js';
 import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
 import {
   type ClusterMetadata,
+  findNode,
+  findShard,
+  findShards,
   mayVote,
-  nodeOf,
   type Placement,
   type ShardRecord,
-  shardOf,
-  shardsOf,
 } from '../metadata/cluster-metadata.js';
 import {
-  heldOn,
+  currentPlacement,
+  establishedShardsOn,
   isPlaced,
-  isReader,
-  isUnderWay,
-  newNodesOf,
-  placementOf,
+  isReadReplica,
+  isTransientLearner,
+  pickTargetNode,
   replaceNode,
   shardsOn,
-  successorOf,
-  whenPlaced,
+  targetNodes,
+  withDesiredMembers,
 } from '../metadata/places.js';
 import {
-  absent,
-  cannotHold,
-  cannotLiveOn,
+  checkTarget,
+  checkTargets,
+  checkVoterNodes,
   conflict,
-  firstRefusal,
+  notFound,
   votersOn,
 } from '../metadata/refusals.js';
-import type { Refusal } from '../metadata/result.js';
+import type { Rejection } from '../metadata/result.js';
 import {
   isBeingReplaced,
-  type JobArgsOf,
+  type JobArgsByKind,
   type JobKind,
   type JobPlan,
   type JobRecord,
@@ -47,40 +47,46 @@ import {
 /** What a job does next. */
 export type Step =
   | { readonly do: 'split'; readonly shard: number; readonly at: number }
-  | { readonly do: 'place'; readonly shard: number; readonly wanted: readonly Placement[] }
+  | { readonly do: 'place'; readonly shard: number; readonly desired: readonly Placement[] }
   /** Wait for a later metadata change. */
-  | { readonly do: 'wait'; readonly why: string }
+  | { readonly do: 'wait'; readonly reason: string }
   | { readonly do: 'merge'; readonly target: number; readonly source: number }
   | { readonly do: 'finish' }
-  | { readonly do: 'fail'; readonly why: string };
+  | { readonly do: 'fail'; readonly reason: string };
 
-export interface KindRules<K extends JobKind> {
+export interface JobHandler<K extends JobKind> {
   /**
    * Returns why the job cannot run, or null. Called on submission and again when the job starts.
    */
-  check(metadata: ClusterMetadata, args: JobArgsOf[K]): Refusal | null;
-  shards(metadata: ClusterMetadata, args: JobArgsOf[K]): readonly number[];
+  check(metadata: ClusterMetadata, args: JobArgsByKind[K]): Rejection | null;
+  shards(metadata: ClusterMetadata, args: JobArgsByKind[K]): readonly number[];
   /** The buckets to split at. Computed once, when the job starts. */
-  cuts(metadata: ClusterMetadata, args: JobArgsOf[K]): readonly number[];
+  splitPoints(metadata: ClusterMetadata, args: JobArgsByKind[K]): readonly number[];
   next(
     metadata: ClusterMetadata,
-    args: JobArgsOf[K],
-    cuts: readonly number[],
+    args: JobArgsByKind[K],
+    splitPoints: readonly number[],
     shards: readonly number[],
   ): Step;
 }
 
 const firstSlot = (bucket: number): number => bucket * SLOTS_PER_BUCKET;
-const slots = ({ first, last }: ShardRecord['range']): string =>
+const formatSlots = ({ first, last }: ShardRecord['range']): string =>
   `${firstSlot(first)}-${firstSlot(last + 1) - 1}`;
-const gone = (shard: number): Step => ({ do: 'fail', why: `shard ${shard} no longer exists` });
-const none = (): readonly number[] => [];
+const missingShardStep = (shard: number): Step => ({
+  do: 'fail',
+  reason: `shard ${shard} no longer exists`,
+});
+const noSplitPoints = (): readonly number[] => [];
 
 /**
  * Splits at the highest remaining point first, so that the lower points stay in the parent shard.
  */
-function nextCut(shards: readonly ShardRecord[], cuts: readonly number[]): Step | null {
-  for (const at of [...cuts].reverse()) {
+function nextSplitStep(
+  shards: readonly ShardRecord[],
+  splitPoints: readonly number[],
+): Step | null {
+  for (const at of [...splitPoints].reverse()) {
     const shard = shards.find(({ range }) => range.first < at && at <= range.last);
     if (shard !== undefined) return { do: 'split', shard: shard.id, at };
   }
@@ -90,32 +96,40 @@ function nextCut(shards: readonly ShardRecord[], cuts: readonly number[]): Step 
 function placementStep(
   metadata: ClusterMetadata,
   shard: ShardRecord,
-  wanted: readonly Placement[],
+  desired: readonly Placement[],
 ): Step {
-  if (isPlaced(shard, wanted)) return { do: 'finish' };
-  const lost = wanted.find((one) => nodeOf(metadata, one.node) === undefined);
-  if (lost !== undefined)
-    return { do: 'fail', why: `node ${lost.node} was removed while the job was running` };
-  const diskless = wanted.find((one) => nodeOf(metadata, one.node)?.duty === 'lost');
-  if (diskless !== undefined) return { do: 'fail', why: `node ${diskless.node} has lost its disk` };
-  const held = new Set(shard.members.map((member) => member.node));
-  // A new learner on a voting node would be removed again as an orphan.
-  const odd = wanted.find((one) => !held.has(one.node) && isUnderWay(metadata, one));
-  if (odd !== undefined)
-    return { do: 'fail', why: `node ${odd.node} is a voting node and cannot host a read replica` };
-  const leaving = newNodesOf({ ...shard, wanted }).find(
-    (node) => nodeOf(metadata, node)?.duty === 'draining',
+  if (isPlaced(shard, desired)) return { do: 'finish' };
+  const removed = desired.find((replica) => findNode(metadata, replica.node) === undefined);
+  if (removed !== undefined)
+    return { do: 'fail', reason: `node ${removed.node} was removed while the job was running` };
+  const diskless = desired.find(
+    (replica) => findNode(metadata, replica.node)?.lifecycle === 'lost',
   );
-  if (leaving !== undefined) {
-    return { do: 'fail', why: `node ${leaving} is being drained` };
+  if (diskless !== undefined)
+    return { do: 'fail', reason: `node ${diskless.node} has lost its disk` };
+  const currentNodes = new Set(shard.members.map((member) => member.node));
+  // A new learner on a voting node would be removed again as an orphan.
+  const orphanedLearner = desired.find(
+    (replica) => !currentNodes.has(replica.node) && isTransientLearner(metadata, replica),
+  );
+  if (orphanedLearner !== undefined)
+    return {
+      do: 'fail',
+      reason: `node ${orphanedLearner.node} is a voting node and cannot host a read replica`,
+    };
+  const draining = targetNodes({ ...shard, desired }).find(
+    (node) => findNode(metadata, node)?.lifecycle === 'draining',
+  );
+  if (draining !== undefined) {
+    return { do: 'fail', reason: `node ${draining} is being drained` };
   }
-  return { do: 'place', shard: shard.id, wanted };
+  return { do: 'place', shard: shard.id, desired };
 }
 
-const split: KindRules<'split'> = {
+const split: JobHandler<'split'> = {
   check(metadata, { shard: id, at, into }) {
-    const shard = shardOf(metadata, id);
-    if (shard === undefined) return absent(`shard ${id}`);
+    const shard = findShard(metadata, id);
+    if (shard === undefined) return notFound(`shard ${id}`);
     const { first, last } = shard.range;
     if (at === null) {
       const buckets = last - first + 1;
@@ -127,12 +141,14 @@ const split: KindRules<'split'> = {
     if (first < at && at <= last) return null;
     if (at === first)
       return conflict(`shard ${id} already starts at slot ${firstSlot(at)}; choose a higher slot`);
-    return conflict(`slot ${firstSlot(at)} is not in shard ${id}, which has ${slots(shard.range)}`);
+    return conflict(
+      `slot ${firstSlot(at)} is not in shard ${id}, which has ${formatSlots(shard.range)}`,
+    );
   },
   shards: (_, { shard }) => [shard],
-  cuts(metadata, { shard: id, at, into }) {
+  splitPoints(metadata, { shard: id, at, into }) {
     if (at !== null) return [at];
-    const shard = shardOf(metadata, id);
+    const shard = findShard(metadata, id);
     assert(shard !== undefined, 'the shard must exist when its split starts');
     const { first, last } = shard.range;
     const buckets = last - first + 1;
@@ -141,20 +157,20 @@ const split: KindRules<'split'> = {
       (__, i) => first + Math.floor(((i + 1) * buckets) / into),
     );
   },
-  next(metadata, { shard: id }, cuts, shards) {
-    if (shardOf(metadata, id) === undefined) return gone(id);
+  next(metadata, { shard: id }, splitPoints, shards) {
+    if (findShard(metadata, id) === undefined) return missingShardStep(id);
     // An earlier split that was canceled too late may have moved some split points to another
     // shard.
-    const parts = shardsOf(metadata, shards);
-    return nextCut(parts, cuts) ?? { do: 'finish' };
+    const jobShards = findShards(metadata, shards);
+    return nextSplitStep(jobShards, splitPoints) ?? { do: 'finish' };
   },
 };
 
-const move: KindRules<'move'> = {
+const move: JobHandler<'move'> = {
   check(metadata, { shard: id, from, to }) {
-    const shard = shardOf(metadata, id);
-    if (shard === undefined) return absent(`shard ${id}`);
-    if (nodeOf(metadata, from) === undefined) return absent(`node ${from}`);
+    const shard = findShard(metadata, id);
+    if (shard === undefined) return notFound(`shard ${id}`);
+    if (findNode(metadata, from) === undefined) return notFound(`node ${from}`);
     const nodes = shard.members.map((member) => member.node);
     const leaving = shard.members.find((member) => member.node === from);
     if (leaving === undefined) {
@@ -165,152 +181,161 @@ const move: KindRules<'move'> = {
     }
     if (nodes.includes(to))
       return conflict(`node ${to} already has a replica of shard ${id}; choose another node`);
-    return cannotHold(metadata, { node: to, role: leaving.role });
+    return checkTarget(metadata, { node: to, role: leaving.role });
   },
   shards: (_, { shard }) => [shard],
-  cuts: none,
+  splitPoints: noSplitPoints,
   next(metadata, { shard: id, from, to }) {
-    const shard = shardOf(metadata, id);
-    if (shard === undefined) return gone(id);
+    const shard = findShard(metadata, id);
+    if (shard === undefined) return missingShardStep(id);
     if (!shard.members.some(({ node }) => node === from || node === to)) {
       return {
         do: 'fail',
-        why: `shard ${id} has already moved from node ${from} to a different node`,
+        reason: `shard ${id} has already moved from node ${from} to a different node`,
       };
     }
-    return placementStep(metadata, shard, replaceNode(placementOf(shard), from, to));
+    return placementStep(metadata, shard, replaceNode(currentPlacement(shard), from, to));
   },
 };
 
-const drain: KindRules<'drain'> = {
+const drain: JobHandler<'drain'> = {
   check(metadata, { node: id }) {
-    if (nodeOf(metadata, id) === undefined) return absent(`node ${id}`);
+    if (findNode(metadata, id) === undefined) return notFound(`node ${id}`);
     // Check the desired placements: pending moves finish before the drain starts.
-    const stuck = heldOn(metadata, id)
-      .map(whenPlaced)
+    const stuck = establishedShardsOn(metadata, id)
+      .map(withDesiredMembers)
       .filter(({ members }) => members.some((member) => member.node === id))
-      .find((shard) => successorOf(metadata, shard, id) === null && !isReadAt(metadata, shard, id));
+      .find(
+        (shard) =>
+          pickTargetNode(metadata, shard, id) === null && !hasReadReplicaOn(metadata, shard, id),
+      );
     if (stuck === undefined) return null;
-    const silent = silentBeside(metadata, id);
-    const what = silent.length === 0 ? 'add a node' : `start node ${silent.join(', ')}`;
-    return conflict(`no other node can take shard ${stuck.id} from node ${id}: ${what} first`);
+    const unreachable = otherUnreachableNodes(metadata, id);
+    const remedy = unreachable.length === 0 ? 'add a node' : `start node ${unreachable.join(', ')}`;
+    return conflict(`no other node can take shard ${stuck.id} from node ${id}: ${remedy} first`);
   },
-  shards: (metadata, { node }) => heldOn(metadata, node).map((shard) => shard.id),
-  cuts: none,
+  shards: (metadata, { node }) => establishedShardsOn(metadata, node).map((shard) => shard.id),
+  splitPoints: noSplitPoints,
   next(metadata, { node }) {
-    const [shard] = heldOn(metadata, node);
-    if (shard === undefined) return whenNoneComes(metadata, node);
-    const to = successorOf(metadata, shard, node);
-    if (to === null && isReadAt(metadata, shard, node)) {
-      return placementStep(metadata, shard, without(shard, node));
+    const [shard] = establishedShardsOn(metadata, node);
+    if (shard === undefined) return finishDrainWhenEmpty(metadata, node);
+    const to = pickTargetNode(metadata, shard, node);
+    if (to === null && hasReadReplicaOn(metadata, shard, node)) {
+      return placementStep(metadata, shard, placementWithout(shard, node));
     }
     if (to === null) {
-      const why = `no other node can take shard ${shard.id}`;
-      const silent = silentBeside(metadata, node);
-      return silent.length === 0 ? { do: 'fail', why } : { do: 'wait', why };
+      const reason = `no other node can take shard ${shard.id}`;
+      const unreachable = otherUnreachableNodes(metadata, node);
+      return unreachable.length === 0 ? { do: 'fail', reason } : { do: 'wait', reason };
     }
-    return placementStep(metadata, shard, replaceNode(placementOf(shard), node, to.id));
+    return placementStep(metadata, shard, replaceNode(currentPlacement(shard), node, to.id));
   },
 };
 
 /** Excludes the drained node, since starting it would not provide a target. */
-const silentBeside = (metadata: ClusterMetadata, node: number): readonly number[] =>
-  metadata.silentNodes.filter((id) => id !== node);
+const otherUnreachableNodes = (metadata: ClusterMetadata, node: number): readonly number[] =>
+  metadata.unreachableNodes.filter((id) => id !== node);
 
-function whenNoneComes(metadata: ClusterMetadata, node: number): Step {
-  const isThere = (place: Placement): boolean => place.node === node;
-  const coming = metadata.shards.find(
-    ({ members, wanted }) => members.some(isThere) || wanted?.some(isThere),
+function finishDrainWhenEmpty(metadata: ClusterMetadata, node: number): Step {
+  const isOnNode = (placement: Placement): boolean => placement.node === node;
+  const incoming = metadata.shards.find(
+    ({ members, desired }) => members.some(isOnNode) || desired?.some(isOnNode),
   );
-  if (coming === undefined) return { do: 'finish' };
-  return { do: 'wait', why: `waits until shard ${coming.id} has settled` };
+  if (incoming === undefined) return { do: 'finish' };
+  return { do: 'wait', reason: `waits until shard ${incoming.id} has settled` };
 }
 
 /** A read replica can be dropped without a replacement. */
-const isReadAt = (metadata: ClusterMetadata, shard: ShardRecord, node: number): boolean =>
-  shard.members.some((member) => member.node === node && isReader(metadata, member));
+const hasReadReplicaOn = (metadata: ClusterMetadata, shard: ShardRecord, node: number): boolean =>
+  shard.members.some((member) => member.node === node && isReadReplica(metadata, member));
 
 /**
  * Replaces a lost disk in two phases. First, remove the node's replicas, one shard at a time. Then,
  * once the node rejoins with a new disk, add replicas back to the shards that need them.
  */
-const replace: KindRules<'replace'> = {
+const replace: JobHandler<'replace'> = {
   check(metadata, { node: id }) {
-    if (nodeOf(metadata, id) === undefined) return absent(`node ${id}`);
-    const only = shardsOn(metadata, id).find(
+    if (findNode(metadata, id) === undefined) return notFound(`node ${id}`);
+    const unrecoverable = shardsOn(metadata, id).find(
       ({ members }) => !members.some(({ node, role }) => node !== id && role === 'voter'),
     );
-    if (only === undefined) return null;
+    if (unrecoverable === undefined) return null;
     return conflict(
-      `cannot replace node ${id}: it had the only voting replica of shard ${only.id}`,
+      `cannot replace node ${id}: it had the only voting replica of shard ${unrecoverable.id}`,
     );
   },
   shards: (metadata, { node }) => shardsOn(metadata, node).map((shard) => shard.id),
-  cuts: none,
+  splitPoints: noSplitPoints,
   next(metadata, { node: id }, _, shards) {
-    const node = nodeOf(metadata, id);
+    const node = findNode(metadata, id);
     if (node === undefined)
-      return { do: 'fail', why: `node ${id} was removed while the job was running` };
-    if (node.duty === 'draining') return { do: 'fail', why: `node ${id} is being drained` };
-    const [held] = shardsOn(metadata, id);
-    if (node.duty === 'lost') {
-      if (held === undefined)
-        return { do: 'wait', why: `waiting for node ${id} to rejoin with a new disk` };
-      return placementStep(metadata, held, without(held, id));
+      return { do: 'fail', reason: `node ${id} was removed while the job was running` };
+    if (node.lifecycle === 'draining') return { do: 'fail', reason: `node ${id} is being drained` };
+    const [hosted] = shardsOn(metadata, id);
+    if (node.lifecycle === 'lost') {
+      if (hosted === undefined)
+        return { do: 'wait', reason: `waiting for node ${id} to rejoin with a new disk` };
+      return placementStep(metadata, hosted, placementWithout(hosted, id));
     }
     const votes = mayVote(node);
-    const bare = shardsOf(metadata, shards)
-      .filter((shard) => !votes || !isWhole(metadata, shard))
-      .find(({ members }) => !members.some((one) => one.node === id));
-    if (bare === undefined) return { do: 'finish' };
-    const back = { node: id, role: votes ? 'voter' : 'learner' } as const;
-    return placementStep(metadata, bare, [...placementOf(bare), back]);
+    const underReplicated = findShards(metadata, shards)
+      .filter((shard) => !votes || !isFullyReplicated(metadata, shard))
+      .find(({ members }) => !members.some((replica) => replica.node === id));
+    if (underReplicated === undefined) return { do: 'finish' };
+    const restored = { node: id, role: votes ? 'voter' : 'learner' } as const;
+    return placementStep(metadata, underReplicated, [
+      ...currentPlacement(underReplicated),
+      restored,
+    ]);
   },
 };
 
 /** An odd voter count is not sufficient: losing two of three voters leaves one. */
-function isWhole(metadata: ClusterMetadata, { members }: ShardRecord): boolean {
+function isFullyReplicated(metadata: ClusterMetadata, { members }: ShardRecord): boolean {
   const voters = members.filter(({ role }) => role === 'voter').length;
-  const voting = metadata.nodes.filter((node) => node.duty === 'serving' && mayVote(node));
-  return voters % 2 === 1 && voters >= effectiveReplicationFactor(voting.length, metadata.factor);
+  const voting = metadata.nodes.filter((node) => node.lifecycle === 'serving' && mayVote(node));
+  return (
+    voters % 2 === 1 &&
+    voters >= effectiveReplicationFactor(voting.length, metadata.replicationFactor)
+  );
 }
 
-const without = (shard: ShardRecord, node: number): readonly Placement[] =>
-  placementOf(shard).filter((one) => one.node !== node);
+const placementWithout = (shard: ShardRecord, node: number): readonly Placement[] =>
+  currentPlacement(shard).filter((replica) => replica.node !== node);
 
-const create: KindRules<'create'> = {
+const create: JobHandler<'create'> = {
   check(metadata, { first, last, nodes }) {
     const within = overlapping(metadata, first, last);
     const [shard] = within;
     if (shard === undefined) return conflict('no shard currently owns these slots; retry shortly');
-    if (within.length > 1) return conflict(divided(within));
+    if (within.length > 1) return conflict(spansShardsMessage(within));
     if (nodes === null) {
       const same = shard.range.first === first && shard.range.last === last;
       return same ? conflict(`shard ${shard.id} already has exactly these slots`) : null;
     }
-    return cannotLiveOn(metadata, nodes);
+    return checkVoterNodes(metadata, nodes);
   },
   shards: (metadata, { first, last }) =>
     overlapping(metadata, first, last).map((shard) => shard.id),
-  cuts(metadata, { first, last }) {
+  splitPoints(metadata, { first, last }) {
     const [shard] = overlapping(metadata, first, last);
     assert(shard !== undefined, 'the new shard must lie within an existing shard');
     return [first, last + 1].filter((at) => shard.range.first < at && at <= shard.range.last);
   },
-  next(metadata, { first, last, nodes }, cuts) {
+  next(metadata, { first, last, nodes }, splitPoints) {
     const within = overlapping(metadata, first, last);
     // An earlier split that was canceled too late has divided the range.
-    if (within.length > 1) return { do: 'fail', why: divided(within) };
-    const cut = nextCut(within, cuts);
-    if (cut !== null) return cut;
+    if (within.length > 1) return { do: 'fail', reason: spansShardsMessage(within) };
+    const splitStep = nextSplitStep(within, splitPoints);
+    if (splitStep !== null) return splitStep;
     const [shard] = within;
-    if (shard === undefined) return { do: 'fail', why: 'no shard owns these slots anymore' };
+    if (shard === undefined) return { do: 'fail', reason: 'no shard owns these slots anymore' };
     if (nodes === null) return { do: 'finish' };
     return placementStep(metadata, shard, votersOn(nodes));
   },
 };
 
-const divided = (shards: readonly ShardRecord[]): string => {
+const spansShardsMessage = (shards: readonly ShardRecord[]): string => {
   const ids = shards.map(({ id }) => id).join(', ');
   return `these slots are in shards ${ids}; choose a range within a single shard`;
 };
@@ -322,58 +347,60 @@ const overlapping = (
 ): readonly ShardRecord[] =>
   metadata.shards.filter(({ range }) => range.first <= last && first <= range.last);
 
-const rebalance: KindRules<'rebalance'> = {
-  check(metadata, { shard: id, wanted }) {
-    const shard = shardOf(metadata, id);
-    if (shard === undefined) return absent(`shard ${id}`);
-    if (!wanted.some((one) => one.role === 'voter')) {
+const rebalance: JobHandler<'rebalance'> = {
+  check(metadata, { shard: id, desired }) {
+    const shard = findShard(metadata, id);
+    if (shard === undefined) return notFound(`shard ${id}`);
+    if (!desired.some((replica) => replica.role === 'voter')) {
       return conflict(`shard ${id} needs at least one voting replica`);
     }
-    const held = new Set(shard.members.map((member) => member.node));
-    return firstRefusal(
+    const hosted = new Set(shard.members.map((member) => member.node));
+    return checkTargets(
       metadata,
-      wanted.filter(({ node }) => !held.has(node)),
+      desired.filter(({ node }) => !hosted.has(node)),
     );
   },
   shards: (_, { shard }) => [shard],
-  cuts: none,
-  next(metadata, { shard: id, wanted }) {
-    const shard = shardOf(metadata, id);
-    return shard === undefined ? gone(id) : placementStep(metadata, shard, wanted);
+  splitPoints: noSplitPoints,
+  next(metadata, { shard: id, desired }) {
+    const shard = findShard(metadata, id);
+    return shard === undefined ? missingShardStep(id) : placementStep(metadata, shard, desired);
   },
 };
 
-const merge: KindRules<'merge'> = {
+const merge: JobHandler<'merge'> = {
   check(metadata, { target, source }) {
     if (target === source) return conflict('a shard cannot be merged with itself');
-    const [into, from] = [shardOf(metadata, target), shardOf(metadata, source)];
-    if (into === undefined) return absent(`shard ${target}`);
-    if (from === undefined) return absent(`shard ${source}`);
+    const [into, from] = [findShard(metadata, target), findShard(metadata, source)];
+    if (into === undefined) return notFound(`shard ${target}`);
+    if (from === undefined) return notFound(`shard ${source}`);
     if (areAdjacent(into.range, from.range)) return null;
-    const have = `they have slots ${slots(into.range)} and ${slots(from.range)}`;
-    return conflict(`shards ${target} and ${source} are not adjacent: ${have}`);
+    const ranges = `they have slots ${formatSlots(into.range)} and ${formatSlots(from.range)}`;
+    return conflict(`shards ${target} and ${source} are not adjacent: ${ranges}`);
   },
   shards: (_, { target, source }) => [target, source],
-  cuts: none,
+  splitPoints: noSplitPoints,
   next(metadata, { target, source }) {
-    const [into, from] = [shardOf(metadata, target), shardOf(metadata, source)];
-    if (into === undefined) return gone(target);
+    const [into, from] = [findShard(metadata, target), findShard(metadata, source)];
+    if (into === undefined) return missingShardStep(target);
     if (from === undefined) {
-      const isPart = metadata.merged.some((one) => one.shard === source && one.into === target);
-      return isPart ? { do: 'finish' } : gone(source);
+      const isMerged = metadata.merged.some(
+        (merged) => merged.shard === source && merged.into === target,
+      );
+      return isMerged ? { do: 'finish' } : missingShardStep(source);
     }
     // Each target replica absorbs the source replica on its node, so the shards must be colocated.
-    const places = placementOf(into);
+    const placements = currentPlacement(into);
     // Fail to avoid a deadlock: the replace job is queued behind this one.
-    const lost = places.find(({ node }) => isBeingReplaced(metadata.jobs, node));
-    if (lost !== undefined) return { do: 'fail', why: `node ${lost.node} has lost its disk` };
-    return isPlaced(from, places)
+    const lost = placements.find(({ node }) => isBeingReplaced(metadata.jobs, node));
+    if (lost !== undefined) return { do: 'fail', reason: `node ${lost.node} has lost its disk` };
+    return isPlaced(from, placements)
       ? { do: 'merge', target, source }
-      : placementStep(metadata, from, places);
+      : placementStep(metadata, from, placements);
   },
 };
 
-const KINDS: { readonly [K in JobKind]: KindRules<K> } = {
+const HANDLERS: { readonly [K in JobKind]: JobHandler<K> } = {
   split,
   move,
   drain,
@@ -384,13 +411,14 @@ const KINDS: { readonly [K in JobKind]: KindRules<K> } = {
 };
 
 /** The cast is needed because TypeScript cannot correlate `kind` and `args` through a lookup. */
-const rulesOf = (plan: JobPlan): KindRules<JobKind> => KINDS[plan.kind] as KindRules<JobKind>;
+const handlerFor = (plan: JobPlan): JobHandler<JobKind> =>
+  HANDLERS[plan.kind] as JobHandler<JobKind>;
 
-export const checkPlan = (metadata: ClusterMetadata, plan: JobPlan): Refusal | null =>
-  rulesOf(plan).check(metadata, plan.args);
-export const shardsOfPlan = (metadata: ClusterMetadata, plan: JobPlan): readonly number[] =>
-  rulesOf(plan).shards(metadata, plan.args);
-export const cutsOfPlan = (metadata: ClusterMetadata, plan: JobPlan): readonly number[] =>
-  rulesOf(plan).cuts(metadata, plan.args);
+export const checkPlan = (metadata: ClusterMetadata, plan: JobPlan): Rejection | null =>
+  handlerFor(plan).check(metadata, plan.args);
+export const affectedShards = (metadata: ClusterMetadata, plan: JobPlan): readonly number[] =>
+  handlerFor(plan).shards(metadata, plan.args);
+export const planSplitPoints = (metadata: ClusterMetadata, plan: JobPlan): readonly number[] =>
+  handlerFor(plan).splitPoints(metadata, plan.args);
 export const nextStep = (metadata: ClusterMetadata, job: JobRecord): Step =>
-  rulesOf(job).next(metadata, job.args, job.cuts, job.shards);
+  handlerFor(job).next(metadata, job.args, job.splitPoints, job.shards);

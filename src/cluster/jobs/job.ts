@@ -6,7 +6,7 @@
 import type { Placement } from '../metadata/cluster-metadata.js';
 
 /** Arguments of each job kind. Positions are buckets, not slots. */
-export interface JobArgsOf {
+export interface JobArgsByKind {
   readonly split: {
     readonly shard: number;
     /** First bucket of the new shard, or null to split into `into` equal parts. */
@@ -29,15 +29,15 @@ export interface JobArgsOf {
   /** Merges `source` into the adjacent `target`, which keeps its ID. */
   readonly merge: { readonly target: number; readonly source: number };
   /** Moves or adds replicas of one shard. */
-  readonly rebalance: { readonly shard: number; readonly wanted: readonly Placement[] };
+  readonly rebalance: { readonly shard: number; readonly desired: readonly Placement[] };
 }
 
-export type JobKind = keyof JobArgsOf;
+export type JobKind = keyof JobArgsByKind;
 export type JobState = 'queued' | 'running' | 'done' | 'failed' | 'cancelled';
 
 /** The payload of `start-job`: a job kind with its arguments. */
-export type PlanOf<K extends JobKind> = { readonly kind: K; readonly args: JobArgsOf[K] };
-export type JobPlan = { [K in JobKind]: PlanOf<K> }[JobKind];
+export type PlanForKind<K extends JobKind> = { readonly kind: K; readonly args: JobArgsByKind[K] };
+export type JobPlan = { [K in JobKind]: PlanForKind<K> }[JobKind];
 
 export type JobRecord = JobPlan & {
   readonly id: number;
@@ -49,17 +49,17 @@ export type JobRecord = JobPlan & {
   /** Shards that the job changes or has created. Later jobs on any of them are queued. */
   readonly shards: readonly number[];
   /** First buckets of the shards that a running job splits off, ascending. */
-  readonly cuts: readonly number[];
+  readonly splitPoints: readonly number[];
   /** Number of aborted merge attempts. */
   readonly tries: number;
   readonly error: string | null;
   /** Position in the order in which jobs finished. Unset until the job finishes. */
-  readonly ended?: number;
+  readonly finishOrder?: number;
 };
 
-export const isOver = (job: JobRecord): boolean =>
+export const isFinished = (job: JobRecord): boolean =>
   job.state !== 'queued' && job.state !== 'running';
 
 /** Whether a replace job for the node is queued or running. */
 export const isBeingReplaced = (jobs: readonly JobRecord[], node: number): boolean =>
-  jobs.some((job) => job.kind === 'replace' && job.args.node === node && !isOver(job));
+  jobs.some((job) => job.kind === 'replace' && job.args.node === node && !isFinished(job));

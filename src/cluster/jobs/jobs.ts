@@ -1,118 +1,126 @@
 /**
  * Metadata commands that start, cancel and fail jobs. See advance-jobs.ts for how jobs progress.
  */
-import { isOwn } from '../balancer/sight.js';
+import { isAutomaticJob } from '../balancer/sight.js';
 import {
   type ClusterMetadata,
-  type Duty,
-  jobOf,
-  nodeOf,
+  findJob,
+  findNode,
+  findShard,
+  findShards,
+  type NodeLifecycle,
   type ShardRecord,
-  shardOf,
-  shardsOf,
-  withDuty,
   withJob,
+  withLifecycle,
   withShard,
 } from '../metadata/cluster-metadata.js';
-import { isDecided } from '../metadata/places.js';
-import { changed, type MetaResult, refuse, unchanged } from '../metadata/result.js';
-import { isOver, type JobPlan, type JobRecord } from './job.js';
-import { checkPlan, shardsOfPlan } from './job-kinds.js';
+import { isPlacementCommitted } from '../metadata/places.js';
+import { changed, type MetaResult, reject, unchanged } from '../metadata/result.js';
+import { isFinished, type JobPlan, type JobRecord } from './job.js';
+import { affectedShards, checkPlan } from './job-kinds.js';
 import { abortMerge } from './merges.js';
 
 /** Limit on queued plus running jobs. */
-export const OPEN_JOBS = 64;
+export const MAX_OPEN_JOBS = 64;
 
 export function startJob(metadata: ClusterMetadata, request: string, plan: JobPlan): MetaResult {
-  const same = metadata.jobs.find((job) => job.request === request || isSameErrand(job, plan));
-  if (same !== undefined) return startAgain(metadata, same, request);
-  if (metadata.jobs.filter((job) => !isOver(job)).length >= OPEN_JOBS) {
-    return refuse(
+  const existing = metadata.jobs.find((job) => job.request === request || isSameNodeJob(job, plan));
+  if (existing !== undefined) return handleDuplicateStart(metadata, existing, request);
+  if (metadata.jobs.filter((job) => !isFinished(job)).length >= MAX_OPEN_JOBS) {
+    return reject(
       metadata,
       'OVERLOADED',
-      `${OPEN_JOBS} jobs are already queued or running; wait for some to finish or cancel them`,
+      `${MAX_OPEN_JOBS} jobs are already queued or running; wait for some to finish or cancel them`,
     );
   }
-  const refusal = checkPlan(metadata, plan);
-  if (refusal !== null) return refuse(metadata, refusal.code, refusal.message);
+  const rejection = checkPlan(metadata, plan);
+  if (rejection !== null) return reject(metadata, rejection.code, rejection.message);
   const job: JobRecord = {
     ...plan,
     id: metadata.nextJob,
     request,
     state: 'queued',
     step: 'waiting',
-    shards: shardsOfPlan(metadata, plan),
-    cuts: [],
+    shards: affectedShards(metadata, plan),
+    splitPoints: [],
     tries: 0,
     error: null,
   };
-  const before = plan.kind === 'replace' ? failWaitingFor(metadata, plan.args.node) : metadata;
+  const before =
+    plan.kind === 'replace' ? failJobsWaitingForNode(metadata, plan.args.node) : metadata;
   const jobs = [...before.jobs, job];
   return changed({ ...before, jobs, nextJob: job.id + 1 }, { job: job.id });
 }
 
 /** A node has at most one unfinished drain job and one unfinished replace job. */
-const isSameErrand = (job: JobRecord, plan: JobPlan): boolean =>
+const isSameNodeJob = (job: JobRecord, plan: JobPlan): boolean =>
   (plan.kind === 'drain' || plan.kind === 'replace') &&
   job.kind === plan.kind &&
   job.args.node === plan.args.node &&
-  !isOver(job);
+  !isFinished(job);
 
 /** Returns the existing job. A replace job restarts if the replacement disk was lost as well. */
-function startAgain(metadata: ClusterMetadata, job: JobRecord, request: string): MetaResult {
-  const goesOn = unchanged(metadata, { job: job.id });
-  if (job.request === request || job.kind !== 'replace' || job.state !== 'running') return goesOn;
+function handleDuplicateStart(
+  metadata: ClusterMetadata,
+  job: JobRecord,
+  request: string,
+): MetaResult {
+  const noChange = unchanged(metadata, { job: job.id });
+  if (job.request === request || job.kind !== 'replace' || job.state !== 'running') return noChange;
   const { node } = job.args;
-  if (nodeOf(metadata, node)?.duty !== 'serving') return goesOn;
-  if (!metadata.silentNodes.includes(node)) {
-    const why = `node ${node} has just rejoined with a new disk; if that disk is also lost, retry in 10 s`;
-    return refuse(metadata, 'NOT_READY', why);
+  if (findNode(metadata, node)?.lifecycle !== 'serving') return noChange;
+  if (!metadata.unreachableNodes.includes(node)) {
+    const reason = `node ${node} has just rejoined with a new disk; if that disk is also lost, retry in 10 s`;
+    return reject(metadata, 'NOT_READY', reason);
   }
-  const shards = [...new Set([...job.shards, ...shardsOfPlan(metadata, job)])];
-  const lost = withDuty(withoutWishes(metadata, job), node, 'lost');
-  return changed(failWaitingFor(withJob(lost, { ...job, request, shards }), node), { job: job.id });
+  const shards = [...new Set([...job.shards, ...affectedShards(metadata, job)])];
+  const lost = withLifecycle(clearDesiredState(metadata, job), node, 'lost');
+  return changed(failJobsWaitingForNode(withJob(lost, { ...job, request, shards }), node), {
+    job: job.id,
+  });
 }
 
 /** A membership change that the shard has committed cannot be rolled back. */
-const goesForward = (shard: ShardRecord): boolean =>
-  shard.wanted !== null && isDecided(shard, shard.wanted);
+const isPastRollback = (shard: ShardRecord): boolean =>
+  shard.desired !== null && isPlacementCommitted(shard, shard.desired);
 
 /** Withdraws a running job's desired placements and pending splits, where still possible. */
-function withoutWishes(metadata: ClusterMetadata, job: JobRecord): ClusterMetadata {
+function clearDesiredState(metadata: ClusterMetadata, job: JobRecord): ClusterMetadata {
   let next = metadata;
-  for (const shard of shardsOf(metadata, job.shards)) {
-    if (!goesForward(shard)) next = withShard(next, { ...shard, wanted: null, cut: null });
+  for (const shard of findShards(metadata, job.shards)) {
+    if (!isPastRollback(shard))
+      next = withShard(next, { ...shard, desired: null, pendingSplit: null });
   }
   return next;
 }
 
 /** Fails the jobs and aborts the merges that need a replica on a node whose disk is lost. */
-export function failWaitingFor(metadata: ClusterMetadata, node: number): ClusterMetadata {
-  const isThere = (place: { readonly node: number }): boolean => place.node === node;
-  const why = `node ${node} has lost its disk`;
-  let now = metadata;
+export function failJobsWaitingForNode(metadata: ClusterMetadata, node: number): ClusterMetadata {
+  const isOnNode = (placement: { readonly node: number }): boolean => placement.node === node;
+  const reason = `node ${node} has lost its disk`;
+  let current = metadata;
   for (const { id, state, shards } of metadata.jobs) {
-    const waits = shards.some((shard) => shardOf(metadata, shard)?.wanted?.some(isThere));
+    const waits = shards.some((shard) => findShard(metadata, shard)?.desired?.some(isOnNode));
     if (state !== 'running' || !waits) continue;
-    now = failJob(now, id, why);
+    current = failJob(current, id, reason);
   }
   for (const { attempt, target } of metadata.merges) {
-    if (shardOf(metadata, target)?.members.some(isThere) !== true) continue;
-    now = abortMerge(now, attempt, why).metadata;
+    if (findShard(metadata, target)?.members.some(isOnNode) !== true) continue;
+    current = abortMerge(current, attempt, reason).metadata;
   }
-  return now;
+  return current;
 }
 
 /**
  * Rolls a job back like `cancelJob` and marks it failed. Does nothing if it is too late to cancel.
  * An automatic job releases its idempotency key, so that it can be started again.
  */
-export function failJob(metadata: ClusterMetadata, id: number, why: string): ClusterMetadata {
-  const now = cancelJob(metadata, id).metadata;
-  const job = jobOf(now, id);
+export function failJob(metadata: ClusterMetadata, id: number, reason: string): ClusterMetadata {
+  const current = cancelJob(metadata, id).metadata;
+  const job = findJob(current, id);
   if (job?.state !== 'cancelled') return metadata;
-  const request = isOwn(job) ? `${job.request}#${id}` : job.request;
-  return markFailed(now, { ...job, request }, why);
+  const request = isAutomaticJob(job) ? `${job.request}#${id}` : job.request;
+  return markFailed(current, { ...job, request }, reason);
 }
 
 /**
@@ -120,52 +128,55 @@ export function failJob(metadata: ClusterMetadata, id: number, why: string): Clu
  * membership change: undoing that would copy all the data again.
  */
 export function cancelJob(metadata: ClusterMetadata, id: number): MetaResult {
-  const job = jobOf(metadata, id);
-  if (job === undefined) return refuse(metadata, 'NOT_FOUND', `there is no job ${id}`);
+  const job = findJob(metadata, id);
+  if (job === undefined) return reject(metadata, 'NOT_FOUND', `there is no job ${id}`);
   if (job.state === 'cancelled') return unchanged(metadata, { job: id });
-  if (isOver(job))
-    return refuse(
+  if (isFinished(job))
+    return reject(
       metadata,
       'CONFLICT',
       `cannot cancel job ${id}: it has already finished (${job.state})`,
     );
   let next = metadata;
   if (job.state === 'running') {
-    const decided = shardsOf(metadata, job.shards).find(goesForward);
+    const decided = findShards(metadata, job.shards).find(isPastRollback);
     // A drain can still be canceled: that one move completes and the other shards stay.
     if (decided !== undefined && job.kind !== 'drain') {
       const message = `too late to cancel job ${id}: shard ${decided.id} has committed its new members`;
-      return refuse(metadata, 'CONFLICT', message);
+      return reject(metadata, 'CONFLICT', message);
     }
-    const merge = metadata.merges.find((one) => one.job === id);
+    const merge = metadata.merges.find((candidate) => candidate.job === id);
     if (merge?.phase === 'commit') {
       const message = `too late to cancel job ${id}: shards ${merge.target} and ${merge.source} are merging`;
-      return refuse(metadata, 'CONFLICT', message);
+      return reject(metadata, 'CONFLICT', message);
     }
     if (merge !== undefined) {
       next = abortMerge(metadata, merge.attempt, 'the job was canceled').metadata;
     }
-    next = withoutWishes(next, job);
-    const duty = dutyWhile(job);
-    const isSo = duty !== null && nodeOf(next, duty.node)?.duty === duty.duty;
+    next = clearDesiredState(next, job);
+    const lifecycle = lifecycleDuringJob(job);
+    const hasJobLifecycle =
+      lifecycle !== null && findNode(next, lifecycle.node)?.lifecycle === lifecycle.lifecycle;
     // After a canceled replace, this lets the node return with its original disk.
-    if (isSo) next = withDuty(next, duty.node, 'serving');
+    if (hasJobLifecycle) next = withLifecycle(next, lifecycle.node, 'serving');
   }
   return changed(withJob(next, { ...job, state: 'cancelled', step: 'cancelled' }), { job: id });
 }
 
 /** Returns a drained node to service. The balancer moves replicas back as needed. */
-export function serveNode(metadata: ClusterMetadata, id: number): MetaResult {
-  const node = nodeOf(metadata, id);
-  if (node === undefined) return refuse(metadata, 'NOT_FOUND', `there is no node ${id}`);
-  if (node.duty === 'lost') {
-    return refuse(metadata, 'CONFLICT', `node ${id} has lost its disk and is being replaced`);
+export function undrainNode(metadata: ClusterMetadata, id: number): MetaResult {
+  const node = findNode(metadata, id);
+  if (node === undefined) return reject(metadata, 'NOT_FOUND', `there is no node ${id}`);
+  if (node.lifecycle === 'lost') {
+    return reject(metadata, 'CONFLICT', `node ${id} has lost its disk and is being replaced`);
   }
   const drain = metadata.jobs.find(
-    (job) => job.kind === 'drain' && job.args.node === id && !isOver(job),
+    (job) => job.kind === 'drain' && job.args.node === id && !isFinished(job),
   );
   if (drain !== undefined) return cancelJob(metadata, drain.id);
-  return node.duty === 'serving' ? unchanged(metadata) : changed(withDuty(metadata, id, 'serving'));
+  return node.lifecycle === 'serving'
+    ? unchanged(metadata)
+    : changed(withLifecycle(metadata, id, 'serving'));
 }
 
 export const markFailed = (
@@ -175,7 +186,9 @@ export const markFailed = (
 ): ClusterMetadata => withJob(metadata, { ...job, state: 'failed', step: 'failed', error });
 
 /** The lifecycle state that a job puts its node in when it starts, if any. */
-export function dutyWhile(job: JobPlan): { readonly node: number; readonly duty: Duty } | null {
-  if (job.kind === 'drain') return { node: job.args.node, duty: 'draining' };
-  return job.kind === 'replace' ? { node: job.args.node, duty: 'lost' } : null;
+export function lifecycleDuringJob(
+  job: JobPlan,
+): { readonly node: number; readonly lifecycle: NodeLifecycle } | null {
+  if (job.kind === 'drain') return { node: job.args.node, lifecycle: 'draining' };
+  return job.kind === 'replace' ? { node: job.args.node, lifecycle: 'lost' } : null;
 }

@@ -1,5 +1,5 @@
 /** How far a job has come, in whole steps, from what the reports show. Pure. */
-import { type ClusterMetadata, nodeOf, shardOf } from '../metadata/cluster-metadata.js';
+import { type ClusterMetadata, findNode, findShard } from '../metadata/cluster-metadata.js';
 import type { JobRecord } from './job.js';
 
 export interface StepsDone {
@@ -8,28 +8,31 @@ export interface StepsDone {
 }
 
 /** Counts a job's completed and total steps from the shard reports. */
-export function stepsOf(metadata: ClusterMetadata, job: JobRecord): StepsDone {
-  const begins = new Set(metadata.shards.map((shard) => shard.range.first));
-  const cuts = job.cuts.filter((at) => begins.has(at)).length;
+export function countSteps(metadata: ClusterMetadata, job: JobRecord): StepsDone {
+  const firstBuckets = new Set(metadata.shards.map((shard) => shard.range.first));
+  const splitsDone = job.splitPoints.filter((at) => firstBuckets.has(at)).length;
   switch (job.kind) {
     case 'split':
-      return { done: cuts, total: Math.max(1, job.cuts.length) };
+      return { done: splitsDone, total: Math.max(1, job.splitPoints.length) };
     case 'create':
-      return { done: cuts, total: job.cuts.length + (job.args.nodes === null ? 0 : 1) };
+      return {
+        done: splitsDone,
+        total: job.splitPoints.length + (job.args.nodes === null ? 0 : 1),
+      };
     case 'replace': {
       const { node } = job.args;
-      const back = nodeOf(metadata, node)?.duty === 'serving';
-      const held = job.shards.filter((id) =>
-        shardOf(metadata, id)?.members.some((member) => member.node === node),
+      const hasRejoined = findNode(metadata, node)?.lifecycle === 'serving';
+      const restored = job.shards.filter((id) =>
+        findShard(metadata, id)?.members.some((member) => member.node === node),
       );
-      return { done: back ? held.length : 0, total: job.shards.length };
+      return { done: hasRejoined ? restored.length : 0, total: job.shards.length };
     }
     case 'drain': {
       const { node } = job.args;
-      const left = job.shards.filter((id) =>
-        shardOf(metadata, id)?.members.some((member) => member.node === node),
+      const remaining = job.shards.filter((id) =>
+        findShard(metadata, id)?.members.some((member) => member.node === node),
       );
-      return { done: job.shards.length - left.length, total: job.shards.length };
+      return { done: job.shards.length - remaining.length, total: job.shards.length };
     }
     case 'merge': {
       const merging = metadata.merges.some((merge) => merge.job === job.id);

@@ -6,7 +6,7 @@
 import type { BucketRange, MemberRole, MergeState } from '../../common/shard/descriptor.js';
 import type { Addresses } from '../../common/status.js';
 import type { JobRecord } from '../jobs/job.js';
-import { byId } from './result.js';
+import { upsertById } from './result.js';
 
 export const METADATA_VERSION = 7;
 
@@ -24,17 +24,17 @@ export interface NodeRecord {
   readonly versions: { readonly min: number; readonly max: number };
   /** Free disk space is below the reserve, so other nodes are preferred for new replicas. */
   readonly nearlyFull?: true;
-  readonly duty: Duty;
+  readonly lifecycle: NodeLifecycle;
 }
 
 /**
  * `draining`: replicas are moved off the node and it gets no new ones. `lost`: its disk is
  * permanently lost; its replicas are removed, and it can rejoin with a new disk.
  */
-export type Duty = 'serving' | 'draining' | 'lost';
+export type NodeLifecycle = 'serving' | 'draining' | 'lost';
 
 /** What a node reports about itself. The operator controls its lifecycle. */
-export type NodeFacts = Omit<NodeRecord, 'duty'>;
+export type NodeInfo = Omit<NodeRecord, 'duty'>;
 
 export interface Placement {
   readonly node: number;
@@ -48,7 +48,7 @@ export interface ShardMember {
 }
 
 /** The node that should lead a shard. The balancer overrides an operator's choice last. */
-export interface LeaderWish {
+export interface LeaderPreference {
   readonly node: number;
   readonly by: 'operator' | 'balancer';
 }
@@ -63,19 +63,19 @@ export interface ShardRecord {
   /** All lower replica IDs have been assigned, to current or former members. */
   readonly nextReplica: number;
   /** Null selects the default, which spreads leaders round-robin by shard ID. */
-  readonly leaderWish: LeaderWish | null;
+  readonly preferredLeader: LeaderPreference | null;
   /** The shard's part in a merge, if any. */
-  readonly pact: MergeState;
+  readonly mergeState: MergeState;
   /** The placement that the shard's leader reconciles toward, or null if no change is pending. */
-  readonly wanted: readonly Placement[] | null;
+  readonly desired: readonly Placement[] | null;
   /** A requested split: buckets from `at` onward move to the new shard `child`. */
-  readonly cut: ShardCut | null;
+  readonly pendingSplit: PendingSplit | null;
 }
 
 /** The state committed in a shard's own log, without the desired state. */
-export type ShardFacts = Omit<ShardRecord, 'leaderWish' | 'wanted' | 'cut'>;
+export type ShardReport = Omit<ShardRecord, 'leaderWish' | 'wanted' | 'cut'>;
 
-export interface ShardCut {
+export interface PendingSplit {
   readonly at: number;
   readonly child: number;
   /**
@@ -98,9 +98,9 @@ export interface MergeRecord {
   /** Decided once by the metadata group. Shard leaders only propose the decided outcome. */
   readonly phase: 'prepare' | 'commit' | 'abort';
   /** Set on commit: the final state of the frozen source. */
-  readonly frozen: ShardFacts | null;
+  readonly frozen: ShardReport | null;
   /** Set on abort. */
-  readonly why: string | null;
+  readonly reason: string | null;
 }
 
 export interface MergedShard {
@@ -122,9 +122,9 @@ export interface ClusterMetadata {
   readonly nextNode: number;
   readonly removedNodes: readonly number[];
   /** Nodes that the metadata leader has not heard from recently. They get no new replicas. */
-  readonly silentNodes: readonly number[];
+  readonly unreachableNodes: readonly number[];
   /** Configured voters per shard. The effective number is lower if there are too few nodes. */
-  readonly factor: number;
+  readonly replicationFactor: number;
   /** Unfinished jobs and the last `MAX_FINISHED_JOBS` finished ones, sorted by ID. */
   readonly jobs: readonly JobRecord[];
   readonly nextJob: number;
@@ -134,7 +134,7 @@ export interface ClusterMetadata {
    * Shard boundaries (buckets, ascending) that the balancer created and may therefore merge away.
    * All other boundaries come from bootstrap or an operator.
    */
-  readonly ownCuts: readonly number[];
+  readonly autoBoundaries: readonly number[];
   /** Merges in progress, at most one per shard. */
   readonly merges: readonly MergeRecord[];
   readonly nextAttempt: number;
@@ -145,32 +145,36 @@ export interface ClusterMetadata {
 /** A node labeled `votes=no` hosts read replicas, which do not count toward a quorum. */
 export const mayVote = ({ labels }: Pick<NodeRecord, 'labels'>): boolean => labels.votes !== 'no';
 
-export const nodeOf = (metadata: ClusterMetadata, id: number): NodeRecord | undefined =>
+export const findNode = (metadata: ClusterMetadata, id: number): NodeRecord | undefined =>
   metadata.nodes.find((node) => node.id === id);
 
-export const shardOf = (metadata: ClusterMetadata, id: number): ShardRecord | undefined =>
+export const findShard = (metadata: ClusterMetadata, id: number): ShardRecord | undefined =>
   metadata.shards.find((shard) => shard.id === id);
 
 /** Skips IDs that do not exist. */
-export const shardsOf = (
+export const findShards = (
   metadata: ClusterMetadata,
   ids: readonly number[],
-): readonly ShardRecord[] => ids.flatMap((id) => shardOf(metadata, id) ?? []);
+): readonly ShardRecord[] => ids.flatMap((id) => findShard(metadata, id) ?? []);
 
-export const jobOf = (metadata: ClusterMetadata, id: number): JobRecord | undefined =>
+export const findJob = (metadata: ClusterMetadata, id: number): JobRecord | undefined =>
   metadata.jobs.find((job) => job.id === id);
 
 export const withShard = (metadata: ClusterMetadata, shard: ShardRecord): ClusterMetadata => ({
   ...metadata,
-  shards: byId(metadata.shards, shard),
+  shards: upsertById(metadata.shards, shard),
 });
 
 export const withJob = (metadata: ClusterMetadata, job: JobRecord): ClusterMetadata => ({
   ...metadata,
-  jobs: byId(metadata.jobs, job),
+  jobs: upsertById(metadata.jobs, job),
 });
 
-export const withDuty = (metadata: ClusterMetadata, id: number, duty: Duty): ClusterMetadata => ({
+export const withLifecycle = (
+  metadata: ClusterMetadata,
+  id: number,
+  lifecycle: NodeLifecycle,
+): ClusterMetadata => ({
   ...metadata,
-  nodes: metadata.nodes.map((node) => (node.id === id ? { ...node, duty } : node)),
+  nodes: metadata.nodes.map((node) => (node.id === id ? { ...node, lifecycle } : node)),
 });

@@ -6,15 +6,15 @@ import { type ClusterMetadata, METADATA_VERSION } from './cluster-metadata.js';
 import type { MetaCommand } from './commands.js';
 import type { MetaReply } from './result.js';
 
-const text = new TextDecoder();
-const bytes = new TextEncoder();
+const decoder = new TextDecoder();
+const encoder = new TextEncoder();
 
 export const encodeMetadata = (metadata: ClusterMetadata): Uint8Array =>
-  bytes.encode(JSON.stringify(metadata));
+  encoder.encode(JSON.stringify(metadata));
 
 /** @throws {RangeError} If the metadata has a different format version. */
 export function decodeMetadata(encoded: Uint8Array): ClusterMetadata {
-  const metadata = JSON.parse(text.decode(encoded)) as ClusterMetadata;
+  const metadata = JSON.parse(decoder.decode(encoded)) as ClusterMetadata;
   if (metadata.formatVersion !== METADATA_VERSION) {
     const format = `cluster metadata format ${metadata.formatVersion}`;
     throw new RangeError(`${format} is not supported; this build reads format ${METADATA_VERSION}`);
@@ -23,13 +23,13 @@ export function decodeMetadata(encoded: Uint8Array): ClusterMetadata {
 }
 
 export const encodeMetaCommand = (command: MetaCommand): Uint8Array =>
-  bytes.encode(JSON.stringify(command));
+  encoder.encode(JSON.stringify(command));
 
 export const decodeMetaCommand = (encoded: Uint8Array): MetaCommand =>
-  JSON.parse(text.decode(encoded)) as MetaCommand;
+  JSON.parse(decoder.decode(encoded)) as MetaCommand;
 
 export const encodeMetaReply = (reply: MetaReply): Uint8Array =>
-  bytes.encode(JSON.stringify(reply));
+  encoder.encode(JSON.stringify(reply));
 
 export const decodeMetaReply = (encoded: Uint8Array): MetaReply =>
-  JSON.parse(text.decode(encoded)) as MetaReply;
+  JSON.parse(decoder.decode(encoded)) as MetaReply;

@@ -4,27 +4,32 @@
  */
 import { unreachable } from '../../common/assert.js';
 import { advanceJobs } from '../jobs/advance-jobs.js';
-import { turnBack } from '../jobs/comings.js';
+import { cancelInvalidMoves } from '../jobs/comings.js';
 import type { JobPlan } from '../jobs/job.js';
-import { cancelJob, serveNode, startJob } from '../jobs/jobs.js';
+import { cancelJob, startJob, undrainNode } from '../jobs/jobs.js';
 import { abortMerge, commitMerge } from '../jobs/merges.js';
-import type { ClusterMetadata, LeaderWish, NodeFacts, ShardFacts } from './cluster-metadata.js';
-import { growShards } from './growth.js';
-import { joinNode, registerNode, removeNode, reportSilent } from './nodes.js';
+import type {
+  ClusterMetadata,
+  LeaderPreference,
+  NodeInfo,
+  ShardReport,
+} from './cluster-metadata.js';
+import { upReplicateShards } from './growth.js';
+import { joinNode, registerNode, removeNode, reportUnreachable } from './nodes.js';
 import { type Recovery, recover } from './recovery.js';
-import { changed, type MetaResult, refuse, unchanged } from './result.js';
-import { reportShard, wishLeader } from './shards.js';
+import { changed, type MetaResult, reject, unchanged } from './result.js';
+import { reportShard, setPreferredLeader } from './shards.js';
 
 export type MetaCommand =
   /**
    * Records a node's identity and addresses. Rejected if the node is known with a different disk.
    */
-  | { readonly op: 'register-node'; readonly node: NodeFacts }
+  | { readonly op: 'register-node'; readonly node: NodeInfo }
   /** Adds a node. A null `id` allocates the next free one, which the reply contains. */
   | {
       readonly op: 'join-node';
       readonly id: number | null;
-      readonly node: Omit<NodeFacts, 'id'> & { readonly diskId: string };
+      readonly node: Omit<NodeInfo, 'id'> & { readonly diskId: string };
     }
   /** Cancels or reverses a drain, so that the node receives replicas again. */
   | { readonly op: 'serve-node'; readonly node: number }
@@ -36,11 +41,11 @@ export type MetaCommand =
   | { readonly op: 'start-job'; readonly request: string; readonly plan: JobPlan }
   | { readonly op: 'cancel-job'; readonly job: number }
   /** Sent by a shard's leader until the metadata reflects the shard's state. */
-  | { readonly op: 'report-shard'; readonly shard: ShardFacts }
+  | { readonly op: 'report-shard'; readonly shard: ShardReport }
   | {
       readonly op: 'set-preferred-leader';
       readonly shard: number;
-      readonly wish: LeaderWish | null;
+      readonly preference: LeaderPreference | null;
     }
   /** Pauses or resumes the balancer. */
   | { readonly op: 'set-balancing'; readonly on: boolean }
@@ -48,9 +53,9 @@ export type MetaCommand =
    * Sent by the source's leader once all its replicas have the freeze. The first commit or abort
    * wins.
    */
-  | { readonly op: 'commit-merge'; readonly attempt: number; readonly source: ShardFacts }
+  | { readonly op: 'commit-merge'; readonly attempt: number; readonly source: ShardReport }
   /** Sent by either leader if the merge is impossible or times out. */
-  | { readonly op: 'abort-merge'; readonly attempt: number; readonly why: string }
+  | { readonly op: 'abort-merge'; readonly attempt: number; readonly reason: string }
   /** Never proposed: `rkv recover apply` writes it directly into a survivor's log. */
   | { readonly op: 'recover'; readonly recovery: Recovery }
   /** Rejected unless every node supports the version. */
@@ -65,40 +70,40 @@ const MAX_PASSES = 8;
  * @param metaGroupNodes - Nodes with a replica of the metadata group as of this command. The shard
  *   records do not cover that group.
  */
-export function applyMeta(
+export function applyMetaCommand(
   metadata: ClusterMetadata,
   command: MetaCommand,
-  homes: readonly number[] = [],
+  metaGroupNodes: readonly number[] = [],
 ): MetaResult {
-  const result = run(metadata, command, homes);
+  const result = execute(metadata, command, metaGroupNodes);
   if (result.metadata === metadata) return result;
   // Iterate to a fixed point: a finished job can enable another, and no further command may arrive.
-  let now = result.metadata;
+  let current = result.metadata;
   for (let pass = 0; pass < MAX_PASSES; pass++) {
-    const next = moveOn(now);
-    if (next === now) break;
-    now = next;
+    const next = reconcile(current);
+    if (next === current) break;
+    current = next;
   }
-  return { metadata: now, reply: result.reply };
+  return { metadata: current, reply: result.reply };
 }
 
-const moveOn = (metadata: ClusterMetadata): ClusterMetadata =>
-  advanceJobs(growShards(turnBack(metadata)));
+const reconcile = (metadata: ClusterMetadata): ClusterMetadata =>
+  advanceJobs(upReplicateShards(cancelInvalidMoves(metadata)));
 
-function run(
+function execute(
   metadata: ClusterMetadata,
   command: MetaCommand,
-  homes: readonly number[],
+  metaGroupNodes: readonly number[],
 ): MetaResult {
   switch (command.op) {
     case 'register-node':
       return registerNode(metadata, command.node);
     case 'join-node':
-      return joinNode(metadata, command.id, command.node, homes);
+      return joinNode(metadata, command.id, command.node, metaGroupNodes);
     case 'serve-node':
-      return serveNode(metadata, command.node);
+      return undrainNode(metadata, command.node);
     case 'report-unreachable':
-      return reportSilent(metadata, command.nodes);
+      return reportUnreachable(metadata, command.nodes);
     case 'remove-node':
       return removeNode(metadata, command.node);
     case 'start-job':
@@ -110,9 +115,9 @@ function run(
     case 'commit-merge':
       return commitMerge(metadata, command.attempt, command.source);
     case 'abort-merge':
-      return abortMerge(metadata, command.attempt, command.why);
+      return abortMerge(metadata, command.attempt, command.reason);
     case 'set-preferred-leader':
-      return wishLeader(metadata, command.shard, command.wish);
+      return setPreferredLeader(metadata, command.shard, command.preference);
     case 'set-balancing':
       if (metadata.balancing === command.on) return unchanged(metadata);
       return changed({ ...metadata, balancing: command.on });
@@ -129,7 +134,7 @@ function raiseVersion(metadata: ClusterMetadata, version: number): MetaResult {
   if (version <= metadata.clusterVersion) return unchanged(metadata);
   const behind = metadata.nodes.find((node) => node.versions.max < version);
   if (behind !== undefined) {
-    return refuse(
+    return reject(
       metadata,
       'CONFLICT',
       `node ${behind.id} does not support cluster version ${version}; upgrade it first`,

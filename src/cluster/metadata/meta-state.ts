@@ -5,13 +5,13 @@
 import type { ShardState } from '../../storage/store/types.js';
 import type { ClusterMetadata } from './cluster-metadata.js';
 import { decodeMetaCommand, decodeMetadata, encodeMetadata, encodeMetaReply } from './codec.js';
-import { applyMeta } from './commands.js';
+import { applyMetaCommand } from './commands.js';
 
-const ROW_KEY = 'metadata';
+const RECORD_KEY = 'metadata';
 
-export class MetaState {
+export class MetadataState {
   #metadata: ClusterMetadata;
-  #isOwn = false;
+  #hasLocalReplica = false;
   readonly #watchers = new Set<(metadata: ClusterMetadata) => void>();
 
   constructor(initial: ClusterMetadata) {
@@ -23,13 +23,13 @@ export class MetaState {
   }
 
   /** Whether the metadata comes from this node's own replica. */
-  get isOwn(): boolean {
-    return this.#isOwn;
+  get hasLocalReplica(): boolean {
+    return this.#hasLocalReplica;
   }
 
   /** Uses metadata fetched from a peer. Ignored once this node has its own replica. */
   adopt(metadata: ClusterMetadata): void {
-    if (!this.#isOwn) this.#become(metadata);
+    if (!this.#hasLocalReplica) this.#publish(metadata);
   }
 
   /** Calls the watcher immediately and after every change. Returns an unsubscribe function. */
@@ -41,30 +41,34 @@ export class MetaState {
 
   /** Stores the initial metadata at bootstrap, so that the group's first snapshot includes it. */
   writeInitial(state: ShardState): void {
-    this.#isOwn = true;
-    state.putRecord('m', 0, ROW_KEY, encodeMetadata(this.#metadata), true);
+    this.#hasLocalReplica = true;
+    state.putRecord('m', 0, RECORD_KEY, encodeMetadata(this.#metadata), true);
   }
 
   /** Loads the stored metadata, at startup or after a snapshot is installed. */
   async restore(state: ShardState): Promise<void> {
-    for await (const row of state.records('m')) {
-      if (row.key !== ROW_KEY) continue;
-      this.#isOwn = true;
-      this.#become(decodeMetadata(row.value));
+    for await (const record of state.records('m')) {
+      if (record.key !== RECORD_KEY) continue;
+      this.#hasLocalReplica = true;
+      this.#publish(decodeMetadata(record.value));
     }
   }
 
   apply(command: Uint8Array, state: ShardState): Uint8Array {
-    const homes = state.descriptor.members.map(({ node }) => node);
-    const { metadata, reply } = applyMeta(this.#metadata, decodeMetaCommand(command), homes);
+    const metaGroupNodes = state.descriptor.members.map(({ node }) => node);
+    const { metadata, reply } = applyMetaCommand(
+      this.#metadata,
+      decodeMetaCommand(command),
+      metaGroupNodes,
+    );
     if (metadata !== this.#metadata) {
-      state.putRecord('m', 0, ROW_KEY, encodeMetadata(metadata), false);
-      this.#become(metadata);
+      state.putRecord('m', 0, RECORD_KEY, encodeMetadata(metadata), false);
+      this.#publish(metadata);
     }
     return encodeMetaReply(reply);
   }
 
-  #become(metadata: ClusterMetadata): void {
+  #publish(metadata: ClusterMetadata): void {
     this.#metadata = metadata;
     for (const watcher of this.#watchers) watcher(metadata);
   }

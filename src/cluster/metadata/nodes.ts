@@ -4,25 +4,32 @@ import { BUCKETS } from '../../common/shard/slot.js';
 import { isBeingReplaced } from '../jobs/job.js';
 import {
   type ClusterMetadata,
-  type NodeFacts,
+  findNode,
+  type NodeInfo,
   type NodeRecord,
-  nodeOf,
 } from './cluster-metadata.js';
-import { byId, changed, type MetaResult, type Refusal, refuse, unchanged } from './result.js';
+import {
+  changed,
+  type MetaResult,
+  type Rejection,
+  reject,
+  unchanged,
+  upsertById,
+} from './result.js';
 
-const LAST_NODE = 65_535;
+const MAX_NODE_ID = 65_535;
 
 /** Rejects a node whose build does not support the cluster version. */
-function tooOld(
+function checkVersion(
   metadata: ClusterMetadata,
-  node: Omit<NodeFacts, 'id'>,
+  node: Omit<NodeInfo, 'id'>,
   name: string,
-): Refusal | null {
+): Rejection | null {
   if (node.versions.max >= metadata.clusterVersion) return null;
-  const speaks = `${name} supports cluster versions up to ${node.versions.max}`;
+  const supported = `${name} supports cluster versions up to ${node.versions.max}`;
   return {
     code: 'CONFLICT',
-    message: `${speaks}, but the cluster is at ${metadata.clusterVersion}; upgrade rkv on that node`,
+    message: `${supported}, but the cluster is at ${metadata.clusterVersion}; upgrade rkv on that node`,
   };
 }
 
@@ -30,7 +37,7 @@ const lowest = (versions: readonly number[]): number =>
   versions.length === 0 ? 0 : Math.min(...versions);
 
 /** The highest version that all nodes support. The cluster is at this version or soon will be. */
-export const versionAhead = ({ nodes, clusterVersion }: ClusterMetadata): number =>
+export const commonVersion = ({ nodes, clusterVersion }: ClusterMetadata): number =>
   Math.max(clusterVersion, lowest(nodes.map(({ versions }) => versions.max)));
 
 /**
@@ -43,39 +50,40 @@ export function nextVersion({ nodes, clusterVersion }: ClusterMetadata): number 
   return ready > clusterVersion ? ready : null;
 }
 
-export function registerNode(metadata: ClusterMetadata, facts: NodeFacts): MetaResult {
-  const known = nodeOf(metadata, facts.id);
+export function registerNode(metadata: ClusterMetadata, info: NodeInfo): MetaResult {
+  const known = findNode(metadata, info.id);
   if (known === undefined) {
-    return refuse(metadata, 'NOT_FOUND', `node ${facts.id} is not a member of this cluster`);
+    return reject(metadata, 'NOT_FOUND', `node ${info.id} is not a member of this cluster`);
   }
-  if (known.duty === 'lost') return refuse(metadata, 'WRONG_IDENTITY', replaced(facts.id));
-  if (known.diskId !== null && known.diskId !== facts.diskId) {
-    return refuse(
+  if (known.lifecycle === 'lost')
+    return reject(metadata, 'WRONG_IDENTITY', replacedDiskMessage(info.id));
+  if (known.diskId !== null && known.diskId !== info.diskId) {
+    return reject(
       metadata,
       'WRONG_IDENTITY',
-      `node ${facts.id} is registered with a different disk; start it with its original data ` +
+      `node ${info.id} is registered with a different disk; start it with its original data ` +
         'directory',
     );
   }
-  const refusal = tooOld(metadata, facts, `node ${facts.id}`);
-  if (refusal !== null) return refuse(metadata, refusal.code, refusal.message);
-  const node: NodeRecord = { ...facts, duty: known.duty };
-  if (sameFacts(known, facts)) return unchanged(metadata);
-  return changed({ ...metadata, nodes: byId(metadata.nodes, node) });
+  const rejection = checkVersion(metadata, info, `node ${info.id}`);
+  if (rejection !== null) return reject(metadata, rejection.code, rejection.message);
+  const node: NodeRecord = { ...info, lifecycle: known.lifecycle };
+  if (isRegistered(known, info)) return unchanged(metadata);
+  return changed({ ...metadata, nodes: upsertById(metadata.nodes, node) });
 }
 
 /** Whether the record matches what the node reports. */
-export function sameFacts(known: NodeRecord | undefined, facts: NodeFacts): boolean {
+export function isRegistered(known: NodeRecord | undefined, info: NodeInfo): boolean {
   if (known === undefined) return false;
-  const { duty: _, ...shown } = known;
-  return JSON.stringify(shown) === JSON.stringify(facts);
+  const { lifecycle: _, ...recorded } = known;
+  return JSON.stringify(recorded) === JSON.stringify(info);
 }
 
 /** The next sequential ID or, past the maximum, the lowest never used. Null if none is left. */
-export function freeNode({ nodes, removedNodes, nextNode }: ClusterMetadata): number | null {
-  if (nextNode <= LAST_NODE) return nextNode;
+export function nextFreeNodeId({ nodes, removedNodes, nextNode }: ClusterMetadata): number | null {
+  if (nextNode <= MAX_NODE_ID) return nextNode;
   const used = new Set([...nodes.map(({ id }) => id), ...removedNodes]);
-  for (let id = 1; id <= LAST_NODE; id++) if (!used.has(id)) return id;
+  for (let id = 1; id <= MAX_NODE_ID; id++) if (!used.has(id)) return id;
   return null;
 }
 
@@ -86,75 +94,77 @@ export function freeNode({ nodes, removedNodes, nextNode }: ClusterMetadata): nu
 export function joinNode(
   metadata: ClusterMetadata,
   id: number | null,
-  facts: Omit<NodeFacts, 'id'> & { readonly diskId: string },
-  homes: readonly number[],
+  info: Omit<NodeInfo, 'id'> & { readonly diskId: string },
+  metaGroupNodes: readonly number[],
 ): MetaResult {
-  const sameDisk = metadata.nodes.find((node) => node.diskId === facts.diskId);
-  if (sameDisk?.duty === 'lost') {
-    return refuse(metadata, 'WRONG_IDENTITY', replaced(sameDisk.id));
+  const sameDisk = metadata.nodes.find((node) => node.diskId === info.diskId);
+  if (sameDisk?.lifecycle === 'lost') {
+    return reject(metadata, 'WRONG_IDENTITY', replacedDiskMessage(sameDisk.id));
   }
   if (sameDisk !== undefined && (id === null || id === sameDisk.id)) {
     return unchanged(metadata, { node: sameDisk.id });
   }
   if (sameDisk !== undefined) {
-    return refuse(metadata, 'WRONG_IDENTITY', `this disk belongs to node ${sameDisk.id}`);
+    return reject(metadata, 'WRONG_IDENTITY', `this disk belongs to node ${sameDisk.id}`);
   }
-  const given = id ?? freeNode(metadata);
-  if (given === null) return refuse(metadata, 'CONFLICT', 'this cluster has used up all node IDs');
-  if (metadata.removedNodes.includes(given)) {
+  const assignedId = id ?? nextFreeNodeId(metadata);
+  if (assignedId === null)
+    return reject(metadata, 'CONFLICT', 'this cluster has used up all node IDs');
+  if (metadata.removedNodes.includes(assignedId)) {
     const message =
-      `node ${given} was removed from this cluster and its ID cannot be reused; join with a ` +
+      `node ${assignedId} was removed from this cluster and its ID cannot be reused; join with a ` +
       'new ID';
-    return refuse(metadata, 'CONFLICT', message);
+    return reject(metadata, 'CONFLICT', message);
   }
-  const before = nodeOf(metadata, given);
-  const isAwaited = isBeingReplaced(metadata.jobs, given);
-  if (before !== undefined && before.duty !== 'lost' && !isAwaited) {
+  const existing = findNode(metadata, assignedId);
+  const isReplacing = isBeingReplaced(metadata.jobs, assignedId);
+  if (existing !== undefined && existing.lifecycle !== 'lost' && !isReplacing) {
     const message =
-      `node ${given} is registered with a different disk; if that disk is lost, run: rkv node ` +
-      `replace ${given}`;
-    return refuse(metadata, 'WRONG_IDENTITY', message);
+      `node ${assignedId} is registered with a different disk; if that disk is lost, run: rkv node ` +
+      `replace ${assignedId}`;
+    return reject(metadata, 'WRONG_IDENTITY', message);
   }
-  const isGone = !homes.includes(given) && isForgotten(metadata, given);
-  if (before !== undefined && !(before.duty === 'lost' && isGone)) {
-    return refuse(
+  const isFullyRemoved =
+    !metaGroupNodes.includes(assignedId) && hasNoReplicas(metadata, assignedId);
+  if (existing !== undefined && !(existing.lifecycle === 'lost' && isFullyRemoved)) {
+    return reject(
       metadata,
       'NOT_READY',
-      `the replicas on the lost disk of node ${given} are still being removed; retry shortly`,
+      `the replicas on the lost disk of node ${assignedId} are still being removed; retry shortly`,
     );
   }
-  const refusal = tooOld(metadata, facts, 'the new node');
-  if (refusal !== null) return refuse(metadata, refusal.code, refusal.message);
-  const { diskId, addresses, labels, release, versions } = facts;
+  const rejection = checkVersion(metadata, info, 'the new node');
+  if (rejection !== null) return reject(metadata, rejection.code, rejection.message);
+  const { diskId, addresses, labels, release, versions } = info;
   const node: NodeRecord = {
-    id: given,
+    id: assignedId,
     diskId,
     addresses,
     labels,
     release,
     versions,
-    duty: 'serving',
+    lifecycle: 'serving',
   };
-  const nextNode = Math.max(metadata.nextNode, given + 1);
-  const nodes = byId(metadata.nodes, node);
+  const nextNode = Math.max(metadata.nextNode, assignedId + 1);
+  const nodes = upsertById(metadata.nodes, node);
   // The node is about to start, so treat it as reachable.
-  const silentNodes = metadata.silentNodes.filter((one) => one !== given);
-  return changed({ ...metadata, nodes, nextNode, silentNodes }, { node: given });
+  const unreachableNodes = metadata.unreachableNodes.filter((other) => other !== assignedId);
+  return changed({ ...metadata, nodes, nextNode, unreachableNodes }, { node: assignedId });
 }
 
-const replaced = (id: number): string =>
+const replacedDiskMessage = (id: number): string =>
   `this disk of node ${id} was declared lost and replaced; rejoin with an empty data directory`;
 
 /**
  * Whether no shard has a replica on the node or could get one from a pending change. Unowned
  * buckets mean that a split child has not reported its members yet.
  */
-function isForgotten({ shards }: ClusterMetadata, id: number): boolean {
+function hasNoReplicas({ shards }: ClusterMetadata, id: number): boolean {
   const owned = shards.reduce((sum, { range }) => sum + range.last - range.first + 1, 0);
-  const isHome = (place: { readonly node: number }): boolean => place.node === id;
+  const isOnNode = (placement: { readonly node: number }): boolean => placement.node === id;
   return (
     owned === BUCKETS &&
-    !shards.some(({ members, wanted }) => members.some(isHome) || wanted?.some(isHome))
+    !shards.some(({ members, desired }) => members.some(isOnNode) || desired?.some(isOnNode))
   );
 }
 
@@ -167,37 +177,37 @@ export const formerReplicas = (
   id: number,
 ): readonly (readonly [shard: number, replica: number])[] =>
   shards.map(({ id: shard, members, nextReplica }) => {
-    const now = members.find(({ node }) => node === id);
-    return [shard, (now?.replica ?? nextReplica) - 1];
+    const current = members.find(({ node }) => node === id);
+    return [shard, (current?.replica ?? nextReplica) - 1];
   });
 
-export function reportSilent(metadata: ClusterMetadata, nodes: readonly number[]): MetaResult {
-  const silentNodes = nodes.filter((id) => nodeOf(metadata, id) !== undefined);
-  if (silentNodes.join() === metadata.silentNodes.join()) return unchanged(metadata);
-  return changed({ ...metadata, silentNodes });
+export function reportUnreachable(metadata: ClusterMetadata, nodes: readonly number[]): MetaResult {
+  const unreachableNodes = nodes.filter((id) => findNode(metadata, id) !== undefined);
+  if (unreachableNodes.join() === metadata.unreachableNodes.join()) return unchanged(metadata);
+  return changed({ ...metadata, unreachableNodes });
 }
 
 /** The node must be drained first. */
 export function removeNode(metadata: ClusterMetadata, id: number): MetaResult {
   if (metadata.removedNodes.includes(id)) return unchanged(metadata);
-  if (nodeOf(metadata, id) === undefined) {
-    return refuse(metadata, 'NOT_FOUND', `there is no node ${id}`);
+  if (findNode(metadata, id) === undefined) {
+    return reject(metadata, 'NOT_FOUND', `there is no node ${id}`);
   }
   if (metadata.nodes.length === 1) {
-    return refuse(
+    return reject(
       metadata,
       'CONFLICT',
       `cannot remove node ${id}: it is the last node of this cluster`,
     );
   }
-  const held = metadata.shards.filter(
+  const hosted = metadata.shards.filter(
     (shard) =>
       shard.members.some((member) => member.node === id) ||
-      shard.wanted?.some((place) => place.node === id),
+      shard.desired?.some((placement) => placement.node === id),
   );
-  if (held.length > 0) {
-    const shards = held.map((shard) => shard.id).join(', ');
-    return refuse(
+  if (hosted.length > 0) {
+    const shards = hosted.map((shard) => shard.id).join(', ');
+    return reject(
       metadata,
       'CONFLICT',
       `node ${id} holds replicas of shards ${shards}; drain it first`,

@@ -7,9 +7,9 @@ import { effectiveReplicationFactor } from '../../common/shard/bootstrap.js';
 import { mayVote, type NodeRecord, type Placement } from './cluster-metadata.js';
 
 const MAX_VOTERS = 5;
-const FEWEST_SAFE = 3;
+const MIN_FAULT_TOLERANT_VOTERS = 3;
 
-export interface Standing {
+export interface NodeHealth {
   /** Whether the node is currently a voter of the metadata group. */
   readonly votes: (node: number) => boolean;
   /** Whether the node sends heartbeats. */
@@ -22,49 +22,55 @@ export interface Standing {
  * A node with a lost disk gets no replica until it rejoins, but still counts toward the number of
  * voters: two voters waiting for a third are safer than one.
  */
-export function metaPlacement(known: readonly NodeRecord[], standing: Standing): Placement[] {
-  const nodes = known.filter(({ duty }) => duty !== 'lost');
-  const staying = known.filter(({ duty }) => duty !== 'draining');
-  const willing = effectiveReplicationFactor(staying.filter(mayVote).length, MAX_VOTERS);
+export function metaGroupPlacement(
+  allNodes: readonly NodeRecord[],
+  health: NodeHealth,
+): Placement[] {
+  const nodes = allNodes.filter(({ lifecycle }) => lifecycle !== 'lost');
+  const staying = allNodes.filter(({ lifecycle }) => lifecycle !== 'draining');
+  const preferredCount = effectiveReplicationFactor(staying.filter(mayVote).length, MAX_VOTERS);
   // Keep a voter on a `votes=no` node if the metadata would otherwise depend on a single node.
-  const unasked = staying.filter((node) => mayVote(node) || standing.votes(node.id)).length;
-  const count = Math.max(willing, effectiveReplicationFactor(unasked, FEWEST_SAFE));
-  const voters = new Set(chooseVoters(nodes, standing, count).map(({ id }) => id));
+  const possibleVoters = staying.filter((node) => mayVote(node) || health.votes(node.id)).length;
+  const count = Math.max(
+    preferredCount,
+    effectiveReplicationFactor(possibleVoters, MIN_FAULT_TOLERANT_VOTERS),
+  );
+  const voters = new Set(chooseVoters(nodes, health, count).map(({ id }) => id));
   return nodes.map(({ id }) => ({ node: id, role: voters.has(id) ? 'voter' : 'learner' }));
 }
 
 function chooseVoters(
   nodes: readonly NodeRecord[],
-  standing: Standing,
+  health: NodeHealth,
   count: number,
 ): readonly NodeRecord[] {
-  const { votes, alive, lost } = standing;
-  const serving = nodes.filter((node) => node.duty === 'serving' && mayVote(node));
-  const able = serving.filter(({ id }) => (votes(id) ? !lost(id) : alive(id)));
-  const present = nodes.filter(({ id }) => votes(id));
+  const { votes, alive, lost } = health;
+  const serving = nodes.filter((node) => node.lifecycle === 'serving' && mayVote(node));
+  const eligible = serving.filter(({ id }) => (votes(id) ? !lost(id) : alive(id)));
+  const currentVoters = nodes.filter(({ id }) => votes(id));
   // With too few candidates, keeping the current voters is safer.
-  if (able.length < count) return present;
+  if (eligible.length < count) return currentVoters;
   // When shrinking, prefer live nodes. Otherwise the smaller group might have no quorum.
-  const fewer = able.filter(({ id }) => votes(id)).length > count;
-  const inZone = new Map<string, number>();
+  const isShrinking = eligible.filter(({ id }) => votes(id)).length > count;
+  const votersPerZone = new Map<string, number>();
   const chosen: NodeRecord[] = [];
   while (chosen.length < count) {
     const rank = (node: NodeRecord): readonly number[] => [
-      fewer && !alive(node.id) ? 1 : 0,
-      inZone.get(zoneOf(node)) ?? 0,
+      isShrinking && !alive(node.id) ? 1 : 0,
+      votersPerZone.get(zoneLabel(node)) ?? 0,
       votes(node.id) ? 0 : 1,
       node.id,
     ];
-    const best = able
+    const best = eligible
       .filter((node) => !chosen.includes(node))
       .reduce((a, b) => (isLess(rank(b), rank(a)) ? b : a));
     chosen.push(best);
-    inZone.set(zoneOf(best), (inZone.get(zoneOf(best)) ?? 0) + 1);
+    votersPerZone.set(zoneLabel(best), (votersPerZone.get(zoneLabel(best)) ?? 0) + 1);
   }
   return chosen;
 }
 
-const zoneOf = ({ labels }: NodeRecord): string => labels.zone ?? '';
+const zoneLabel = ({ labels }: NodeRecord): string => labels.zone ?? '';
 
 function isLess(a: readonly number[], b: readonly number[]): boolean {
   const at = a.findIndex((value, i) => value !== b[i]);

@@ -3,108 +3,120 @@ import { effectiveReplicationFactor } from '../../common/shard/bootstrap.js';
 import { isBeingReplaced } from '../jobs/job.js';
 import {
   type ClusterMetadata,
+  findNode,
   mayVote,
   type NodeRecord,
-  nodeOf,
   type Placement,
   type ShardRecord,
 } from './cluster-metadata.js';
 
-export const placementOf = (shard: ShardRecord): readonly Placement[] =>
+export const currentPlacement = (shard: ShardRecord): readonly Placement[] =>
   shard.members.map(({ node, role }) => ({ node, role }));
 
-const has = (places: readonly Placement[], wanted: Placement): boolean =>
-  places.some((place) => place.node === wanted.node && place.role === wanted.role);
+const includesPlacement = (placements: readonly Placement[], desired: Placement): boolean =>
+  placements.some(
+    (placement) => placement.node === desired.node && placement.role === desired.role,
+  );
 
 /** Whether every desired replica exists in its role. Old replicas may still await removal. */
-export const isDecided = (shard: ShardRecord, wanted: readonly Placement[]): boolean =>
-  wanted.every((place) => has(shard.members, place));
+export const isPlacementCommitted = (shard: ShardRecord, desired: readonly Placement[]): boolean =>
+  desired.every((placement) => includesPlacement(shard.members, placement));
 
 /** Whether the members match the desired placement exactly. */
-export const isPlaced = (shard: ShardRecord, wanted: readonly Placement[]): boolean =>
-  shard.members.length === wanted.length && isDecided(shard, wanted);
+export const isPlaced = (shard: ShardRecord, desired: readonly Placement[]): boolean =>
+  shard.members.length === desired.length && isPlacementCommitted(shard, desired);
 
 /** The shard as it will be once it reaches its desired placement. */
-export const whenPlaced = (shard: ShardRecord): ShardRecord =>
-  shard.wanted === null
+export const withDesiredMembers = (shard: ShardRecord): ShardRecord =>
+  shard.desired === null
     ? shard
-    : { ...shard, members: shard.wanted.map((place) => ({ ...place, replica: 0 })) };
+    : { ...shard, members: shard.desired.map((placement) => ({ ...placement, replica: 0 })) };
 
 /** Whether the desired placement includes an unreachable node that is not a voter yet. */
-export const waitsForSilent = ({ silentNodes }: ClusterMetadata, shard: ShardRecord): boolean =>
-  (shard.wanted ?? []).some(
-    (place) => silentNodes.includes(place.node) && !votesOn(shard, place.node),
+export const hasUnreachableTarget = (
+  { unreachableNodes }: ClusterMetadata,
+  shard: ShardRecord,
+): boolean =>
+  (shard.desired ?? []).some(
+    (placement) => unreachableNodes.includes(placement.node) && !hasVoterOn(shard, placement.node),
   );
 
 /** Nodes that gain a replica or change role under the desired placement. */
-export const newNodesOf = ({ members, wanted }: ShardRecord): readonly number[] =>
-  (wanted ?? []).filter((place) => !has(members, place)).map(({ node }) => node);
+export const targetNodes = ({ members, desired }: ShardRecord): readonly number[] =>
+  (desired ?? [])
+    .filter((placement) => !includesPlacement(members, placement))
+    .map(({ node }) => node);
 
-const votesOn = ({ members }: ShardRecord, node: number): boolean =>
+const hasVoterOn = ({ members }: ShardRecord, node: number): boolean =>
   members.some((member) => member.node === node && member.role === 'voter');
 
 /** Substitutes `to` for `from`, in the same role. No change if `from` has no replica. */
 export function replaceNode(
-  places: readonly Placement[],
+  placements: readonly Placement[],
   from: number,
   to: number,
 ): readonly Placement[] {
-  const left = places.find((place) => place.node === from);
-  if (left === undefined) return places;
-  const stay = places.filter((place) => place.node !== from && place.node !== to);
-  return [...stay, { node: to, role: left.role }];
+  const replaced = placements.find((placement) => placement.node === from);
+  if (replaced === undefined) return placements;
+  const remaining = placements.filter(
+    (placement) => placement.node !== from && placement.node !== to,
+  );
+  return [...remaining, { node: to, role: replaced.role }];
 }
 
 export const shardsOn = (metadata: ClusterMetadata, node: number): readonly ShardRecord[] =>
   metadata.shards.filter((shard) => shard.members.some((member) => member.node === node));
 
 /** Shards with a voter or a read replica on the node. */
-export const heldOn = (metadata: ClusterMetadata, node: number): readonly ShardRecord[] =>
+export const establishedShardsOn = (
+  metadata: ClusterMetadata,
+  node: number,
+): readonly ShardRecord[] =>
   shardsOn(metadata, node).filter(({ members }) =>
-    members.some((member) => member.node === node && !isUnderWay(metadata, member)),
+    members.some((member) => member.node === node && !isTransientLearner(metadata, member)),
   );
 
 /** A read replica is a permanent learner on a non-voting node. */
-export function isReader(metadata: ClusterMetadata, { node, role }: Placement): boolean {
-  const home = nodeOf(metadata, node);
-  return role === 'learner' && home !== undefined && !mayVote(home);
+export function isReadReplica(metadata: ClusterMetadata, { node, role }: Placement): boolean {
+  const record = findNode(metadata, node);
+  return role === 'learner' && record !== undefined && !mayVote(record);
 }
 
 /** A learner on a voting node is awaiting promotion, or is left over from a finished job. */
-export const isUnderWay = (metadata: ClusterMetadata, place: Placement): boolean =>
-  place.role === 'learner' && !isReader(metadata, place);
+export const isTransientLearner = (metadata: ClusterMetadata, placement: Placement): boolean =>
+  placement.role === 'learner' && !isReadReplica(metadata, placement);
 
 /**
  * Non-voting and draining nodes that are not a voter of any shard. Such a node remains a voter as
  * long as no other node can take over.
  */
-export function outsidersOf({ nodes, shards }: ClusterMetadata): readonly number[] {
+export function nonQuorumNodes({ nodes, shards }: ClusterMetadata): readonly number[] {
   const voting = new Set<number>();
   for (const { members } of shards) {
     for (const { node, role } of members) if (role === 'voter') voting.add(node);
   }
   return nodes
-    .filter((node) => !voting.has(node.id) && (!mayVote(node) || node.duty === 'draining'))
+    .filter((node) => !voting.has(node.id) && (!mayVote(node) || node.lifecycle === 'draining'))
     .map(({ id }) => id);
 }
 
 const replicasOn = (metadata: ClusterMetadata, node: number): number =>
   metadata.shards.filter((shard) =>
-    (shard.wanted ?? shard.members).some((place) => place.node === node),
+    (shard.desired ?? shard.members).some((placement) => placement.node === node),
   ).length;
 
 /**
  * Nodes that can host voters. A new node counts once it has registered its address, and a replaced
  * node once its replace job has finished.
  */
-export const votingHomes = ({ nodes, jobs }: ClusterMetadata): readonly NodeRecord[] =>
+export const voterEligibleNodes = ({ nodes, jobs }: ClusterMetadata): readonly NodeRecord[] =>
   nodes
-    .filter((node) => node.duty === 'serving' && node.addresses.peer !== null && mayVote(node))
+    .filter((node) => node.lifecycle === 'serving' && node.addresses.peer !== null && mayVote(node))
     .filter(({ id }) => !isBeingReplaced(jobs, id));
 
 /** The number of voters that every shard should have, given the available nodes. */
-export const factorInForce = (metadata: ClusterMetadata): number =>
-  effectiveReplicationFactor(votingHomes(metadata).length, metadata.factor);
+export const currentReplicationFactor = (metadata: ClusterMetadata): number =>
+  effectiveReplicationFactor(voterEligibleNodes(metadata).length, metadata.replicationFactor);
 
 /**
  * Picks the node to take over the replica on `from`, or null if there is none.
@@ -113,21 +125,24 @@ export const factorInForce = (metadata: ClusterMetadata): number =>
  * for a read replica. They are ranked by not being nearly full, being in an unused zone, fewest
  * replicas, and lowest ID.
  */
-export function successorOf(
+export function pickTargetNode(
   metadata: ClusterMetadata,
   shard: ShardRecord,
   from: number,
 ): NodeRecord | null {
   const leaving = shard.members.find((member) => member.node === from);
-  const reads = leaving !== undefined && isReader(metadata, leaving);
-  const stay = shard.members.filter((member) => member.node !== from);
-  const zoneOf = (id: number) => metadata.nodes.find((node) => node.id === id)?.labels.zone;
-  const zones = new Set(stay.map((member) => zoneOf(member.node)));
+  const needsReadReplica = leaving !== undefined && isReadReplica(metadata, leaving);
+  const remaining = shard.members.filter((member) => member.node !== from);
+  const zoneLabel = (id: number) => metadata.nodes.find((node) => node.id === id)?.labels.zone;
+  const zones = new Set(remaining.map((member) => zoneLabel(member.node)));
 
   const ranked = metadata.nodes
-    .filter((node) => node.duty === 'serving' && node.id !== from && mayVote(node) !== reads)
-    .filter((node) => !metadata.silentNodes.includes(node.id))
-    .filter((node) => !stay.some((member) => member.node === node.id))
+    .filter(
+      (node) =>
+        node.lifecycle === 'serving' && node.id !== from && mayVote(node) !== needsReadReplica,
+    )
+    .filter((node) => !metadata.unreachableNodes.includes(node.id))
+    .filter((node) => !remaining.some((member) => member.node === node.id))
     .map((node) => ({
       node,
       isFull: node.nearlyFull === true ? 1 : 0,

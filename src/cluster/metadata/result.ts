@@ -18,14 +18,14 @@ export interface MetaResult {
   readonly reply: MetaReply;
 }
 
-export interface Refusal {
+export interface Rejection {
   readonly code: ErrorCode;
   readonly message: string;
 }
 
-type Made = { readonly job?: number; readonly node?: number };
+type CreatedIds = { readonly job?: number; readonly node?: number };
 
-export const refuse = (
+export const reject = (
   metadata: ClusterMetadata,
   code: ErrorCode,
   message: string,
@@ -34,15 +34,15 @@ export const refuse = (
   reply: { ok: false, code, message },
 });
 
-export const unchanged = (metadata: ClusterMetadata, made: Made = {}): MetaResult => ({
+export const unchanged = (metadata: ClusterMetadata, ids: CreatedIds = {}): MetaResult => ({
   metadata,
-  reply: { ok: true, changed: false, ...made },
+  reply: { ok: true, changed: false, ...ids },
 });
 
-export const changed = (metadata: ClusterMetadata, made: Made = {}): MetaResult => ({
+export const changed = (metadata: ClusterMetadata, ids: CreatedIds = {}): MetaResult => ({
   metadata,
-  reply: { ok: true, changed: true, ...made },
+  reply: { ok: true, changed: true, ...ids },
 });
 
-export const byId = <T extends { readonly id: number }>(items: readonly T[], item: T): T[] =>
+export const upsertById = <T extends { readonly id: number }>(items: readonly T[], item: T): T[] =>
   [...items.filter((other) => other.id !== item.id), item].sort((a, b) => a.id - b.id);

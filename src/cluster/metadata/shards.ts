@@ -4,84 +4,89 @@
 import type { BucketRange, MergeState } from '../../common/shard/descriptor.js';
 import {
   type ClusterMetadata,
-  type LeaderWish,
-  type ShardFacts,
+  findShard,
+  type LeaderPreference,
   type ShardRecord,
-  shardOf,
+  type ShardReport,
   withShard,
 } from './cluster-metadata.js';
-import { byId, changed, type MetaResult, refuse, unchanged } from './result.js';
+import { changed, type MetaResult, reject, unchanged, upsertById } from './result.js';
 
 /** Maps a merge state to a number that only increases along the shard's log. */
-const pactStep = ({ kind, attempt }: MergeState): number => 2 * attempt - (kind === 'none' ? 0 : 1);
+const mergeStateOrder = ({ kind, attempt }: MergeState): number =>
+  2 * attempt - (kind === 'none' ? 0 : 1);
 
-type Epochs = Pick<ShardFacts, 'rangeEpoch' | 'membersEpoch'>;
+type Epochs = Pick<ShardReport, 'rangeEpoch' | 'membersEpoch'>;
 
 /** Whether the known range and members are at least as new as the report's. */
-export const isAsNew = (known: Epochs, report: Epochs): boolean =>
+export const hasEpochsAtLeast = (known: Epochs, report: Epochs): boolean =>
   known.rangeEpoch >= report.rangeEpoch && known.membersEpoch >= report.membersEpoch;
 
 /** Whether the metadata already contains this report or a newer one. */
-export const isShown = (known: ShardFacts | undefined, report: ShardFacts): boolean =>
-  known !== undefined && isAsNew(known, report) && pactStep(known.pact) >= pactStep(report.pact);
+export const reflectsReport = (known: ShardReport | undefined, report: ShardReport): boolean =>
+  known !== undefined &&
+  hasEpochsAtLeast(known, report) &&
+  mergeStateOrder(known.mergeState) >= mergeStateOrder(report.mergeState);
 
-export function reportShard(metadata: ClusterMetadata, report: ShardFacts): MetaResult {
-  const known = shardOf(metadata, report.id);
-  if (isShown(known, report)) return unchanged(metadata);
+export function reportShard(metadata: ClusterMetadata, report: ShardReport): MetaResult {
+  const known = findShard(metadata, report.id);
+  if (reflectsReport(known, report)) return unchanged(metadata);
   const others = metadata.shards.filter((other) => other.id !== report.id);
   // A stale leader that missed a split or merge may report buckets that other shards now own.
   const range = others.reduce<BucketRange | null>(
-    (rest, other) => (other.rangeEpoch >= report.rangeEpoch ? without(rest, other.range) : rest),
+    (remainder, other) =>
+      other.rangeEpoch >= report.rangeEpoch ? subtractRange(remainder, other.range) : remainder,
     report.range,
   );
   if (range === null) return unchanged(metadata);
-  const wish = known?.leaderWish ?? null;
+  const preference = known?.preferredLeader ?? null;
   const shard: ShardRecord = {
     ...report,
     range,
-    leaderWish: wish !== null && hasVoter(report, wish.node) ? wish : null,
-    wanted: known?.wanted ?? null,
-    cut: known?.cut ?? null,
+    preferredLeader: preference !== null && hasVoter(report, preference.node) ? preference : null,
+    desired: known?.desired ?? null,
+    pendingSplit: known?.pendingSplit ?? null,
   };
-  const left = others.flatMap((other): ShardRecord[] => {
+  const remaining = others.flatMap((other): ShardRecord[] => {
     if (other.rangeEpoch >= report.rangeEpoch) return [other];
-    const rest = without(other.range, range);
-    if (rest === null) return [];
-    return [rest === other.range ? other : { ...other, range: rest }];
+    const remainder = subtractRange(other.range, range);
+    if (remainder === null) return [];
+    return [remainder === other.range ? other : { ...other, range: remainder }];
   });
   const nextShard = Math.max(metadata.nextShard, report.id + 1);
-  return changed({ ...metadata, shards: byId(left, shard), nextShard });
+  return changed({ ...metadata, shards: upsertById(remaining, shard), nextShard });
 }
 
 /**
  * Returns the part of `range` before `taken`, or else the part after it, or null if nothing is
  * left. If both parts exist, the owner of the second one will report it.
  */
-function without(range: BucketRange | null, taken: BucketRange): BucketRange | null {
+function subtractRange(range: BucketRange | null, taken: BucketRange): BucketRange | null {
   if (range === null || range.last < taken.first || taken.last < range.first) return range;
   if (range.first < taken.first) return { first: range.first, last: taken.first - 1 };
   if (range.last > taken.last) return { first: taken.last + 1, last: range.last };
   return null;
 }
 
-export function wishLeader(
+export function setPreferredLeader(
   metadata: ClusterMetadata,
   id: number,
-  wish: LeaderWish | null,
+  preference: LeaderPreference | null,
 ): MetaResult {
-  const shard = shardOf(metadata, id);
-  if (shard === undefined) return refuse(metadata, 'NOT_FOUND', `there is no shard ${id}`);
-  if (wish !== null && !hasVoter(shard, wish.node)) {
-    return refuse(
+  const shard = findShard(metadata, id);
+  if (shard === undefined) return reject(metadata, 'NOT_FOUND', `there is no shard ${id}`);
+  if (preference !== null && !hasVoter(shard, preference.node)) {
+    return reject(
       metadata,
       'CONFLICT',
-      `node ${wish.node} has no voting replica of shard ${id}; move one there first`,
+      `node ${preference.node} has no voting replica of shard ${id}; move one there first`,
     );
   }
-  const { leaderWish } = shard;
-  if (leaderWish?.node === wish?.node && leaderWish?.by === wish?.by) return unchanged(metadata);
-  return changed(withShard(metadata, { ...shard, leaderWish: wish }));
+  const { preferredLeader } = shard;
+  if (preferredLeader?.node === preference?.node && preferredLeader?.by === preference?.by)
+    return unchanged(metadata);
+  return changed(withShard(metadata, { ...shard, preferredLeader: preference }));
 }
 
-const hasVoter = ({ members }: ShardFacts, node: number): boolean =>
+const hasVoter = ({ members }: ShardReport, node: number): boolean =>
   members.some((member) => member.node === node && member.role === 'voter');

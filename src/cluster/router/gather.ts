@@ -4,34 +4,36 @@ import type { CommandRow } from '../../common/commands/row.js';
 import { RkvError } from '../../common/errors.js';
 import type { Reply } from '../../common/reply.js';
 import type { Part } from './parts.js';
-import { inPieces } from './pieces.js';
-import type { RoutedAnswer, RoutedRequest } from './types.js';
+import { chunkParts } from './pieces.js';
+import type { RoutedRequest, RoutedResponse } from './types.js';
 
-export type Each = (
+export type SendPart = (
   part: Part,
-  done: (answer: RoutedAnswer) => void,
-  onCut: (parts: readonly Part[]) => void,
+  done: (response: RoutedResponse) => void,
+  onRepartition: (parts: readonly Part[]) => void,
 ) => void;
 
 /**
  * Reads that share a read index execute in one burst, so few run at once. Writes need more
  * concurrency to fill log entries; otherwise each would wait for its own fsync.
  */
-const READS_AT_ONCE = 4;
-const WRITES_AT_ONCE = 16;
+const READ_CONCURRENCY_PER_SHARD = 4;
+const WRITE_CONCURRENCY_PER_SHARD = 16;
 
-export function piecesOf(row: CommandRow, split: readonly Part[]): Pieces {
-  const pieces = inPieces(split, row.positionals.length);
+export function planChunks(spec: CommandRow, parts: readonly Part[]): ChunkPlan {
+  const chunks = chunkParts(parts, spec.positionals.length);
   return {
-    pieces,
-    atOnce: split.length * (row.access === 'write' ? WRITES_AT_ONCE : READS_AT_ONCE),
+    chunks,
+    concurrency:
+      parts.length *
+      (spec.access === 'write' ? WRITE_CONCURRENCY_PER_SHARD : READ_CONCURRENCY_PER_SHARD),
   };
 }
 
-interface Pieces {
-  readonly pieces: readonly Part[];
+interface ChunkPlan {
+  readonly chunks: readonly Part[];
   /** Maximum number of chunks in flight. */
-  readonly atOnce: number;
+  readonly concurrency: number;
 }
 
 /**
@@ -39,60 +41,62 @@ interface Pieces {
  * `OUTCOME_UNKNOWN` if any write may have been applied, or else with the first error. Multi-shard
  * commands are not atomic.
  */
-export function gather(
+export function scatterGather(
   request: RoutedRequest,
-  row: CommandRow,
-  { pieces: planned, atOnce }: Pieces,
-  attempt: Each,
-  done: (answer: RoutedAnswer) => void,
+  spec: CommandRow,
+  { chunks: planned, concurrency }: ChunkPlan,
+  send: SendPart,
+  done: (response: RoutedResponse) => void,
 ): void {
-  const pieces = [...planned];
+  const chunks = [...planned];
   const replies: ReplyPart[] = [];
-  let begun = 0;
-  let answered = 0;
+  let started = 0;
+  let completed = 0;
   let applied = false;
   let failed = false;
   let error: RkvError | null = null;
   const finish = (): void => {
-    for (const part of pieces.slice(begun)) part.before?.end();
+    for (const part of chunks.slice(started)) part.parent?.end();
     // Skip the array holes left by repartitioned chunks.
-    const found = replies.filter(() => true);
-    if (error === null) done(mergeReplies(row, request.command, found));
-    else if (row.access === 'write' && applied && error.kind === 'refused') {
+    const received = replies.filter(() => true);
+    if (error === null) done(mergeReplies(spec, request.command, received));
+    else if (spec.access === 'write' && applied && error.kind === 'refused') {
       const message = `the command was only partly applied because one shard rejected it: ${error.message}`;
       done(new RkvError('OUTCOME_UNKNOWN', message, { cause: error }));
     } else done(error);
   };
-  const begin = (): void => {
-    const i = begun++;
-    const part = pieces[i] as Part;
-    const onCut = (parts: readonly Part[]): void => {
-      answered++;
-      pieces.push(...parts.map((one) => ({ ...one, positions: inWhole(one, part) })));
+  const startNext = (): void => {
+    const i = started++;
+    const part = chunks[i] as Part;
+    const onRepartition = (parts: readonly Part[]): void => {
+      completed++;
+      chunks.push(
+        ...parts.map((child) => ({ ...child, positions: originalPositions(child, part) })),
+      );
       if (failed) {
-        if (answered === begun) finish();
+        if (completed === started) finish();
         return;
       }
       // Recheck each time: a part that completes synchronously starts the next one or finishes.
-      for (const _ of parts) if (!failed && begun < pieces.length) begin();
+      for (const _ of parts) if (!failed && started < chunks.length) startNext();
     };
-    const onAnswer = (answer: RoutedAnswer): void => {
-      answered++;
-      if (answer instanceof RkvError) {
+    const onResponse = (response: RoutedResponse): void => {
+      completed++;
+      if (response instanceof RkvError) {
         failed = true;
-        if (error === null || answer.kind === 'unknown') error = answer;
+        if (error === null || response.kind === 'unknown') error = response;
       } else {
         applied = true;
-        replies[i] = { reply: answer as Reply, positions: part.positions };
+        replies[i] = { reply: response as Reply, positions: part.positions };
       }
-      if (!failed && begun < pieces.length) begin();
-      else if (answered === begun) finish();
+      if (!failed && started < chunks.length) startNext();
+      else if (completed === started) finish();
     };
-    attempt(part, onAnswer, onCut);
+    send(part, onResponse, onRepartition);
   };
-  while (!failed && begun < Math.min(atOnce, pieces.length)) begin();
+  while (!failed && started < Math.min(concurrency, chunks.length)) startNext();
 }
 
 /** Maps a child part's key positions to positions in the original command. */
-const inWhole = ({ positions }: Part, of: Part): Part['positions'] =>
-  positions?.map((at) => of.positions?.[at] ?? at) ?? of.positions;
+const originalPositions = ({ positions }: Part, parent: Part): Part['positions'] =>
+  positions?.map((at) => parent.positions?.[at] ?? at) ?? parent.positions;

@@ -8,81 +8,83 @@ import { decodePosition } from '../../common/commands/walk.js';
 import type { Command, RequestId } from '../../common/request.js';
 import { contains } from '../../common/shard/descriptor.js';
 import { BUCKETS, keyBucket, prefixSlot, slotToBucket } from '../../common/shard/slot.js';
-import type { RouterPorts } from './ports.js';
+import type { RouterDeps } from './ports.js';
 import type { RoutedRequest } from './types.js';
 
 export interface Part {
   readonly bucket: number;
   /** Further buckets of an atomic command. They must be in the same shard as `bucket`. */
-  readonly others: readonly number[];
+  readonly otherBuckets: readonly number[];
   readonly command: Command;
   /** Positions of this part's keys in the original command, or null if it has all of them. */
   readonly positions: readonly number[] | null;
   /** For a shard-wide command: the last bucket that this part covers. */
-  readonly last?: number;
+  readonly lastBucket?: number;
   /** For a shard-wide command: the shard also has buckets outside this part. */
-  readonly narrow?: true;
+  readonly isPartialShard?: true;
   /** Set if this part replaces part of a request that a shard split divided. */
-  readonly before?: Before;
+  readonly parent?: ParentRequest;
 }
 
 /** State inherited from a request that was repartitioned. */
-export interface Before {
+export interface ParentRequest {
   /** The ID of earlier tries. Deduplication is per bucket, so it still works after a split. */
-  readonly stamp: RequestId | null;
+  readonly requestId: RequestId | null;
   readonly mayBeApplied: boolean;
   /** Called when this part completes or is abandoned. */
   readonly end: () => void;
 }
 
-const NONE: readonly number[] = [];
-const ALL: Buckets = { first: 0, last: BUCKETS - 1 };
+const NO_BUCKETS: readonly number[] = [];
+const ALL_BUCKETS: Buckets = { first: 0, last: BUCKETS - 1 };
 
 /** Wraps an entire command as one part for the shard that owns `bucket`. */
-export const whole = (bucket: number, command: Command, others = NONE): Part => ({
+export const singlePart = (bucket: number, command: Command, otherBuckets = NO_BUCKETS): Part => ({
   bucket,
-  others,
+  otherBuckets,
   command,
   positions: null,
 });
 
 /** Returns one part per shard, or none if there is no routing table yet. */
-export function partsOf(
-  ports: RouterPorts,
-  row: CommandRow,
-  { command, buckets = ALL }: RoutedRequest,
+export function partitionCommand(
+  routing: RouterDeps,
+  spec: CommandRow,
+  { command, buckets = ALL_BUCKETS }: RoutedRequest,
 ): readonly Part[] {
-  switch (row.routing) {
+  switch (spec.routing) {
     case 'one':
-      return [whole(keyBucket(command.args[0] as Uint8Array), command)];
+      return [singlePart(keyBucket(command.args[0] as Uint8Array), command)];
     case 'keys':
-      return partsByKey(ports, row, command);
+      return partitionByKey(routing, spec, command);
     case 'shards': {
-      const { first, last } = bucketsOfPrefix(row, command, buckets);
-      return partsOfRange(ports, command, first, last);
+      const { first, last: lastBucket } = bucketsForPrefix(spec, command, buckets);
+      return partitionByRange(routing, command, first, lastBucket);
     }
     case 'bucket':
-      return [whole(decodePosition(command.args[0] as Uint8Array)?.bucket ?? 0, command)];
+      return [singlePart(decodePosition(command.args[0] as Uint8Array)?.bucket ?? 0, command)];
     case 'together': {
-      const [first = 0, ...others] = new Set<number>(keysOf(row, command.args).map(keyBucket));
-      return [whole(first, command, others)];
+      const [first = 0, ...otherBuckets] = new Set<number>(
+        keysOf(spec, command.args).map(keyBucket),
+      );
+      return [singlePart(first, command, otherBuckets)];
     }
     default:
-      return unreachable(row.routing);
+      return unreachable(spec.routing);
   }
 }
 
 /** Partitions a part again by the current shards, which may have split. */
-export function partsOfPart(ports: RouterPorts, row: CommandRow, part: Part): readonly Part[] {
-  const { command, bucket, last } = part;
-  return row.routing === 'shards'
-    ? partsOfRange(ports, command, bucket, last ?? bucket)
-    : partsByKey(ports, row, command);
+export function repartition(routing: RouterDeps, spec: CommandRow, part: Part): readonly Part[] {
+  const { command, bucket, lastBucket } = part;
+  return spec.routing === 'shards'
+    ? partitionByRange(routing, command, bucket, lastBucket ?? bucket)
+    : partitionByKey(routing, spec, command);
 }
 
 /** A prefix that contains a complete hash tag can only match keys in one bucket. */
-function bucketsOfPrefix(row: CommandRow, { args }: Command, buckets: Buckets): Buckets {
-  const options = parseOptions(row, args);
+function bucketsForPrefix(spec: CommandRow, { args }: Command, buckets: Buckets): Buckets {
+  const options = parseOptions(spec, args);
   const prefix = isProblem(options) ? undefined : bytesOption(options, 'PREFIX');
   const slot = prefix === undefined ? null : prefixSlot(prefix);
   if (slot === null) return buckets;
@@ -91,34 +93,36 @@ function bucketsOfPrefix(row: CommandRow, { args }: Command, buckets: Buckets): 
 }
 
 /** Returns one part for each shard that overlaps the bucket range. */
-function partsOfRange(
-  ports: RouterPorts,
+function partitionByRange(
+  routing: RouterDeps,
   command: Command,
   first: number,
-  last: number,
+  lastBucket: number,
 ): readonly Part[] {
-  const begins = ports.firstBuckets();
-  if (begins.length === 0) return [];
-  const isBorder = (bucket: number): boolean => bucket === BUCKETS || begins.includes(bucket);
-  const parts = [first, ...begins.filter((bucket) => bucket > first && bucket <= last)];
+  const shardStarts = routing.firstBuckets();
+  if (shardStarts.length === 0) return [];
+  const isBoundary = (bucket: number): boolean =>
+    bucket === BUCKETS || shardStarts.includes(bucket);
+  const parts = [first, ...shardStarts.filter((bucket) => bucket > first && bucket <= lastBucket)];
   return parts.map((bucket, i) => {
-    const end = parts[i + 1] ?? last + 1;
-    const narrow = isBorder(bucket) && isBorder(end) ? {} : { isPartialShard: true as const };
-    return { ...whole(bucket, command), last: end - 1, ...narrow };
+    const end = parts[i + 1] ?? lastBucket + 1;
+    const isPartialShard =
+      isBoundary(bucket) && isBoundary(end) ? {} : { isPartialShard: true as const };
+    return { ...singlePart(bucket, command), last: end - 1, ...isPartialShard };
   });
 }
 
-function partsByKey(ports: RouterPorts, row: CommandRow, command: Command): readonly Part[] {
+function partitionByKey(routing: RouterDeps, spec: CommandRow, command: Command): readonly Part[] {
   const bucketByGroup = new Map<number, number>();
-  const split = splitCommand(row, command, (key) => {
+  const split = splitCommand(spec, command, (key) => {
     const bucket = keyBucket(key);
-    const group = ports.place(bucket)?.group ?? -1;
+    const group = routing.route(bucket)?.group ?? -1;
     if (!bucketByGroup.has(group)) bucketByGroup.set(group, bucket);
     return group;
   });
   return split.map(({ group, command: part, positions }) => ({
     bucket: bucketByGroup.get(group) ?? 0,
-    others: NONE,
+    others: NO_BUCKETS,
     command: part,
     positions,
   }));

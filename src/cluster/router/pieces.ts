@@ -6,12 +6,12 @@ import { keyBucket } from '../../common/shard/slot.js';
 import type { Part } from './parts.js';
 
 /** Exceeded only if a single bucket has more keys. */
-export const PIECE_KEYS = 1024;
+export const MAX_CHUNK_KEYS = 1024;
 
 /** Requests are deduplicated per bucket, so all keys of a bucket must be in the same chunk. */
-function cut(part: Part, stride: number): readonly Part[] {
+function chunkPart(part: Part, stride: number): readonly Part[] {
   const { positions, command } = part;
-  if (positions === null || positions.length <= PIECE_KEYS) return [part];
+  if (positions === null || positions.length <= MAX_CHUNK_KEYS) return [part];
   const byBucket = new Map<number, number[]>();
   for (let i = 0; i < positions.length; i++) {
     const bucket = keyBucket(command.args[i * stride] as Uint8Array);
@@ -19,13 +19,13 @@ function cut(part: Part, stride: number): readonly Part[] {
     if (keys === undefined) byBucket.set(bucket, [i]);
     else keys.push(i);
   }
-  const pieces: number[][] = [];
+  const chunks: number[][] = [];
   for (const keys of byBucket.values()) {
-    const last = pieces.at(-1);
-    if (last === undefined || last.length + keys.length > PIECE_KEYS) pieces.push(keys);
+    const last = chunks.at(-1);
+    if (last === undefined || last.length + keys.length > MAX_CHUNK_KEYS) chunks.push(keys);
     else for (const key of keys) last.push(key);
   }
-  return pieces.map((keys) => {
+  return chunks.map((keys) => {
     keys.sort((a, b) => a - b);
     const args: Uint8Array[] = [];
     for (const i of keys) {
@@ -43,17 +43,17 @@ function cut(part: Part, stride: number): readonly Part[] {
 }
 
 /** Chunks every part and interleaves the shards. `stride` is the number of arguments per key. */
-export function inPieces(parts: readonly Part[], stride: number): readonly Part[] {
+export function chunkParts(parts: readonly Part[], stride: number): readonly Part[] {
   if (parts.length < 2) return parts;
-  const cuts = parts.map((part) => cut(part, stride));
-  const most = Math.max(...cuts.map((pieces) => pieces.length));
-  if (most === 1) return parts;
-  const pieces: Part[] = [];
-  for (let i = 0; i < most; i++) {
-    for (const own of cuts) {
-      const piece = own[i];
-      if (piece !== undefined) pieces.push(piece);
+  const chunksByPart = parts.map((part) => chunkPart(part, stride));
+  const maxChunks = Math.max(...chunksByPart.map((chunks) => chunks.length));
+  if (maxChunks === 1) return parts;
+  const chunks: Part[] = [];
+  for (let i = 0; i < maxChunks; i++) {
+    for (const partChunks of chunksByPart) {
+      const chunk = partChunks[i];
+      if (chunk !== undefined) chunks.push(chunk);
     }
   }
-  return pieces;
+  return chunks;
 }

@@ -4,7 +4,7 @@ import type { ForwardRequest, RouteResult } from '../../common/forward.js';
 import type { Epoch, EpochMs, GroupId, MonoMs, NodeId } from '../../common/ids.js';
 import type { Command, ReadConsistency, ShardWrite } from '../../common/request.js';
 
-export interface ShardPlace {
+export interface ShardRoute {
   readonly group: GroupId;
   readonly rangeEpoch: Epoch;
   /** Nodes that host a voter. */
@@ -13,13 +13,13 @@ export interface ShardPlace {
 
 /** A replica on this node. */
 export interface LocalShard {
-  readonly leads: boolean;
+  readonly isLeader: boolean;
   /** Whether the replica can serve linearizable reads using ReadIndex. */
   readonly readable: boolean;
   write(pending: {
     readonly write: ShardWrite;
     readonly deadline: MonoMs;
-    readonly done: (answer: RouteResult) => void;
+    readonly done: (response: RouteResult) => void;
   }): void;
   read(pending: {
     readonly command: Command;
@@ -27,31 +27,31 @@ export interface LocalShard {
     readonly rangeEpoch?: Epoch;
     readonly deadline: MonoMs;
     readonly waitUntil?: MonoMs;
-    readonly done: (answer: RouteResult) => void;
+    readonly done: (response: RouteResult) => void;
   }): void;
 }
 
 /** The router's access to the routing table, local replicas and other nodes. */
-export interface RouterPorts {
+export interface RouterDeps {
   readonly node: NodeId;
   monotonic(): MonoMs;
   clusterNow(): EpochMs;
   after(ms: number, run: () => void): void;
-  endOfTurn(run: () => void): void;
+  defer(run: () => void): void;
   /** The route to the bucket's shard, or null if there is no routing table yet. */
-  place(bucket: number): ShardPlace | null;
+  route(bucket: number): ShardRoute | null;
   /** Every shard's first bucket, in order. */
   firstBuckets(): readonly number[];
   leader(group: GroupId): NodeId | null;
   alive(node: NodeId): boolean;
   /** Whether this node cannot reach a majority. Other nodes may still be able to serve requests. */
-  isCutOff(): boolean;
+  isIsolated(): boolean;
   local(group: GroupId): LocalShard | null;
   forward(
     node: NodeId,
     forward: ForwardRequest,
     timeoutMs: number,
-    done: (answer: RouteResult) => void,
+    done: (response: RouteResult) => void,
   ): void;
   /** Subscribes to changes of leaders, routes and node liveness. */
   onChange(listener: () => void): void;

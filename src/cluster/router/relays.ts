@@ -5,28 +5,28 @@
  * succeeds.
  */
 import type { GroupId, MonoMs, NodeId } from '../../common/ids.js';
-import type { RouterPorts, ShardPlace } from './ports.js';
+import type { RouterDeps, ShardRoute } from './ports.js';
 
 /** Delay before the first probe. Most elections after a leader crash finish within it. */
-const PATIENCE_MS = 300;
+const ELECTION_GRACE_MS = 300;
 /** Delay between a response and the next probe for the same shard. */
-const ASK_EVERY_MS = 100;
+const PROBE_INTERVAL_MS = 100;
 /** The next probe is sent after this long without a response. */
-const ASK_PATIENCE_MS = 500;
+const PROBE_TIMEOUT_MS = 500;
 
-interface Search {
+interface RelaySearch {
   /** The node that last relayed successfully, or null while searching. */
   via: NodeId | null;
-  askAt: MonoMs;
-  turn: number;
+  nextProbeAt: MonoMs;
+  probeCount: number;
 }
 
 export class Relays {
-  readonly #ports: RouterPorts;
-  readonly #searches = new Map<GroupId, Search>();
+  readonly #deps: RouterDeps;
+  readonly #searches = new Map<GroupId, RelaySearch>();
 
-  constructor(ports: RouterPorts) {
-    this.#ports = ports;
+  constructor(deps: RouterDeps) {
+    this.#deps = deps;
   }
 
   /** Ends the search because the leader is known again. */
@@ -35,31 +35,31 @@ export class Relays {
   }
 
   /** Returns the node to relay a request through, or null if the request should wait. */
-  next({ group, nodes }: ShardPlace): NodeId | null {
-    const { node: self, monotonic, alive } = this.#ports;
+  next({ group, nodes }: ShardRoute): NodeId | null {
+    const { node: self, monotonic, alive } = this.#deps;
     const now = monotonic();
     const search = this.#searches.get(group);
     if (search === undefined) {
-      const askAt = (now + PATIENCE_MS) as MonoMs;
-      this.#searches.set(group, { via: null, askAt, turn: 0 });
+      const nextProbeAt = (now + ELECTION_GRACE_MS) as MonoMs;
+      this.#searches.set(group, { via: null, nextProbeAt, probeCount: 0 });
       return null;
     }
     if (search.via !== null) return search.via;
-    if (now < search.askAt) return null;
+    if (now < search.nextProbeAt) return null;
     const others = nodes.filter((node) => node !== self && alive(node));
-    const node = others[search.turn % Math.max(1, others.length)];
+    const node = others[search.probeCount % Math.max(1, others.length)];
     if (node === undefined) return null;
-    search.turn += 1;
-    search.askAt = (now + ASK_PATIENCE_MS) as MonoMs;
+    search.probeCount += 1;
+    search.nextProbeAt = (now + PROBE_TIMEOUT_MS) as MonoMs;
     return node;
   }
 
   /** Records the outcome of relaying through `node`. */
-  onAnswer(group: GroupId, node: NodeId, gotThrough: boolean): void {
+  onResponse(group: GroupId, node: NodeId, reachedLeader: boolean): void {
     const search = this.#searches.get(group);
     if (search === undefined) return;
-    search.askAt = (this.#ports.monotonic() + ASK_EVERY_MS) as MonoMs;
-    if (gotThrough) search.via = node;
+    search.nextProbeAt = (this.#deps.monotonic() + PROBE_INTERVAL_MS) as MonoMs;
+    if (reachedLeader) search.via = node;
     else if (search.via === node) search.via = null;
   }
 }

@@ -10,29 +10,29 @@ import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/ids.js';
 import { Semaphore, type SemaphoreLimits } from '../../common/semaphore.js';
 import { keyBucket } from '../../common/shard/slot.js';
-import { Attempt, type AttemptParts, type AttemptRequest } from './attempt.js';
-import { type Each, gather, piecesOf } from './gather.js';
-import { type Part, partsOf, partsOfPart, whole } from './parts.js';
-import type { RouterPorts } from './ports.js';
+import { ShardRequest, type ShardRequestDeps, type ShardRequestOptions } from './attempt.js';
+import { planChunks, type SendPart, scatterGather } from './gather.js';
+import { type Part, partitionCommand, repartition, singlePart } from './parts.js';
+import type { RouterDeps } from './ports.js';
 import { Relays } from './relays.js';
-import { OwnSessions } from './sessions.js';
-import type { RoutedAnswer, RoutedRequest, Router } from './types.js';
+import { NodeSessions } from './sessions.js';
+import type { RoutedRequest, RoutedResponse, Router } from './types.js';
 
 /**
  * Limits concurrent scans, since each buffers a page from every shard. Two saturate the thread.
  * With eight, pages get promoted to V8's old generation, memory grows four times as fast, and write
  * throughput drops to a third.
  */
-const SCANS: SemaphoreLimits = { permits: 2, maxWaiters: 1024 };
+const SCAN_LIMITS: SemaphoreLimits = { permits: 2, maxWaiters: 1024 };
 /** Retry delay when the routing has not changed. */
 const RETRY_MS = 25;
 
-export function createRouter(ports: RouterPorts): Router {
-  const sessions = new OwnSessions(() => ports.newSession());
-  const scans = new Semaphore(() => ports.monotonic(), SCANS);
-  let waiting: Attempt[] = [];
+export function createRouter(deps: RouterDeps): Router {
+  const sessions = new NodeSessions(() => deps.newSession());
+  const scans = new Semaphore(() => deps.monotonic(), SCAN_LIMITS);
+  let waiting: ShardRequest[] = [];
   let armed = false;
-  let changes = 0;
+  let changeCount = 0;
 
   const runWaiting = (): void => {
     const attempts = waiting;
@@ -42,54 +42,64 @@ export function createRouter(ports: RouterPorts): Router {
   const arm = (): void => {
     if (armed) return;
     armed = true;
-    ports.after(RETRY_MS, () => {
+    deps.after(RETRY_MS, () => {
       armed = false;
       runWaiting();
     });
   };
-  ports.onChange(() => {
-    changes++;
-    if (waiting.length > 0) ports.endOfTurn(runWaiting);
+  deps.onChange(() => {
+    changeCount++;
+    if (waiting.length > 0) deps.defer(runWaiting);
   });
-  const parts: AttemptParts = {
-    ports,
+  const requestDeps: ShardRequestDeps = {
+    routing: deps,
     sessions,
-    relays: new Relays(ports),
-    changes: () => changes,
+    relays: new Relays(deps),
+    changeCount: () => changeCount,
     retry: (attempt, since) => {
       waiting.push(attempt);
       // The new leader may become known before the old leader's rejection arrives.
-      if (since === changes) arm();
-      else ports.endOfTurn(runWaiting);
+      if (since === changeCount) arm();
+      else deps.defer(runWaiting);
     },
   };
 
-  const attempt: Try = (request, row, part, done, onCut = never) =>
-    new Attempt(parts, attemptOf(ports, request, row, part, { done, onCut })).run();
+  const attempt: SendRequest = (request, spec, part, done, onRepartition = unexpectedRepartition) =>
+    new ShardRequest(
+      requestDeps,
+      shardRequestOptions(deps, request, spec, part, { done, onRepartition }),
+    ).run();
 
   return {
     execute(request, done) {
       const { command } = request;
-      const row = rowOf(command);
-      if (row.routing === 'one') {
-        attempt(request, row, whole(keyBucket(command.args[0] as Uint8Array), command), done);
+      const spec = rowOf(command);
+      if (spec.routing === 'one') {
+        attempt(request, spec, singlePart(keyBucket(command.args[0] as Uint8Array), command), done);
         return;
       }
-      const split = partsOf(ports, row, request);
-      const only = split[0];
-      if (only === undefined) {
+      const shardParts = partitionCommand(deps, spec, request);
+      const firstPart = shardParts[0];
+      if (firstPart === undefined) {
         done(new RkvError('NO_LEADER', 'there is no routing table yet', { hint: 'rkv status' }));
         return;
       }
-      const each: Each = (part, onDone, onCut) => attempt(request, row, part, onDone, onCut);
-      if (split.length === 1 && row.routing !== 'shards') {
-        attempt(request, row, only, done, (cut) =>
-          gather(request, row, { pieces: cut, atOnce: cut.length }, each, done),
+      const sendPart: SendPart = (part, onDone, onRepartition) =>
+        attempt(request, spec, part, onDone, onRepartition);
+      if (shardParts.length === 1 && spec.routing !== 'shards') {
+        attempt(request, spec, firstPart, done, (newParts) =>
+          scatterGather(
+            request,
+            spec,
+            { chunks: newParts, concurrency: newParts.length },
+            sendPart,
+            done,
+          ),
         );
       } else {
-        const work = (ended: (answer: RoutedAnswer) => void): void =>
-          gather(request, row, piecesOf(row, split), each, ended);
-        if (row.reads === 'range') inTurn(scans, request.deadline, done, work);
+        const work = (onDone: (response: RoutedResponse) => void): void =>
+          scatterGather(request, spec, planChunks(spec, shardParts), sendPart, onDone);
+        if (spec.reads === 'range') withPermit(scans, request.deadline, done, work);
         else work(done);
       }
     },
@@ -97,18 +107,18 @@ export function createRouter(ports: RouterPorts): Router {
 }
 
 /** Runs `work` while holding a permit, which is released when the work completes. */
-function inTurn(
-  turnstile: Semaphore,
+function withPermit(
+  semaphore: Semaphore,
   deadline: MonoMs,
-  done: (answer: RoutedAnswer) => void,
-  work: (done: (answer: RoutedAnswer) => void) => void,
+  done: (response: RoutedResponse) => void,
+  work: (done: (response: RoutedResponse) => void) => void,
 ): void {
-  const entered = turnstile.acquire({
+  const accepted = semaphore.acquire({
     deadline,
     onAcquired: () =>
-      work((answer) => {
-        turnstile.release();
-        done(answer);
+      work((response) => {
+        semaphore.release();
+        done(response);
       }),
     onRejected: () =>
       done(
@@ -118,42 +128,42 @@ function inTurn(
         ),
       ),
   });
-  if (!entered) done(new RkvError('OVERLOADED', 'too many scans are queued; retry later'));
+  if (!accepted) done(new RkvError('OVERLOADED', 'too many scans are queued; retry later'));
 }
 
-const never = (): void => {
+const unexpectedRepartition = (): void => {
   throw new Error('a single-key command cannot be repartitioned');
 };
 
-type Try = (
+type SendRequest = (
   request: RoutedRequest,
-  row: CommandRow,
+  spec: CommandRow,
   part: Part,
-  done: (answer: RoutedAnswer) => void,
-  onCut?: (parts: readonly Part[]) => void,
+  done: (response: RoutedResponse) => void,
+  onRepartition?: (requestDeps: readonly Part[]) => void,
 ) => void;
 
-function attemptOf(
-  ports: RouterPorts,
-  { stamp, read, deadline }: RoutedRequest,
-  row: CommandRow,
+function shardRequestOptions(
+  deps: RouterDeps,
+  { requestId, read, deadline }: RoutedRequest,
+  spec: CommandRow,
   part: Part,
-  answer: Pick<AttemptRequest, 'done' | 'onCut'>,
-): AttemptRequest {
-  const { bucket, others, command, before = null } = part;
-  const { access, routing } = row;
-  const mayBeCut = routing === 'keys' || routing === 'shards';
+  callbacks: Pick<ShardRequestOptions, 'done' | 'onCut'>,
+): ShardRequestOptions {
+  const { bucket, otherBuckets, command, parent = null } = part;
+  const { access, routing } = spec;
+  const canRepartition = routing === 'keys' || routing === 'shards';
   return {
     bucket,
-    others,
+    otherBuckets,
     command,
     access,
-    whole: routing === 'shards',
-    stamp: before?.stamp ?? stamp,
-    before,
+    isShardWide: routing === 'shards',
+    requestId: parent?.requestId ?? requestId,
+    parent,
     read,
     deadline,
-    cut: mayBeCut ? () => partsOfPart(ports, row, part) : null,
-    ...answer,
+    repartition: canRepartition ? () => repartition(deps, spec, part) : null,
+    ...callbacks,
   };
 }

@@ -5,31 +5,37 @@
 import type { EpochMs, GroupId } from '../../common/ids.js';
 import type { RequestId } from '../../common/request.js';
 
-class OwnSession {
+class NodeSession {
   readonly #session: string;
-  readonly #open = new Set<number>();
-  #next = 1;
-  #mark = 1;
+  readonly #pending = new Set<number>();
+  #nextSequence = 1;
+  #ackWatermark = 1;
 
   constructor(session: string) {
     this.#session = session;
   }
 
   begin(now: EpochMs): RequestId {
-    const sequence = this.#next++;
-    this.#open.add(sequence);
-    return { session: this.#session, sequence, ackWatermark: this.#mark, firstAttempt: now };
+    const sequence = this.#nextSequence++;
+    this.#pending.add(sequence);
+    return {
+      session: this.#session,
+      sequence,
+      ackWatermark: this.#ackWatermark,
+      firstAttempt: now,
+    };
   }
 
   end(sequence: number): void {
-    this.#open.delete(sequence);
-    while (this.#mark < this.#next && !this.#open.has(this.#mark)) this.#mark++;
+    this.#pending.delete(sequence);
+    while (this.#ackWatermark < this.#nextSequence && !this.#pending.has(this.#ackWatermark))
+      this.#ackWatermark++;
   }
 }
 
-export class OwnSessions {
+export class NodeSessions {
   readonly #newSession: () => string;
-  readonly #sessions = new Map<GroupId, OwnSession>();
+  readonly #sessions = new Map<GroupId, NodeSession>();
 
   constructor(newSession: () => string) {
     this.#newSession = newSession;
@@ -38,14 +44,14 @@ export class OwnSessions {
   begin(group: GroupId, now: EpochMs): RequestId {
     let session = this.#sessions.get(group);
     if (session === undefined) {
-      session = new OwnSession(this.#newSession());
+      session = new NodeSession(this.#newSession());
       this.#sessions.set(group, session);
     }
     return session.begin(now);
   }
 
   /** Marks the request as complete, so that its deduplication record can be dropped. */
-  end(group: GroupId, stamp: RequestId): void {
-    this.#sessions.get(group)?.end(stamp.sequence);
+  end(group: GroupId, requestId: RequestId): void {
+    this.#sessions.get(group)?.end(requestId.sequence);
   }
 }

@@ -9,7 +9,7 @@ import type { Command, ReadMode, RequestId } from '../../common/request.js';
 export interface RoutedRequest {
   readonly command: Command;
   /** If null, the node allocates an ID so that its own retries are still deduplicated. */
-  readonly stamp: RequestId | null;
+  readonly requestId: RequestId | null;
   readonly read: ReadMode;
   /** On the node's monotonic clock. */
   readonly deadline: MonoMs;
@@ -17,9 +17,9 @@ export interface RoutedRequest {
   readonly buckets?: Buckets;
 }
 
-export type RoutedAnswer = Reply | RkvError;
+export type RoutedResponse = Reply | RkvError;
 
 export interface Router {
   /** Routes the request and calls `done` exactly once. */
-  execute(request: RoutedRequest, done: (answer: RoutedAnswer) => void): void;
+  execute(request: RoutedRequest, done: (response: RoutedResponse) => void): void;
 }

@@ -129,7 +129,7 @@ export class SessionStream {
     this.#door.router.execute(
       withPart({
         command,
-        stamp: request.sequence === 0 ? null : stampOf(session, request),
+        requestId: request.sequence === 0 ? null : stampOf(session, request),
         read: request.read,
         deadline: (this.#arrived + timeoutMs) as MonoMs,
       }),

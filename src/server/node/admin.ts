@@ -1,8 +1,8 @@
 /** Administration as the doors offer it: status of everything, topology, transfers, probes. */
 import { randomBytes } from 'node:crypto';
 import type { ClusterMetadata, ShardMember } from '../../cluster/metadata/cluster-metadata.js';
-import { shardOf } from '../../cluster/metadata/cluster-metadata.js';
-import type { MetaState } from '../../cluster/metadata/meta-state.js';
+import { findShard } from '../../cluster/metadata/cluster-metadata.js';
+import type { MetadataState } from '../../cluster/metadata/meta-state.js';
 import type { Router } from '../../cluster/router/types.js';
 import { must } from '../../common/assert.js';
 import { type Clock, sleep } from '../../common/clock.js';
@@ -31,7 +31,7 @@ export interface AdminParts {
   readonly clusterId: string;
   readonly clock: Clock;
   readonly host: Host;
-  readonly meta: MetaState;
+  readonly meta: MetadataState;
   readonly metaClient: MetaClient;
   readonly calls: PeerCalls;
   readonly router: Router;
@@ -124,14 +124,14 @@ async function transfer(
   to: number,
   timeoutMs: number,
 ): Promise<void> {
-  const shard = shardOf(parts.meta.metadata, id);
+  const shard = findShard(parts.meta.metadata, id);
   if (shard === undefined) throw new RkvError('NOT_FOUND', `there is no shard ${id}`);
   if (!parts.meta.metadata.nodes.some((node) => node.id === to)) {
     throw new RkvError('NOT_FOUND', `there is no node ${to}`);
   }
   const deadline = parts.clock.monotonic() + timeoutMs;
   const reply = await parts.metaClient.propose(
-    { op: 'set-preferred-leader', shard: id, wish: { node: to, by: 'operator' } },
+    { op: 'set-preferred-leader', shard: id, preference: { node: to, by: 'operator' } },
     timeoutMs,
   );
   if (!reply.ok) throw new RkvError(reply.code, reply.message, { shard: id });
@@ -191,7 +191,7 @@ async function probe(parts: AdminParts, timeoutMs: number) {
 function runCommand(parts: AdminParts, command: Command, deadline: MonoMs) {
   return new Promise<Reply>((resolve, reject) => {
     parts.router.execute(
-      { command, stamp: null, read: { kind: 'linearizable' }, deadline },
+      { command, requestId: null, read: { kind: 'linearizable' }, deadline },
       (answer) => (answer instanceof RkvError ? reject(answer) : resolve(answer)),
     );
   });

@@ -4,27 +4,27 @@
  * time, as a job like any other. It remembers nothing that matters: whoever leads next goes on.
  */
 
-import { homeOf } from '../../cluster/balancer/leaders.js';
-import { smallNeighbours } from '../../cluster/balancer/merges.js';
+import { preferredLeaderNode } from '../../cluster/balancer/leaders.js';
+import { mergeCandidates } from '../../cluster/balancer/merges.js';
 import {
-  nextLeaders,
+  nextLeaderTransfers,
   nextMerges,
   nextMoves,
   planAll,
-  whenDone,
+  simulateSteps,
 } from '../../cluster/balancer/plan.js';
 import {
-  type BalanceRules,
-  isOwn,
-  jobName,
-  type NodeSight,
-  type ShardSight,
-  type Sight,
+  type BalancePolicy,
+  balancerRequestId,
+  type ClusterView,
+  isAutomaticJob,
+  type NodeView,
+  type ShardStats,
 } from '../../cluster/balancer/sight.js';
-import { isOver } from '../../cluster/jobs/job.js';
-import { nodeOf, shardOf } from '../../cluster/metadata/cluster-metadata.js';
+import { isFinished } from '../../cluster/jobs/job.js';
+import { findNode, findShard } from '../../cluster/metadata/cluster-metadata.js';
 import type { MetaCommand } from '../../cluster/metadata/commands.js';
-import { placementOf, replaceNode } from '../../cluster/metadata/places.js';
+import { currentPlacement, replaceNode } from '../../cluster/metadata/places.js';
 import { must } from '../../common/assert.js';
 import type { BalanceStatus, BalanceStep, BalanceVerb } from '../../common/balance.js';
 import { type Clock, sleep, type Timer } from '../../common/clock.js';
@@ -40,7 +40,7 @@ import type { NodeReport } from './reports.js';
 export interface BalancerParts extends GatherParts {
   readonly clock: Clock;
   readonly metaClient: MetaClient;
-  readonly options: Pick<Options, 'balanceMs' | keyof BalanceRules>;
+  readonly options: Pick<Options, 'balanceMs' | keyof BalancePolicy>;
   readonly logger: Logger;
 }
 
@@ -88,7 +88,7 @@ export class Balancer {
     } else {
       try {
         const sight = this.#steadied(await this.#look(TIMEOUT_MS));
-        const begun = await this.#begin({ ...sight, calm: this.#calm(sight) });
+        const begun = await this.#begin({ ...sight, stableBoundaries: this.#calm(sight) });
         busy = begun.length > 0 || this.#jobs().length > 0;
       } catch (error) {
         // Without a leader of the meta group, say: the next round finds out.
@@ -110,7 +110,7 @@ export class Balancer {
     return { paused, steps, jobs: this.#jobs(), leaving: this.#leaving(sight) };
   }
 
-  async #plan(sight: Sight): Promise<readonly BalanceStep[]> {
+  async #plan(sight: ClusterView): Promise<readonly BalanceStep[]> {
     const plan: BalanceStep[] = [];
     for (const step of planAll(sight)) {
       plan.push(step);
@@ -120,7 +120,7 @@ export class Balancer {
     return plan;
   }
 
-  async #look(timeoutMs: number): Promise<Sight> {
+  async #look(timeoutMs: number): Promise<ClusterView> {
     const { meta, options } = this.#parts;
     const reports = await gatherReports(this.#parts, timeoutMs);
     const { metadata } = meta;
@@ -128,21 +128,21 @@ export class Balancer {
       metadata,
       nodes: new Map(metadata.nodes.map(({ id }) => [id, this.#sightOf(nodeId(id), reports)])),
       shards: shardSights(reports),
-      rules: options,
+      policy: options,
       // Who asks does not want to wait.
-      calm: null,
+      stableBoundaries: null,
     };
   }
 
-  #sightOf(node: NodeId, reports: ReadonlyMap<NodeId, NodeReport>): NodeSight {
+  #sightOf(node: NodeId, reports: ReadonlyMap<NodeId, NodeReport>): NodeView {
     const report = reports.get(node);
-    if (report !== undefined) return { state: 'up', roomBytes: report.roomBytes };
+    if (report !== undefined) return { state: 'up', availableBytes: report.roomBytes };
     const lost = this.#parts.host.beats.lost(node);
-    return { state: lost ? 'lost' : 'unreachable', roomBytes: null };
+    return { state: lost ? 'lost' : 'unreachable', availableBytes: null };
   }
 
-  #steadied(sight: Sight): Sight {
-    const shards = new Map<number, ShardSight>();
+  #steadied(sight: ClusterView): ClusterView {
+    const shards = new Map<number, ShardStats>();
     for (const [id, seen] of sight.shards) {
       const load = Math.round(((this.#loads.get(id) ?? 0) + seen.load) / 2);
       this.#loads.set(id, load);
@@ -152,22 +152,22 @@ export class Balancer {
   }
 
   /** Borders beside which it has been small for long enough, look after look. */
-  #calm(sight: Sight): ReadonlySet<number> {
+  #calm(sight: ClusterView): ReadonlySet<number> {
     const now = this.#parts.clock.monotonic();
-    const small = new Set(smallNeighbours(sight).map(({ border }) => border));
+    const small = new Set(mergeCandidates(sight).map(({ boundary }) => boundary));
     for (const border of this.#smallSince.keys()) {
       if (!small.has(border)) this.#smallSince.delete(border);
     }
     for (const border of small) {
       if (!this.#smallSince.has(border)) this.#smallSince.set(border, now);
     }
-    const { mergeAfterMs } = sight.rules;
+    const { mergeAfterMs } = sight.policy;
     const calm = [...this.#smallSince].filter(([, since]) => now - since >= mergeAfterMs);
     return new Set(calm.map(([border]) => border));
   }
 
   /** What comes next, as far as nothing stands before it; returns what was begun. */
-  async #begin(sight: Sight): Promise<readonly BalanceStep[]> {
+  async #begin(sight: ClusterView): Promise<readonly BalanceStep[]> {
     const begun: BalanceStep[] = [];
     const work = async (steps: readonly BalanceStep[]): Promise<void> => {
       for (const step of steps) {
@@ -177,10 +177,10 @@ export class Balancer {
     if (this.#jobs().length === 0) await work(nextMoves(sight));
     let now = sight;
     for (let i = 0; i < MAX_LEADERS; i++) {
-      const steps = nextLeaders(now);
+      const steps = nextLeaderTransfers(now);
       if (steps.length === 0) break;
       await work(steps);
-      now = whenDone(now, steps);
+      now = simulateSteps(now, steps);
     }
     if (begun.length === 0 && this.#jobs().length === 0) await work(nextMerges(now));
     for (const step of begun) this.#parts.logger.info({ ...step }, 'balancing');
@@ -198,29 +198,29 @@ export class Balancer {
 
   #jobs(): readonly number[] {
     const { jobs } = this.#parts.meta.metadata;
-    return jobs.filter((job) => isOwn(job) && !isOver(job)).map(({ id }) => id);
+    return jobs.filter((job) => isAutomaticJob(job) && !isFinished(job)).map(({ id }) => id);
   }
 
   /** Shards that are about to be led elsewhere. */
-  #leaving({ metadata, nodes }: Sight): readonly number[] {
+  #leaving({ metadata, nodes }: ClusterView): readonly number[] {
     const { leaders } = this.#parts.host;
     return metadata.shards
       .filter((shard) => {
-        const home = homeOf(shard);
+        const home = preferredLeaderNode(shard);
         if (home === null || nodes.get(home)?.state !== 'up') return false;
-        return nodeOf(metadata, home) !== undefined && leaders.of(shardId(shard.id)) !== home;
+        return findNode(metadata, home) !== undefined && leaders.of(shardId(shard.id)) !== home;
       })
       .map(({ id }) => id);
   }
 }
 
-function commandOf({ metadata }: Sight, step: BalanceStep): MetaCommand {
+function commandOf({ metadata }: ClusterView, step: BalanceStep): MetaCommand {
   const { shard: id } = step;
   if (step.do === 'lead') {
-    return { op: 'set-preferred-leader', shard: id, wish: { node: step.to, by: 'balancer' } };
+    return { op: 'set-preferred-leader', shard: id, preference: { node: step.to, by: 'balancer' } };
   }
-  const shard = must(shardOf(metadata, id), 'shard of a step');
-  const request = jobName(metadata, shard);
+  const shard = must(findShard(metadata, id), 'shard of a step');
+  const request = balancerRequestId(metadata, shard);
   if (step.do === 'split') {
     const args = { shard: id, at: step.at / SLOTS_PER_BUCKET, into: 2 };
     return { op: 'start-job', request, plan: { kind: 'split', args } };
@@ -229,23 +229,23 @@ function commandOf({ metadata }: Sight, step: BalanceStep): MetaCommand {
     const args = { target: step.into, source: id };
     return { op: 'start-job', request, plan: { kind: 'merge', args } };
   }
-  const places = placementOf(shard);
-  const wanted =
+  const places = currentPlacement(shard);
+  const desired =
     step.do === 'copy'
       ? [...places, { node: step.to, role: 'learner' as const }]
       : replaceNode(places, step.from, step.to);
-  return { op: 'start-job', request, plan: { kind: 'rebalance', args: { shard: id, wanted } } };
+  return { op: 'start-job', request, plan: { kind: 'rebalance', args: { shard: id, desired } } };
 }
 
 /** Its leader knows the size; reads are served by others, too. */
-function shardSights(reports: ReadonlyMap<NodeId, NodeReport>): ReadonlyMap<number, ShardSight> {
-  const shards = new Map<number, ShardSight>();
+function shardSights(reports: ReadonlyMap<NodeId, NodeReport>): ReadonlyMap<number, ShardStats> {
+  const shards = new Map<number, ShardStats>();
   for (const { groups } of reports.values()) {
     for (const { group, bytes, halves, leads, readsPerSecond, writesPerSecond } of groups) {
       const known = shards.get(group);
       shards.set(group, {
         bytes: leads || known === undefined ? bytes : known.bytes,
-        halves: halves ?? known?.halves ?? null,
+        loadSplit: halves ?? known?.loadSplit ?? null,
         load: (known?.load ?? 0) + readsPerSecond + (leads ? writesPerSecond : 0),
       });
     }

@@ -8,7 +8,7 @@
  * once, for who has gone again may come back with another disk.
  */
 
-import type { MetaState } from '../../cluster/metadata/meta-state.js';
+import type { MetadataState } from '../../cluster/metadata/meta-state.js';
 import type { NodeId } from '../../common/ids.js';
 import type { GroupPlan } from '../../common/shard/bootstrap.js';
 import type { Assembly } from './assembly.js';
@@ -21,7 +21,7 @@ const PATIENCE_MS = 2_000;
 
 interface Founding {
   readonly storage: Storage;
-  readonly meta: MetaState;
+  readonly meta: MetadataState;
   readonly link: PeerLink;
   readonly plans: readonly GroupPlan[];
 }

@@ -3,7 +3,7 @@
  * that it routes and registers like any other. Ends by itself once the node's own copy speaks.
  */
 
-import type { MetaState } from '../../cluster/metadata/meta-state.js';
+import type { MetadataState } from '../../cluster/metadata/meta-state.js';
 import type { Clock, Timer } from '../../common/clock.js';
 import { META_GROUP, type NodeId, nodeId } from '../../common/ids.js';
 import type { Host } from '../../raftstore/host.js';
@@ -12,7 +12,7 @@ import type { PeerCalls } from './peer-calls.js';
 export interface MetadataFeedParts {
   readonly clock: Clock;
   readonly host: Host;
-  readonly meta: MetaState;
+  readonly meta: MetadataState;
   readonly calls: PeerCalls;
 }
 
@@ -25,11 +25,11 @@ export function startMetadataFeed(parts: MetadataFeedParts): { stop(): void } {
   const round = async (): Promise<void> => {
     const from = source(parts);
     const metadata = from === null ? null : await calls.metadata(from, TIMEOUT_MS);
-    if (state.stopped || meta.isOwn) return;
+    if (state.stopped || meta.hasLocalReplica) return;
     if (metadata !== null) meta.adopt(metadata);
     state.timer = clock.after(EVERY_MS, () => void round());
   };
-  if (!meta.isOwn) void round();
+  if (!meta.hasLocalReplica) void round();
   return {
     stop() {
       state.stopped = true;

@@ -4,8 +4,8 @@
  */
 
 import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
-import type { MetaState } from '../../cluster/metadata/meta-state.js';
-import { outsidersOf } from '../../cluster/metadata/places.js';
+import type { MetadataState } from '../../cluster/metadata/meta-state.js';
+import { nonQuorumNodes } from '../../cluster/metadata/places.js';
 import { type NodeId, nodeId } from '../../common/ids.js';
 import type { Host } from '../../raftstore/host.js';
 import type { Transport } from '../../rpc/transport/transport.js';
@@ -17,7 +17,7 @@ import { wishesOf } from './wishes.js';
 export interface FollowerParts {
   readonly assembly: Assembly;
   readonly host: Host;
-  readonly meta: MetaState;
+  readonly meta: MetadataState;
   readonly transport: Transport;
 }
 
@@ -62,7 +62,7 @@ export class MetadataFollower {
       if (id !== assembly.self && address !== null) peers.set(id, address);
     }
     transport.setPeers(peers);
-    const outside = new Set(outsidersOf(metadata).map(nodeId));
+    const outside = new Set(nonQuorumNodes(metadata).map(nodeId));
     host.beats.setPeers([...peers.keys()], outside);
     host.setWishes(wishesOf(host, metadata));
   }

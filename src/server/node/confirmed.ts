@@ -4,7 +4,7 @@
  */
 
 import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
-import type { MetaState } from '../../cluster/metadata/meta-state.js';
+import type { MetadataState } from '../../cluster/metadata/meta-state.js';
 import { type Clock, sleep } from '../../common/clock.js';
 import { codeOf } from '../../common/commands/catalog.js';
 import { RkvError } from '../../common/errors.js';
@@ -17,7 +17,7 @@ import type { PeerCalls } from './peer-calls.js';
 export interface ConfirmedParts {
   readonly clock: Clock;
   readonly host: Host;
-  readonly meta: MetaState;
+  readonly meta: MetadataState;
   readonly calls: PeerCalls;
 }
 

@@ -3,7 +3,7 @@
  * left is its vote in the meta group, without which the others must be able to decide.
  */
 
-import { nodeOf, shardOf } from '../../cluster/metadata/cluster-metadata.js';
+import { findNode, findShard } from '../../cluster/metadata/cluster-metadata.js';
 import { sleep } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import { META_GROUP, nodeId } from '../../common/ids.js';
@@ -24,7 +24,7 @@ const POLL_MS = 50;
 async function newcomer(parts: DepartureParts, id: number, timeoutMs: number) {
   const found = (await reportOf(parts, nodeId(id), timeoutMs))?.groups.find(
     ({ group, members, membersEpoch }) => {
-      const known = shardOf(parts.meta.metadata, group);
+      const known = findShard(parts.meta.metadata, group);
       return known && membersEpoch > known.membersEpoch && members.some(({ node }) => node === id);
     },
   );
@@ -59,8 +59,8 @@ export async function removeNode(
     return { why: `has just got shard ${shard}`, hint: 'ask again: the shard leaves it, too' };
   };
   // Its drain may have ended a moment ago, which this node has not heard yet.
-  const known = nodeOf(await confirmedMetadata(parts, timeoutMs), id);
-  if (known?.duty === 'serving') {
+  const known = findNode(await confirmedMetadata(parts, timeoutMs), id);
+  if (known?.lifecycle === 'serving') {
     throw new RkvError('CONFLICT', `node ${id} serves: its replicas have to leave it first`, {
       hint: `rkv node drain ${id}`,
     });

@@ -5,7 +5,7 @@
  */
 
 import { type ClusterMetadata, METADATA_VERSION } from '../../cluster/metadata/cluster-metadata.js';
-import type { MetaState } from '../../cluster/metadata/meta-state.js';
+import type { MetadataState } from '../../cluster/metadata/meta-state.js';
 import { must } from '../../common/assert.js';
 import type { EpochMs, GroupId, NodeId } from '../../common/ids.js';
 import { logIndex, META_GROUP, replicaId, storagePrefix, term } from '../../common/ids.js';
@@ -28,7 +28,7 @@ export function initialMetadata(
   clusterName: string,
   peers: ReadonlyMap<NodeId, string>,
   plans: readonly GroupPlan[],
-  factor: number,
+  replicationFactor: number,
 ): ClusterMetadata {
   const nodes = [...peers.keys()].sort((a, b) => a - b);
   const shards = plans.filter((plan) => plan.group !== META_GROUP);
@@ -64,12 +64,12 @@ export function initialMetadata(
     nextShard: shards.length + 1,
     nextNode: Math.max(...nodes) + 1,
     removedNodes: [],
-    silentNodes: [],
-    factor,
+    unreachableNodes: [],
+    replicationFactor,
     jobs: [],
     nextJob: 1,
     balancing: true,
-    ownCuts: [],
+    autoBoundaries: [],
     merges: [],
     nextAttempt: 1,
     merged: [],
@@ -105,7 +105,7 @@ function descriptorOf(plan: GroupPlan, node: NodeId, state: NodeState): Descript
 export async function createFirstGroups(
   node: NodeId,
   plans: readonly GroupPlan[],
-  meta: MetaState | null,
+  meta: MetadataState | null,
   log: Log,
   state: NodeState,
 ): Promise<void> {

@@ -1,6 +1,6 @@
 /** What the nodes say of themselves; who does not answer in time is not in it. */
 
-import type { MetaState } from '../../cluster/metadata/meta-state.js';
+import type { MetadataState } from '../../cluster/metadata/meta-state.js';
 import type { NodeId } from '../../common/ids.js';
 import { nodeId } from '../../common/ids.js';
 import type { Host } from '../../raftstore/host.js';
@@ -10,7 +10,7 @@ import type { NodeReport } from './reports.js';
 export interface GatherParts {
   readonly node: NodeId;
   readonly host: Host;
-  readonly meta: MetaState;
+  readonly meta: MetadataState;
   readonly calls: PeerCalls;
   readonly ownReport: () => NodeReport;
 }

@@ -1,14 +1,18 @@
 /** A job as people see it: the catalogue's row, with what the leaders say of copies under way. */
 
-import { isOver, type JobRecord } from '../../cluster/jobs/job.js';
-import { stepsOf } from '../../cluster/jobs/progress.js';
+import { isFinished, type JobRecord } from '../../cluster/jobs/job.js';
+import { countSteps } from '../../cluster/jobs/progress.js';
 import {
   type ClusterMetadata,
+  findShard,
+  findShards,
   type ShardRecord,
-  shardOf,
-  shardsOf,
 } from '../../cluster/metadata/cluster-metadata.js';
-import { heldOn, isDecided, successorOf } from '../../cluster/metadata/places.js';
+import {
+  establishedShardsOn,
+  isPlacementCommitted,
+  pickTargetNode,
+} from '../../cluster/metadata/places.js';
 import type { MonoMs, NodeId } from '../../common/ids.js';
 import type { JobStatus } from '../../common/jobs.js';
 import type { GroupReport, NodeReport } from './reports.js';
@@ -22,13 +26,14 @@ const NOTHING: Copied = { done: 0, total: 0 };
 
 /** Bytes that new replicas of a shard have and need; an estimate until each has caught up. */
 function copiedOf(shard: ShardRecord, leader: GroupReport | undefined): Copied {
-  if (shard.wanted === null || leader === undefined) return NOTHING;
-  if (isDecided(shard, shard.wanted)) return { done: leader.bytes, total: leader.bytes };
+  if (shard.desired === null || leader === undefined) return NOTHING;
+  if (isPlacementCommitted(shard, shard.desired))
+    return { done: leader.bytes, total: leader.bytes };
   const votes = (node: number): boolean =>
     shard.members.some((member) => member.node === node && member.role === 'voter');
   let done = 0;
   let total = 0;
-  for (const { node } of shard.wanted.filter((place) => !votes(place.node))) {
+  for (const { node } of shard.desired.filter((place) => !votes(place.node))) {
     const replica = leader.members.find((member) => member.node === node)?.replica;
     const progress = leader.progress.find((one) => one.replica === replica);
     total += leader.bytes;
@@ -55,8 +60,8 @@ export function copiesOf(
 ): Copied {
   if (job.state !== 'running') return NOTHING;
   const shard = job.shards
-    .map((id) => shardOf(metadata, id))
-    .find((one) => one !== undefined && one.wanted !== null);
+    .map((id) => findShard(metadata, id))
+    .find((one) => one !== undefined && one.desired !== null);
   return shard === undefined ? NOTHING : copiedOf(shard, leaderOf(reports, shard.id));
 }
 
@@ -68,9 +73,9 @@ export function bytesAhead(
 ): number {
   if (job.kind !== 'drain' && job.kind !== 'replace') return 0;
   const { node } = job.args;
-  const shards = shardsOf(metadata, job.shards);
+  const shards = findShards(metadata, job.shards);
   return shards
-    .filter(({ wanted }) => wanted === null)
+    .filter(({ desired }) => desired === null)
     .filter(({ members }) => members.some((one) => one.node === node) === (job.kind === 'drain'))
     .reduce((sum, { id }) => sum + (leaderOf(reports, id)?.bytes ?? 0), 0);
 }
@@ -82,11 +87,11 @@ export function waitsFor(
   lives: { readonly node: (id: number) => boolean; readonly shard: (id: number) => boolean },
 ): string | null {
   if (job.state !== 'running') return null;
-  const shards = shardsOf(metadata, job.shards);
-  const wished = shards.filter((shard) => shard.wanted !== null || shard.cut !== null);
+  const shards = findShards(metadata, job.shards);
+  const wished = shards.filter((shard) => shard.desired !== null || shard.pendingSplit !== null);
   const headless = wished.find(({ id }) => !lives.shard(id));
   if (headless !== undefined) return `waits for shard ${headless.id}, which has no leader`;
-  const nodes = wished.flatMap(({ wanted }) => wanted ?? []).map(({ node }) => node);
+  const nodes = wished.flatMap(({ desired }) => desired ?? []).map(({ node }) => node);
   const down = [...nodes, ...missedBy(metadata, job)].find((node) => !lives.node(node));
   return down === undefined ? null : `waits for node ${down}, which is down`;
 }
@@ -95,9 +100,9 @@ export function waitsFor(
 function missedBy(metadata: ClusterMetadata, job: JobRecord): readonly number[] {
   if (job.kind !== 'drain') return [];
   const { node } = job.args;
-  const [held] = heldOn(metadata, node);
-  if (held === undefined || successorOf(metadata, held, node) !== null) return [];
-  return metadata.silentNodes.filter((id) => id !== node);
+  const [held] = establishedShardsOn(metadata, node);
+  if (held === undefined || pickTargetNode(metadata, held, node) !== null) return [];
+  return metadata.unreachableNodes.filter((id) => id !== node);
 }
 
 export function jobStatus(
@@ -126,8 +131,8 @@ export function jobStatus(
 
 function progressOf(metadata: ClusterMetadata, job: JobRecord, copied: Copied): number {
   if (job.state === 'done') return 1;
-  if (isOver(job)) return 0;
-  const { done, total } = stepsOf(metadata, job);
+  if (isFinished(job)) return 0;
+  const { done, total } = countSteps(metadata, job);
   const part = copied.total === 0 ? 0 : copied.done / copied.total;
   return total === 0 ? 0 : Math.round((Math.min(total, done + part) / total) * 1000) / 1000;
 }
@@ -137,7 +142,7 @@ export class Etas {
   readonly #first = new Map<number, { readonly at: MonoMs; readonly left: number }>();
 
   of(job: JobRecord, { done, total }: Copied, now: MonoMs, ahead = 0): number | null {
-    if (isOver(job) || total === 0) {
+    if (isFinished(job) || total === 0) {
       this.#first.delete(job.id);
       return null;
     }

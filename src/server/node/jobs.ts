@@ -3,9 +3,13 @@
  * node's own copy of the catalogue, which may be behind: what it lacks is asked of the group.
  */
 
-import { isOver, type JobPlan, type JobRecord } from '../../cluster/jobs/job.js';
-import { type ClusterMetadata, jobOf, nodeOf } from '../../cluster/metadata/cluster-metadata.js';
-import { applyMeta, type MetaCommand } from '../../cluster/metadata/commands.js';
+import { isFinished, type JobPlan, type JobRecord } from '../../cluster/jobs/job.js';
+import {
+  type ClusterMetadata,
+  findJob,
+  findNode,
+} from '../../cluster/metadata/cluster-metadata.js';
+import { applyMetaCommand, type MetaCommand } from '../../cluster/metadata/commands.js';
 import { must } from '../../common/assert.js';
 import type { Clock } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
@@ -83,9 +87,13 @@ export class Jobs implements JobsAdmin {
     const plan = planOf(asked);
     this.#mustAnswer(plan);
     const now = await confirmedMetadata(this.#parts, CONFIRM_MS);
-    const { metadata, reply } = applyMeta(now, { op: 'start-job', request: 'preview', plan });
+    const { metadata, reply } = applyMetaCommand(now, {
+      op: 'start-job',
+      request: 'preview',
+      plan,
+    });
     if (!reply.ok) throw new RkvError(reply.code, reply.message);
-    const job = must(jobOf(metadata, reply.job ?? 0), 'the job that would be');
+    const job = must(findJob(metadata, reply.job ?? 0), 'the job that would be');
     const none = { done: 0, total: 0 };
     const more = { etaMs: null, waits: null, maxBytesPerSecond: null };
     return { ...jobStatus(metadata, job, none, more), state: 'queued' };
@@ -93,20 +101,20 @@ export class Jobs implements JobsAdmin {
 
   async cancel(job: number, timeoutMs: number): Promise<JobStatus> {
     const id = await this.#propose({ op: 'cancel-job', job }, timeoutMs);
-    return this.#shown(id, timeoutMs, isOver);
+    return this.#shown(id, timeoutMs, isFinished);
   }
 
   async watch(job: number, waitMs: number): Promise<JobStatus> {
     const { meta } = this.#parts;
     const known = await this.#knowing(job);
-    const before = jobOf(known, job);
+    const before = findJob(known, job);
     if (before === undefined) throw new RkvError('NOT_FOUND', `there is no job ${job}`);
-    if (isOver(before)) return this.#status(before, known);
+    if (isFinished(before)) return this.#status(before, known);
     await this.#until(waitMs, (metadata) => {
-      const found = jobOf(metadata, job);
-      return found !== undefined && isOver(found);
+      const found = findJob(metadata, job);
+      return found !== undefined && isFinished(found);
     });
-    const found = jobOf(meta.metadata, job);
+    const found = findJob(meta.metadata, job);
     return found === undefined ? this.#status(before, known) : this.#status(found, meta.metadata);
   }
 
@@ -118,7 +126,7 @@ export class Jobs implements JobsAdmin {
   /** This node's catalogue if the job is in it; that it is nowhere only the meta group can say. */
   async #knowing(job: number): Promise<ClusterMetadata> {
     const { metadata } = this.#parts.meta;
-    if (jobOf(metadata, job) !== undefined) return metadata;
+    if (findJob(metadata, job) !== undefined) return metadata;
     return confirmedMetadata(this.#parts, CONFIRM_MS);
   }
 
@@ -138,7 +146,7 @@ export class Jobs implements JobsAdmin {
     if (plan.kind === 'create') nodes.push(...(plan.args.nodes ?? []));
     const silent = nodes.find(
       (id) =>
-        id !== node && nodeOf(meta.metadata, id) !== undefined && !host.beats.alive(nodeId(id)),
+        id !== node && findNode(meta.metadata, id) !== undefined && !host.beats.alive(nodeId(id)),
     );
     if (silent === undefined) return;
     throw new RkvError('CONFLICT', `node ${silent} is down`, { hint: 'rkv node list' });
@@ -158,11 +166,11 @@ export class Jobs implements JobsAdmin {
     isSo: (job: JobRecord) => boolean,
   ): Promise<JobStatus> {
     await this.#until(timeoutMs, (metadata) => {
-      const job = jobOf(metadata, id);
+      const job = findJob(metadata, id);
       return job !== undefined && isSo(job);
     });
     const { metadata } = this.#parts.meta;
-    const job = jobOf(metadata, id);
+    const job = findJob(metadata, id);
     if (job !== undefined) return this.#status(job, metadata);
     const message = `job ${id} stands, but this node has not heard of it yet`;
     throw new RkvError('NOT_READY', message, { hint: `rkv job watch ${id}` });

@@ -1,6 +1,6 @@
 /** Opens what a node has on its disk, before it meets anybody: log, store and catalogue. */
 
-import { MetaState } from '../../cluster/metadata/meta-state.js';
+import { MetadataState } from '../../cluster/metadata/meta-state.js';
 import { META_GROUP } from '../../common/ids.js';
 import { type GroupPlan, initialGroups } from '../../common/shard/bootstrap.js';
 import type { Assembly } from './assembly.js';
@@ -11,7 +11,7 @@ import { openStorage, type Storage } from './storage.js';
 export interface LocalState {
   readonly storage: Storage;
   readonly space: NodeSpace;
-  readonly meta: MetaState;
+  readonly meta: MetadataState;
   /** The first groups of a cluster that this very start is to found; null: it exists. */
   readonly unborn: readonly GroupPlan[] | null;
 }
@@ -26,7 +26,7 @@ export async function openLocalState(assembly: Assembly): Promise<LocalState> {
   await dataDir.countBoot();
   const founders = nodeOptions.bootstrap ?? new Map([[self, options.listenPeer]]);
   const plans = initialGroups([...founders.keys()], options.shards, options.replicas);
-  const meta = new MetaState(
+  const meta = new MetadataState(
     initialMetadata(options.clusterName, founders, plans, options.replicas),
   );
   if (!dataDir.identity.bootstrapped) return { storage, space, meta, unborn: plans };
@@ -34,7 +34,7 @@ export async function openLocalState(assembly: Assembly): Promise<LocalState> {
     await meta.restore(storage.state.shard(META_GROUP));
   }
   // Who joined has none until the meta group's leader sends it.
-  if (!meta.isOwn && dataDir.identity.seeds !== undefined) {
+  if (!meta.hasLocalReplica && dataDir.identity.seeds !== undefined) {
     const { metadata } = await assembly.entrance.member(dataDir.identity);
     meta.adopt(metadata);
   }

@@ -4,7 +4,7 @@
  * here.
  */
 
-import type { MetaState } from '../../cluster/metadata/meta-state.js';
+import type { MetadataState } from '../../cluster/metadata/meta-state.js';
 import { createRouter } from '../../cluster/router/router.js';
 import { sleep } from '../../common/clock.js';
 import type { GroupId, ReplicaId } from '../../common/ids.js';
@@ -173,7 +173,7 @@ async function assemble(assembly: Assembly): Promise<RunningNode> {
 
 interface Answering {
   readonly host: Host;
-  readonly meta: MetaState;
+  readonly meta: MetadataState;
   readonly metaClient: MetaClient;
   readonly calls: PeerCalls;
   readonly forwards: Forwards;
@@ -329,7 +329,7 @@ async function stop({ clock, dataDir }: Assembly, parts: Stopping): Promise<void
 
 interface MachineParts extends Required<Pick<MachineOptions, 'state' | 'partner'>> {
   readonly group: GroupId;
-  readonly meta: MetaState;
+  readonly meta: MetadataState;
   readonly witness: Witness | null;
 }
 

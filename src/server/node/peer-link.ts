@@ -4,7 +4,7 @@
  * slow network would.
  */
 
-import type { MetaState } from '../../cluster/metadata/meta-state.js';
+import type { MetadataState } from '../../cluster/metadata/meta-state.js';
 import { RkvError } from '../../common/errors.js';
 import { type EpochMs, META_GROUP, type NodeId } from '../../common/ids.js';
 import { createPrng } from '../../common/prng.js';
@@ -37,7 +37,7 @@ export interface PeerLink {
   serve(calls: Serve, strangers: Admit): void;
 }
 
-export async function openPeerLink(assembly: Assembly, meta: MetaState): Promise<PeerLink> {
+export async function openPeerLink(assembly: Assembly, meta: MetadataState): Promise<PeerLink> {
   const { nodeOptions, self, dataDir, clock, logger, environment } = assembly;
   const { options } = nodeOptions;
   const { clusterId, diskId, bootCount, boots } = dataDir.identity;
@@ -83,7 +83,7 @@ export async function openPeerLink(assembly: Assembly, meta: MetaState): Promise
 }
 
 interface HandlerParts {
-  readonly meta: MetaState;
+  readonly meta: MetadataState;
   readonly late: Readonly<Late>;
   readonly connected: Map<NodeId, EpochMs>;
   readonly rules: PeerRules;

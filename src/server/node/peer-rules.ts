@@ -8,8 +8,8 @@
  * catalogue is the later one. An empty or copied directory has none that names its disk and is.
  */
 
-import { nodeOf } from '../../cluster/metadata/cluster-metadata.js';
-import type { MetaState } from '../../cluster/metadata/meta-state.js';
+import { findNode } from '../../cluster/metadata/cluster-metadata.js';
+import type { MetadataState } from '../../cluster/metadata/meta-state.js';
 import type { LogIndex, NodeId } from '../../common/ids.js';
 import type { PeerProcess } from '../../rpc/transport/transport.js';
 import type { PeerHello, RefusalReason } from '../../rpc/transport/types.js';
@@ -18,7 +18,7 @@ import type { PeerBoot } from './identity-file.js';
 
 export interface PeerRulesParts {
   readonly self: NodeId;
-  readonly meta: MetaState;
+  readonly meta: MetadataState;
   readonly dataDir: DataDir;
   /** What this node's replica of the meta group has applied; null: it has none, or not yet. */
   readonly applied: () => LogIndex | null;
@@ -34,8 +34,8 @@ export class PeerRules {
   /** What this node says of its own standing (`Identity`). */
   get metadataAt(): number {
     const { self, meta, dataDir, applied } = this.#parts;
-    const own = nodeOf(meta.metadata, self);
-    const isMember = own?.diskId === dataDir.identity.diskId && own.duty !== 'lost';
+    const own = findNode(meta.metadata, self);
+    const isMember = own?.diskId === dataDir.identity.diskId && own.lifecycle !== 'lost';
     return isMember ? (applied() ?? 0) : 0;
   }
 
@@ -59,9 +59,9 @@ export class PeerRules {
   }
 
   #refusalByMetadata({ node, diskId }: PeerHello): RefusalReason | null {
-    const known = nodeOf(this.#parts.meta.metadata, node);
+    const known = findNode(this.#parts.meta.metadata, node);
     if (known === undefined) return 'unknown-node';
-    if (known.duty === 'lost') {
+    if (known.lifecycle === 'lost') {
       // The disk it comes with is a member in a moment, if it is one that was let in.
       return known.diskId === diskId ? 'wrong-disk' : 'unknown-node';
     }

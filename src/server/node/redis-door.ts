@@ -1,7 +1,7 @@
 /** The Redis door of a node: what it knows of this node and the cluster, and where it listens. */
 
-import type { MetaState } from '../../cluster/metadata/meta-state.js';
-import type { RouterPorts } from '../../cluster/router/ports.js';
+import type { MetadataState } from '../../cluster/metadata/meta-state.js';
+import type { RouterDeps } from '../../cluster/router/ports.js';
 import type { Router } from '../../cluster/router/types.js';
 import { splitAddress } from '../../common/address.js';
 import type { Clock } from '../../common/clock.js';
@@ -23,10 +23,10 @@ export interface RedisDoorParts {
   readonly clock: Clock;
   readonly logger: DoorLogger;
   readonly host: Host;
-  readonly meta: MetaState;
+  readonly meta: MetadataState;
   readonly calls: PeerCalls;
   readonly router: Router;
-  readonly routing: RouterPorts;
+  readonly routing: RouterDeps;
   readonly admin: Admin;
   readonly gate: Gate;
   /** Peers with a connection, and since when. */
@@ -72,10 +72,10 @@ function doorNode(parts: RedisDoorParts): DoorNode {
         connectedAt: connected.get(nodeId(id)) ?? null,
       })),
     leaderOf(bucket) {
-      const place = routing.place(bucket);
+      const place = routing.route(bucket);
       return place === null ? null : routing.leader(place.group);
     },
-    holds: (bucket) => routing.place(bucket)?.nodes.includes(node) ?? false,
+    holds: (bucket) => routing.route(bucket)?.nodes.includes(node) ?? false,
     status: (timeoutMs) => admin.status(timeoutMs),
     own: () => ({
       shards: [...host.replicas.values()]

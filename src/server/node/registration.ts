@@ -3,8 +3,8 @@
  * By the same clock the shards led here are reported, and by the meta group's leader who is silent.
  */
 
-import { type NodeFacts, nodeOf } from '../../cluster/metadata/cluster-metadata.js';
-import { nextVersion, sameFacts, versionAhead } from '../../cluster/metadata/nodes.js';
+import { findNode, type NodeInfo } from '../../cluster/metadata/cluster-metadata.js';
+import { commonVersion, isRegistered, nextVersion } from '../../cluster/metadata/nodes.js';
 import type { Timer } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import { META_GROUP, nodeId } from '../../common/ids.js';
@@ -55,7 +55,7 @@ export class Registration {
     this.#reports.stop();
   }
 
-  #facts(): NodeFacts {
+  #facts(): NodeInfo {
     const { self, dataDir, nodeOptions } = this.#parts.assembly;
     return {
       id: self,
@@ -91,7 +91,7 @@ export class Registration {
    */
   async #markVersion(): Promise<void> {
     const { assembly, meta } = this.#parts;
-    const version = Math.min(versionAhead(meta.metadata), SPOKEN.max);
+    const version = Math.min(commonVersion(meta.metadata), SPOKEN.max);
     if (version <= this.#version) return;
     await assembly.dataDir.markVersion(version).then(
       () => {
@@ -105,7 +105,7 @@ export class Registration {
   async #register(): Promise<boolean> {
     const { assembly, meta, metaClient } = this.#parts;
     const facts = this.#facts();
-    if (sameFacts(nodeOf(meta.metadata, assembly.self), facts)) return true;
+    if (isRegistered(findNode(meta.metadata, assembly.self), facts)) return true;
     const command = { op: 'register-node', node: facts } as const;
     const reply = await metaClient.propose(command, REPORT_TIMEOUT_MS).catch(() => null);
     if (reply === null) return false;
@@ -118,11 +118,11 @@ export class Registration {
 
   async #reportSilent(): Promise<void> {
     const { host, meta, metaClient } = this.#parts;
-    const { nodes: all, silentNodes } = meta.metadata;
+    const { nodes: all, unreachableNodes } = meta.metadata;
     const nodes = all
       .map(({ id }) => id)
       .filter((id) => host.beats.silentMs(nodeId(id)) > SILENT_MS);
-    if (nodes.join() === silentNodes.join()) return;
+    if (nodes.join() === unreachableNodes.join()) return;
     await metaClient
       .propose({ op: 'report-unreachable', nodes }, REPORT_TIMEOUT_MS)
       .catch(() => null);

@@ -3,13 +3,13 @@
  * reports. Who does not answer is down.
  */
 
-import { mergeOf } from '../../cluster/jobs/merges.js';
+import { findMerge } from '../../cluster/jobs/merges.js';
 import type {
   ClusterMetadata,
   ShardMember,
   ShardRecord,
 } from '../../cluster/metadata/cluster-metadata.js';
-import { freeNode } from '../../cluster/metadata/nodes.js';
+import { nextFreeNodeId } from '../../cluster/metadata/nodes.js';
 import type { Clock } from '../../common/clock.js';
 import { META_GROUP, type MonoMs, type NodeId } from '../../common/ids.js';
 import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
@@ -158,11 +158,14 @@ const slotsOf = (first: number, last: number): readonly [number, number] => [
 ];
 
 /** What its leader works towards; it serves all the while, unless it is frozen. */
-function workOn(metadata: ClusterMetadata, { id, cut, wanted, pact }: ShardRecord): ShardStateName {
-  if (pact.kind === 'frozen') return 'frozen';
-  if (mergeOf(metadata, id) !== undefined) return 'merging';
-  if (cut !== null) return 'splitting';
-  return wanted === null ? 'serving' : 'moving';
+function workOn(
+  metadata: ClusterMetadata,
+  { id, pendingSplit, desired, mergeState }: ShardRecord,
+): ShardStateName {
+  if (mergeState.kind === 'frozen') return 'frozen';
+  if (findMerge(metadata, id) !== undefined) return 'merging';
+  if (pendingSplit !== null) return 'splitting';
+  return desired === null ? 'serving' : 'moving';
 }
 
 /** All that is known of a group, from whoever answered. */
@@ -230,7 +233,7 @@ function nodeStatus(
   if (report === undefined) {
     return {
       id,
-      state: known?.duty === 'lost' ? 'joining' : 'down',
+      state: known?.lifecycle === 'lost' ? 'joining' : 'down',
       addresses: known?.addresses ?? NO_ADDRESSES,
       labels: known?.labels ?? {},
       leaders: 0,
@@ -242,7 +245,7 @@ function nodeStatus(
   }
   return {
     ...report.node,
-    state: known?.duty === 'draining' ? 'draining' : 'up',
+    state: known?.lifecycle === 'draining' ? 'draining' : 'up',
     leaders: report.groups.filter((group) => group.leads).length,
     replicas: report.groups.length,
   };
@@ -280,7 +283,7 @@ export function clusterStatus(
       id: clusterId,
       version: metadata.clusterVersion,
       health: healthOf([meta, ...shards], nodes),
-      nextNode: freeNode(metadata) ?? metadata.nextNode,
+      nextNode: nextFreeNodeId(metadata) ?? metadata.nextNode,
     },
     meta,
     nodes,

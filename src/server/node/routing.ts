@@ -1,8 +1,8 @@
 /** The router's ports, from the catalogue, the known leaders and this node's replicas. */
 
-import type { ClusterMetadata, ShardFacts } from '../../cluster/metadata/cluster-metadata.js';
-import type { MetaState } from '../../cluster/metadata/meta-state.js';
-import type { LocalShard, RouterPorts, ShardPlace } from '../../cluster/router/ports.js';
+import type { ClusterMetadata, ShardReport } from '../../cluster/metadata/cluster-metadata.js';
+import type { MetadataState } from '../../cluster/metadata/meta-state.js';
+import type { LocalShard, RouterDeps, ShardRoute } from '../../cluster/router/ports.js';
 import type { Clock } from '../../common/clock.js';
 import type { GroupId, NodeId } from '../../common/ids.js';
 import { epoch, nodeId, shardId } from '../../common/ids.js';
@@ -16,22 +16,22 @@ export interface RoutingParts {
   readonly node: NodeId;
   readonly clock: Clock;
   readonly host: Host;
-  readonly meta: MetaState;
+  readonly meta: MetadataState;
   readonly forwards: Forwards;
   readonly randomBytes: (count: number) => Buffer;
 }
 
 interface Table {
-  readonly places: readonly (ShardPlace | null)[];
+  readonly places: readonly (ShardRoute | null)[];
   readonly firstBuckets: readonly number[];
 }
 
 /** Bucket by bucket the larger range epoch wins; of equals the first. */
-function tableOf(shards: readonly ShardFacts[]): Table {
-  const places: (ShardPlace | null)[] = new Array(BUCKETS).fill(null);
+function tableOf(shards: readonly ShardReport[]): Table {
+  const places: (ShardRoute | null)[] = new Array(BUCKETS).fill(null);
   for (const { id, range, rangeEpoch, members } of shards) {
     const voters = members.filter((member) => member.role === 'voter');
-    const place: ShardPlace = {
+    const place: ShardRoute = {
       group: shardId(id),
       rangeEpoch: epoch(rangeEpoch),
       nodes: voters.map((member) => nodeId(member.node)),
@@ -49,7 +49,7 @@ function tableOf(shards: readonly ShardFacts[]): Table {
 
 /** A replica as the router meets it. */
 const localShard = (replica: Replica, { duties }: Host): LocalShard => ({
-  get leads() {
+  get isLeader() {
     return replica.leads && !replica.fenced && !replica.stopped;
   },
   get readable() {
@@ -60,7 +60,7 @@ const localShard = (replica: Replica, { duties }: Host): LocalShard => ({
   read: (pending) => replica.read(pending),
 });
 
-export function createRouting(parts: RoutingParts): RouterPorts {
+export function createRouting(parts: RoutingParts): RouterDeps {
   const { clock, host, meta, forwards } = parts;
   let table: Table = { places: [], firstBuckets: [] };
   const listeners: (() => void)[] = [];
@@ -68,7 +68,7 @@ export function createRouting(parts: RoutingParts): RouterPorts {
     for (const listener of listeners) listener();
   };
   // A split or merge that was applied here counts before the catalogue has heard of it.
-  let news: readonly ShardFacts[] = [];
+  let news: readonly ShardReport[] = [];
   const rebuild = ({ shards, merged }: ClusterMetadata): void => {
     const known = (id: number): number => shards.find((one) => one.id === id)?.rangeEpoch ?? 0;
     const isOver = (id: number): boolean => merged.some(({ shard }) => shard === id);
@@ -102,13 +102,13 @@ export function createRouting(parts: RoutingParts): RouterPorts {
     monotonic: () => clock.monotonic(),
     clusterNow: () => host.clusterClock.now(),
     after: (ms, run) => void clock.after(ms, run),
-    endOfTurn: (run) => clock.defer(run),
+    defer: (run) => clock.defer(run),
     // Before the time of day is known no request can be stamped: it waits.
-    place: (bucket) => (host.clusterClock.trusted ? (table.places[bucket] ?? null) : null),
+    route: (bucket) => (host.clusterClock.trusted ? (table.places[bucket] ?? null) : null),
     firstBuckets: () => table.firstBuckets,
     leader: (group) => host.leaders.of(group),
     alive: (node) => host.beats.alive(node),
-    isCutOff: () => !host.beats.hearsMajority,
+    isIsolated: () => !host.beats.hearsMajority,
     local,
     forward: forwards.forward,
     onChange: (listener) => void listeners.push(listener),

@@ -1,8 +1,8 @@
 /** A shard for the catalogue: what its own log has decided, as a replica of it here knows it. */
-import type { ShardFacts } from '../../cluster/metadata/cluster-metadata.js';
+import type { ShardReport } from '../../cluster/metadata/cluster-metadata.js';
 import type { Descriptor } from '../../common/shard/descriptor.js';
 
-export const factsOf = (descriptor: Descriptor): ShardFacts => ({
+export const factsOf = (descriptor: Descriptor): ShardReport => ({
   id: descriptor.shard,
   range: descriptor.range,
   rangeEpoch: descriptor.rangeEpoch,
@@ -15,5 +15,5 @@ export const factsOf = (descriptor: Descriptor): ShardFacts => ({
     // places, before the change is over, must not bring it back as one voter too many.
     role: role ?? 'learner',
   })),
-  pact: descriptor.pact,
+  mergeState: descriptor.pact,
 });

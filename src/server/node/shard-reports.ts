@@ -3,9 +3,9 @@
  * what their leaders ask it to decide.
  */
 
-import { shardOf } from '../../cluster/metadata/cluster-metadata.js';
-import type { MetaState } from '../../cluster/metadata/meta-state.js';
-import { isShown } from '../../cluster/metadata/shards.js';
+import { findShard } from '../../cluster/metadata/cluster-metadata.js';
+import type { MetadataState } from '../../cluster/metadata/meta-state.js';
+import { reflectsReport } from '../../cluster/metadata/shards.js';
 import { META_GROUP } from '../../common/ids.js';
 import type { Descriptor } from '../../common/shard/descriptor.js';
 import type { Host } from '../../raftstore/host.js';
@@ -18,7 +18,7 @@ export const REPORT_TIMEOUT_MS = 2_000;
 
 export interface ShardReportParts {
   readonly host: Host;
-  readonly meta: MetaState;
+  readonly meta: MetadataState;
   readonly metaClient: MetaClient;
 }
 
@@ -50,7 +50,7 @@ export class ShardReports {
       // Of a shard that is part of another by now nobody wants to hear.
       const isOver = meta.metadata.merged.some(({ shard }) => shard === group);
       const facts = factsOf(replica.descriptor);
-      if (isOver || isShown(shardOf(meta.metadata, group), facts)) continue;
+      if (isOver || reflectsReport(findShard(meta.metadata, group), facts)) continue;
       await this.#reportShard(replica.descriptor);
     }
   }

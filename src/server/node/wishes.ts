@@ -3,13 +3,13 @@
  * host's words.
  */
 
-import { mergeOf } from '../../cluster/jobs/merges.js';
+import { findMerge } from '../../cluster/jobs/merges.js';
 import {
   type ClusterMetadata,
+  findShard,
   type MergeRecord,
-  shardOf,
 } from '../../cluster/metadata/cluster-metadata.js';
-import { metaPlacement } from '../../cluster/metadata/placement.js';
+import { metaGroupPlacement } from '../../cluster/metadata/placement.js';
 import { type GroupId, groupId, META_GROUP, nodeId, replicaId, shardId } from '../../common/ids.js';
 import { createCommitMergeRequest } from '../../common/shard/merge.js';
 import type { Host } from '../../raftstore/host.js';
@@ -18,19 +18,20 @@ import type { MergeWish, Wishes } from '../../raftstore/wishes.js';
 
 export const wishesOf = (host: Host, metadata: ClusterMetadata): Wishes => ({
   leader(group) {
-    const wish = shardOf(metadata, group)?.leaderWish ?? null;
+    const wish = findShard(metadata, group)?.preferredLeader ?? null;
     return wish === null ? null : nodeId(wish.node);
   },
   members(group) {
-    const wanted = group === META_GROUP ? ofMeta(host, metadata) : shardOf(metadata, group)?.wanted;
+    const wanted =
+      group === META_GROUP ? ofMeta(host, metadata) : findShard(metadata, group)?.desired;
     return wanted?.map(({ node, role }): Placement => ({ node: nodeId(node), role })) ?? null;
   },
   cut(group) {
-    const cut = shardOf(metadata, group)?.cut ?? null;
+    const cut = findShard(metadata, group)?.pendingSplit ?? null;
     return cut === null ? null : { ...cut, child: shardId(cut.child) };
   },
   merge(group) {
-    const merge = mergeOf(metadata, group);
+    const merge = findMerge(metadata, group);
     return merge === undefined ? null : mergeWishOf(metadata, merge, group);
   },
   merged(group) {
@@ -41,7 +42,7 @@ export const wishesOf = (host: Host, metadata: ClusterMetadata): Wishes => ({
   },
   homes(group) {
     if (group === META_GROUP) return metadata.nodes.map(({ id }) => nodeId(id));
-    return shardOf(metadata, group)?.members.map(({ node }) => nodeId(node)) ?? [];
+    return findShard(metadata, group)?.members.map(({ node }) => nodeId(node)) ?? [];
   },
 });
 
@@ -49,7 +50,7 @@ function ofMeta(host: Host, { nodes }: ClusterMetadata) {
   const members = host.replicas.get(META_GROUP)?.descriptor.members ?? [];
   const voters = new Set<number>();
   for (const { node, role } of members) if (role === 'voter') voters.add(node);
-  return metaPlacement(nodes, {
+  return metaGroupPlacement(nodes, {
     votes: (node) => voters.has(node),
     alive: (node) => host.beats.alive(nodeId(node)),
     lost: (node) => host.beats.lost(nodeId(node)),
@@ -68,7 +69,7 @@ function mergeWishOf(metadata: ClusterMetadata, merge: MergeRecord, group: Group
       : { ...wish, phase: 'wait' };
   }
   if (isTarget) return { ...wish, phase: 'hold', tries };
-  const { pact } = shardOf(metadata, target) ?? { pact: null };
-  const held = pact?.kind === 'held' && pact.attempt === attempt;
+  const { mergeState } = findShard(metadata, target) ?? { mergeState: null };
+  const held = mergeState?.kind === 'held' && mergeState.attempt === attempt;
   return { ...wish, phase: held ? 'freeze' : 'wait' };
 }

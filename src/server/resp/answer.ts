@@ -1,6 +1,6 @@
 /** One routed answer as one RESP value: bad news in Redis's words, good news by its row. */
 
-import type { RoutedAnswer } from '../../cluster/router/types.js';
+import type { RoutedResponse } from '../../cluster/router/types.js';
 import { RkvError } from '../../common/errors.js';
 import type { Reply } from '../../common/reply.js';
 import { brokenText } from './broken.js';
@@ -10,7 +10,7 @@ import { errorText, FAILURE_TEXT, REPLY_NOT_KEPT } from './errors.js';
 import type { Entry } from './registry.js';
 
 /** The error that is the answer, or null: it is good news. */
-function problemOf(row: DataRow, answer: RoutedAnswer): string | null {
+function problemOf(row: DataRow, answer: RoutedResponse): string | null {
   if (answer instanceof RkvError) return errorText(answer);
   if (answer.kind === 'failed') return row.failures?.[answer.code] ?? FAILURE_TEXT[answer.code];
   return answer.kind === 'applied' && row.whenApplied === undefined ? REPLY_NOT_KEPT : null;
@@ -26,7 +26,7 @@ function writeReply(row: DataRow, reply: Reply, out: ReplyOut, asked: Asked): vo
 export function writeAnswer(
   door: DoorContext,
   entry: Entry,
-  answer: RoutedAnswer,
+  answer: RoutedResponse,
   out: ReplyOut | null,
   asked: Asked,
 ): void {
@@ -47,7 +47,7 @@ export function writeAnswer(
 }
 
 /** Bytes that an answer keeps in memory until it is sent, roughly. */
-export function answerBytes(answer: RoutedAnswer): number {
+export function answerBytes(answer: RoutedResponse): number {
   if (answer instanceof RkvError) return 64;
   switch (answer.kind) {
     case 'item':

@@ -1,6 +1,6 @@
 /** What all connections of the door share. */
 
-import type { RoutedAnswer, RoutedRequest, Router } from '../../cluster/router/types.js';
+import type { RoutedRequest, RoutedResponse, Router } from '../../cluster/router/types.js';
 import type { Clock } from '../../common/clock.js';
 import type { MonoMs } from '../../common/ids.js';
 import { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
@@ -50,7 +50,7 @@ export interface DoorContext {
   /** Set when the door closes: what comes from now on is refused. */
   ending: boolean;
   /** One command through the router, outside the pipeline of its connection. */
-  execute(command: Command, part?: Pick<RoutedRequest, 'buckets'>): Promise<RoutedAnswer>;
+  execute(command: Command, part?: Pick<RoutedRequest, 'buckets'>): Promise<RoutedResponse>;
   /**
    * For a cluster client: MOVED or CROSSSLOT when its command must go elsewhere. Null: here is
    * right.

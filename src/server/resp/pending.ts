@@ -1,6 +1,6 @@
 /** One request of a connection that has no answer on the wire yet: its place in the order. */
 
-import type { RoutedAnswer } from '../../cluster/router/types.js';
+import type { RoutedResponse } from '../../cluster/router/types.js';
 import type { Command } from '../../common/request.js';
 import type { Args, Asked } from './commands/row.js';
 import type { Entry } from './registry.js';
@@ -46,7 +46,7 @@ export class Pending implements Asked {
   started = false;
   answered = false;
   /** Of a command for the shards. */
-  answer: RoutedAnswer | null = null;
+  answer: RoutedResponse | null = null;
   /** Of a command answered here: RESP already. */
   bytes: readonly Buffer[] | null = null;
   /** CLIENT REPLY OFF or SKIP: the answer is not written. */

@@ -9,7 +9,7 @@
  * one closure.
  */
 
-import type { RoutedAnswer } from '../../cluster/router/types.js';
+import type { RoutedResponse } from '../../cluster/router/types.js';
 import { toByteKey } from '../../common/bytes.js';
 import type { MonoMs } from '../../common/ids.js';
 import { type Command, LINEARIZABLE, type ReadMode } from '../../common/request.js';
@@ -241,7 +241,7 @@ export class Pipeline {
     this.#route(commandOf(run), LINEARIZABLE, (answer) => this.#onRun(run, answer));
   }
 
-  #onRun(run: readonly Pending[], answer: RoutedAnswer): void {
+  #onRun(run: readonly Pending[], answer: RoutedResponse): void {
     if (this.#closed) return;
     const answers = answersOf(answer, run.length);
     for (const again of run.slice(answers.length)) again.started = false;
@@ -255,14 +255,14 @@ export class Pipeline {
     this.#route(pending.command, read, (answer) => this.#onAnswer(pending, answer));
   }
 
-  #route(command: Command, read: ReadMode, done: (answer: RoutedAnswer) => void): void {
+  #route(command: Command, read: ReadMode, done: (answer: RoutedResponse) => void): void {
     const { router, clock, limits } = this.#door;
     // counted from now: what waited for an earlier command of its client has its whole time
     const deadline = (clock.monotonic() + limits.timeoutMs) as MonoMs;
-    router.execute({ command, stamp: null, read, deadline }, done);
+    router.execute({ command, requestId: null, read, deadline }, done);
   }
 
-  #onAnswer(pending: Pending, answer: RoutedAnswer): void {
+  #onAnswer(pending: Pending, answer: RoutedResponse): void {
     if (this.#closed) return;
     pending.answer = answer;
     pending.held = answerBytes(answer);

@@ -4,7 +4,7 @@
  * them in their order and answers each, for one entry of the log instead of one each.
  */
 
-import type { RoutedAnswer } from '../../cluster/router/types.js';
+import type { RoutedResponse } from '../../cluster/router/types.js';
 import { encodeExec } from '../../common/commands/exec.js';
 import { RkvError } from '../../common/errors.js';
 import type { FailureCode } from '../../common/reply.js';
@@ -65,7 +65,7 @@ export const commandOf = (run: readonly Pending[]): Command =>
  * asked again. That is so at the end of a transaction that took too much, and for all of one that
  * was refused because the disk is full: some commands are let in alone then.
  */
-export function answersOf(answer: RoutedAnswer, count: number): readonly RoutedAnswer[] {
+export function answersOf(answer: RoutedResponse, count: number): readonly RoutedResponse[] {
   if (answer instanceof RkvError) {
     return answer.code === 'FULL' ? [] : new Array(count).fill(answer);
   }

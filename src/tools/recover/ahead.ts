@@ -6,7 +6,7 @@
 
 import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
 import { decodeMetaCommand, decodeMetadata } from '../../cluster/metadata/codec.js';
-import { applyMeta } from '../../cluster/metadata/commands.js';
+import { applyMetaCommand } from '../../cluster/metadata/commands.js';
 import { type LogIndex, META_GROUP } from '../../common/ids.js';
 import type { Descriptor } from '../../common/shard/descriptor.js';
 import { applyConfigToDescriptor, toRaftMembers } from '../../common/shard/members.js';
@@ -59,7 +59,7 @@ function after({ metadata, descriptor }: Ahead, { index, term, kind, bytes }: Lo
   const commands = payload?.kind === 'meta' ? payload.commands : [];
   const homes = descriptor.members.map(({ node }) => node);
   const told = commands.reduce(
-    (known, command) => applyMeta(known, decodeMetaCommand(command), homes).metadata,
+    (known, command) => applyMetaCommand(known, decodeMetaCommand(command), homes).metadata,
     metadata,
   );
   return { metadata: told, descriptor: { ...descriptor, applied } };

@@ -4,7 +4,7 @@
  * again: what is done already is found to need no help.
  */
 import { join } from 'node:path';
-import type { ClusterMetadata, ShardFacts } from '../../cluster/metadata/cluster-metadata.js';
+import type { ClusterMetadata, ShardReport } from '../../cluster/metadata/cluster-metadata.js';
 import { encodeMetaCommand } from '../../cluster/metadata/codec.js';
 import { replaceFile } from '../../common/atomic-file.js';
 import { RkvError } from '../../common/errors.js';
@@ -114,7 +114,7 @@ const isHeld = (fate: Fate): fate is Held => fate.kind === 'whole' || fate.kind 
 function metadataOf(found: Assessment, { descriptor }: Copy): EntryPayload {
   const { lost, shards, nextShard } = found;
   const plans = new Map(plansOf(found).map((plan) => [plan.group, plan]));
-  const facts = shards.flatMap((fate): readonly ShardFacts[] => {
+  const facts = shards.flatMap((fate): readonly ShardReport[] => {
     // Told with the copy that it is a part of.
     if (fate.kind === 'part') return [];
     if (isHeld(fate)) {
@@ -126,7 +126,7 @@ function metadataOf(found: Assessment, { descriptor }: Copy): EntryPayload {
     const named = members.map(({ replica, node }) => ({ replica, node, role: 'voter' as const }));
     const epochs = { rangeEpoch, membersEpoch: 1 };
     return [
-      { id: fate.shard, range, ...epochs, members: named, nextReplica: 2, pact: NOT_MERGING },
+      { id: fate.shard, range, ...epochs, members: named, nextReplica: 2, mergeState: NOT_MERGING },
     ];
   });
   const kept = shards.flatMap((fate) => (fate.kind === 'kept' ? [fate.copy.descriptor.shard] : []));

@@ -1,6 +1,6 @@
 /** A real gRPC server backed by an in-memory map, with hooks for injecting failures. */
 
-import type { RoutedAnswer, RoutedRequest, Router } from '../../../src/cluster/router/types.js';
+import type { RoutedRequest, RoutedResponse, Router } from '../../../src/cluster/router/types.js';
 import { toByteKey } from '../../../src/common/bytes.js';
 import { systemClock } from '../../../src/common/clock.js';
 import type { Buckets } from '../../../src/common/commands/buckets.js';
@@ -33,7 +33,7 @@ export class FakeStore {
   applied = 0;
 
   run(request: RoutedRequest): Reply {
-    const { stamp: requestId, command } = request;
+    const { requestId, command } = request;
     const key = requestId === null ? null : `${requestId.session}/${requestId.sequence}`;
     const cached = key === null ? undefined : this.replies.get(key);
     if (cached !== undefined) return cached;
@@ -179,7 +179,7 @@ export class FakeStore {
 
 type Handler = (
   request: RoutedRequest,
-  respond: (respond: RoutedAnswer) => void,
+  respond: (respond: RoutedResponse) => void,
   store: FakeStore,
 ) => void;
 

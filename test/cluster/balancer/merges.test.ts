@@ -1,8 +1,12 @@
 /** The balancer takes back its own cuts when what they part has become small, and no others. */
 import { describe, expect, it } from 'vitest';
-import { nextMerge, smallNeighbours } from '../../../src/cluster/balancer/merges.js';
+import { mergeCandidates, nextMerge } from '../../../src/cluster/balancer/merges.js';
 import { nextSteps, planAll } from '../../../src/cluster/balancer/plan.js';
-import { jobName, type ShardSight, type Sight } from '../../../src/cluster/balancer/sight.js';
+import {
+  balancerRequestId,
+  type ClusterView,
+  type ShardStats,
+} from '../../../src/cluster/balancer/sight.js';
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';
 import { newMetadata, taken, theShard } from '../metadata/support.js';
@@ -15,7 +19,7 @@ const RULES = {
   splitLoad: 10_000,
   mergeAfterMs: 600_000,
 };
-const SMALL: ShardSight = { bytes: MIB, load: 10, halves: null };
+const SMALL: ShardStats = { bytes: MIB, load: 10, loadSplit: null };
 
 /** Split in the middle, by the balancer or a person. */
 function split(
@@ -24,7 +28,7 @@ function split(
   by: 'balancer' | 'operator',
 ): ClusterMetadata {
   const request =
-    by === 'balancer' ? jobName(metadata, theShard(metadata, shard)) : `person ${shard}`;
+    by === 'balancer' ? balancerRequestId(metadata, theShard(metadata, shard)) : `person ${shard}`;
   const plan = { kind: 'split', args: { shard, at: null, into: 2 } } as const;
   const running = taken(metadata, { op: 'start-job', request, plan });
   return new ModelLeaders(running).settle(running);
@@ -32,22 +36,22 @@ function split(
 
 const seen = (
   metadata: ClusterMetadata,
-  sizes: Readonly<Record<number, ShardSight>> = {},
-): Sight => ({
+  sizes: Readonly<Record<number, ShardStats>> = {},
+): ClusterView => ({
   metadata,
   nodes: new Map(metadata.nodes.map(({ id }) => [id, { state: 'up', roomBytes: null }])),
   shards: new Map(metadata.shards.map(({ id }) => [id, sizes[id] ?? SMALL])),
-  rules: RULES,
-  calm: null,
+  policy: RULES,
+  stableBoundaries: null,
 });
 
-const mergesOf = (sight: Sight) =>
+const mergesOf = (sight: ClusterView) =>
   [...planAll(sight)].flatMap((step) => (step.do === 'merge' ? [[step.shard, step.into]] : []));
 
 describe('small neighbours', () => {
   it('merge again where the balancer has cut: the elder keeps its name', () => {
     const twice = split(split(newMetadata(), 1, 'balancer'), 1, 'balancer');
-    expect(twice.ownCuts).toEqual([16, 32]);
+    expect(twice.autoBoundaries).toEqual([16, 32]);
     const sight = seen(twice);
     expect(nextSteps(sight)).toEqual([{ do: 'merge', shard: 6, into: 1, why: 'small neighbours' }]);
     expect(mergesOf(sight)).toEqual([
@@ -71,9 +75,12 @@ describe('small neighbours', () => {
 
   it('are small by what splits a shard: a quarter of it, both together', () => {
     const metadata = split(newMetadata(), 1, 'balancer');
-    const isSmall = (size: Partial<ShardSight>, rules: Partial<Sight['rules']> = {}): boolean => {
+    const isSmall = (
+      size: Partial<ShardStats>,
+      rules: Partial<ClusterView['policy']> = {},
+    ): boolean => {
       const sight = seen(metadata, { 1: { ...SMALL, ...size } });
-      return smallNeighbours({ ...sight, rules: { ...RULES, ...rules } }).length > 0;
+      return mergeCandidates({ ...sight, policy: { ...RULES, ...rules } }).length > 0;
     };
     expect(isSmall({ bytes: 255 * MIB })).toBe(true);
     expect(isSmall({ bytes: 256 * MIB })).toBe(false);
@@ -83,7 +90,7 @@ describe('small neighbours', () => {
     expect(isSmall({}, { splitBytes: 0 })).toBe(false);
     expect(isSmall({}, { mergeAfterMs: 0 })).toBe(false);
     const sight = seen(metadata);
-    expect(smallNeighbours({ ...sight, shards: new Map([[1, SMALL]]) })).toEqual([]);
+    expect(mergeCandidates({ ...sight, shards: new Map([[1, SMALL]]) })).toEqual([]);
   });
 });
 
@@ -92,8 +99,8 @@ describe('a merge', () => {
 
   it('waits until it has been calm there, and for everything else there is to do', () => {
     const sight = seen(metadata);
-    expect(mergesOf({ ...sight, calm: new Set() })).toEqual([]);
-    expect(mergesOf({ ...sight, calm: new Set([32]) })).toEqual([[5, 1]]);
+    expect(mergesOf({ ...sight, stableBoundaries: new Set() })).toEqual([]);
+    expect(mergesOf({ ...sight, stableBoundaries: new Set([32]) })).toEqual([[5, 1]]);
     const large = { 3: { ...SMALL, bytes: 1_100 * MIB } };
     const steps = [...planAll(seen(metadata, large))].map((step) => step.do);
     expect(steps.indexOf('split')).toBe(0);
@@ -104,29 +111,29 @@ describe('a merge', () => {
   });
 
   it('leaves alone what a person leads somewhere, has refused, or what has a node down', () => {
-    const wish = { node: 2, by: 'operator' } as const;
-    expect(mergesOf(seen(taken(metadata, { op: 'set-preferred-leader', shard: 5, wish })))).toEqual(
-      [],
-    );
+    const preference = { node: 2, by: 'operator' } as const;
+    expect(
+      mergesOf(seen(taken(metadata, { op: 'set-preferred-leader', shard: 5, preference }))),
+    ).toEqual([]);
     const plan = { kind: 'merge', args: { target: 1, source: 5 } } as const;
-    const request = jobName(metadata, theShard(metadata, 5));
+    const request = balancerRequestId(metadata, theShard(metadata, 5));
     const running = taken(metadata, { op: 'start-job', request, plan });
     const [job] = running.jobs.slice(-1);
     const refused = taken(running, { op: 'cancel-job', job: job?.id ?? 0 });
     expect(mergesOf(seen(new ModelLeaders(refused).settle(refused)))).toEqual([]);
     const sight = seen(metadata);
-    const nodes = new Map(sight.nodes).set(3, { state: 'unreachable', roomBytes: null });
+    const nodes = new Map(sight.nodes).set(3, { state: 'unreachable', availableBytes: null });
     expect(mergesOf({ ...sight, nodes })).toEqual([]);
   });
 
   it('is not tried for ever, and its shards are free for everything else', () => {
     const plan = { kind: 'merge', args: { target: 1, source: 5 } } as const;
-    const request = jobName(metadata, theShard(metadata, 5));
+    const request = balancerRequestId(metadata, theShard(metadata, 5));
     let now = taken(metadata, { op: 'start-job', request, plan });
     const leaders = new ModelLeaders(now);
     while (now.jobs.at(-1)?.state === 'running') {
       const attempt = now.merges[0]?.attempt ?? 0;
-      now = taken(now, { op: 'abort-merge', attempt, why: 'too slow' });
+      now = taken(now, { op: 'abort-merge', attempt, reason: 'too slow' });
       for (const id of [1, 5]) {
         leaders.work(id, now);
         now = taken(now, leaders.report(id));
@@ -149,9 +156,9 @@ describe('a merge', () => {
     ].map((places) => ({ ...SMALL, places, leaderWish: null }));
     const sight = sightOf(Array(4).fill(PLAIN), drawn, null, RULES);
     const ranges = sight.metadata.shards.map(({ range }) => range.first);
-    const nextOf = (ownCuts: number[], roomBytes: number | null = null) => {
+    const nextOf = (autoBoundaries: number[], roomBytes: number | null = null) => {
       const nodes = new Map([1, 2, 3, 4].map((id) => [id, { state: 'up', roomBytes }] as const));
-      const next = nextMerge({ ...sight, nodes, metadata: { ...sight.metadata, ownCuts } });
+      const next = nextMerge({ ...sight, nodes, metadata: { ...sight.metadata, autoBoundaries } });
       return next === null ? null : [next.source.id, next.target.id];
     };
     expect(nextOf(ranges)).toEqual([4, 3]);

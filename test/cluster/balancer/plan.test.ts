@@ -1,8 +1,13 @@
 /** From wherever it starts, the balancer comes to an end and only does what is allowed. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { nextMoves, nextSteps, planAll, whenDone } from '../../../src/cluster/balancer/plan.js';
-import { jobName, type Sight } from '../../../src/cluster/balancer/sight.js';
+import {
+  nextMoves,
+  nextSteps,
+  planAll,
+  simulateSteps,
+} from '../../../src/cluster/balancer/plan.js';
+import { balancerRequestId, type ClusterView } from '../../../src/cluster/balancer/sight.js';
 import { taken, theShard } from '../metadata/support.js';
 import {
   anyNode,
@@ -18,12 +23,12 @@ import {
 } from './support.js';
 
 const MIB = 1024 * 1024;
-const planOf = (sight: Sight) => [...planAll(sight)];
+const planOf = (sight: ClusterView) => [...planAll(sight)];
 const small: DrawnShard = {
   places: [0, 1, 2],
   bytes: 1000,
   load: 0,
-  halves: null,
+  loadSplit: null,
   leaderWish: null,
 };
 
@@ -39,26 +44,30 @@ const anySight = fc
     }),
     fc.uniqueArray(fc.nat(15), { maxLength: 16 }),
   )
-  .map(([nodes, shards, zone, rules, cuts]): Sight => {
+  .map(([nodes, shards, zone, rules, cuts]): ClusterView => {
     const sight = sightOf(nodes, shards, zone, rules);
-    const ownCuts = cuts.map((at) => sight.metadata.shards[at]?.range.first ?? 0);
-    return { ...sight, metadata: { ...sight.metadata, ownCuts } };
+    const autoBoundaries = cuts.map((at) => sight.metadata.shards[at]?.range.first ?? 0);
+    return { ...sight, metadata: { ...sight.metadata, autoBoundaries } };
   });
 
-const placesOf = ({ metadata: { shards } }: Sight): string =>
+const placesOf = ({ metadata: { shards } }: ClusterView): string =>
   JSON.stringify(
-    shards.map(({ range, members, leaderWish }) => [range, members.map((m) => m.node), leaderWish]),
+    shards.map(({ range, members, preferredLeader }) => [
+      range,
+      members.map((m) => m.node),
+      preferredLeader,
+    ]),
   );
 
-function mustBeAllowed(sight: Sight): void {
+function mustBeAllowed(sight: ClusterView): void {
   for (const step of nextMoves(sight)) {
     if (step.do === 'split' || step.do === 'merge') continue;
     const node = sight.metadata.nodes.find(({ id }) => id === step.to);
     const seen = sight.nodes.get(step.to);
     expect(node?.labels.votes).toBe(step.do === 'copy' ? 'no' : undefined);
-    expect(node?.duty).toBe('serving');
+    expect(node?.lifecycle).toBe('serving');
     expect(seen?.state).toBe('up');
-    expect(seen?.roomBytes).not.toBe(0);
+    expect(seen?.availableBytes).not.toBe(0);
   }
   for (const { members } of sight.metadata.shards) {
     const nodes = members.map(({ node }) => node);
@@ -76,7 +85,7 @@ describe('any plan', () => {
           mustBeAllowed(now);
           const steps = nextSteps(now);
           if (steps.length === 0) break;
-          now = whenDone(now, steps);
+          now = simulateSteps(now, steps);
           const places = placesOf(now);
           expect(seen.has(places)).toBe(false);
           seen.add(places);
@@ -90,7 +99,7 @@ describe('any plan', () => {
   it('betters zones or numbers with each step, or leaves both as they are', () => {
     fc.assert(
       fc.property(anySight, (start) => {
-        const worth = (sight: Sight): readonly number[] => [
+        const worth = (sight: ClusterView): readonly number[] => [
           votersWhereNoneMayBe(sight),
           sharedZones(sight),
           replicasOf(sight).reduce((sum, count) => sum + count ** 2, 0),
@@ -98,7 +107,7 @@ describe('any plan', () => {
         let now = start;
         for (let moves = nextMoves(now); moves.length > 0; moves = nextMoves(now)) {
           const before = worth(now);
-          now = whenDone(now, moves);
+          now = simulateSteps(now, moves);
           if (moves[0]?.do !== 'move') continue;
           const change = worth(now).map((value, i) => value - (before[i] as number));
           expect(change.find((difference) => difference !== 0) ?? 0).toBeLessThanOrEqual(0);
@@ -117,7 +126,7 @@ describe('any plan', () => {
       fc.property(fc.integer({ min: 3, max: 9 }), shards, (nodes, drawn) => {
         const start = sightOf(Array(nodes).fill(PLAIN), drawn);
         let now = start;
-        for (const step of planOf(start)) now = whenDone(now, [step]);
+        for (const step of planOf(start)) now = simulateSteps(now, [step]);
         expect(gap(replicasOf(now))).toBeLessThanOrEqual(1);
         expect(gap(leadersOf(now))).toBeLessThanOrEqual(1);
       }),
@@ -197,7 +206,7 @@ describe('the balancer', () => {
       splitBytes: 300 * MIB,
     });
     const { metadata } = sight;
-    const request = jobName(metadata, theShard(metadata, 1));
+    const request = balancerRequestId(metadata, theShard(metadata, 1));
     const wanted = [1, 2, 4].map((node) => ({ node, role: 'voter' as const }));
     const plan = { kind: 'rebalance', args: { shard: 1, wanted } } as const;
     const started = taken(metadata, { op: 'start-job', request, plan });
@@ -205,7 +214,7 @@ describe('the balancer', () => {
     const failed = taken(started, { op: 'start-job', request: 'lost', plan: lose });
     expect(failed.jobs[0]).toMatchObject({ state: 'failed' });
     expect(nextMoves({ ...sight, metadata: failed })).toMatchObject([{ do: 'split', shard: 1 }]);
-    expect(jobName(failed, theShard(failed, 1))).not.toBe(request);
+    expect(balancerRequestId(failed, theShard(failed, 1))).not.toBe(request);
     const refused = taken(started, { op: 'cancel-job', job: 1 });
     expect(nextMoves({ ...sight, metadata: refused })).toEqual([]);
   });
@@ -227,7 +236,7 @@ describe('the balancer', () => {
       nextMoves(sightOf(Array(3).fill(PLAIN), [first, others], null, { splitLoad: 10_000 }));
     expect(nextOf(busy, small)).toMatchObject([{ do: 'split', shard: 1, at: 40 * 64 }]);
     // A single key has it all; all are as busy; nobody would notice.
-    expect(nextOf({ ...busy, halves: { at: 40, part: 0.1 } }, small)).toEqual([]);
+    expect(nextOf({ ...busy, loadSplit: { at: 40, part: 0.1 } }, small)).toEqual([]);
     expect(nextOf({ ...busy, load: 9_000 }, small)).toEqual([]);
     const alike = sightOf(Array(3).fill(PLAIN), Array(4).fill(busy), null, { splitLoad: 10_000 });
     expect(nextMoves(alike)).toEqual([]);

@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
-import { type Piece, spread } from '../../../src/cluster/balancer/spread.js';
+import { type Item, spread } from '../../../src/cluster/balancer/spread.js';
 
 const MIB = 1024 * 1024;
 
 it('finds the best of thousands of pairs without asking for each where it may go', () => {
   let asked = 0;
-  const pieces = Array.from({ length: 400 }, (_, i): Piece => {
+  const pieces = Array.from({ length: 400 }, (_, i): Item => {
     const node = (i % 2) + 1;
     return {
       shard: i + 1,
@@ -13,9 +13,9 @@ it('finds the best of thousands of pairs without asking for each where it may go
       // One node has 200 MiB for each MiB that the other has.
       bytes: (node === 1 ? 200 : 1) * MIB + i,
       load: 0,
-      chosen: false,
-      effort: i,
-      faultsAt() {
+      pinned: false,
+      moveCost: i,
+      penaltyAt() {
         asked++;
         return 0;
       },
@@ -24,7 +24,7 @@ it('finds the best of thousands of pairs without asking for each where it may go
   const change = spread(pieces, [1, 2]);
   expect(change?.reason).toBe('bytes');
   // The largest of the one for the smallest of the other.
-  expect(change?.shifts.map(({ piece, to }) => [piece.shard, to])).toEqual([
+  expect(change?.moves.map(({ item, to }) => [item.shard, to])).toEqual([
     [399, 2],
     [2, 1],
   ]);

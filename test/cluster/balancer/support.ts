@@ -1,7 +1,7 @@
 /** Sights of random clusters, and measures that know nothing of how the planner thinks. */
 import fc from 'fast-check';
-import { homeOf } from '../../../src/cluster/balancer/leaders.js';
-import type { NodeSight, ShardSight, Sight } from '../../../src/cluster/balancer/sight.js';
+import { preferredLeaderNode } from '../../../src/cluster/balancer/leaders.js';
+import type { ClusterView, NodeView, ShardStats } from '../../../src/cluster/balancer/sight.js';
 import type {
   ClusterMetadata,
   NodeRecord,
@@ -13,8 +13,8 @@ const MIB = 1024 * 1024;
 
 export interface Drawn {
   readonly zone: 'a' | 'b' | 'c' | null;
-  readonly duty: NodeRecord['duty'];
-  readonly state: NodeSight['state'];
+  readonly duty: NodeRecord['lifecycle'];
+  readonly state: NodeView['state'];
   readonly roomBytes: number | null;
   readonly votes: boolean;
 }
@@ -27,10 +27,10 @@ export const PLAIN: Drawn = {
   votes: true,
 };
 
-export interface DrawnShard extends ShardSight {
+export interface DrawnShard extends ShardStats {
   /** Picks its nodes. */
   readonly places: readonly number[];
-  readonly leaderWish: ShardRecord['leaderWish'];
+  readonly leaderWish: ShardRecord['preferredLeader'];
 }
 
 export const anyNode: fc.Arbitrary<Drawn> = fc.record({
@@ -59,8 +59,8 @@ export function sightOf(
   nodes: readonly Drawn[],
   shards: readonly DrawnShard[],
   leaderZone: string | null = null,
-  rules: Partial<Sight['rules']> = {},
-): Sight {
+  rules: Partial<ClusterView['policy']> = {},
+): ClusterView {
   const born = newMetadata(nodes.length, shards.length);
   const metadata: ClusterMetadata = {
     ...born,
@@ -70,19 +70,21 @@ export function sightOf(
       return { ...node, duty, labels };
     }),
     shards: born.shards.map((shard, i): ShardRecord => {
-      const { places, leaderWish } = shards[i] as DrawnShard;
+      const { places, leaderWish: preferredLeader } = shards[i] as DrawnShard;
       const members = [...new Set(places.map((place) => (place % nodes.length) + 1))].map(
         (node, at) => ({ node, replica: at + 1, role: 'voter' as const }),
       );
-      return { ...shard, members, leaderWish };
+      return { ...shard, members, preferredLeader };
     }),
   };
   return {
     metadata,
     nodes: new Map(nodes.map(({ state, roomBytes }, i) => [i + 1, { state, roomBytes }])),
-    shards: new Map(shards.map(({ bytes, load, halves }, i) => [i + 1, { bytes, load, halves }])),
-    rules: { leaderZone, splitBytes: 0, splitLoad: 0, mergeAfterMs: 0, ...rules },
-    calm: null,
+    shards: new Map(
+      shards.map(({ bytes, load, loadSplit }, i) => [i + 1, { bytes, load, halves: loadSplit }]),
+    ),
+    policy: { leaderZone, splitBytes: 0, splitLoad: 0, mergeAfterMs: 0, ...rules },
+    stableBoundaries: null,
   };
 }
 
@@ -90,10 +92,10 @@ const tally = (nodes: readonly (number | null)[], all: readonly NodeRecord[]): r
   all.map(({ id }) => nodes.filter((node) => node === id).length);
 
 /** Leaders and replicas by node. */
-export const leadersOf = ({ metadata }: Sight): readonly number[] =>
-  tally(metadata.shards.map(homeOf), metadata.nodes);
+export const leadersOf = ({ metadata }: ClusterView): readonly number[] =>
+  tally(metadata.shards.map(preferredLeaderNode), metadata.nodes);
 
-export const replicasOf = ({ metadata }: Sight): readonly number[] =>
+export const replicasOf = ({ metadata }: ClusterView): readonly number[] =>
   tally(
     metadata.shards.flatMap((shard) => shard.members.map(({ node }) => node)),
     metadata.nodes,
@@ -101,7 +103,7 @@ export const replicasOf = ({ metadata }: Sight): readonly number[] =>
 
 export const gap = (counts: readonly number[]): number => Math.max(...counts) - Math.min(...counts);
 
-export const votersWhereNoneMayBe = ({ metadata }: Sight): number => {
+export const votersWhereNoneMayBe = ({ metadata }: ClusterView): number => {
   const mayNot = new Set(
     metadata.nodes.filter(({ labels }) => labels.votes === 'no').map(({ id }) => id),
   );
@@ -110,7 +112,7 @@ export const votersWhereNoneMayBe = ({ metadata }: Sight): number => {
 };
 
 /** Pairs of voters of one shard that stand in one zone. */
-export const sharedZones = ({ metadata }: Sight): number =>
+export const sharedZones = ({ metadata }: ClusterView): number =>
   metadata.shards.reduce((sum, { members }) => {
     const zones = members
       .filter(({ role }) => role === 'voter')

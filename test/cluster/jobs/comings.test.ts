@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import type { JobPlan } from '../../../src/cluster/jobs/job.js';
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
-import { applyMeta, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
+import { applyMetaCommand, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';
 import { newMetadata, nodeFacts, taken, theShard } from '../metadata/support.js';
 
@@ -16,8 +16,8 @@ const move = (from: number, to: number): MetaCommand =>
   starts({ kind: 'move', args: { shard: 1, from, to } });
 /** As the balancer gives node 4 a replica. */
 const give = (request = 'balance-1-1-1'): MetaCommand => {
-  const wanted = [1, 2, 4].map((node) => ({ node, role: 'voter' as const }));
-  return starts({ kind: 'rebalance', args: { shard: 1, wanted } }, request);
+  const desired = [1, 2, 4].map((node) => ({ node, role: 'voter' as const }));
+  return starts({ kind: 'rebalance', args: { shard: 1, desired } }, request);
 };
 /** Node 4 has joined three others. */
 const four = (): ClusterMetadata =>
@@ -46,7 +46,9 @@ describe('a node that is drained', () => {
     leaders.work(1, before);
     const now = taken(before, leaders.report(1), drain(4));
     expect(now.jobs[1]).toMatchObject({ state: 'running', step: /settled/ });
-    expect(applyMeta(now, { op: 'remove-node', node: 4 }).reply).toMatchObject({ ok: false });
+    expect(applyMetaCommand(now, { op: 'remove-node', node: 4 }).reply).toMatchObject({
+      ok: false,
+    });
     const settled = leaders.settle(now);
     expect(ends(settled)[1]).toEqual(['drain', 'done', null]);
     expect(homesOf(settled)).toEqual([1, 2, 3]);
@@ -78,7 +80,7 @@ describe('a node that is drained', () => {
 
   it('and is dead is not to be started first', () => {
     const now = taken(newMetadata(), { op: 'report-unreachable', nodes: [3] });
-    expect(applyMeta(now, drain(3)).reply).toMatchObject({
+    expect(applyMetaCommand(now, drain(3)).reply).toMatchObject({
       message: 'no other node can take shard 1 from node 3: add a node first',
     });
   });
@@ -90,7 +92,7 @@ describe('a node that dies before it has its replica', () => {
   it('is not waited for by the cluster itself, which may try again', () => {
     const now = taken(four(), give(), dead);
     expect(ends(now)).toEqual([['rebalance', 'failed', 'node 4 is down']]);
-    expect(theShard(now, 1).wanted).toBeNull();
+    expect(theShard(now, 1).desired).toBeNull();
     taken(now, drain(4), { op: 'remove-node', node: 4 });
     const again = taken(now, { op: 'report-unreachable', nodes: [] }, give());
     expect(homesOf(new ModelLeaders(again).settle(again))).toEqual([1, 2, 4]);
@@ -110,7 +112,7 @@ describe('a node that dies before it has its replica', () => {
     let now = taken(newMetadata(1, 1), join(2), join(3));
     for (let i = 0; i < 4; i++) {
       now = taken(now, { op: 'report-unreachable', nodes: [3] });
-      expect(theShard(now, 1).wanted).toBeNull();
+      expect(theShard(now, 1).desired).toBeNull();
       now = taken(now, { op: 'report-unreachable', nodes: [] });
     }
     expect(homesOf(new ModelLeaders(now).settle(now))).toEqual([1, 2, 3]);

@@ -6,9 +6,9 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { advanceJobs } from '../../../src/cluster/jobs/advance-jobs.js';
-import { isOver, type JobPlan } from '../../../src/cluster/jobs/job.js';
-import { type ClusterMetadata, nodeOf } from '../../../src/cluster/metadata/cluster-metadata.js';
-import { applyMeta, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
+import { isFinished, type JobPlan } from '../../../src/cluster/jobs/job.js';
+import { type ClusterMetadata, findNode } from '../../../src/cluster/metadata/cluster-metadata.js';
+import { applyMetaCommand, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { BUCKETS } from '../../../src/common/shard/slot.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';
 import { newMetadata, nodeFacts } from '../metadata/support.js';
@@ -90,20 +90,21 @@ function check(metadata: ClusterMetadata): void {
 /** With success, as the last one who wanted it has heard. */
 function isDrained({ nodes, jobs }: ClusterMetadata, id: number): boolean {
   const drains = jobs.filter((job) => job.kind === 'drain' && job.args.node === id);
-  const isLeaving = nodes.some((one) => one.id === id && one.duty === 'draining');
+  const isLeaving = nodes.some((one) => one.id === id && one.lifecycle === 'draining');
   return isLeaving && drains.at(-1)?.state === 'done';
 }
 
 let disks = 0;
-const lostNode = ({ nodes }: ClusterMetadata) => nodes.find(({ duty }) => duty === 'lost');
+const lostNode = ({ nodes }: ClusterMetadata) =>
+  nodes.find(({ lifecycle }) => lifecycle === 'lost');
 
 it('all jobs end, whatever their leaders sleep through', () => {
   fc.assert(
     fc.property(fc.array(event, { maxLength: 60, size: 'max' }), (events) => {
       let metadata = newMetadata(5);
       const leaders = new ModelLeaders(metadata);
-      const applyChecked: typeof applyMeta = (now, command) => {
-        const result = applyMeta(now, command);
+      const applyChecked: typeof applyMetaCommand = (now, command) => {
+        const result = applyMetaCommand(now, command);
         check(result.metadata);
         return result;
       };
@@ -124,7 +125,7 @@ it('all jobs end, whatever their leaders sleep through', () => {
         else if (one.do === 'work')
           leaders.work(one.id, past.at(-1 - (one.ago % past.length)) as ClusterMetadata);
         else if (one.do === 'abort')
-          apply({ op: 'abort-merge', attempt: one.attempt, why: 'late' });
+          apply({ op: 'abort-merge', attempt: one.attempt, reason: 'late' });
         else if (one.do === 'settle') {
           const verdict = leaders.verdict(one.id);
           if (verdict !== null) apply(verdict);
@@ -139,9 +140,11 @@ it('all jobs end, whatever their leaders sleep through', () => {
         expect(metadata).not.toBe(before);
         metadata = leaders.settle(metadata, applyChecked);
       }
-      expect(metadata.jobs.filter((job) => !isOver(job))).toEqual([]);
+      expect(metadata.jobs.filter((job) => !isFinished(job))).toEqual([]);
       expect(metadata.merges).toEqual([]);
-      expect(metadata.shards.filter((one) => one.wanted !== null || one.cut !== null)).toEqual([]);
+      expect(
+        metadata.shards.filter((one) => one.desired !== null || one.pendingSplit !== null),
+      ).toEqual([]);
       expect(metadata.shards).toHaveLength(leaders.shards.size);
       const covered = metadata.shards.reduce(
         (sum, { range }) => sum + range.last - range.first + 1,
@@ -149,12 +152,12 @@ it('all jobs end, whatever their leaders sleep through', () => {
       );
       expect(covered).toBe(BUCKETS);
       // Disks that are lost while others are drained may leave two nodes.
-      const isRoom = metadata.nodes.filter(({ duty }) => duty === 'serving').length >= 3;
+      const isRoom = metadata.nodes.filter(({ lifecycle }) => lifecycle === 'serving').length >= 3;
       for (const { members } of metadata.shards) {
         expect(members.every(({ role }) => role === 'voter')).toBe(true);
         expect(members.filter(({ node }) => isDrained(metadata, node))).toEqual([]);
         if (isRoom) expect(members).toHaveLength(3);
-        const isKnown = ({ node }: { readonly node: number }) => nodeOf(metadata, node);
+        const isKnown = ({ node }: { readonly node: number }) => findNode(metadata, node);
         if (isRoom) expect(members.every(isKnown)).toBe(true);
         expect(new Set(members.map(({ node }) => node)).size).toBe(members.length);
       }

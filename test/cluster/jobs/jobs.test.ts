@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { FINISHED_JOBS } from '../../../src/cluster/jobs/advance-jobs.js';
+import { MAX_FINISHED_JOBS } from '../../../src/cluster/jobs/advance-jobs.js';
 import type { JobPlan, JobRecord } from '../../../src/cluster/jobs/job.js';
-import { OPEN_JOBS } from '../../../src/cluster/jobs/jobs.js';
+import { MAX_OPEN_JOBS } from '../../../src/cluster/jobs/jobs.js';
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
-import { applyMeta } from '../../../src/cluster/metadata/commands.js';
+import { applyMetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';
 import { newMetadata, nodeFacts, taken, theShard } from '../metadata/support.js';
 
@@ -13,7 +13,7 @@ const fourNodes = (): ClusterMetadata =>
 
 let asked = 0;
 const start = (metadata: ClusterMetadata, plan: JobPlan) =>
-  applyMeta(metadata, { op: 'start-job', request: `request ${++asked}`, plan });
+  applyMetaCommand(metadata, { op: 'start-job', request: `request ${++asked}`, plan });
 const started = (metadata: ClusterMetadata, plan: JobPlan): ClusterMetadata => {
   const { metadata: next, reply } = start(metadata, plan);
   expect(reply).toMatchObject({ ok: true, changed: true });
@@ -43,7 +43,7 @@ const nodesOf = (metadata: ClusterMetadata, id: number) =>
 describe('a split', () => {
   it('wishes a cut in the middle, and is done when parent and child have reported', () => {
     const running = started(newMetadata(), split(4));
-    expect(theShard(running, 4).cut).toEqual({ at: 224, child: 5, attempt: 1 });
+    expect(theShard(running, 4).pendingSplit).toEqual({ at: 224, child: 5, attempt: 1 });
     expect(theJob(running)).toMatchObject({ state: 'running', shards: [4, 5] });
     const done = settle(running);
     expect(theJob(done)).toMatchObject({ state: 'done', shards: [4, 5], error: null });
@@ -101,7 +101,7 @@ describe('a split that is decided after it was cancelled', () => {
   it('is what the next one asks for, and its shard is the one that this tells of', () => {
     const done = late(split(1, 32));
     expect(theJob(done, 2)).toMatchObject({ state: 'done', shards: [1, 5] });
-    expect(done.shards.map(({ id, cut }) => [id, cut])).toEqual(
+    expect(done.shards.map(({ id, pendingSplit }) => [id, pendingSplit])).toEqual(
       [1, 2, 3, 4, 5].map((id) => [id, null]),
     );
   });
@@ -139,13 +139,13 @@ describe('a move', () => {
     const running = started(fourNodes(), move(2, 1, 4));
     expect(
       theShard(running, 2)
-        .wanted?.map((place) => place.node)
+        .desired?.map((place) => place.node)
         .sort(),
     ).toEqual([2, 3, 4]);
     const done = settle(running);
     expect(theJob(done).state).toBe('done');
     expect(nodesOf(done, 2)).toEqual([2, 3, 4]);
-    expect(theShard(done, 2).wanted).toBeNull();
+    expect(theShard(done, 2).desired).toBeNull();
   });
 
   it.each([
@@ -180,12 +180,14 @@ it('no replica that votes goes to where none may', () => {
 describe('a drain', () => {
   it('moves every replica away and gives the node no new ones', () => {
     const running = started(fourNodes(), { kind: 'drain', args: { node: 2 } });
-    expect(running.nodes.find((node) => node.id === 2)?.duty).toBe('draining');
+    expect(running.nodes.find((node) => node.id === 2)?.lifecycle).toBe('draining');
     expect(start(running, move(1, 1, 2)).reply).toMatchObject({ code: 'CONFLICT' });
     const done = settle(running);
     expect(theJob(done).state).toBe('done');
     for (const shard of done.shards) expect(nodesOf(done, shard.id)).toEqual([1, 3, 4]);
-    expect(applyMeta(done, { op: 'remove-node', node: 2 }).reply).toMatchObject({ ok: true });
+    expect(applyMetaCommand(done, { op: 'remove-node', node: 2 }).reply).toMatchObject({
+      ok: true,
+    });
   });
 
   it('that is asked for again is the same job', () => {
@@ -199,7 +201,7 @@ describe('a drain', () => {
     const again = start(underWay, drain);
     expect(again.reply).toMatchObject({ ok: true, job: 1 });
     const back = taken(again.metadata, { op: 'serve-node', node: 2 });
-    expect(settle(back).nodes.every(({ duty }) => duty === 'serving')).toBe(true);
+    expect(settle(back).nodes.every(({ lifecycle }) => lifecycle === 'serving')).toBe(true);
   });
 
   it('counts on what other jobs will have moved by then', () => {
@@ -224,7 +226,7 @@ describe('a drain', () => {
 describe('a drained node', () => {
   const drain = (node: number): JobPlan => ({ kind: 'drain', args: { node } });
   const dutyOf = (metadata: ClusterMetadata, id: number) =>
-    metadata.nodes.find((node) => node.id === id)?.duty;
+    metadata.nodes.find((node) => node.id === id)?.lifecycle;
 
   it('serves again when that is asked for, while it is drained and afterwards', () => {
     const running = started(fourNodes(), drain(2));
@@ -233,10 +235,10 @@ describe('a drained node', () => {
       expect(dutyOf(back, 2)).toBe('serving');
       expect(settle(back).shards.every(({ members }) => members.length === 3)).toBe(true);
       expect(start(back, move(1, 1, 2)).reply).not.toMatchObject({ code: 'NOT_FOUND' });
-      expect(applyMeta(back, { op: 'serve-node', node: 2 }).metadata).toBe(back);
+      expect(applyMetaCommand(back, { op: 'serve-node', node: 2 }).metadata).toBe(back);
     }
     expect(theJob(taken(running, { op: 'serve-node', node: 2 })).state).toBe('cancelled');
-    expect(applyMeta(running, { op: 'serve-node', node: 9 }).reply).toMatchObject({
+    expect(applyMetaCommand(running, { op: 'serve-node', node: 9 }).reply).toMatchObject({
       code: 'NOT_FOUND',
     });
   });
@@ -248,10 +250,10 @@ describe('a drained node', () => {
       node: { ...newcomer, diskId: 'disk-five' },
     });
     const running = started(five, drain(2));
-    const [first] = running.shards.filter(({ wanted }) => wanted !== null);
-    const chosen = first?.wanted?.find(({ node }) => node > 3)?.node ?? 0;
+    const [first] = running.shards.filter(({ desired }) => desired !== null);
+    const chosen = first?.desired?.find(({ node }) => node > 3)?.node ?? 0;
     const silent = taken(running, { op: 'report-unreachable', nodes: [chosen] });
-    const places = theShard(silent, first?.id ?? 0).wanted?.map(({ node }) => node);
+    const places = theShard(silent, first?.id ?? 0).desired?.map(({ node }) => node);
     expect(places).toEqual(expect.arrayContaining([9 - chosen]));
     const done = settle(silent);
     expect(theJob(done).state).toBe('done');
@@ -333,50 +335,52 @@ describe('cancelling', () => {
 
   it('comes too late once the shard has decided its members', () => {
     const running = started(fourNodes(), move(2, 1, 4));
-    const { leaderWish, wanted, cut, ...facts } = theShard(running, 2);
+    const { preferredLeader, desired, pendingSplit, ...facts } = theShard(running, 2);
     const joint = [...facts.members, { replica: 9, node: 4, role: 'voter' }] as const;
     const shard = { ...facts, members: joint, membersEpoch: facts.membersEpoch + 2 };
     const decided = taken(running, { op: 'report-shard', shard });
-    expect(applyMeta(decided, cancel(1)).reply).toMatchObject({ code: 'CONFLICT' });
+    expect(applyMetaCommand(decided, cancel(1)).reply).toMatchObject({ code: 'CONFLICT' });
   });
 
   it('leaves the cuts that are made, and takes the node of a drain back into service', () => {
     const cutting = taken(started(newMetadata(), split(4)), cancel(1));
-    expect(theShard(cutting, 4).cut).toBeNull();
+    expect(theShard(cutting, 4).pendingSplit).toBeNull();
     const drained = started(fourNodes(), { kind: 'drain', args: { node: 2 } });
-    expect(taken(drained, cancel(1)).nodes.every((node) => node.duty === 'serving')).toBe(true);
+    expect(taken(drained, cancel(1)).nodes.every((node) => node.lifecycle === 'serving')).toBe(
+      true,
+    );
   });
 
   it('what is over or was never there is refused', () => {
     const done = settle(started(newMetadata(), split(4)));
-    expect(applyMeta(done, cancel(1)).reply).toMatchObject({ code: 'CONFLICT' });
-    expect(applyMeta(done, cancel(7)).reply).toMatchObject({ code: 'NOT_FOUND' });
+    expect(applyMetaCommand(done, cancel(1)).reply).toMatchObject({ code: 'CONFLICT' });
+    expect(applyMetaCommand(done, cancel(7)).reply).toMatchObject({ code: 'NOT_FOUND' });
   });
 });
 
 describe('the list of jobs', () => {
   it('has one job for a request that came twice', () => {
     const command = { op: 'start-job', request: 'once', plan: split(4) } as const;
-    const first = applyMeta(newMetadata(), command);
-    const again = applyMeta(first.metadata, command);
+    const first = applyMetaCommand(newMetadata(), command);
+    const again = applyMetaCommand(first.metadata, command);
     expect(again.reply).toEqual({ ok: true, changed: false, job: 1 });
     expect(again.metadata).toBe(first.metadata);
   });
 
   it('is bounded: old ones are forgotten, too many open ones refused', () => {
     let metadata = newMetadata();
-    for (let i = 0; i < OPEN_JOBS; i++) metadata = started(metadata, split(1, 1 + (i % 60)));
+    for (let i = 0; i < MAX_OPEN_JOBS; i++) metadata = started(metadata, split(1, 1 + (i % 60)));
     expect(start(metadata, split(2)).reply).toMatchObject({ code: 'OVERLOADED' });
     for (const job of metadata.jobs) {
       metadata = taken(metadata, { op: 'cancel-job', job: job.id });
     }
-    expect(metadata.jobs).toHaveLength(FINISHED_JOBS);
-    expect(metadata.jobs.at(-1)?.id).toBe(OPEN_JOBS);
+    expect(metadata.jobs).toHaveLength(MAX_FINISHED_JOBS);
+    expect(metadata.jobs.at(-1)?.id).toBe(MAX_OPEN_JOBS);
   });
 
   it('keeps those that ended last, whenever they were started', () => {
     let metadata = started(newMetadata(), split(1));
-    for (let id = 2; id <= FINISHED_JOBS + 2; id++) {
+    for (let id = 2; id <= MAX_FINISHED_JOBS + 2; id++) {
       metadata = taken(started(metadata, split(2)), { op: 'cancel-job', job: id });
     }
     const ids = ({ jobs }: ClusterMetadata) => jobs.map(({ id }) => id);
@@ -384,6 +388,6 @@ describe('the list of jobs', () => {
     const done = settle(metadata);
     expect(theJob(done).state).toBe('done');
     expect(ids(done).slice(0, 2)).toEqual([1, 4]);
-    expect(done.jobs).toHaveLength(FINISHED_JOBS);
+    expect(done.jobs).toHaveLength(MAX_FINISHED_JOBS);
   });
 });

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { isOver, type JobPlan } from '../../../src/cluster/jobs/job.js';
-import { MAX_TRIES } from '../../../src/cluster/jobs/merges.js';
+import { isFinished, type JobPlan } from '../../../src/cluster/jobs/job.js';
+import { MAX_MERGE_ATTEMPTS } from '../../../src/cluster/jobs/merges.js';
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
-import { applyMeta, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
+import { applyMetaCommand, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { BUCKETS } from '../../../src/common/shard/slot.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';
 import { newMetadata, taken, theShard } from '../metadata/support.js';
@@ -13,14 +13,14 @@ const merge = (target: number, source: number): JobPlan => ({
   args: { target, source },
 });
 const start = (metadata: ClusterMetadata, plan: JobPlan, request = 'merge') =>
-  applyMeta(metadata, { op: 'start-job', request, plan });
+  applyMetaCommand(metadata, { op: 'start-job', request, plan });
 const started = (metadata: ClusterMetadata, plan: JobPlan): ClusterMetadata => {
   const { metadata: next, reply } = start(metadata, plan);
   expect(reply).toMatchObject({ ok: true, changed: true });
   return next;
 };
 const theJob = (metadata: ClusterMetadata) => metadata.jobs[0] ?? expect.fail('a job');
-const abort = (attempt: number): MetaCommand => ({ op: 'abort-merge', attempt, why: 'a test' });
+const abort = (attempt: number): MetaCommand => ({ op: 'abort-merge', attempt, reason: 'a test' });
 
 /** A merge of 2 into 1 whose source is frozen, not yet settled. */
 function frozen() {
@@ -45,7 +45,7 @@ describe('a merge', () => {
 
   it("moves the source to the target's nodes first", () => {
     const running = started(newMetadata(5), merge(1, 2));
-    expect(theShard(running, 2).wanted?.map(({ node }) => node)).toEqual([1, 2, 3]);
+    expect(theShard(running, 2).desired?.map(({ node }) => node)).toEqual([1, 2, 3]);
     expect(running.merges).toEqual([]);
     const done = new ModelLeaders(running).settle(running);
     expect(theJob(done).state).toBe('done');
@@ -110,7 +110,7 @@ describe('the decision of an attempt', () => {
   it('that is no too often fails the job, with the reason', () => {
     let now = started(newMetadata(), merge(1, 2));
     const leaders = new ModelLeaders(now);
-    for (let attempt = 1; attempt <= MAX_TRIES; attempt++) {
+    for (let attempt = 1; attempt <= MAX_MERGE_ATTEMPTS; attempt++) {
       now = taken(now, abort(attempt));
       for (const id of [1, 2]) {
         leaders.work(id, now);
@@ -119,7 +119,7 @@ describe('the decision of an attempt', () => {
     }
     expect(theJob(now)).toMatchObject({
       state: 'failed',
-      error: `${MAX_TRIES} attempts were given up, the last one because a test`,
+      error: `${MAX_MERGE_ATTEMPTS} attempts were given up, the last one because a test`,
     });
     expect(now.merges).toEqual([]);
   });
@@ -134,13 +134,13 @@ describe('cancelling a merge', () => {
     expect(theJob(back).state).toBe('cancelled');
     const settled = leaders.settle(back);
     expect(settled.merges).toEqual([]);
-    for (const id of [1, 2]) expect(theShard(settled, id).pact.kind).toBe('none');
+    for (const id of [1, 2]) expect(theShard(settled, id).mergeState.kind).toBe('none');
   });
 
   it('comes too late once it is decided', () => {
     const { held, commit } = frozen();
     const decided = taken(held, commit);
-    expect(applyMeta(decided, cancel).reply).toMatchObject({ ok: false, code: 'CONFLICT' });
+    expect(applyMetaCommand(decided, cancel).reply).toMatchObject({ ok: false, code: 'CONFLICT' });
   });
 });
 
@@ -162,7 +162,7 @@ it('leaders with old catalogues never merge what was not decided', () => {
       const leaders = new ModelLeaders(newMetadata());
       const apply = (command: MetaCommand): void => {
         asked.push(command);
-        past.push(applyMeta(past.at(-1) as ClusterMetadata, command).metadata);
+        past.push(applyMetaCommand(past.at(-1) as ClusterMetadata, command).metadata);
       };
       events.forEach(({ do: what, id, ago }, i) => {
         const seen = past.at(-1 - (ago % past.length)) as ClusterMetadata;
@@ -180,10 +180,10 @@ it('leaders with old catalogues never merge what was not decided', () => {
         }
       });
       const end = leaders.settle(past.at(-1) as ClusterMetadata);
-      expect(end.jobs.filter((job) => !isOver(job))).toEqual([]);
+      expect(end.jobs.filter((job) => !isFinished(job))).toEqual([]);
       expect(end.merges).toEqual([]);
       expect(end.shards.map(({ id }) => id)).toEqual([...leaders.shards.keys()].sort());
-      expect(end.shards.every(({ pact }) => pact.kind === 'none')).toBe(true);
+      expect(end.shards.every(({ mergeState }) => mergeState.kind === 'none')).toBe(true);
       const covered = end.shards.reduce((sum, { range }) => sum + range.last - range.first + 1, 0);
       expect(covered).toBe(BUCKETS);
     }),

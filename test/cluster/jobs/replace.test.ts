@@ -1,7 +1,7 @@
 /** A lost disk: nobody keeps a place for what was on it, then its node comes with another one. */
 import { describe, expect, it } from 'vitest';
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
-import { applyMeta, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
+import { applyMetaCommand, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { formerReplicas } from '../../../src/cluster/metadata/nodes.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';
 import { newMetadata, nodeFacts, taken, theShard } from '../metadata/support.js';
@@ -26,16 +26,16 @@ describe('a lost disk', () => {
   it('is forgotten by every shard first; the next one gets all of its replicas', () => {
     const lost = taken(young(), replace);
     const leaders = new ModelLeaders(lost);
-    expect(applyMeta(lost, comes('new')).reply).toMatchObject({ code: 'NOT_READY' });
+    expect(applyMetaCommand(lost, comes('new')).reply).toMatchObject({ code: 'NOT_READY' });
     const forgotten = leaders.settle(lost);
     expect(stepOf(forgotten)).toEqual(['running', 'waits for node 2 with a new disk']);
     expect(nodesOf(forgotten)).toEqual(Array(4).fill([1, 3]));
     // Its replica of the meta group would be made again without its memory.
-    expect(applyMeta(forgotten, comes('new'), [1, 2, 3]).reply).toMatchObject({
+    expect(applyMetaCommand(forgotten, comes('new'), [1, 2, 3]).reply).toMatchObject({
       code: 'NOT_READY',
     });
     for (const command of [comes('old'), registers('old'), registers('new')]) {
-      expect(applyMeta(forgotten, command).reply).toMatchObject({ code: 'WRONG_IDENTITY' });
+      expect(applyMetaCommand(forgotten, command).reply).toMatchObject({ code: 'WRONG_IDENTITY' });
     }
     const back = leaders.settle(taken(forgotten, comes('new')));
     expect(stepOf(back)).toEqual(['done', 'done']);
@@ -43,7 +43,7 @@ describe('a lost disk', () => {
     expect(back.shards.flatMap(({ members }) => members).every((one) => one.role === 'voter')).toBe(
       true,
     );
-    expect(applyMeta(back, comes('third')).reply).toMatchObject({
+    expect(applyMetaCommand(back, comes('third')).reply).toMatchObject({
       code: 'WRONG_IDENTITY',
       message: expect.stringContaining('rkv node replace 2'),
     });
@@ -74,7 +74,7 @@ describe('a lost disk', () => {
     expect(states()).toEqual(['running', 'queued', 'running']);
     while (states()[0] === 'running' && leaders.work(2, now)) now = taken(now, leaders.report(2));
     expect(states()).toEqual(['done', 'running', 'failed']);
-    expect(theShard(now, 1).wanted).toBeNull();
+    expect(theShard(now, 1).desired).toBeNull();
   });
 
   it('leaves each shard whole, also when another one was lost with it and never comes back', () => {
@@ -114,16 +114,16 @@ describe('a lost disk', () => {
       op: 'report-shard',
       shard: { ...parent, members, membersEpoch: 9 },
     });
-    expect(applyMeta(told, comes('new')).reply).toMatchObject({ code: 'NOT_READY' });
+    expect(applyMetaCommand(told, comes('new')).reply).toMatchObject({ code: 'NOT_READY' });
   });
 
   it('asked for twice it is one job; taken back, the old disk may come again', () => {
     const lost = new ModelLeaders(young()).settle(taken(young(), replace));
-    const again = applyMeta(lost, { ...replace, request: 'other' });
+    const again = applyMetaCommand(lost, { ...replace, request: 'other' });
     expect(again.reply).toEqual({ ok: true, changed: false, job: 1 });
     const back = taken(lost, { op: 'cancel-job', job: 1 });
-    expect(applyMeta(back, registers('old')).reply).toMatchObject({ ok: true });
-    expect(applyMeta(back, comes('new')).reply).toMatchObject({ code: 'WRONG_IDENTITY' });
+    expect(applyMetaCommand(back, registers('old')).reply).toMatchObject({ ok: true });
+    expect(applyMetaCommand(back, comes('new')).reply).toMatchObject({ code: 'WRONG_IDENTITY' });
   });
 
   it('the disk that came for it may be lost as well, before all its replicas were copied', () => {
@@ -135,13 +135,15 @@ describe('a lost disk', () => {
     now = taken(now, leaders.report(1));
     const again: MetaCommand = { ...replace, request: 'again' };
     // It may just be starting.
-    expect(applyMeta(now, again).reply).toMatchObject({ code: 'NOT_READY' });
-    expect(applyMeta(now, replace).reply).toEqual({ ok: true, changed: false, job: 1 });
+    expect(applyMetaCommand(now, again).reply).toMatchObject({ code: 'NOT_READY' });
+    expect(applyMetaCommand(now, replace).reply).toEqual({ ok: true, changed: false, job: 1 });
     now = taken(now, silent, again);
-    expect(applyMeta(now, registers('second')).reply).toMatchObject({ code: 'WRONG_IDENTITY' });
+    expect(applyMetaCommand(now, registers('second')).reply).toMatchObject({
+      code: 'WRONG_IDENTITY',
+    });
     const forgotten = leaders.settle(now);
     expect(nodesOf(forgotten)).toEqual(Array(4).fill([1, 3]));
-    expect(applyMeta(forgotten, again).reply).toEqual({ ok: true, changed: false, job: 1 });
+    expect(applyMetaCommand(forgotten, again).reply).toEqual({ ok: true, changed: false, job: 1 });
     const back = leaders.settle(taken(forgotten, comes('third')));
     expect(stepOf(back)).toEqual(['done', 'done']);
     expect(nodesOf(back)).toEqual(Array(4).fill([1, 2, 3]));
@@ -159,16 +161,16 @@ describe('a lost disk', () => {
       { kind: 'move', state: 'failed', error: 'node 4 has lost its disk' },
       { kind: 'replace', state: 'running' },
     ]);
-    expect(lost.nodes.find(({ id }) => id === 4)?.duty).toBe('lost');
+    expect(lost.nodes.find(({ id }) => id === 4)?.lifecycle).toBe('lost');
   });
 
   it('that had the only replica of a shard cannot be replaced', () => {
-    expect(applyMeta(newMetadata(3, 4, 1), replace).reply).toEqual({
+    expect(applyMetaCommand(newMetadata(3, 4, 1), replace).reply).toEqual({
       ok: false,
       code: 'CONFLICT',
       message: 'shard 2 was on node 2 alone: nobody else has its data',
     });
     const unknown = { ...replace, plan: { kind: 'replace', args: { node: 9 } } } as const;
-    expect(applyMeta(newMetadata(), unknown).reply).toMatchObject({ code: 'NOT_FOUND' });
+    expect(applyMetaCommand(newMetadata(), unknown).reply).toMatchObject({ code: 'NOT_FOUND' });
   });
 });

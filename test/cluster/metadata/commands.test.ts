@@ -1,76 +1,90 @@
 import { describe, expect, it } from 'vitest';
-import { nodeOf, shardOf } from '../../../src/cluster/metadata/cluster-metadata.js';
+import { findNode, findShard } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { decodeMetadata, encodeMetadata } from '../../../src/cluster/metadata/codec.js';
-import { applyMeta } from '../../../src/cluster/metadata/commands.js';
-import { nextVersion, versionAhead } from '../../../src/cluster/metadata/nodes.js';
+import { applyMetaCommand } from '../../../src/cluster/metadata/commands.js';
+import { commonVersion, nextVersion } from '../../../src/cluster/metadata/nodes.js';
 import { newMetadata, nodeFacts, taken } from './support.js';
 
 describe('nodes in the catalogue', () => {
   it('a node registers once and may change its address', () => {
-    const first = applyMeta(newMetadata(), { op: 'register-node', node: nodeFacts(1, 'disk-a') });
+    const first = applyMetaCommand(newMetadata(), {
+      op: 'register-node',
+      node: nodeFacts(1, 'disk-a'),
+    });
     expect(first.reply).toEqual({ ok: true, changed: true });
-    const again = applyMeta(first.metadata, { op: 'register-node', node: nodeFacts(1, 'disk-a') });
+    const again = applyMetaCommand(first.metadata, {
+      op: 'register-node',
+      node: nodeFacts(1, 'disk-a'),
+    });
     expect(again.reply).toEqual({ ok: true, changed: false });
     expect(again.metadata).toBe(first.metadata);
     const addresses = { ...nodeFacts(1, 'disk-a').addresses, grpc: 'b:9' };
-    const moved = applyMeta(first.metadata, {
+    const moved = applyMetaCommand(first.metadata, {
       op: 'register-node',
       node: { ...nodeFacts(1, 'disk-a'), addresses },
     });
-    expect(nodeOf(moved.metadata, 1)?.addresses.grpc).toBe('b:9');
+    expect(findNode(moved.metadata, 1)?.addresses.grpc).toBe('b:9');
   });
 
   it('another disk under a known number is refused', () => {
-    const { metadata } = applyMeta(newMetadata(), {
+    const { metadata } = applyMetaCommand(newMetadata(), {
       op: 'register-node',
       node: nodeFacts(2, 'disk-a'),
     });
-    const wiped = applyMeta(metadata, { op: 'register-node', node: nodeFacts(2, 'disk-b') });
+    const wiped = applyMetaCommand(metadata, { op: 'register-node', node: nodeFacts(2, 'disk-b') });
     expect(wiped.reply).toMatchObject({ ok: false, code: 'WRONG_IDENTITY' });
     expect(wiped.metadata).toBe(metadata);
   });
 
   it('a node nobody knows is refused', () => {
-    const unknown = applyMeta(newMetadata(), { op: 'register-node', node: nodeFacts(9, 'disk') });
+    const unknown = applyMetaCommand(newMetadata(), {
+      op: 'register-node',
+      node: nodeFacts(9, 'disk'),
+    });
     expect(unknown.reply).toMatchObject({ ok: false, code: 'NOT_FOUND' });
   });
 });
 
 describe('shards in the catalogue', () => {
   it('the larger epoch wins, an older report changes nothing, the wish stays', () => {
-    const wished = applyMeta(newMetadata(), {
+    const wished = applyMetaCommand(newMetadata(), {
       op: 'set-preferred-leader',
       shard: 2,
-      wish: { node: 3, by: 'operator' },
+      preference: { node: 3, by: 'operator' },
     }).metadata;
-    const { leaderWish: _, wanted, cut, ...known } = shardOf(wished, 2) ?? expect.fail('shard 2');
+    const {
+      preferredLeader: _,
+      desired,
+      pendingSplit,
+      ...known
+    } = findShard(wished, 2) ?? expect.fail('shard 2');
     const newer = { ...known, membersEpoch: 5 };
-    const reported = applyMeta(wished, { op: 'report-shard', shard: newer });
-    expect(shardOf(reported.metadata, 2)).toEqual({
+    const reported = applyMetaCommand(wished, { op: 'report-shard', shard: newer });
+    expect(findShard(reported.metadata, 2)).toEqual({
       ...newer,
       leaderWish: { node: 3, by: 'operator' },
-      wanted,
-      cut,
+      wanted: desired,
+      cut: pendingSplit,
     });
-    const late = applyMeta(reported.metadata, { op: 'report-shard', shard: known });
+    const late = applyMetaCommand(reported.metadata, { op: 'report-shard', shard: known });
     expect(late.reply).toEqual({ ok: true, changed: false });
   });
 
   it('a leader can be wished for among the voters only', () => {
     expect(
-      applyMeta(newMetadata(), {
+      applyMetaCommand(newMetadata(), {
         op: 'set-preferred-leader',
         shard: 1,
-        wish: { node: 9, by: 'operator' },
+        preference: { node: 9, by: 'operator' },
       }).reply,
     ).toMatchObject({
       code: 'CONFLICT',
     });
     expect(
-      applyMeta(newMetadata(), {
+      applyMetaCommand(newMetadata(), {
         op: 'set-preferred-leader',
         shard: 77,
-        wish: { node: 1, by: 'operator' },
+        preference: { node: 1, by: 'operator' },
       }).reply,
     ).toMatchObject({
       code: 'NOT_FOUND',
@@ -81,29 +95,33 @@ describe('shards in the catalogue', () => {
 describe('the cluster version', () => {
   it('is raised only when every node speaks it', () => {
     const op = 'register-node' as const;
-    const one = applyMeta(newMetadata(), {
+    const one = applyMetaCommand(newMetadata(), {
       op: 'register-node',
       node: nodeFacts(1, 'a', 3),
     }).metadata;
-    expect(applyMeta(one, { op: 'raise-version', version: 3 }).reply).toMatchObject({
+    expect(applyMetaCommand(one, { op: 'raise-version', version: 3 }).reply).toMatchObject({
       code: 'CONFLICT',
     });
     const all = [2, 3].reduce(
       (metadata, id) =>
-        applyMeta(metadata, { op: 'register-node', node: nodeFacts(id, `d${id}`, 3) }).metadata,
+        applyMetaCommand(metadata, { op: 'register-node', node: nodeFacts(id, `d${id}`, 3) })
+          .metadata,
       one,
     );
-    expect([nextVersion(one), versionAhead(one)]).toEqual([null, one.clusterVersion]);
+    expect([nextVersion(one), commonVersion(one)]).toEqual([null, one.clusterVersion]);
     // Their directories are not marked yet: an older build could open them.
-    expect([nextVersion(all), versionAhead(all)]).toEqual([null, 3]);
+    expect([nextVersion(all), commonVersion(all)]).toEqual([null, 3]);
     const marked = [1, 2, 3].map((id) => nodeFacts(id, id === 1 ? 'a' : `d${id}`, 3, 3));
     const two = taken(all, ...marked.slice(1).map((node) => ({ op, node })));
     const ready = taken(all, ...marked.map((node) => ({ op, node })));
     expect([nextVersion(two), nextVersion(ready)]).toEqual([null, 3]);
-    const raised = applyMeta(all, { op: 'raise-version', version: 3 });
+    const raised = applyMetaCommand(all, { op: 'raise-version', version: 3 });
     expect(nextVersion(raised.metadata)).toBeNull();
     expect(raised.metadata.clusterVersion).toBe(3);
-    const old = applyMeta(raised.metadata, { op: 'register-node', node: nodeFacts(3, 'd3', 1) });
+    const old = applyMetaCommand(raised.metadata, {
+      op: 'register-node',
+      node: nodeFacts(3, 'd3', 1),
+    });
     expect(old.reply).toMatchObject({ ok: false, code: 'CONFLICT' });
   });
 });

@@ -1,8 +1,8 @@
 /** A cluster born on one node that grows: each shard gets the replicas that were asked for. */
 import { describe, expect, it } from 'vitest';
-import { isOver } from '../../../src/cluster/jobs/job.js';
+import { isFinished } from '../../../src/cluster/jobs/job.js';
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
-import { applyMeta } from '../../../src/cluster/metadata/commands.js';
+import { applyMetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { ModelLeaders } from './model-leaders.js';
 import { newMetadata, nodeFacts, taken } from './support.js';
 
@@ -13,7 +13,7 @@ const come = (metadata: ClusterMetadata, id: number): ClusterMetadata => {
 };
 const homes = ({ shards }: ClusterMetadata) =>
   shards.map(({ members }) => members.map(({ node }) => node).sort((a, b) => a - b));
-const open = ({ jobs }: ClusterMetadata) => jobs.filter((job) => !isOver(job));
+const open = ({ jobs }: ClusterMetadata) => jobs.filter((job) => !isFinished(job));
 
 describe('the replication factor', () => {
   it('stays at one with two nodes and comes to three with the third', () => {
@@ -60,7 +60,7 @@ describe('the replication factor', () => {
 
   it('is the least that a new shard is made with: it would get the others at once', () => {
     const create = (metadata: ClusterMetadata) =>
-      applyMeta(metadata, {
+      applyMetaCommand(metadata, {
         op: 'start-job',
         request: 'new',
         plan: { kind: 'create', args: { first: 200, last: 215, nodes: [2] } },

@@ -3,23 +3,28 @@
  * logs, and report what these have decided, sometimes late.
  */
 import { expect } from 'vitest';
-import { mergeOf } from '../../../src/cluster/jobs/merges.js';
+import { findMerge } from '../../../src/cluster/jobs/merges.js';
 import type {
   ClusterMetadata,
   MergeRecord,
-  ShardFacts,
   ShardMember,
   ShardRecord,
+  ShardReport,
 } from '../../../src/cluster/metadata/cluster-metadata.js';
-import { applyMeta, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
+import { applyMetaCommand, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { must } from '../../../src/common/assert.js';
 import { logIndex, shardId, term } from '../../../src/common/ids.js';
 
-const bare = ({ leaderWish: _, wanted: __, cut: ___, ...facts }: ShardRecord): ShardFacts => facts;
+const bare = ({
+  preferredLeader: _,
+  desired: __,
+  pendingSplit: ___,
+  ...facts
+}: ShardRecord): ShardReport => facts;
 
 export class ModelLeaders {
   /** The truth: what each shard's log has decided. */
-  readonly shards = new Map<number, ShardFacts>();
+  readonly shards = new Map<number, ShardReport>();
   #nextReplica = 100;
 
   constructor(metadata: ClusterMetadata) {
@@ -32,22 +37,27 @@ export class ModelLeaders {
     const known = metadata.shards.find((one) => one.id === id);
     if (shard === undefined || known === undefined) return false;
     if (this.workOnMerge(id, metadata)) return true;
-    const { cut, wanted } = known;
+    const { pendingSplit, desired } = known;
     // What binds a shard leaves its range and members alone.
-    if (shard.pact.kind !== 'none') return false;
-    const isOld = cut === null || shard.pact.attempt >= cut.attempt;
-    if (!isOld && shard.range.first < cut.at && cut.at <= shard.range.last) {
+    if (shard.mergeState.kind !== 'none') return false;
+    const isOld = pendingSplit === null || shard.mergeState.attempt >= pendingSplit.attempt;
+    if (!isOld && shard.range.first < pendingSplit.at && pendingSplit.at <= shard.range.last) {
       const rangeEpoch = shard.rangeEpoch + 1;
       const { first, last } = shard.range;
-      this.shards.set(id, { ...shard, rangeEpoch, range: { first, last: cut.at - 1 } });
-      const child = { ...shard, id: cut.child, rangeEpoch, range: { first: cut.at, last } };
-      this.shards.set(cut.child, child);
+      this.shards.set(id, { ...shard, rangeEpoch, range: { first, last: pendingSplit.at - 1 } });
+      const child = {
+        ...shard,
+        id: pendingSplit.child,
+        rangeEpoch,
+        range: { first: pendingSplit.at, last },
+      };
+      this.shards.set(pendingSplit.child, child);
       return true;
     }
-    return wanted !== null && this.#move(shard, wanted);
+    return desired !== null && this.#move(shard, desired);
   }
 
-  #move(shard: ShardFacts, wanted: readonly { node: number; role: 'voter' | 'learner' }[]) {
+  #move(shard: ShardReport, wanted: readonly { node: number; role: 'voter' | 'learner' }[]) {
     const has = (node: number) => shard.members.some((member) => member.node === node);
     const missing = wanted.find((place) => !has(place.node));
     let members: readonly ShardMember[];
@@ -72,37 +82,37 @@ export class ModelLeaders {
   /** Towards the attempt that this catalogue shows, which may be an old one. */
   workOnMerge(id: number, metadata: ClusterMetadata): boolean {
     const shard = this.shards.get(id);
-    const merge = mergeOf(metadata, id);
+    const merge = findMerge(metadata, id);
     if (shard === undefined || merge === undefined) return false;
     const { attempt, phase } = merge;
     if (phase === 'abort') return this.#release(shard, attempt);
     if (phase === 'commit') return id === merge.target && this.#takeOver(shard, merge);
-    if (shard.pact.kind !== 'none' || shard.pact.attempt >= attempt) return false;
+    if (shard.mergeState.kind !== 'none' || shard.mergeState.attempt >= attempt) return false;
     if (id === merge.target) {
-      const pact = { kind: 'held', attempt, partner: shardId(merge.source) } as const;
-      this.shards.set(id, { ...shard, pact });
+      const mergeState = { kind: 'held', attempt, partner: shardId(merge.source) } as const;
+      this.shards.set(id, { ...shard, mergeState });
       return true;
     }
     const target = metadata.shards.find((one) => one.id === merge.target);
-    if (target?.pact.kind !== 'held' || target.pact.attempt !== attempt) return false;
+    if (target?.mergeState.kind !== 'held' || target.mergeState.attempt !== attempt) return false;
     const at = { index: logIndex(100), term: term(6) };
-    const pact = { kind: 'frozen', attempt, partner: shardId(merge.target), at } as const;
-    this.shards.set(id, { ...shard, pact, rangeEpoch: shard.rangeEpoch + 1 });
+    const mergeState = { kind: 'frozen', attempt, partner: shardId(merge.target), at } as const;
+    this.shards.set(id, { ...shard, mergeState, rangeEpoch: shard.rangeEpoch + 1 });
     return true;
   }
 
-  #release(shard: ShardFacts, attempt: number): boolean {
-    const { kind, attempt: heard } = shard.pact;
+  #release(shard: ShardReport, attempt: number): boolean {
+    const { kind, attempt: heard } = shard.mergeState;
     if (kind === 'none' ? heard >= attempt : heard !== attempt) return false;
     const rangeEpoch = shard.rangeEpoch + (kind === 'frozen' ? 1 : 0);
-    this.shards.set(shard.id, { ...shard, rangeEpoch, pact: { kind: 'none', attempt } });
+    this.shards.set(shard.id, { ...shard, rangeEpoch, mergeState: { kind: 'none', attempt } });
     return true;
   }
 
-  #takeOver(target: ShardFacts, { attempt, source: id }: MergeRecord): boolean {
-    if (target.pact.kind !== 'held' || target.pact.attempt !== attempt) return false;
+  #takeOver(target: ShardReport, { attempt, source: id }: MergeRecord): boolean {
+    if (target.mergeState.kind !== 'held' || target.mergeState.attempt !== attempt) return false;
     const source = must(this.shards.get(id), `source ${id} of a merge that was decided`);
-    expect(source.pact).toMatchObject({ kind: 'frozen', attempt });
+    expect(source.mergeState).toMatchObject({ kind: 'frozen', attempt });
     const [low, high] =
       target.range.first < source.range.first ? [target, source] : [source, target];
     expect(low.range.last + 1).toBe(high.range.first);
@@ -111,7 +121,7 @@ export class ModelLeaders {
       ...target,
       range: { first: low.range.first, last: high.range.last },
       rangeEpoch: Math.max(target.rangeEpoch, source.rangeEpoch) + 1,
-      pact: { kind: 'none', attempt },
+      mergeState: { kind: 'none', attempt },
     });
     return true;
   }
@@ -119,8 +129,8 @@ export class ModelLeaders {
   /** What the leader of a source asks the meta group to decide; null: it is not frozen. */
   verdict(id: number): MetaCommand | null {
     const source = this.shards.get(id);
-    if (source?.pact.kind !== 'frozen') return null;
-    return { op: 'commit-merge', attempt: source.pact.attempt, source };
+    if (source?.mergeState.kind !== 'frozen') return null;
+    return { op: 'commit-merge', attempt: source.mergeState.attempt, source };
   }
 
   report(id: number): MetaCommand {
@@ -129,7 +139,7 @@ export class ModelLeaders {
   }
 
   /** All work and report until there is nothing left to do and no news. */
-  settle(metadata: ClusterMetadata, apply = applyMeta): ClusterMetadata {
+  settle(metadata: ClusterMetadata, apply = applyMetaCommand): ClusterMetadata {
     let now = metadata;
     for (let before: ClusterMetadata | null = null; before !== now; ) {
       before = now;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { nodeOf } from '../../../src/cluster/metadata/cluster-metadata.js';
-import { applyMeta } from '../../../src/cluster/metadata/commands.js';
+import { findNode } from '../../../src/cluster/metadata/cluster-metadata.js';
+import { applyMetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { newMetadata, nodeFacts, taken } from './support.js';
 
 const { id: _, ...newcomer } = nodeFacts(0, 'disk-new');
@@ -8,28 +8,28 @@ const join = { op: 'join-node', id: null, node: newcomer } as const;
 
 describe('a node that joins', () => {
   it('gets the next number, and the same one however often it asks', () => {
-    const first = applyMeta(newMetadata(), join);
+    const first = applyMetaCommand(newMetadata(), join);
     expect(first.reply).toEqual({ ok: true, changed: true, node: 4 });
-    expect(nodeOf(first.metadata, 4)).toEqual({ ...newcomer, id: 4, duty: 'serving' });
-    const again = applyMeta(first.metadata, join);
+    expect(findNode(first.metadata, 4)).toEqual({ ...newcomer, id: 4, duty: 'serving' });
+    const again = applyMetaCommand(first.metadata, join);
     expect(again.reply).toEqual({ ok: true, changed: false, node: 4 });
     expect(again.metadata).toBe(first.metadata);
   });
 
   it('may choose a free number, which later ones step over', () => {
-    const chosen = applyMeta(newMetadata(), { ...join, id: 7 });
+    const chosen = applyMetaCommand(newMetadata(), { ...join, id: 7 });
     expect(chosen.reply).toMatchObject({ node: 7 });
     const next = { ...join, node: { ...newcomer, diskId: 'another' } };
-    expect(applyMeta(chosen.metadata, next).reply).toMatchObject({ node: 8 });
+    expect(applyMetaCommand(chosen.metadata, next).reply).toMatchObject({ node: 8 });
   });
 
   it('gets the lowest number that no node has had when the last one is taken', () => {
-    const chosen = applyMeta(newMetadata(), { ...join, id: 65_535 }).metadata;
+    const chosen = applyMetaCommand(newMetadata(), { ...join, id: 65_535 }).metadata;
     const next = { ...join, node: { ...newcomer, diskId: 'another' } };
     const removed = { ...chosen, removedNodes: [4] };
-    expect(applyMeta(removed, next).reply).toMatchObject({ node: 5 });
+    expect(applyMetaCommand(removed, next).reply).toMatchObject({ node: 5 });
     const removedNodes = Array.from({ length: 65_531 }, (_, i) => i + 4);
-    expect(applyMeta({ ...chosen, removedNodes }, next).reply).toEqual({
+    expect(applyMetaCommand({ ...chosen, removedNodes }, next).reply).toEqual({
       ok: false,
       code: 'CONFLICT',
       message: 'this cluster has no node id left',
@@ -37,27 +37,27 @@ describe('a node that joins', () => {
   });
 
   it('is refused a number that is taken or was removed, or two numbers for one disk', () => {
-    expect(applyMeta(newMetadata(), { ...join, id: 2 }).reply).toMatchObject({
+    expect(applyMetaCommand(newMetadata(), { ...join, id: 2 }).reply).toMatchObject({
       code: 'WRONG_IDENTITY',
     });
     const removed = taken(newMetadata(), join, { op: 'remove-node', node: 4 });
-    expect(applyMeta(removed, { ...join, id: 4 }).reply).toMatchObject({ code: 'CONFLICT' });
-    expect(applyMeta(removed, join).reply).toMatchObject({ node: 5 });
-    expect(applyMeta(taken(newMetadata(), join), { ...join, id: 5 }).reply).toMatchObject({
+    expect(applyMetaCommand(removed, { ...join, id: 4 }).reply).toMatchObject({ code: 'CONFLICT' });
+    expect(applyMetaCommand(removed, join).reply).toMatchObject({ node: 5 });
+    expect(applyMetaCommand(taken(newMetadata(), join), { ...join, id: 5 }).reply).toMatchObject({
       code: 'WRONG_IDENTITY',
     });
   });
 
   it('must speak the version of the cluster', () => {
     const raised = { ...newMetadata(), clusterVersion: 3 };
-    expect(applyMeta(raised, join).reply).toMatchObject({ code: 'CONFLICT' });
+    expect(applyMetaCommand(raised, join).reply).toMatchObject({ code: 'CONFLICT' });
   });
 });
 
 describe('a node that leaves', () => {
   it('is not there, is the last one, or holds replicas: refused', () => {
     const refusal = (metadata: ReturnType<typeof newMetadata>, node: number) =>
-      applyMeta(metadata, { op: 'remove-node', node }).reply;
+      applyMetaCommand(metadata, { op: 'remove-node', node }).reply;
     expect(refusal(newMetadata(), 9)).toMatchObject({ code: 'NOT_FOUND' });
     expect(refusal(newMetadata(1), 1)).toMatchObject({ code: 'CONFLICT' });
     expect(refusal(newMetadata(), 2)).toMatchObject({
@@ -68,13 +68,13 @@ describe('a node that leaves', () => {
 
   it('is gone for good, and removing it again changes nothing', () => {
     const gone = taken(newMetadata(), join, { op: 'remove-node', node: 4 });
-    expect(nodeOf(gone, 4)).toBeUndefined();
-    expect(applyMeta(gone, { op: 'remove-node', node: 4 }).reply).toEqual({
+    expect(findNode(gone, 4)).toBeUndefined();
+    expect(applyMetaCommand(gone, { op: 'remove-node', node: 4 }).reply).toEqual({
       ok: true,
       changed: false,
     });
     expect(
-      applyMeta(gone, { op: 'register-node', node: nodeFacts(4, 'disk-new') }).reply,
+      applyMetaCommand(gone, { op: 'register-node', node: nodeFacts(4, 'disk-new') }).reply,
     ).toMatchObject({ code: 'NOT_FOUND' });
   });
 });

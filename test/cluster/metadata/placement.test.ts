@@ -1,29 +1,33 @@
 /** Where the meta group lives: everywhere; and who of them votes. */
 import { describe, expect, it } from 'vitest';
 import type { NodeRecord } from '../../../src/cluster/metadata/cluster-metadata.js';
-import { metaPlacement, type Standing } from '../../../src/cluster/metadata/placement.js';
+import { metaGroupPlacement, type NodeHealth } from '../../../src/cluster/metadata/placement.js';
 
-const node = (id: number, zone?: string, duty: NodeRecord['duty'] = 'serving'): NodeRecord => ({
+const node = (
+  id: number,
+  zone?: string,
+  lifecycle: NodeRecord['lifecycle'] = 'serving',
+): NodeRecord => ({
   id,
   diskId: `disk ${id}`,
   addresses: { grpc: null, redis: null, http: null, peer: null, redisCluster: null },
   labels: zone === undefined ? {} : { zone },
   release: null,
   versions: { min: 1, max: 1 },
-  duty,
+  lifecycle,
 });
 
 const nodes = (count: number): NodeRecord[] =>
   Array.from({ length: count }, (_, at) => node(at + 1));
 
-const standing = (voters: readonly number[], dead: readonly number[] = []): Standing => ({
+const standing = (voters: readonly number[], dead: readonly number[] = []): NodeHealth => ({
   votes: (id) => voters.includes(id),
   alive: (id) => !dead.includes(id),
   lost: (id) => dead.includes(id),
 });
 
-function votersOf(all: readonly NodeRecord[], now: Standing): readonly number[] {
-  const placed = metaPlacement(all, now);
+function votersOf(all: readonly NodeRecord[], now: NodeHealth): readonly number[] {
+  const placed = metaGroupPlacement(all, now);
   expect(placed.map((place) => place.node)).toEqual(all.map(({ id }) => id));
   return placed.filter(({ role }) => role === 'voter').map((place) => place.node);
 }

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { outsidersOf, successorOf } from '../../../src/cluster/metadata/places.js';
+import { nonQuorumNodes, pickTargetNode } from '../../../src/cluster/metadata/places.js';
 import { newMetadata, nodeFacts, taken, theShard } from './support.js';
 
 const registered = (id: number) =>
@@ -9,7 +9,7 @@ const nearlyFull = (id: number) =>
 
 it('who takes over a replica has room on its disk, if anybody has', () => {
   const one = newMetadata(3, 1, 1);
-  const successor = (now = one) => successorOf(now, theShard(now, 1), 1)?.id;
+  const successor = (now = one) => pickTargetNode(now, theShard(now, 1), 1)?.id;
   expect(successor()).toBe(2);
   const full = taken(one, nearlyFull(2));
   expect(successor(full)).toBe(3);
@@ -21,6 +21,6 @@ it('majorities wait for whoever votes in a shard, also for a node that would rat
   const three = newMetadata(3, 1, 3);
   const labelled = (id: number, votes: string) =>
     ({ op: 'register-node', node: { ...nodeFacts(id, `d${id}`), labels: { votes } } }) as const;
-  expect(outsidersOf(taken(three, labelled(3, 'no')))).toEqual([]);
-  expect(outsidersOf(taken(newMetadata(3, 1, 1), labelled(3, 'no')))).toEqual([3]);
+  expect(nonQuorumNodes(taken(three, labelled(3, 'no')))).toEqual([]);
+  expect(nonQuorumNodes(taken(newMetadata(3, 1, 1), labelled(3, 'no')))).toEqual([3]);
 });

@@ -2,9 +2,9 @@
 import { describe, expect, it } from 'vitest';
 import type {
   ClusterMetadata,
-  ShardFacts,
+  ShardReport,
 } from '../../../src/cluster/metadata/cluster-metadata.js';
-import { applyMeta, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
+import { applyMetaCommand, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { logIndex, shardId, term } from '../../../src/common/ids.js';
 import { ModelLeaders } from './model-leaders.js';
 import { newMetadata, taken } from './support.js';
@@ -12,24 +12,28 @@ import { newMetadata, taken } from './support.js';
 it('only who is left counts; shards let go of the others, and open jobs have failed', () => {
   const drain = { kind: 'drain', args: { node: 5 } } as const;
   const before = taken(newMetadata(5, 5), { op: 'start-job', request: 'r', plan: drain });
-  const facts = before.shards.map(({ leaderWish: _, wanted: __, cut: ___, ...rest }) => rest);
+  const facts = before.shards.map(
+    ({ preferredLeader: _, desired: __, pendingSplit: ___, ...rest }) => rest,
+  );
   const recovery = { lost: [3, 4, 5], shards: facts, kept: [], nextShard: 1_006 };
   const command: MetaCommand = { op: 'recover', recovery };
   const after = taken(before, command);
   expect(after.nodes.map(({ id }) => id)).toEqual([1, 2]);
   expect(after).toMatchObject({ removedNodes: [3, 4, 5], nextShard: 1_006 });
   expect(after.jobs).toMatchObject([{ state: 'failed', error: 'the cluster lost its majority' }]);
-  expect(after.shards[0]?.wanted?.map(({ node }) => node)).toEqual([1, 2]);
-  expect(applyMeta(after, command).metadata).toBe(after);
+  expect(after.shards[0]?.desired?.map(({ node }) => node)).toEqual([1, 2]);
+  expect(applyMetaCommand(after, command).metadata).toBe(after);
   const nobody = { op: 'recover', recovery: { ...recovery, lost: [1, 2, 3, 4, 5] } } as const;
-  expect(applyMeta(before, nobody).reply).toMatchObject({ code: 'CONFLICT' });
+  expect(applyMetaCommand(before, nobody).reply).toMatchObject({ code: 'CONFLICT' });
 });
 
 describe('a merge', () => {
   const attempt = 3;
   const before = newMetadata(3, 2);
-  const facts = before.shards.map(({ leaderWish: _, wanted: __, cut: ___, ...rest }) => rest);
-  const [target, source] = facts as [ShardFacts, ShardFacts];
+  const facts = before.shards.map(
+    ({ preferredLeader: _, desired: __, pendingSplit: ___, ...rest }) => rest,
+  );
+  const [target, source] = facts as [ShardReport, ShardReport];
   const at = { index: logIndex(20), term: term(5) };
   const held = { ...target, pact: { kind: 'held', attempt, partner: shardId(2) } } as const;
   const frozen = {
@@ -45,7 +49,7 @@ describe('a merge', () => {
 
   const recovered = (
     merges: ClusterMetadata['merges'],
-    shards: readonly ShardFacts[],
+    shards: readonly ShardReport[],
     kept = [0],
   ) => {
     const recovery = { lost: [3], shards, kept, nextShard: 2_000 };
@@ -82,7 +86,7 @@ describe('a merge', () => {
     const settled = taken(now, { op: 'commit-merge', attempt, source: frozen });
     expect(settled.merges[0]?.phase).toBe('commit');
     // The target was let go by what was decided then.
-    const late = recovered([], [{ ...target, pact: over }, frozen]);
+    const late = recovered([], [{ ...target, mergeState: over }, frozen]);
     const off = taken(late, { op: 'commit-merge', attempt, source: frozen });
     expect(off.merges).toMatchObject([{ phase: 'abort' }]);
     const free = { ...source, pact: over, rangeEpoch: 3 };

@@ -2,16 +2,16 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type {
   ClusterMetadata,
-  ShardFacts,
+  ShardReport,
 } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { BUCKETS } from '../../../src/common/shard/slot.js';
 import { newMetadata, taken, theShard } from './support.js';
 
-const factsOf = (metadata: ClusterMetadata, id: number): ShardFacts => {
-  const { leaderWish: _, wanted: __, cut: ___, ...facts } = theShard(metadata, id);
+const factsOf = (metadata: ClusterMetadata, id: number): ShardReport => {
+  const { preferredLeader: _, desired: __, pendingSplit: ___, ...facts } = theShard(metadata, id);
   return facts;
 };
-const report = (metadata: ClusterMetadata, ...shards: ShardFacts[]): ClusterMetadata =>
+const report = (metadata: ClusterMetadata, ...shards: ShardReport[]): ClusterMetadata =>
   taken(metadata, ...shards.map((shard) => ({ op: 'report-shard', shard }) as const));
 
 describe('a split in the catalogue', () => {
@@ -50,15 +50,15 @@ describe('a split in the catalogue', () => {
 function history(steps: readonly (readonly [number, number])[]) {
   const start = newMetadata();
   let shards = start.shards.map(({ id }) => factsOf(start, id));
-  const reports: ShardFacts[] = [];
-  const replace = (gone: readonly number[], ...now: ShardFacts[]): void => {
+  const reports: ShardReport[] = [];
+  const replace = (gone: readonly number[], ...now: ShardReport[]): void => {
     shards = [...shards.filter((shard) => !gone.includes(shard.id)), ...now];
     shards.sort((a, b) => a.range.first - b.range.first);
     reports.push(...now);
   };
   let next = start.nextShard;
   for (const [pick, how] of steps) {
-    const shard = shards[pick % shards.length] as ShardFacts;
+    const shard = shards[pick % shards.length] as ShardReport;
     const { first, last } = shard.range;
     const neighbour = shards.find((other) => other.range.first === last + 1);
     if (how % 3 > 0 && last > first) {
@@ -92,7 +92,7 @@ describe('reports in any order, late and repeated', () => {
         const { reports, alive } = history(changes);
         let metadata = newMetadata();
         for (const pick of order) {
-          metadata = report(metadata, reports[pick % reports.length] as ShardFacts);
+          metadata = report(metadata, reports[pick % reports.length] as ShardReport);
           expect(Math.max(...owners(metadata))).toBeLessThanOrEqual(1);
         }
         metadata = report(metadata, ...alive);

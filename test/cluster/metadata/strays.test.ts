@@ -56,8 +56,8 @@ it('a disk that is lost as soon as it votes leaves none behind', () => {
 it('a replica to read from does not move to where nodes vote', () => {
   const reader = { ...nodeFacts(0, 'reader'), labels: { votes: 'no' } };
   const six = taken(newMetadata(5), { op: 'join-node', id: null, node: reader });
-  const wanted = [...theShard(six, 1).members, { node: 6, role: 'learner' as const }];
-  const copied = started(six, { kind: 'rebalance', args: { shard: 1, wanted } });
+  const desired = [...theShard(six, 1).members, { node: 6, role: 'learner' as const }];
+  const copied = started(six, { kind: 'rebalance', args: { shard: 1, desired } });
   const leaders = new ModelLeaders(copied);
   const settled = leaders.settle(copied);
   expect(placesOf(settled)[0]).toBe('1 voter,2 voter,3 voter,6 learner');

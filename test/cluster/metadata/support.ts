@@ -2,11 +2,11 @@
 import { expect } from 'vitest';
 import type {
   ClusterMetadata,
-  NodeFacts,
+  NodeInfo,
   ShardRecord,
 } from '../../../src/cluster/metadata/cluster-metadata.js';
-import { shardOf } from '../../../src/cluster/metadata/cluster-metadata.js';
-import { applyMeta, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
+import { findShard } from '../../../src/cluster/metadata/cluster-metadata.js';
+import { applyMetaCommand, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { nodeId } from '../../../src/common/ids.js';
 import { initialGroups } from '../../../src/common/shard/bootstrap.js';
 import { initialMetadata } from '../../../src/server/node/first-groups.js';
@@ -24,7 +24,7 @@ export const nodeFacts = (
   disk: string,
   max = SPOKEN.max,
   min = 1,
-): NodeFacts & { diskId: string } => ({
+): NodeInfo & { diskId: string } => ({
   id,
   diskId: disk,
   addresses: { grpc: 'a:1', redis: null, http: null, peer: 'a:3', redisCluster: null },
@@ -36,10 +36,10 @@ export const nodeFacts = (
 /** Applies commands that must be taken. */
 export const taken = (metadata: ClusterMetadata, ...commands: MetaCommand[]): ClusterMetadata =>
   commands.reduce((now, command) => {
-    const { metadata: next, reply } = applyMeta(now, command);
+    const { metadata: next, reply } = applyMetaCommand(now, command);
     expect(reply).toMatchObject({ ok: true });
     return next;
   }, metadata);
 
 export const theShard = (metadata: ClusterMetadata, id: number): ShardRecord =>
-  shardOf(metadata, id) ?? expect.fail(`shard ${id}`);
+  findShard(metadata, id) ?? expect.fail(`shard ${id}`);

@@ -1,7 +1,7 @@
 /** Very many keys of several shards: scenario 97. */
 import { describe, expect, it } from 'vitest';
 import type { Part } from '../../../src/cluster/router/parts.js';
-import { inPieces, PIECE_KEYS } from '../../../src/cluster/router/pieces.js';
+import { chunkParts, MAX_CHUNK_KEYS } from '../../../src/cluster/router/pieces.js';
 import { codeOf } from '../../../src/common/commands/catalog.js';
 import { keyBucket } from '../../../src/common/shard/slot.js';
 import { ok, setup } from './support.js';
@@ -9,7 +9,7 @@ import { ok, setup } from './support.js';
 /** A part with these keys, each followed by a word that says where it stood. */
 const partOf = (keys: readonly string[]): Part => ({
   bucket: 0,
-  others: [],
+  otherBuckets: [],
   command: {
     code: codeOf('mset'),
     database: 0,
@@ -20,7 +20,7 @@ const partOf = (keys: readonly string[]): Part => ({
 
 describe('the pieces of a part', () => {
   const keys = Array.from({ length: 5_000 }, (_, i) => `k${i % 4_000}`);
-  const pieces = inPieces([partOf(keys), partOf(['other'])], 2).filter(
+  const pieces = chunkParts([partOf(keys), partOf(['other'])], 2).filter(
     ({ command }) => command.args.length > 2,
   );
   const keysOf = ({ command }: Part) => command.args.filter((_, i) => i % 2 === 0).map(String);
@@ -31,7 +31,7 @@ describe('the pieces of a part', () => {
       const buckets = new Set(keysOf(piece).map((key) => keyBucket(Buffer.from(key))));
       for (const bucket of buckets) expect(seen).not.toContain(bucket);
       for (const bucket of buckets) seen.add(bucket);
-      expect(keysOf(piece).length).toBeLessThanOrEqual(PIECE_KEYS);
+      expect(keysOf(piece).length).toBeLessThanOrEqual(MAX_CHUNK_KEYS);
     }
     expect(pieces.flatMap(keysOf)).toHaveLength(keys.length);
   });
@@ -47,7 +47,7 @@ describe('the pieces of a part', () => {
 
   it('are larger when one bucket alone has more', () => {
     const tagged = Array.from({ length: 3_000 }, (_, i) => `{t}${i}`);
-    const [first] = inPieces([partOf(tagged), partOf(['other'])], 2);
+    const [first] = chunkParts([partOf(tagged), partOf(['other'])], 2);
     expect(first?.command.args).toHaveLength(6_000);
   });
 });

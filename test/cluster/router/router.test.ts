@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { RoutedAnswer } from '../../../src/cluster/router/types.js';
+import type { RoutedResponse } from '../../../src/cluster/router/types.js';
 import { codeOf } from '../../../src/common/commands/catalog.js';
 import { encodeExec } from '../../../src/common/commands/exec.js';
 import { RkvError } from '../../../src/common/errors.js';
@@ -12,7 +12,7 @@ import { here, ok, setup } from './support.js';
 const FIRST = '{b}';
 const SECOND = '{a}';
 
-const codeOfAnswer = (answer: RoutedAnswer | undefined): string | null =>
+const codeOfAnswer = (answer: RoutedResponse | undefined): string | null =>
   answer instanceof RkvError ? answer.code : null;
 
 describe('one key', () => {

@@ -1,8 +1,8 @@
 /** A router over two shards whose answers the test gives. */
 
-import type { RouterPorts } from '../../../src/cluster/router/ports.js';
+import type { RouterDeps } from '../../../src/cluster/router/ports.js';
 import { createRouter } from '../../../src/cluster/router/router.js';
-import type { RoutedAnswer, RoutedRequest } from '../../../src/cluster/router/types.js';
+import type { RoutedRequest, RoutedResponse } from '../../../src/cluster/router/types.js';
 import { codeOf } from '../../../src/common/commands/catalog.js';
 import type { ForwardRequest, RouteResult } from '../../../src/common/forward.js';
 import type { EpochMs, GroupId, MonoMs, NodeId } from '../../../src/common/ids.js';
@@ -53,31 +53,31 @@ export function setup() {
     if (bucket >= 128) return state.merged ? 1 : 2;
     return bucket < state.cutAt ? 1 : 3;
   };
-  const place = (bucket: number) => ({
+  const route = (bucket: number) => ({
     group: groupId(groupOf(bucket)),
     rangeEpoch: epoch(state.merged ? 3 : state.cutAt < 128 && bucket < 128 ? 2 : 1),
     nodes: [1, 2, 3].map(nodeId),
   });
   let session = 0;
-  const ports: RouterPorts = {
+  const ports: RouterDeps = {
     node: here,
     monotonic: () => clock.monotonic(),
     clusterNow: () => 5 as EpochMs,
     after: (ms, run) => void clock.after(ms, run),
-    endOfTurn: (run) => clock.defer(run),
-    place,
+    defer: (run) => clock.defer(run),
+    route,
     firstBuckets: () => {
       if (state.merged) return [0];
       return state.cutAt < 128 ? [0, state.cutAt, 128] : [0, 128];
     },
     leader: (group) => state.leaders.get(group) ?? null,
     alive: () => true,
-    isCutOff: () => false,
+    isIsolated: () => false,
     local: (group) =>
       group !== 1
         ? null
         : {
-            leads: state.localLeads,
+            isLeader: state.localLeads,
             readable: state.localReadable,
             write: ({ write: { command, requestId }, done }) =>
               void state.local.push({ stamp: requestId, words: wordsOf(command), done }),
@@ -91,7 +91,7 @@ export function setup() {
     newSession: () => String(++session).padStart(16, '0'),
   };
   const router = createRouter(ports);
-  const answers: RoutedAnswer[] = [];
+  const answers: RoutedResponse[] = [];
   const run = (
     name: string,
     args: readonly (string | Uint8Array)[],
@@ -102,7 +102,7 @@ export function setup() {
     router.execute(
       {
         command: { code: codeOf(name), database: 0, args: args.map((arg) => Buffer.from(arg)) },
-        stamp: null,
+        requestId: null,
         read,
         deadline: (clock.monotonic() + timeoutMs) as MonoMs,
         ...part,

@@ -1,6 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import type { ClusterMetadata, Duty } from '../../../src/cluster/metadata/cluster-metadata.js';
-import { MetaState } from '../../../src/cluster/metadata/meta-state.js';
+import type {
+  ClusterMetadata,
+  NodeLifecycle,
+} from '../../../src/cluster/metadata/cluster-metadata.js';
+import { MetadataState } from '../../../src/cluster/metadata/meta-state.js';
 import { type LogIndex, logIndex, nodeId } from '../../../src/common/ids.js';
 import type { PeerHello } from '../../../src/rpc/transport/types.js';
 import type { DataDir } from '../../../src/server/node/identity.js';
@@ -10,7 +13,7 @@ import { PeerRules } from '../../../src/server/node/peer-rules.js';
 function rules(
   boots = new Map<number, PeerBoot>(),
   diskId: string | null = null,
-  duty: Duty = 'serving',
+  duty: NodeLifecycle = 'serving',
   applied: LogIndex | null = logIndex(20),
   bootstrapped = true,
 ) {
@@ -21,7 +24,7 @@ function rules(
     peerBoot: (peer: number) => boots.get(peer) ?? null,
     recordPeerBoot: async (peer: number, boot: PeerBoot) => void boots.set(peer, boot),
   } as unknown as DataDir;
-  const parts = { self: nodeId(2), meta: new MetaState(metadata), dataDir };
+  const parts = { self: nodeId(2), meta: new MetadataState(metadata), dataDir };
   const peerRules = new PeerRules({ ...parts, applied: () => applied });
   /** Who is not refused is reached, too. */
   const check = (hello: PeerHello) => {

@@ -7,7 +7,7 @@
  */
 
 import { ClientSession } from '../../../src/client/session.js';
-import type { RoutedAnswer } from '../../../src/cluster/router/types.js';
+import type { RoutedResponse } from '../../../src/cluster/router/types.js';
 import { RkvError } from '../../../src/common/errors.js';
 import type { EpochMs, MonoMs } from '../../../src/common/ids.js';
 import type { Reply } from '../../../src/common/reply.js';
@@ -66,7 +66,7 @@ interface Pending {
 /** One request of a frame, and who waits for its answer. */
 interface Asked {
   readonly pending: Pending;
-  readonly onAnswer: (answer: RoutedAnswer | null) => void;
+  readonly onAnswer: (answer: RoutedResponse | null) => void;
 }
 
 /** At the end, when every key is read, so many at a time. */
@@ -260,7 +260,7 @@ export class Client {
     if (stamp !== null && !uncertain) pending.stamp = this.#stamp(stamp.sequence, timeline.now);
     if (pending.attempts > 1) coverage.hit('client: asks again');
     let answered = false;
-    const onAnswer = (answer: RoutedAnswer | null): void => {
+    const onAnswer = (answer: RoutedResponse | null): void => {
       if (answered) return;
       answered = true;
       timeout.run = null;
@@ -273,7 +273,7 @@ export class Client {
 
   #arrive(node: SimNode, { pending, onAnswer }: Asked): void {
     const { timeline, coverage } = this.#parts;
-    const { stamp, operation } = pending;
+    const { stamp: requestId, operation } = pending;
     if (node.cutOff && !operation.write) coverage.hit('read: asked of a node that is cut off');
     const { process, door } = node.running ?? {};
     if (door == null) {
@@ -284,7 +284,7 @@ export class Client {
     const left = (pending.deadline - timeline.now) / (operation.write ? 1 : 4);
     const deadline = ((process?.monotonic() ?? 0) + left) as MonoMs;
     const read = this.#readMode(operation);
-    door.router.execute({ command: operation.command, stamp, read, deadline }, (reply) => {
+    door.router.execute({ command: operation.command, requestId, read, deadline }, (reply) => {
       if (process?.alive) this.#back(node, reply, onAnswer);
     });
   }
@@ -303,7 +303,7 @@ export class Client {
     return { kind: 'lease' };
   }
 
-  #onAnswer(pending: Pending, answer: RoutedAnswer | null): void {
+  #onAnswer(pending: Pending, answer: RoutedResponse | null): void {
     const { coverage } = this.#parts;
     const { write } = pending.operation;
     const mayRepeat = !write || pending.stamp !== null;

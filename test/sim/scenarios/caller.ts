@@ -3,7 +3,7 @@
  * answered. Nothing is tried again behind the story's back but a node that is not ready yet.
  */
 
-import type { RoutedAnswer } from '../../../src/cluster/router/types.js';
+import type { RoutedResponse } from '../../../src/cluster/router/types.js';
 import { codeOf } from '../../../src/common/commands/catalog.js';
 import { RkvError } from '../../../src/common/errors.js';
 import type { EpochMs, MonoMs } from '../../../src/common/ids.js';
@@ -45,7 +45,7 @@ export function told(reply: Reply): string | null {
 
 /** An attempt on its way; `answer` is null until the node has spoken. */
 export interface Attempt {
-  answer: RoutedAnswer | null;
+  answer: RoutedResponse | null;
 }
 
 export class Caller {
@@ -71,7 +71,7 @@ export class Caller {
   attempt(
     node: SimNode,
     what: Command,
-    stamp: RequestId | null,
+    requestId: RequestId | null,
     read: ReadMode = LINEARIZABLE,
   ): Attempt {
     const attempt: Attempt = { answer: null };
@@ -82,7 +82,7 @@ export class Caller {
     }
     process.receive('request', () => {
       const deadline = (process.monotonic() + ATTEMPT_MS) as MonoMs;
-      door.router.execute({ command: what, stamp, read, deadline }, (answer) => {
+      door.router.execute({ command: what, requestId, read, deadline }, (answer) => {
         if (process.alive) attempt.answer = answer;
       });
     });

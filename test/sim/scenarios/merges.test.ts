@@ -142,7 +142,7 @@ it(
     await stage.until('it is decided', () => decided);
     // The takeover is on its way, and stays there.
     stage.cutOff(2);
-    tellMeta(stage.cluster, { op: 'abort-merge', attempt: 1, why: 'it takes too long' });
+    tellMeta(stage.cluster, { op: 'abort-merge', attempt: 1, reason: 'it takes too long' });
     await stage.pass(300);
     stage.joinAgain(2);
     const isWhole = (id: number): boolean =>

@@ -3,8 +3,8 @@
  * Asking twice is harmless, since a disk keeps the id it was given.
  */
 
-import { nodeOf } from '../../../cluster/metadata/cluster-metadata.js';
-import type { MetaState } from '../../../cluster/metadata/meta-state.js';
+import { findNode } from '../../../cluster/metadata/cluster-metadata.js';
+import type { MetadataState } from '../../../cluster/metadata/meta-state.js';
 import { type Clock, sleep } from '../../../common/clock.js';
 import { toRkvError } from '../../../common/errors.js';
 import { META_GROUP } from '../../../common/ids.js';
@@ -63,10 +63,11 @@ async function propose(
   // A member that starts again needs no decision; when all start, there may be nobody to take one
   // until it is up.
   const known = meta.metadata.nodes.find(({ diskId }) => diskId === node.diskId);
-  const isMember = known !== undefined && known.duty !== 'lost' && (id === null || id === known.id);
+  const isMember =
+    known !== undefined && known.lifecycle !== 'lost' && (id === null || id === known.id);
   if (isMember) return welcome(parts, known.id, fresh);
   // A founder that listens at a port of the system's choice: the other would never find it again.
-  if (nodeOf(meta.metadata, host.node)?.addresses.peer?.endsWith(':0') === true) {
+  if (findNode(meta.metadata, host.node)?.addresses.peer?.endsWith(':0') === true) {
     return notYet('this node has yet to tell its address');
   }
   const untold = id === null ? null : await untoldOf(parts, id);
@@ -84,7 +85,9 @@ async function propose(
 /** Of a node whose disk is lost: the shard that may have had a replica there unheard of. */
 async function untoldOf(parts: AdmissionParts, id: number): Promise<number | null> {
   const metadata = await confirmedMetadata(parts, PROPOSE_MS);
-  return nodeOf(metadata, id)?.duty === 'lost' ? untoldShard(parts, metadata, PROPOSE_MS) : null;
+  return findNode(metadata, id)?.lifecycle === 'lost'
+    ? untoldShard(parts, metadata, PROPOSE_MS)
+    : null;
 }
 
 function welcome(parts: AdmissionParts, node: number, fresh: boolean): JoinAnswer {
@@ -104,9 +107,14 @@ function welcome(parts: AdmissionParts, node: number, fresh: boolean): JoinAnswe
 }
 
 /** The command is applied elsewhere first. */
-async function shown(meta: MetaState, clock: Clock, id: number, diskId: string): Promise<boolean> {
+async function shown(
+  meta: MetadataState,
+  clock: Clock,
+  id: number,
+  diskId: string,
+): Promise<boolean> {
   const until = clock.monotonic() + SHOWN_MS;
-  const isShown = (): boolean => nodeOf(meta.metadata, id)?.diskId === diskId;
+  const isShown = (): boolean => findNode(meta.metadata, id)?.diskId === diskId;
   while (!isShown() && clock.monotonic() < until) await sleep(clock, POLL_MS);
   return isShown();
 }

@@ -4,7 +4,7 @@
  * joined.
  */
 
-import { formerReplicas, versionAhead } from '../../../cluster/metadata/nodes.js';
+import { commonVersion, formerReplicas } from '../../../cluster/metadata/nodes.js';
 import type { NodeId } from '../../../common/ids.js';
 import { META_GROUP, nodeId } from '../../../common/ids.js';
 import type { Logger } from '../../../common/logging/logger.js';
@@ -50,7 +50,7 @@ export class Entrance {
     );
     this.#member = member;
     const former = [[META_GROUP, member.former] as const, ...formerReplicas(metadata, node)];
-    const format = versionAhead(metadata);
+    const format = commonVersion(metadata);
     return { format, clusterId, nodeId: nodeId(node), hard, seeds, former };
   }
 

@@ -5,7 +5,7 @@
  */
 
 import type { ClusterMetadata } from '../../../cluster/metadata/cluster-metadata.js';
-import { isAsNew } from '../../../cluster/metadata/shards.js';
+import { hasEpochsAtLeast } from '../../../cluster/metadata/shards.js';
 import { type GroupId, groupId, type MonoMs } from '../../../common/ids.js';
 import { type ConfirmedParts, whoKnows } from '../confirmed.js';
 import { type GatherParts, gatherReports } from '../gather.js';
@@ -26,7 +26,7 @@ export async function untoldShard(
     const node = knowing[i] ?? null;
     const groups = node === null ? [] : (reports.get(node)?.groups ?? []);
     const now = groups.find(({ group }) => group === shard.id);
-    return now === undefined || !isAsNew(shard, now);
+    return now === undefined || !hasEpochsAtLeast(shard, now);
   });
   return untold === undefined ? null : groupId(untold.id);
 }

@@ -3,7 +3,7 @@
  * in its life, so it is JSON; each side checks what the other sent.
  */
 
-import type { ClusterMetadata, NodeFacts } from '../../../cluster/metadata/cluster-metadata.js';
+import type { ClusterMetadata, NodeInfo } from '../../../cluster/metadata/cluster-metadata.js';
 import { type ErrorCode, isErrorCode } from '../../../common/errors.js';
 import type { HardOptions } from '../../../config/options.js';
 
@@ -21,7 +21,7 @@ export type JoinQuestion =
       readonly hard: HardOptions;
       /** Its directory is empty: it has to be told which replicas it may have had before. */
       readonly fresh: boolean;
-      readonly node: Pick<NodeFacts, 'labels' | 'release' | 'versions'> & {
+      readonly node: Pick<NodeInfo, 'labels' | 'release' | 'versions'> & {
         readonly diskId: string;
       };
     };
@@ -94,7 +94,7 @@ export function parseAnswer(value: unknown): JoinAnswer | null {
   if (!Number.isSafeInteger(former)) return null;
   const known = {
     hard: hard as HardOptions,
-    metadata as unknown as ClusterMetadata,
+    metadata: metadata as unknown as ClusterMetadata,
     former: former as number,
   };
   return { kind: 'member', member: { clusterId, clusterName, node, ...known } };

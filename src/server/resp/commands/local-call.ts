@@ -1,6 +1,6 @@
 /** What a command that this node answers by itself is given (`LocalRow.handle`). */
 
-import type { RoutedAnswer } from '../../../cluster/router/types.js';
+import type { RoutedResponse } from '../../../cluster/router/types.js';
 import type { Command } from '../../../common/request.js';
 import type { Client } from '../client.js';
 import type { DoorContext } from '../context.js';
@@ -14,5 +14,5 @@ export interface LocalCall {
   /** Where the answer goes; in MULTI the place of this command in the answer to EXEC. */
   readonly out: ReplyOut;
   /** One command of the catalogue through the router, with the door's deadline. */
-  execute(command: Command): Promise<RoutedAnswer>;
+  execute(command: Command): Promise<RoutedResponse>;
 }

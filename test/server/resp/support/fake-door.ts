@@ -3,7 +3,7 @@
  * when the test (or a seeded order) says so, so that nothing keeps an order but the door.
  */
 
-import type { RoutedAnswer, Router } from '../../../../src/cluster/router/types.js';
+import type { RoutedResponse, Router } from '../../../../src/cluster/router/types.js';
 import { toByteKey } from '../../../../src/common/bytes.js';
 import { systemClock } from '../../../../src/common/clock.js';
 import { rowByCode } from '../../../../src/common/commands/catalog.js';
@@ -124,7 +124,7 @@ export interface Held {
   readonly read: ReadMode;
   /** Runs it now and answers. */
   finish(): void;
-  answer(answer: RoutedAnswer): void;
+  answer(answer: RoutedResponse): void;
 }
 
 /** How requests are answered: by hand, or each in one of the next turns, in a seeded disorder. */
