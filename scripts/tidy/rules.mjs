@@ -60,7 +60,10 @@ export const PURE_FOLDERS = [
     folder: 'src/meta/',
     banned: [...TIME_AND_CHANCE, ...PROMISES],
     exceptions: [
-      { path: 'src/cluster/metadata/meta-state.ts', why: 'takes the stored catalogue at start' },
+      {
+        path: 'src/cluster/metadata/metadata-state.ts',
+        why: 'takes the stored catalogue at start',
+      },
     ],
   },
   { folder: 'src/kv/', banned: [...TIME_AND_CHANCE, ...PROMISES], exceptions: [] },

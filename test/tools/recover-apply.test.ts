@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { encodeMetaCommand } from '../../src/cluster/metadata/codec.js';
 import type { MetaCommand } from '../../src/cluster/metadata/commands.js';
-import { MetadataState } from '../../src/cluster/metadata/meta-state.js';
+import { MetadataState } from '../../src/cluster/metadata/metadata-state.js';
 import { type EpochMs, META_GROUP, nodeId, replicaId } from '../../src/common/ids.js';
 import { initialGroups } from '../../src/common/shard/bootstrap.js';
 import { defaultOptions, hardOptions } from '../../src/config/options.js';

@@ -1,8 +1,8 @@
 /** Plans leader transfers: off draining nodes, into the preferred zone, and evenly spread. */
 import { preferredLeader } from '../../common/shard/preferred-leader.js';
 import type { ShardRecord } from '../metadata/cluster-metadata.js';
-import { PlannerIndex } from './ground.js';
-import { type ClusterView, shardStats } from './sight.js';
+import { type ClusterView, shardStats } from './cluster-view.js';
+import { PlannerIndex } from './planner-index.js';
 import { type Change, type Item, spread } from './spread.js';
 
 /** Larger than any zone penalty. */

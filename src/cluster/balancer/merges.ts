@@ -9,9 +9,9 @@
 import { isFinished } from '../jobs/job.js';
 import { MAX_MERGE_ATTEMPTS } from '../jobs/merges.js';
 import type { ShardRecord } from '../metadata/cluster-metadata.js';
-import { currentPlacement, isPlaced } from '../metadata/places.js';
-import { PlannerIndex } from './ground.js';
-import { type ClusterView, shardStats } from './sight.js';
+import { currentPlacement, isPlaced } from '../metadata/shard-placement.js';
+import { type ClusterView, shardStats } from './cluster-view.js';
+import { PlannerIndex } from './planner-index.js';
 
 export interface Merge {
   readonly target: ShardRecord;

@@ -4,14 +4,13 @@
  */
 import type { BalanceStep } from '../../common/balance.js';
 import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
-import { findShard, type ShardRecord } from '../metadata/cluster-metadata.js';
-import { upsertById } from '../metadata/result.js';
-import { PlannerIndex } from './ground.js';
+import { findShard, type ShardRecord, upsertById } from '../metadata/cluster-metadata.js';
+import { type ClusterView, shardStats } from './cluster-view.js';
 import { spreadLeaders } from './leaders.js';
 import { nextMerge } from './merges.js';
-import { nextReadReplica } from './readers.js';
+import { PlannerIndex } from './planner-index.js';
+import { nextReadReplica } from './read-replicas.js';
 import { spreadReplicas } from './replicas.js';
-import { type ClusterView, shardStats } from './sight.js';
 import { nextSplit } from './splits.js';
 import type { Change, Reason } from './spread.js';
 

@@ -3,9 +3,9 @@
  * moves while a node is unreachable: the cluster is already degraded, and the node may soon return.
  */
 import type { ShardMember, ShardRecord } from '../metadata/cluster-metadata.js';
-import { PlannerIndex } from './ground.js';
+import { type ClusterView, shardStats } from './cluster-view.js';
 import { INELIGIBLE_NODE_PENALTY, preferredLeaderNode } from './leaders.js';
-import { type ClusterView, shardStats } from './sight.js';
+import { PlannerIndex } from './planner-index.js';
 import { type Change, type Item, spread } from './spread.js';
 
 function replicaItem(

@@ -3,8 +3,8 @@
  * share of the load, which moving whole shards cannot fix.
  */
 import type { ShardRecord } from '../metadata/cluster-metadata.js';
-import { PlannerIndex } from './ground.js';
-import { type ClusterView, shardStats } from './sight.js';
+import { type ClusterView, shardStats } from './cluster-view.js';
+import { PlannerIndex } from './planner-index.js';
 
 export interface Split {
   readonly shard: number;

@@ -5,7 +5,7 @@
 import { must } from '../../common/assert.js';
 import { contains } from '../../common/shard/descriptor.js';
 import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
-import { isAutomaticJob } from '../balancer/sight.js';
+import { isAutomaticJob } from '../balancer/cluster-view.js';
 import {
   type ClusterMetadata,
   findJob,
@@ -21,10 +21,10 @@ import {
   hasUnreachableTarget,
   isPlaced,
   isTransientLearner,
-} from '../metadata/places.js';
+} from '../metadata/shard-placement.js';
 import { isFinished, type JobPlan, type JobRecord } from './job.js';
+import { failJobsWaitingForNode, lifecycleDuringJob, markFailed } from './job-commands.js';
 import { affectedShards, checkPlan, nextStep, planSplitPoints, type Step } from './job-kinds.js';
-import { failJobsWaitingForNode, lifecycleDuringJob, markFailed } from './jobs.js';
 import { beginMerge, clearFinishedMerges, findMerge } from './merges.js';
 
 /** Number of most recently finished jobs kept as history. */

@@ -15,6 +15,7 @@ import {
   type Placement,
   type ShardRecord,
 } from '../metadata/cluster-metadata.js';
+import type { Rejection } from '../metadata/result.js';
 import {
   currentPlacement,
   establishedShardsOn,
@@ -26,16 +27,7 @@ import {
   shardsOn,
   targetNodes,
   withDesiredMembers,
-} from '../metadata/places.js';
-import {
-  checkTarget,
-  checkTargets,
-  checkVoterNodes,
-  conflict,
-  notFound,
-  votersOn,
-} from '../metadata/refusals.js';
-import type { Rejection } from '../metadata/result.js';
+} from '../metadata/shard-placement.js';
 import {
   isBeingReplaced,
   type JobArgsByKind,
@@ -43,6 +35,14 @@ import {
   type JobPlan,
   type JobRecord,
 } from './job.js';
+import {
+  checkTarget,
+  checkTargets,
+  checkVoterNodes,
+  conflict,
+  notFound,
+  votersOn,
+} from './validation.js';
 
 /** What a job does next. */
 export type Step =

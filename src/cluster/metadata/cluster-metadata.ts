@@ -6,7 +6,6 @@
 import type { BucketRange, MemberRole, MergeState } from '../../common/shard/descriptor.js';
 import type { Addresses } from '../../common/status.js';
 import type { JobRecord } from '../jobs/job.js';
-import { upsertById } from './result.js';
 
 export const METADATA_VERSION = 7;
 
@@ -178,3 +177,6 @@ export const withLifecycle = (
   ...metadata,
   nodes: metadata.nodes.map((node) => (node.id === id ? { ...node, lifecycle } : node)),
 });
+
+export const upsertById = <T extends { readonly id: number }>(items: readonly T[], item: T): T[] =>
+  [...items.filter((other) => other.id !== item.id), item].sort((a, b) => a.id - b.id);

@@ -4,17 +4,17 @@
  */
 import { unreachable } from '../../common/assert.js';
 import { advanceJobs } from '../jobs/advance-jobs.js';
-import { cancelInvalidMoves } from '../jobs/comings.js';
+import { cancelInvalidMoves } from '../jobs/cancel-moves.js';
 import type { JobPlan } from '../jobs/job.js';
-import { cancelJob, startJob, undrainNode } from '../jobs/jobs.js';
+import { cancelJob, startJob, undrainNode } from '../jobs/job-commands.js';
 import { abortMerge, commitMerge } from '../jobs/merges.js';
+import { upReplicateShards } from '../jobs/up-replicate.js';
 import type {
   ClusterMetadata,
   LeaderPreference,
   NodeInfo,
   ShardReport,
 } from './cluster-metadata.js';
-import { upReplicateShards } from './growth.js';
 import { joinNode, registerNode, removeNode, reportUnreachable } from './nodes.js';
 import { type Recovery, recover } from './recovery.js';
 import { changed, type MetaResult, reject, unchanged } from './result.js';

@@ -7,15 +7,9 @@ import {
   findNode,
   type NodeInfo,
   type NodeRecord,
-} from './cluster-metadata.js';
-import {
-  changed,
-  type MetaResult,
-  type Rejection,
-  reject,
-  unchanged,
   upsertById,
-} from './result.js';
+} from './cluster-metadata.js';
+import { changed, type MetaResult, type Rejection, reject, unchanged } from './result.js';
 
 const MAX_NODE_ID = 65_535;
 

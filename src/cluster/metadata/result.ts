@@ -43,6 +43,3 @@ export const changed = (metadata: ClusterMetadata, ids: CreatedIds = {}): MetaRe
   metadata,
   reply: { ok: true, changed: true, ...ids },
 });
-
-export const upsertById = <T extends { readonly id: number }>(items: readonly T[], item: T): T[] =>
-  [...items.filter((other) => other.id !== item.id), item].sort((a, b) => a.id - b.id);

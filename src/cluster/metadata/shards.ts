@@ -8,9 +8,10 @@ import {
   type LeaderPreference,
   type ShardRecord,
   type ShardReport,
+  upsertById,
   withShard,
 } from './cluster-metadata.js';
-import { changed, type MetaResult, reject, unchanged, upsertById } from './result.js';
+import { changed, type MetaResult, reject, unchanged } from './result.js';
 
 /** Maps a merge state to a number that only increases along the shard's log. */
 const mergeStateOrder = ({ kind, attempt }: MergeState): number =>

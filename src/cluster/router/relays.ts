@@ -5,7 +5,7 @@
  * succeeds.
  */
 import type { GroupId, MonoMs, NodeId } from '../../common/ids.js';
-import type { RouterDeps, ShardRoute } from './ports.js';
+import type { RouterDeps, ShardRoute } from './types.js';
 
 /** Delay before the first probe. Most elections after a leader crash finish within it. */
 const ELECTION_GRACE_MS = 300;

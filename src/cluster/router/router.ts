@@ -10,13 +10,12 @@ import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/ids.js';
 import { Semaphore, type SemaphoreLimits } from '../../common/semaphore.js';
 import { keyBucket } from '../../common/shard/slot.js';
-import { ShardRequest, type ShardRequestDeps, type ShardRequestOptions } from './attempt.js';
-import { planChunks, type SendPart, scatterGather } from './gather.js';
-import { type Part, partitionCommand, repartition, singlePart } from './parts.js';
-import type { RouterDeps } from './ports.js';
+import { type Part, partitionCommand, repartition, singlePart } from './partition.js';
 import { Relays } from './relays.js';
+import { planChunks, type SendPart, scatterGather } from './scatter-gather.js';
 import { NodeSessions } from './sessions.js';
-import type { RoutedRequest, RoutedResponse, Router } from './types.js';
+import { ShardRequest, type ShardRequestDeps, type ShardRequestOptions } from './shard-request.js';
+import type { RoutedRequest, RoutedResponse, Router, RouterDeps } from './types.js';
 
 /**
  * Limits concurrent scans, since each buffers a page from every shard. Two saturate the thread.

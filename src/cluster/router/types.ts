@@ -2,9 +2,16 @@
 
 import type { Buckets } from '../../common/commands/buckets.js';
 import type { RkvError } from '../../common/errors.js';
-import type { MonoMs } from '../../common/ids.js';
+import type { ForwardRequest, RouteResult } from '../../common/forward.js';
+import type { Epoch, EpochMs, GroupId, MonoMs, NodeId } from '../../common/ids.js';
 import type { Reply } from '../../common/reply.js';
-import type { Command, ReadMode, RequestId } from '../../common/request.js';
+import type {
+  Command,
+  ReadConsistency,
+  ReadMode,
+  RequestId,
+  ShardWrite,
+} from '../../common/request.js';
 
 export interface RoutedRequest {
   readonly command: Command;
@@ -22,4 +29,59 @@ export type RoutedResponse = Reply | RkvError;
 export interface Router {
   /** Routes the request and calls `done` exactly once. */
   execute(request: RoutedRequest, done: (response: RoutedResponse) => void): void;
+}
+
+export interface ShardRoute {
+  readonly group: GroupId;
+  readonly rangeEpoch: Epoch;
+  /** Nodes that host a voter. */
+  readonly nodes: readonly NodeId[];
+}
+
+/** A replica on this node. */
+export interface LocalShard {
+  readonly isLeader: boolean;
+  /** Whether the replica can serve linearizable reads using ReadIndex. */
+  readonly readable: boolean;
+  write(pending: {
+    readonly write: ShardWrite;
+    readonly deadline: MonoMs;
+    readonly done: (response: RouteResult) => void;
+  }): void;
+  read(pending: {
+    readonly command: Command;
+    readonly mode: ReadConsistency;
+    readonly rangeEpoch?: Epoch;
+    readonly deadline: MonoMs;
+    readonly waitUntil?: MonoMs;
+    readonly done: (response: RouteResult) => void;
+  }): void;
+}
+
+/** The router's access to the routing table, local replicas and other nodes. */
+export interface RouterDeps {
+  readonly node: NodeId;
+  monotonic(): MonoMs;
+  clusterNow(): EpochMs;
+  after(ms: number, run: () => void): void;
+  defer(run: () => void): void;
+  /** The route to the bucket's shard, or null if there is no routing table yet. */
+  route(bucket: number): ShardRoute | null;
+  /** Every shard's first bucket, in order. */
+  firstBuckets(): readonly number[];
+  leader(group: GroupId): NodeId | null;
+  alive(node: NodeId): boolean;
+  /** Whether this node cannot reach a majority. Other nodes may still be able to serve requests. */
+  isIsolated(): boolean;
+  local(group: GroupId): LocalShard | null;
+  forward(
+    node: NodeId,
+    forward: ForwardRequest,
+    timeoutMs: number,
+    done: (response: RouteResult) => void,
+  ): void;
+  /** Subscribes to changes of leaders, routes and node liveness. */
+  onChange(listener: () => void): void;
+  /** 16 random bytes as a latin1 string. */
+  newSession(): string;
 }

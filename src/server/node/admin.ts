@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import type { ClusterMetadata, ShardMember } from '../../cluster/metadata/cluster-metadata.js';
 import { findShard } from '../../cluster/metadata/cluster-metadata.js';
-import type { MetadataState } from '../../cluster/metadata/meta-state.js';
+import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import type { Router } from '../../cluster/router/types.js';
 import { must } from '../../common/assert.js';
 import { type Clock, sleep } from '../../common/clock.js';

@@ -4,6 +4,14 @@
  * time, as a job like any other. It remembers nothing that matters: whoever leads next goes on.
  */
 
+import {
+  type BalancePolicy,
+  balancerRequestId,
+  type ClusterView,
+  isAutomaticJob,
+  type NodeView,
+  type ShardStats,
+} from '../../cluster/balancer/cluster-view.js';
 import { preferredLeaderNode } from '../../cluster/balancer/leaders.js';
 import { mergeCandidates } from '../../cluster/balancer/merges.js';
 import {
@@ -13,18 +21,10 @@ import {
   planAll,
   simulateSteps,
 } from '../../cluster/balancer/plan.js';
-import {
-  type BalancePolicy,
-  balancerRequestId,
-  type ClusterView,
-  isAutomaticJob,
-  type NodeView,
-  type ShardStats,
-} from '../../cluster/balancer/sight.js';
 import { isFinished } from '../../cluster/jobs/job.js';
 import { findNode, findShard } from '../../cluster/metadata/cluster-metadata.js';
 import type { MetaCommand } from '../../cluster/metadata/commands.js';
-import { currentPlacement, replaceNode } from '../../cluster/metadata/places.js';
+import { currentPlacement, replaceNode } from '../../cluster/metadata/shard-placement.js';
 import { must } from '../../common/assert.js';
 import type { BalanceStatus, BalanceStep, BalanceVerb } from '../../common/balance.js';
 import { type Clock, sleep, type Timer } from '../../common/clock.js';

@@ -8,7 +8,7 @@
  * once, for who has gone again may come back with another disk.
  */
 
-import type { MetadataState } from '../../cluster/metadata/meta-state.js';
+import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import type { NodeId } from '../../common/ids.js';
 import type { GroupPlan } from '../../common/shard/bootstrap.js';
 import type { Assembly } from './assembly.js';

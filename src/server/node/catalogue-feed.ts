@@ -3,7 +3,7 @@
  * that it routes and registers like any other. Ends by itself once the node's own copy speaks.
  */
 
-import type { MetadataState } from '../../cluster/metadata/meta-state.js';
+import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import type { Clock, Timer } from '../../common/clock.js';
 import { META_GROUP, type NodeId, nodeId } from '../../common/ids.js';
 import type { Host } from '../../raftstore/host.js';

@@ -4,8 +4,8 @@
  */
 
 import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
-import type { MetadataState } from '../../cluster/metadata/meta-state.js';
-import { nonQuorumNodes } from '../../cluster/metadata/places.js';
+import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
+import { nonQuorumNodes } from '../../cluster/metadata/shard-placement.js';
 import { type NodeId, nodeId } from '../../common/ids.js';
 import type { Host } from '../../raftstore/host.js';
 import type { Transport } from '../../rpc/transport/transport.js';

@@ -4,7 +4,7 @@
  */
 
 import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
-import type { MetadataState } from '../../cluster/metadata/meta-state.js';
+import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import { type Clock, sleep } from '../../common/clock.js';
 import { codeOf } from '../../common/commands/catalog.js';
 import { RkvError } from '../../common/errors.js';

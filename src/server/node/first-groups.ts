@@ -5,7 +5,7 @@
  */
 
 import { type ClusterMetadata, METADATA_VERSION } from '../../cluster/metadata/cluster-metadata.js';
-import type { MetadataState } from '../../cluster/metadata/meta-state.js';
+import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import { must } from '../../common/assert.js';
 import type { EpochMs, GroupId, NodeId } from '../../common/ids.js';
 import { logIndex, META_GROUP, replicaId, storagePrefix, term } from '../../common/ids.js';

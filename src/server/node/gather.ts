@@ -1,6 +1,6 @@
 /** What the nodes say of themselves; who does not answer in time is not in it. */
 
-import type { MetadataState } from '../../cluster/metadata/meta-state.js';
+import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import type { NodeId } from '../../common/ids.js';
 import { nodeId } from '../../common/ids.js';
 import type { Host } from '../../raftstore/host.js';

@@ -12,7 +12,7 @@ import {
   establishedShardsOn,
   isPlacementCommitted,
   pickTargetNode,
-} from '../../cluster/metadata/places.js';
+} from '../../cluster/metadata/shard-placement.js';
 import type { MonoMs, NodeId } from '../../common/ids.js';
 import type { JobStatus } from '../../common/jobs.js';
 import type { GroupReport, NodeReport } from './reports.js';

@@ -1,6 +1,6 @@
 /** Opens what a node has on its disk, before it meets anybody: log, store and catalogue. */
 
-import { MetadataState } from '../../cluster/metadata/meta-state.js';
+import { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import { META_GROUP } from '../../common/ids.js';
 import { type GroupPlan, initialGroups } from '../../common/shard/bootstrap.js';
 import type { Assembly } from './assembly.js';

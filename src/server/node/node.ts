@@ -4,7 +4,7 @@
  * here.
  */
 
-import type { MetadataState } from '../../cluster/metadata/meta-state.js';
+import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import { createRouter } from '../../cluster/router/router.js';
 import { sleep } from '../../common/clock.js';
 import type { GroupId, ReplicaId } from '../../common/ids.js';

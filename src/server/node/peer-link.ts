@@ -4,7 +4,7 @@
  * slow network would.
  */
 
-import type { MetadataState } from '../../cluster/metadata/meta-state.js';
+import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import { RkvError } from '../../common/errors.js';
 import { type EpochMs, META_GROUP, type NodeId } from '../../common/ids.js';
 import { createPrng } from '../../common/prng.js';

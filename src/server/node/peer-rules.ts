@@ -9,7 +9,7 @@
  */
 
 import { findNode } from '../../cluster/metadata/cluster-metadata.js';
-import type { MetadataState } from '../../cluster/metadata/meta-state.js';
+import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import type { LogIndex, NodeId } from '../../common/ids.js';
 import type { PeerProcess } from '../../rpc/transport/transport.js';
 import type { PeerHello, RefusalReason } from '../../rpc/transport/types.js';

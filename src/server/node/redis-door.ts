@@ -1,8 +1,7 @@
 /** The Redis door of a node: what it knows of this node and the cluster, and where it listens. */
 
-import type { MetadataState } from '../../cluster/metadata/meta-state.js';
-import type { RouterDeps } from '../../cluster/router/ports.js';
-import type { Router } from '../../cluster/router/types.js';
+import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
+import type { Router, RouterDeps } from '../../cluster/router/types.js';
 import { splitAddress } from '../../common/address.js';
 import type { Clock } from '../../common/clock.js';
 import { type EpochMs, META_GROUP, type NodeId, nodeId, shardId } from '../../common/ids.js';

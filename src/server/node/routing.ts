@@ -1,8 +1,8 @@
 /** The router's ports, from the catalogue, the known leaders and this node's replicas. */
 
 import type { ClusterMetadata, ShardReport } from '../../cluster/metadata/cluster-metadata.js';
-import type { MetadataState } from '../../cluster/metadata/meta-state.js';
-import type { LocalShard, RouterDeps, ShardRoute } from '../../cluster/router/ports.js';
+import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
+import type { LocalShard, RouterDeps, ShardRoute } from '../../cluster/router/types.js';
 import type { Clock } from '../../common/clock.js';
 import type { GroupId, NodeId } from '../../common/ids.js';
 import { epoch, nodeId, shardId } from '../../common/ids.js';

@@ -4,7 +4,7 @@
  */
 
 import { findShard } from '../../cluster/metadata/cluster-metadata.js';
-import type { MetadataState } from '../../cluster/metadata/meta-state.js';
+import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import { reflectsReport } from '../../cluster/metadata/shards.js';
 import { META_GROUP } from '../../common/ids.js';
 import type { Descriptor } from '../../common/shard/descriptor.js';

@@ -9,7 +9,7 @@ import {
   findShard,
   type MergeRecord,
 } from '../../cluster/metadata/cluster-metadata.js';
-import { metaGroupPlacement } from '../../cluster/metadata/placement.js';
+import { metaGroupPlacement } from '../../cluster/metadata/meta-group-placement.js';
 import { type GroupId, groupId, META_GROUP, nodeId, replicaId, shardId } from '../../common/ids.js';
 import { createCommitMergeRequest } from '../../common/shard/merge.js';
 import type { Host } from '../../raftstore/host.js';

@@ -1,12 +1,12 @@
 /** The balancer takes back its own cuts when what they part has become small, and no others. */
 import { describe, expect, it } from 'vitest';
-import { mergeCandidates, nextMerge } from '../../../src/cluster/balancer/merges.js';
-import { nextSteps, planAll } from '../../../src/cluster/balancer/plan.js';
 import {
   balancerRequestId,
   type ClusterView,
   type ShardStats,
-} from '../../../src/cluster/balancer/sight.js';
+} from '../../../src/cluster/balancer/cluster-view.js';
+import { mergeCandidates, nextMerge } from '../../../src/cluster/balancer/merges.js';
+import { nextSteps, planAll } from '../../../src/cluster/balancer/plan.js';
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';
 import { newMetadata, taken, theShard } from '../metadata/support.js';

@@ -1,13 +1,13 @@
 /** From wherever it starts, the balancer comes to an end and only does what is allowed. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { balancerRequestId, type ClusterView } from '../../../src/cluster/balancer/cluster-view.js';
 import {
   nextMoves,
   nextSteps,
   planAll,
   simulateSteps,
 } from '../../../src/cluster/balancer/plan.js';
-import { balancerRequestId, type ClusterView } from '../../../src/cluster/balancer/sight.js';
 import { taken, theShard } from '../metadata/support.js';
 import {
   anyNode,

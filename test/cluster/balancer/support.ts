@@ -1,7 +1,11 @@
 /** Sights of random clusters, and measures that know nothing of how the planner thinks. */
 import fc from 'fast-check';
+import type {
+  ClusterView,
+  NodeView,
+  ShardStats,
+} from '../../../src/cluster/balancer/cluster-view.js';
 import { preferredLeaderNode } from '../../../src/cluster/balancer/leaders.js';
-import type { ClusterView, NodeView, ShardStats } from '../../../src/cluster/balancer/sight.js';
 import type {
   ClusterMetadata,
   NodeRecord,

@@ -1,7 +1,10 @@
 /** Where the meta group lives: everywhere; and who of them votes. */
 import { describe, expect, it } from 'vitest';
 import type { NodeRecord } from '../../../src/cluster/metadata/cluster-metadata.js';
-import { metaGroupPlacement, type NodeHealth } from '../../../src/cluster/metadata/placement.js';
+import {
+  metaGroupPlacement,
+  type NodeHealth,
+} from '../../../src/cluster/metadata/meta-group-placement.js';
 
 const node = (
   id: number,

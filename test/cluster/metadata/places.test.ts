@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { nonQuorumNodes, pickTargetNode } from '../../../src/cluster/metadata/places.js';
+import { nonQuorumNodes, pickTargetNode } from '../../../src/cluster/metadata/shard-placement.js';
 import { newMetadata, nodeFacts, taken, theShard } from './support.js';
 
 const registered = (id: number) =>

@@ -1,7 +1,7 @@
 /** Very many keys of several shards: scenario 97. */
 import { describe, expect, it } from 'vitest';
-import type { Part } from '../../../src/cluster/router/parts.js';
-import { chunkParts, MAX_CHUNK_KEYS } from '../../../src/cluster/router/pieces.js';
+import { chunkParts, MAX_CHUNK_KEYS } from '../../../src/cluster/router/chunks.js';
+import type { Part } from '../../../src/cluster/router/partition.js';
 import { codeOf } from '../../../src/common/commands/catalog.js';
 import { keyBucket } from '../../../src/common/shard/slot.js';
 import { ok, setup } from './support.js';

@@ -1,8 +1,11 @@
 /** A router over two shards whose answers the test gives. */
 
-import type { RouterDeps } from '../../../src/cluster/router/ports.js';
 import { createRouter } from '../../../src/cluster/router/router.js';
-import type { RoutedRequest, RoutedResponse } from '../../../src/cluster/router/types.js';
+import type {
+  RoutedRequest,
+  RoutedResponse,
+  RouterDeps,
+} from '../../../src/cluster/router/types.js';
 import { codeOf } from '../../../src/common/commands/catalog.js';
 import type { ForwardRequest, RouteResult } from '../../../src/common/forward.js';
 import type { EpochMs, GroupId, MonoMs, NodeId } from '../../../src/common/ids.js';

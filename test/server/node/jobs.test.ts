@@ -1,7 +1,7 @@
 /** Who asks for a job hears of all that was acknowledged, however far behind the asked node is. */
 import { describe, expect, it } from 'vitest';
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
-import { MetadataState } from '../../../src/cluster/metadata/meta-state.js';
+import { MetadataState } from '../../../src/cluster/metadata/metadata-state.js';
 import { META_GROUP, type MonoMs } from '../../../src/common/ids.js';
 import type { PendingRead } from '../../../src/raftstore/replica/types.js';
 import { type JobParts, Jobs } from '../../../src/server/node/jobs.js';

@@ -3,7 +3,7 @@ import type {
   ClusterMetadata,
   NodeLifecycle,
 } from '../../../src/cluster/metadata/cluster-metadata.js';
-import { MetadataState } from '../../../src/cluster/metadata/meta-state.js';
+import { MetadataState } from '../../../src/cluster/metadata/metadata-state.js';
 import { type LogIndex, logIndex, nodeId } from '../../../src/common/ids.js';
 import type { PeerHello } from '../../../src/rpc/transport/types.js';
 import type { DataDir } from '../../../src/server/node/identity.js';

@@ -4,7 +4,7 @@
  */
 
 import { findNode } from '../../../cluster/metadata/cluster-metadata.js';
-import type { MetadataState } from '../../../cluster/metadata/meta-state.js';
+import type { MetadataState } from '../../../cluster/metadata/metadata-state.js';
 import { type Clock, sleep } from '../../../common/clock.js';
 import { toRkvError } from '../../../common/errors.js';
 import { META_GROUP } from '../../../common/ids.js';

@@ -2,7 +2,7 @@
 
 import { isFinished } from '../jobs/job.js';
 import { mayVote, type ShardRecord } from '../metadata/cluster-metadata.js';
-import { type ClusterView, canceledBalancerShard, type NodeView } from './sight.js';
+import { type ClusterView, canceledBalancerShard, type NodeView } from './cluster-view.js';
 
 interface NodeInfo extends NodeView {
   readonly zone: string | null;

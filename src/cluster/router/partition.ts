@@ -8,8 +8,7 @@ import { decodePosition } from '../../common/commands/walk.js';
 import type { Command, RequestId } from '../../common/request.js';
 import { contains } from '../../common/shard/descriptor.js';
 import { BUCKETS, keyBucket, prefixSlot, slotToBucket } from '../../common/shard/slot.js';
-import type { RouterDeps } from './ports.js';
-import type { RoutedRequest } from './types.js';
+import type { RoutedRequest, RouterDeps } from './types.js';
 
 export interface Part {
   readonly bucket: number;

@@ -1,7 +1,7 @@
 /**
  * Metadata commands that start, cancel and fail jobs. See advance-jobs.ts for how jobs progress.
  */
-import { isAutomaticJob } from '../balancer/sight.js';
+import { isAutomaticJob } from '../balancer/cluster-view.js';
 import {
   type ClusterMetadata,
   findJob,
@@ -14,8 +14,8 @@ import {
   withLifecycle,
   withShard,
 } from '../metadata/cluster-metadata.js';
-import { isPlacementCommitted } from '../metadata/places.js';
 import { changed, type MetaResult, reject, unchanged } from '../metadata/result.js';
+import { isPlacementCommitted } from '../metadata/shard-placement.js';
 import { isFinished, type JobPlan, type JobRecord } from './job.js';
 import { affectedShards, checkPlan } from './job-kinds.js';
 import { abortMerge } from './merges.js';

@@ -9,11 +9,10 @@ import { ERRORS, RkvError } from '../../common/errors.js';
 import type { ForwardRequest, RouteResult } from '../../common/forward.js';
 import type { GroupId, MonoMs, NodeId } from '../../common/ids.js';
 import { type Command, LINEARIZABLE, type ReadMode, type RequestId } from '../../common/request.js';
-import type { ParentRequest, Part } from './parts.js';
-import type { LocalShard, RouterDeps, ShardRoute } from './ports.js';
+import type { ParentRequest, Part } from './partition.js';
 import type { Relays } from './relays.js';
 import type { NodeSessions } from './sessions.js';
-import type { RoutedResponse } from './types.js';
+import type { LocalShard, RoutedResponse, RouterDeps, ShardRoute } from './types.js';
 
 export interface ShardRequestDeps {
   readonly routing: RouterDeps;

@@ -1,8 +1,8 @@
 /** Plans read replicas: each shard gets one learner in every zone that has non-voting nodes. */
 import { mayVote, type ShardRecord } from '../metadata/cluster-metadata.js';
-import { isReadReplica } from '../metadata/places.js';
-import type { PlannerIndex } from './ground.js';
-import { type ClusterView, shardStats } from './sight.js';
+import { isReadReplica } from '../metadata/shard-placement.js';
+import { type ClusterView, shardStats } from './cluster-view.js';
+import type { PlannerIndex } from './planner-index.js';
 
 export interface NewReadReplica {
   readonly shard: number;

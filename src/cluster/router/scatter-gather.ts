@@ -3,8 +3,8 @@ import { mergeReplies, type ReplyPart } from '../../common/commands/route.js';
 import type { CommandRow } from '../../common/commands/row.js';
 import { RkvError } from '../../common/errors.js';
 import type { Reply } from '../../common/reply.js';
-import type { Part } from './parts.js';
-import { chunkParts } from './pieces.js';
+import { chunkParts } from './chunks.js';
+import type { Part } from './partition.js';
 import type { RoutedRequest, RoutedResponse } from './types.js';
 
 export type SendPart = (

@@ -3,7 +3,7 @@
  * loop for long. Such commands are not atomic anyway. Single-shard commands are never chunked.
  */
 import { keyBucket } from '../../common/shard/slot.js';
-import type { Part } from './parts.js';
+import type { Part } from './partition.js';
 
 /** Exceeded only if a single bucket has more keys. */
 export const MAX_CHUNK_KEYS = 1024;

@@ -1,7 +1,12 @@
 /** Validation shared by several job kinds. Each check returns a rejection, or null if it passes. */
-import { type ClusterMetadata, findNode, mayVote, type Placement } from './cluster-metadata.js';
-import { currentReplicationFactor } from './places.js';
-import type { Rejection } from './result.js';
+import {
+  type ClusterMetadata,
+  findNode,
+  mayVote,
+  type Placement,
+} from '../metadata/cluster-metadata.js';
+import type { Rejection } from '../metadata/result.js';
+import { currentReplicationFactor } from '../metadata/shard-placement.js';
 
 export const conflict = (message: string): Rejection => ({ code: 'CONFLICT', message });
 export const notFound = (subject: string): Rejection => ({

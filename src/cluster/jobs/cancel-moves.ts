@@ -3,15 +3,15 @@
  * reason. If a move to a draining node had already committed, the node is drained again. Runs after
  * every metadata command.
  */
-import { isAutomaticJob } from '../balancer/sight.js';
+import { isAutomaticJob } from '../balancer/cluster-view.js';
 import {
   type ClusterMetadata,
   findNode,
   findShard,
   withShard,
 } from '../metadata/cluster-metadata.js';
-import { establishedShardsOn, targetNodes } from '../metadata/places.js';
-import { failJob, startJob } from './jobs.js';
+import { establishedShardsOn, targetNodes } from '../metadata/shard-placement.js';
+import { failJob, startJob } from './job-commands.js';
 
 export function cancelInvalidMoves(metadata: ClusterMetadata): ClusterMetadata {
   let current = metadata;

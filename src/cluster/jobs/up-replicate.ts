@@ -3,21 +3,21 @@
  * single-node cluster grows to three. Runs after every metadata command.
  */
 
-import { isFinished } from '../jobs/job.js';
-import { MAX_OPEN_JOBS, startJob } from '../jobs/jobs.js';
 import {
   type ClusterMetadata,
   findNode,
   type Placement,
   type ShardRecord,
-} from './cluster-metadata.js';
+} from '../metadata/cluster-metadata.js';
 import {
   currentPlacement,
   currentReplicationFactor,
   isReadReplica,
   pickTargetNode,
   voterEligibleNodes,
-} from './places.js';
+} from '../metadata/shard-placement.js';
+import { isFinished } from './job.js';
+import { MAX_OPEN_JOBS, startJob } from './job-commands.js';
 
 /** Leaves most of the job queue for operators. */
 const MAX_JOBS = MAX_OPEN_JOBS / 4;
