@@ -1,6 +1,6 @@
 /**
- * `rkv wal dump`: every record of a stopped node's log in the order it was written, one line's
- * worth each. Users' values appear as sizes only. Holds one segment at a time; writes nothing.
+ * `rkv wal dump`: lists the records of a stopped node's WAL in write order. User values are shown
+ * only as sizes. Read-only; holds one segment in memory at a time.
  */
 import path from 'node:path';
 import { unreachable } from '../common/assert.js';
@@ -16,19 +16,19 @@ import { segmentName } from '../storage/wal/segment.js';
 
 export interface WalLine {
   readonly segment: string;
-  /** Of the frame in the segment. */
+  /** Byte offset of the frame in the segment. */
   readonly offset: number;
   readonly sequence: number;
   readonly kind: MetaRecord['kind'] | 'append' | 'copy' | 'seal';
   readonly group: number | null;
   readonly replica: number | null;
-  /** The rest in words: `entries 5..7 of term 2, 310 bytes`. */
+  /** Details, such as `entries 5..7 of term 2, 310 bytes`. */
   readonly text: string;
 }
 
 /**
- * The records of the log in `dir`. What lies behind a torn tail is not there; throws LogCorruption
- * where a start would refuse, after the records before it.
+ * Yields the WAL records in `dir`, up to a torn tail. On corruption that would prevent startup,
+ * yields the preceding records and then throws.
  */
 export async function* dumpWal(dir: string, files: LogFs = nodeLogFs): AsyncGenerator<WalLine> {
   const pathOf = (number: number) => path.join(dir, segmentName(number));
@@ -51,8 +51,8 @@ export async function* dumpWal(dir: string, files: LogFs = nodeLogFs): AsyncGene
 }
 
 /**
- * What follows a segment tells a torn tail from a lost frame, so the whole log is read first, and
- * then again for its records: all of them may be more than fits into memory.
+ * Telling a torn tail from corruption requires the later segments, so scan the whole WAL first.
+ * Records are read in a second pass because they may not fit in memory.
  */
 async function findDamage(
   files: LogFs,
@@ -62,7 +62,7 @@ async function findDamage(
   try {
     await scanLog(files, numbers, pathOf, null, () => undefined);
   } catch (thrown) {
-    // Any other failure comes again, in its place.
+    // Any other error recurs at the right position in the second pass.
     if (thrown instanceof LogCorruption) return thrown;
   }
   return null;
@@ -125,14 +125,17 @@ function describeMeta(record: MetaRecord): string {
     case 'floor':
       return `index ${record.index}, term ${record.term}`;
     case 'snapshot': {
-      const above = record.keepsAbove ? 'keeps what is above' : 'keeps nothing';
+      const above = record.keepsAbove ? 'keeps later entries' : 'discards all entries';
       const { index, term, space, descriptor } = record;
-      return `index ${index}, term ${term}, space ${space}, ${above}, ${descriptor.length} bytes`;
+      return (
+        `index ${index}, term ${term}, storage prefix ${space}, ${above}, ${descriptor.length} ` +
+        'bytes'
+      );
     }
     case 'installed':
       return `up to index ${record.index}`;
     case 'tombstone':
-      return `no replica up to ${record.replica} comes back`;
+      return `replica IDs up to ${record.replica} are removed`;
     default:
       return unreachable(record);
   }

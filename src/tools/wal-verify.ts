@@ -1,6 +1,6 @@
 /**
- * `rkv wal verify`: reads a stopped node's log from end to end as a start would, and says what it
- * found. Writes nothing, cuts nothing, and needs no identity.
+ * `rkv wal verify`: scans a stopped node's WAL as startup does and reports the result. Read-only;
+ * does not need the node's identity.
  */
 import path from 'node:path';
 import { LogCorruption } from '../storage/wal/errors.js';
@@ -16,7 +16,7 @@ export interface WalGroupReport {
   readonly replica: number;
   readonly term: number;
   readonly commit: number;
-  /** Index of the log's lower end. */
+  /** Index up to which the log has been compacted. */
   readonly floor: number;
   readonly last: number;
   readonly bytes: number;
@@ -38,19 +38,19 @@ export interface WalReport {
   readonly frames: number;
   readonly groups: readonly WalGroupReport[];
   readonly tombstones: readonly { readonly group: number; readonly replica: number }[];
-  /** Not a problem: the next start cuts it, nobody was told of it. */
+  /** Harmless: it was never acknowledged, and the next startup truncates it. */
   readonly tornTail: { readonly segment: string; readonly offset: number } | null;
-  /** Empty: a node would start on this log. Each names file and offset. */
+  /** Corruption that would prevent startup, with file and offset. */
   readonly problems: readonly string[];
 }
 
-/** Whether a directory with these names in it has a log. */
+/** Whether a directory listing contains WAL segments. */
 export const holdsLog = (names: readonly string[]): boolean =>
   names.some((name) => segmentNumber(name) !== null);
 
 /**
- * Walks the log in `dir`. Corruption comes as `problems`; rejects for a disk that cannot be read,
- * and with LogMismatch for a newer format.
+ * Scans the WAL in `dir`. Corruption is reported in `problems`; rejects on I/O errors or a newer
+ * format.
  */
 export async function verifyWal(dir: string, files: LogFs = nodeLogFs): Promise<WalReport> {
   const state = new LogState();

@@ -1,6 +1,6 @@
 /**
- * Commands around a run that must all get through: keys are filled, read back, deleted. One slow
- * answer among a hundred thousand, or an election, ends nothing; a silence does.
+ * Runs the bulk phases of a benchmark (prefill, read-back, cleanup). Commands are retried, so a
+ * slow reply or an election does not abort the phase; only a long stall does.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { RkvError } from '../../common/errors.js';
@@ -12,19 +12,19 @@ const MAX_IN_FLIGHT = 512;
 const REST_MS = 100;
 
 export interface Bulk {
-  /** Undefined: no more. */
+  /** Returns the next command, or undefined when there are no more. */
   next(): Command | undefined;
   take(command: Command, answer: Reply): void;
   /**
-   * What goes in the place of one that was refused, or whose outcome is unknown; undefined: nothing
-   * does. Without it the same command goes again.
+   * Returns the replacement for a command that was rejected or has an unknown outcome, or undefined
+   * to skip it. By default the same command is resent.
    */
   readonly again?: (command: Command, error: RkvError) => Command | undefined;
-  /** So many commands at a time at most; undefined: as many as a client may have on their way. */
+  /** Maximum number of concurrent commands. Defaults to `MAX_IN_FLIGHT`. */
   readonly inFlight?: number;
 }
 
-/** Rejects with the error of a command when none has got through for `patienceMs`. */
+/** Rejects on a non-retryable error, or when no command has succeeded for `stallTimeoutMs`. */
 export async function runBulk(target: Target, bulk: Bulk, patienceMs: number): Promise<void> {
   let lastGood = performance.now();
   let isOver = false;

@@ -1,6 +1,6 @@
 /**
- * What was measured, read back from the nodes themselves, and whether that is what `cluster up -n
- * 3` gives: a figure of another configuration must not pass for one of the default.
+ * Reads the benchmarked configuration from the nodes and compares it with that of `cluster up -n
+ * 3`, so that results from other configurations are not mistaken for the default.
  */
 import type { ClusterStatus } from '../../common/status.js';
 
@@ -15,7 +15,7 @@ export interface Configuration {
   readonly sync: boolean;
   readonly leaseReads: boolean;
   readonly health: string;
-  /** Effective options of the node that was asked. */
+  /** Effective options of the queried node. */
   readonly options: NodeOptionValues;
 }
 
@@ -38,13 +38,13 @@ export function configurationOf(status: ClusterStatus, options: NodeOptionValues
   };
 }
 
-/** How it differs from `cluster up -n 3` without further flags; empty when it does not. */
+/** Lists the differences from a plain `cluster up -n 3`. */
 export const deviations = (configuration: Configuration): string[] => [
   ...lasting(configuration),
   ...passing(configuration),
 ];
 
-/** What passes by itself within seconds of a start: leaders go to their places. */
+/** Deviations that resolve within seconds of startup, once leaders are balanced. */
 export function passing({ leadersPerNode, health }: Configuration): string[] {
   const found: string[] = [];
   if (leadersPerNode.some((leaders) => leaders === 0)) found.push('a node leads no shard');
@@ -58,7 +58,7 @@ function lasting(configuration: Configuration): string[] {
   if (nodes !== USUAL_NODES) found.push(`${nodes} nodes instead of ${USUAL_NODES}`);
   if (shards !== USUAL_SHARDS) found.push(`${shards} shards instead of ${USUAL_SHARDS}`);
   if (votersPerShard.some((voters) => voters !== 3)) {
-    found.push(`${votersPerShard.join(' or ')} voters a shard instead of 3`);
+    found.push(`${votersPerShard.join(' or ')} voters per shard instead of 3`);
   }
   if (engines.some((engine) => engine !== 'level')) found.push(`engine ${engines.join(', ')}`);
   if (!sync) found.push('sync is off');

@@ -1,4 +1,4 @@
-/** Which key comes next: evenly spread, or a few keys most of the time. */
+/** Key selection for the benchmark: uniform or Zipfian. */
 import type { Prng } from '../../common/prng.js';
 
 export const DISTRIBUTIONS = ['uniform', 'zipf'] as const;
@@ -47,5 +47,5 @@ export function keyChooser(distribution: Distribution, keys: number, prng: Prng)
   return { next: () => prng.below(keys) };
 }
 
-/** All keys of a run have one length, like those of redis-benchmark. */
+/** Keys have a fixed length, as in redis-benchmark. */
 export const keyName = (number: number): string => `bench:${String(number).padStart(12, '0')}`;

@@ -1,7 +1,7 @@
 /**
- * What must be true after a run, without keeping all of it: a key may hold a write only if no other
- * acknowledged write of that key began after this one had ended. A write without a known outcome
- * may have ended at any time.
+ * Detects lost writes without keeping the full history. A key may hold a write only if no other
+ * acknowledged write to that key started after it completed. A write with an unknown outcome may
+ * have completed at any time.
  */
 import { RkvError } from '../../common/errors.js';
 import type { Operation } from './types.js';
@@ -13,24 +13,24 @@ export interface Loss {
 }
 
 export class Ledger {
-  /** When each write ended, by its number; absent: its outcome is unknown. */
+  /** Completion time by write ID. Writes with an unknown outcome have no entry. */
   readonly #endedUs = new Map<number, number>();
   readonly #keyOf = new Map<number, number>();
-  /** Of each key: the latest start of an acknowledged write, and that write. */
+  /** Per key, the acknowledged write that started last. */
   readonly #newest = new Map<number, { readonly id: number; readonly callUs: number }>();
   readonly #word: string;
   #acknowledged = 0;
 
-  /** `word`: what the values of the run begin with. */
+  /** @param runId - Prefix of every value written by this run. */
   constructor(word: string) {
     this.#word = word;
   }
 
-  /** Takes every finished operation of a run, in any order. */
+  /** Must be called for every completed operation, in any order. */
   note({ kind, key, id, callUs, returnUs, answer }: Operation): void {
     if (kind !== 'set') return;
     if (answer instanceof RkvError) {
-      // What is not surely refused may have been applied: a replica that stopped says neither.
+      // Unless definitely rejected, the write may have been applied (e.g. the replica stopped).
       if (answer.kind !== 'refused' && answer.kind !== 'usage') this.#keyOf.set(id, key);
       return;
     }
@@ -46,26 +46,31 @@ export class Ledger {
     return this.#acknowledged;
   }
 
-  /** The keys that must be there. */
+  /** Keys with at least one acknowledged write. */
   keys(): number[] {
     return [...this.#newest.keys()];
   }
 
-  /** Why this value (null: none) cannot be right for the key after all writes, or null. */
+  /** Checks a key's final value (null if absent). Returns null if it is valid. */
   check(key: number, value: Uint8Array | null): Loss | null {
     const newest = this.#newest.get(key);
     if (newest === undefined) return null;
     if (value === null)
-      return { key, why: `write ${newest.id} was acknowledged; nothing is there` };
+      return { key, why: `write ${newest.id} was acknowledged, but the key is missing` };
     const id = idOf(value, this.#word);
     if (id === null || this.#keyOf.get(id) !== key) {
       return {
         key,
-        why: `it holds ${id === null ? 'foreign bytes' : `write ${id}`}, never sent to it`,
+        why:
+          `holds ${id === null ? 'foreign bytes' : `write ${id}`}, which this run never wrote ` +
+          'to it',
       };
     }
     const ended = this.#endedUs.get(id);
     if (ended === undefined || ended >= newest.callUs) return null;
-    return { key, why: `write ${newest.id} was acknowledged; the older write ${id} is there` };
+    return {
+      key,
+      why: `write ${newest.id} was acknowledged, but the key holds the older write ${id}`,
+    };
   }
 }

@@ -1,7 +1,7 @@
 /**
- * The load generator: callers that keep a number of requests on the way (closed loop), or requests
- * at a fixed rate whose latency counts from when they should have been sent (open loop), so that a
- * stall is paid by every request that had to wait for it.
+ * The load generator. In a closed loop, each client keeps a fixed number of requests in flight. In
+ * an open loop, requests are scheduled at a fixed rate and latency is measured from the scheduled
+ * time, which avoids coordinated omission.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { codeOf } from '../../common/commands/catalog.js';
@@ -14,15 +14,15 @@ import { type KeyChooser, keyChooser, keyName } from './keys.js';
 import type { LoadOptions, LoadResult, Observer, Operation, Target } from './types.js';
 import { type ValueMaker, valueMaker } from './value.js';
 
-/** Microseconds on one monotonic clock for all parts of a run. */
+/** Returns a monotonic microsecond clock, shared by all phases of a run. */
 export function microClock(): () => number {
   const begin = performance.now();
   return () => (performance.now() - begin) * 1000;
 }
 
-/** Due requests of an open loop are sent in groups: a timer cannot do better than this. */
+/** Open-loop requests are sent in batches, at the resolution of a timer. */
 const OPEN_LOOP_STEP_MS = 1;
-/** After a refusal a caller rests, or it would spin while there is no leader. */
+/** Keeps clients from spinning while there is no leader. */
 const REST_AFTER_REFUSAL_MS = 5;
 const SHARES = 1_000_000;
 
@@ -39,7 +39,7 @@ export class LoadRun {
   readonly #writes = new Histogram();
   readonly #reads = new Histogram();
   readonly #errors = new Map<string, number>();
-  /** Open loop: callers with nothing to do, and intended starts that wait for one of them. */
+  /** Open loop only: idle clients, and the scheduled start times waiting for one. */
   readonly #idle: number[] = [];
   readonly #due: number[] = [];
   readonly #nowUs: () => number;
@@ -47,10 +47,10 @@ export class LoadRun {
   #lastId: number;
   #onTheWay = 0;
   #resting = 0;
-  /** When nothing more is sent. */
+  /** When the run stopped sending requests. */
   #endUs = Number.POSITIVE_INFINITY;
   #stopped = false;
-  /** Operations that ended well in the measured time. */
+  /** Operations that succeeded within the measurement window. */
   #inTime = 0;
   #lastGoodUs = 0;
   #longestStallUs = 0;
@@ -72,10 +72,7 @@ export class LoadRun {
     this.#values = valueMaker(options.valueBytes, options.seed + 2, options.word);
   }
 
-  /**
-   * Runs warm-up and measured part, or until the signal comes; resolves when the last answer is
-   * there.
-   */
+  /** Runs the warm-up and the measurement, unless aborted. Resolves after the last reply. */
   async run(signal: AbortSignal = new AbortController().signal): Promise<LoadResult> {
     const { callers, inFlight, rate, warmupMs, durationMs } = this.#options;
     const slots = callers * inFlight;
@@ -143,12 +140,12 @@ export class LoadRun {
     );
   }
 
-  /** `intendedUs`: when it should have been sent; its latency counts from there. */
+  /** @param intendedUs - Scheduled send time, from which latency is measured. */
   #finished(operation: Operation, intendedUs = operation.callUs): void {
     const { caller, kind, returnUs, answer } = operation;
     this.#onTheWay -= 1;
     this.#count(kind, intendedUs, returnUs, answer);
-    // A judge needs the true start: operations that followed each other must not seem to overlap.
+    // Checkers get the actual start time, so that sequential operations do not appear concurrent.
     this.#observe?.(operation);
     if (answer instanceof RkvError && !this.#stopped) {
       this.#resting += 1;
@@ -176,7 +173,7 @@ export class LoadRun {
     answer: Reply | RkvError,
   ): void {
     const code = answer instanceof RkvError || answer.kind === 'failed' ? answer.code : null;
-    // Whoever was caught by a stall at the end of the run has waited too.
+    // Also count requests delayed by a stall at the end of the run.
     const lastUs = Math.min(returnUs, this.#endUs);
     const measured = lastUs - this.#beginUs >= this.#options.warmupMs * 1000;
     if (code !== null) {

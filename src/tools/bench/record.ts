@@ -1,4 +1,4 @@
-/** History lines of a run, in the shape of the CLI contract, for `rkv verify`. */
+/** Records a benchmark's history in the format `rkv verify` reads. */
 
 import { RkvError } from '../../common/errors.js';
 import { LineFile } from '../../common/line-file.js';
@@ -13,7 +13,7 @@ import { keyName } from './keys.js';
 import type { Operation } from './types.js';
 import { idOf } from './value.js';
 
-/** A value goes into the history as the number of its write: short, and unique. */
+/** Values are recorded as their write ID, which is short and unique. */
 function outOf({ kind, answer }: Operation, word: string): HistoryOut {
   if (answer instanceof RkvError || answer.kind === 'failed') return { code: answer.code };
   if (kind === 'get') {
@@ -24,7 +24,7 @@ function outOf({ kind, answer }: Operation, word: string): HistoryOut {
   return answer.kind === 'written' ? { applied: answer.applied } : {};
 }
 
-/** What is not known to be refused may have been applied: a replica that stopped says neither. */
+/** Unless definitely rejected, a write may have been applied (e.g. the replica stopped). */
 function resultOf({ kind, answer }: Operation): HistoryResult {
   if (!(answer instanceof RkvError)) return answer.kind === 'failed' ? 'refused' : 'ok';
   return kind === 'get' || answer.kind === 'refused' || answer.kind === 'usage'
@@ -32,7 +32,7 @@ function resultOf({ kind, answer }: Operation): HistoryResult {
     : 'unknown';
 }
 
-/** `word`: what the values of the run begin with. */
+/** @param runId - Prefix of every value written by this run. */
 export function historyLine(operation: Operation, word: string): string {
   const { caller, kind, key, id, callUs, returnUs } = operation;
   return formatHistoryLine({
@@ -47,7 +47,7 @@ export function historyLine(operation: Operation, word: string): string {
   });
 }
 
-/** Writes the lines of a run to a file. */
+/** Writes a run's history to a file. */
 export class Recorder extends Recording {
   readonly #word: string;
 
@@ -56,7 +56,7 @@ export class Recorder extends Recording {
     this.#word = word;
   }
 
-  /** Rejects USAGE when the file cannot be written. */
+  /** @throws {RkvError} `USAGE` if the file cannot be opened for writing. */
   static async open(path: string, word: string): Promise<Recorder> {
     const file = await LineFile.open(path).catch((error: Error) => {
       throw new RkvError('USAGE', `--record: ${error.message}`);

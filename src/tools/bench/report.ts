@@ -1,4 +1,4 @@
-/** A run for eyes: what was measured, and the figures. */
+/** Formats a benchmark report for the terminal. */
 import type { LatencySummary } from './histogram.js';
 import type { BenchOptions, BenchReport } from './run.js';
 
@@ -25,9 +25,12 @@ export function benchText(options: BenchOptions, report: BenchReport): string {
     `cluster  ${nodes} nodes, ${shards} shards of ${votersPerShard.join(' or ')} voters, engine ${engines.join(', ')}, sync ${sync ? 'on' : 'OFF'}`,
     ...deviations.map((deviation) => `         not the default: ${deviation}`),
     loadLine(options),
-    `result   ${result.perSecond} operations a second over ${result.elapsedMs / 1000} s, longest stall ${result.longestStallMs} ms${report.interrupted ? ', interrupted' : ''}`,
+    `result   ${result.perSecond} ops/s over ${result.elapsedMs / 1000} s, longest stall ` +
+      `${result.longestStallMs} ms${report.interrupted ? ', interrupted' : ''}`,
     `errors   ${errors.length === 0 ? 'none' : errors.join(', ')}`,
-    ...(result.unsent === 0 ? [] : [`unsent   ${result.unsent} were due while no client was free`]),
+    ...(result.unsent === 0
+      ? []
+      : [`unsent   ${result.unsent} scheduled requests (all clients were busy)`]),
     '',
     'ms           count       p50       p90       p99     p99.9       max',
   ];
@@ -38,7 +41,7 @@ export function benchText(options: BenchOptions, report: BenchReport): string {
     lines.push('', `not verified: ${unverified}${lost}`);
   }
   if (verified !== null) {
-    const outcome = losses.length === 0 ? 'all there' : `${losses.length} LOST`;
+    const outcome = losses.length === 0 ? 'none lost' : `${losses.length} LOST`;
     lines.push('', `verified ${verified.acknowledged} writes on ${verified.keys} keys: ${outcome}`);
   }
   for (const { key, why } of losses.slice(0, 20)) lines.push(`         key ${key}: ${why}`);

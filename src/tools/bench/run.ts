@@ -1,6 +1,6 @@
 /**
- * One bench run from beginning to end: read the configuration back, fill the keys that will be
- * read, load, read back what was acknowledged, delete what was written.
+ * Runs a benchmark: check the configuration, prefill keys, generate load, verify acknowledged
+ * writes and clean up.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Client } from '../../client/client.js';
@@ -18,26 +18,25 @@ import { Recorder } from './record.js';
 import type { LoadOptions, LoadResult, Observer, Operation, Target } from './types.js';
 import { MIN_NAMED_BYTES, newRunWord, valueMaker } from './value.js';
 
-/** Keys of one deletion. */
 const DELETED_AT_ONCE = 256;
 /**
- * What is on its way when the client leaves is remembered for its retries, ten minutes long and
- * for each bucket: all deletions at once would leave a hundred thousand records to the next run.
+ * Requests in flight when a client disconnects keep a deduplication record in each bucket for ten
+ * minutes. Sending all deletions at once would leave about 100,000 records for the next run.
  */
 const DELETIONS_IN_FLIGHT = 4;
-/** A cluster that has just come up is given so long to spread its leaders. */
+/** How long to wait for a freshly started cluster to balance its leaders. */
 const SETTLE_MS = 10_000;
 const SETTLE_POLL_MS = 200;
 
 export interface BenchOptions extends Omit<LoadOptions, 'lastId' | 'word'> {
   readonly read: ReadMode;
   readonly timeoutMs: number;
-  /** Runs on any configuration, not only on the default one. */
+  /** Allows a non-default cluster configuration. */
   readonly any: boolean;
   readonly verify: boolean;
-  /** A file for the history of the run, or null. */
+  /** Path of the history file, or null to not record. */
   readonly record: string | null;
-  /** Leaves the keys where they are. */
+  /** Skips deleting the keys afterward. */
   readonly keep: boolean;
 }
 
@@ -46,23 +45,26 @@ export interface BenchReport {
   readonly deviations: readonly string[];
   readonly result: LoadResult;
   readonly verified: { readonly acknowledged: number; readonly keys: number } | null;
-  /** Why what was acknowledged is not verified; null: it is, or that was not asked for. */
+  /** Why verification did not complete; null if it did or was not requested. */
   readonly unverified: string | null;
-  /** Also of a run that is not verified: what was found until then. */
+  /** Lost writes, including those found by an incomplete verification. */
   readonly losses: readonly Loss[];
-  /** A signal ended the run before its time. */
+  /** Whether a signal ended the run early. */
   readonly interrupted: boolean;
-  /** Why the recorded history is not whole; null: it is, or none was asked for. */
+  /** Why the recorded history is incomplete; null if it is complete or was not requested. */
   readonly unrecorded: string | null;
 }
 
 function mustBeSensible(options: BenchOptions): void {
   const named = options.verify || options.record !== null;
   if (named && options.valueBytes < MIN_NAMED_BYTES) {
-    throw new RkvError('USAGE', `--verify and --record need --value-bytes ${MIN_NAMED_BYTES}`);
+    throw new RkvError(
+      'USAGE',
+      `--verify and --record require --value-bytes ${MIN_NAMED_BYTES} or more`,
+    );
   }
   if (options.valueBytes > MAX_VALUE_BYTES) {
-    throw new RkvError('USAGE', `--value-bytes: a value has at most ${MAX_VALUE_BYTES}`);
+    throw new RkvError('USAGE', `--value-bytes must be at most ${MAX_VALUE_BYTES}`);
   }
 }
 
@@ -87,28 +89,31 @@ async function readConfiguration(
   }
   const differs = deviations(configuration);
   if (differs.length === 0 || any) return configuration;
-  throw new RkvError('CONFLICT', `not the default configuration: ${differs.join(', ')}`, {
-    hint: '--any measures it all the same',
-  });
+  throw new RkvError(
+    'CONFLICT',
+    `The cluster is not in the default configuration: ${differs.join(', ')}`,
+    {
+      hint: 'Pass --any to benchmark it anyway.',
+    },
+  );
 }
 
 export interface BenchOutcome extends BenchReport {
-  /** Why keys of the run may be left; null: none is, or that was asked for. */
+  /** Why cleanup failed; null if it succeeded or was skipped. */
   readonly undeleted: string | null;
 }
 
-/** What a run tells while it goes on, and what ends it. */
 export interface BenchContext {
-  /** Aborted: the run ends in order, with what it has. */
+  /** Ends the run gracefully, with partial results. */
   readonly signal?: AbortSignal;
-  /** Gets the report before the keys are deleted: that may take long, or not come to its end. */
+  /** Receives the report before cleanup, which may be slow or never finish. */
   readonly report?: (report: BenchReport) => Promise<void>;
 }
 
 interface Means {
   readonly recorder: Recorder | null;
   readonly signal: AbortSignal;
-  /** What the values of the run begin with. */
+  /** Prefix of every value written by this run. */
   readonly word: string;
 }
 
@@ -135,7 +140,7 @@ class Bench {
     this.#touched = new Uint8Array(options.keys);
   }
 
-  /** Writes every key once, so that reads find what they ask for. Gives the last write's number. */
+  /** Writes every key once so that reads hit. Returns the last write ID. */
   async fill(): Promise<number> {
     const { keys, valueBytes, seed } = this.#options;
     const values = valueMaker(valueBytes, seed, this.#word);
@@ -159,7 +164,8 @@ class Bench {
     await this.#bulk({
       next: () => (next === keys || this.#signal.aborted ? undefined : write(next++)),
       take: ended,
-      // A write of its own: the one before may still come, later than others of the run.
+      // Retry under a new write ID: the first attempt may still be applied, even after later
+      // writes.
       again: (command, error) => {
         const key = ended(command, error);
         return this.#signal.aborted ? undefined : write(key);
@@ -168,7 +174,7 @@ class Bench {
     return lastId;
   }
 
-  /** Four times as long as a caller waits without one answer: nobody is there. */
+  /** Gives up after four request timeouts without a success. */
   #bulk(bulk: Bulk): Promise<void> {
     return runBulk(this.#target, bulk, 4 * this.#options.timeoutMs);
   }
@@ -185,7 +191,7 @@ class Bench {
     return new LoadRun(this.#target, options, observe, this.#nowUs).run(this.#signal);
   }
 
-  /** Reads back what was acknowledged, as far as that goes. */
+  /** Reads back the acknowledged writes. Returns partial results on failure. */
   async verify(): Promise<Pick<BenchReport, 'verified' | 'unverified' | 'losses'>> {
     const ledger = this.#ledger;
     if (ledger === null) return { verified: null, unverified: null, losses: [] };
@@ -200,7 +206,7 @@ class Bench {
       () => (this.#signal.aborted ? 'interrupted' : null),
       (error: unknown) => toRkvError(error).message,
     );
-    // Answers that are still on their way come too late for the report.
+    // Copy, so that replies still in flight cannot change the report.
     const found = [...losses];
     if (failure !== null) {
       const unverified = `${failure}, after ${read} of ${keys.length} keys`;
@@ -235,7 +241,7 @@ class Bench {
     });
   }
 
-  /** Resolves with the reason why keys may be left, or null. */
+  /** Deletes the written keys. Resolves with an error message, or null on success. */
   async cleanUp(): Promise<string | null> {
     const mdel = codeOf('mdel');
     let key = 0;
@@ -255,9 +261,12 @@ class Bench {
 }
 
 /**
- * `progress` hears what is going on, for people. A run that is interrupted has every operation that
- * began in its history, reads nothing back and deletes its keys. Rejects CONFLICT on another
- * configuration, USAGE when the file of the history cannot be opened.
+ * Runs a benchmark. An interrupted run still records every started operation and deletes its keys,
+ * but skips verification.
+ *
+ * @param progress - Receives human-readable progress messages.
+ * @throws {RkvError} `CONFLICT` for a non-default configuration; `USAGE` for invalid options or an
+ *   unwritable history file.
  */
 export async function runBench(
   client: Client,
@@ -266,14 +275,15 @@ export async function runBench(
   { signal = new AbortController().signal, report: tell }: BenchContext = {},
 ): Promise<BenchOutcome> {
   mustBeSensible(options);
-  const onAbort = (): void => progress('ending in order; a second signal ends it at once');
+  const onAbort = (): void =>
+    progress('stopping gracefully; send the signal again to exit immediately');
   signal.addEventListener('abort', onAbort, { once: true });
   const configuration = await readConfiguration(client, options.any, signal);
   const word = newRunWord();
-  // Before anything is written: a run whose history has no place is no run.
+  // Open the history file first, so that a bad path fails before any key is written.
   const recorder = options.record === null ? null : await Recorder.open(options.record, word);
   const bench = new Bench(client, options, { recorder, signal, word });
-  if (options.reads > 0) progress(`writing ${options.keys} keys to be read`);
+  if (options.reads > 0) progress(`prefilling ${options.keys} keys`);
   const lastId = options.reads > 0 ? await bench.fill() : 0;
   progress(`running ${(options.warmupMs + options.durationMs) / 1000} s`);
   const result = await bench.load(lastId);
@@ -289,6 +299,6 @@ export async function runBench(
   };
   await tell?.(report);
   if (options.keep) return { ...report, undeleted: null };
-  progress('deleting the keys of the run');
+  progress('deleting the benchmark keys');
   return { ...report, undeleted: await bench.cleanUp() };
 }

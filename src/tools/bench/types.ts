@@ -1,47 +1,47 @@
-/** The words of a load run: what is asked for, what one operation was, what came out. */
+/** Options, operations and results of the load generator. */
 import type { RkvError } from '../../common/errors.js';
 import type { Reply } from '../../common/reply.js';
 import type { Command } from '../../common/request.js';
 import type { LatencySummary } from './histogram.js';
 import type { Distribution } from './keys.js';
 
-/** Whatever takes commands: the client, or a test's twin of it. */
+/** Executes commands: the client, or a fake in tests. */
 export interface Target {
   /** `done` is called exactly once. */
   submit(command: Command, done: (answer: Reply | RkvError) => void): void;
 }
 
 export interface LoadOptions {
-  /** Callers that each wait for their own answers. */
+  /** Number of concurrent clients. */
   readonly callers: number;
-  /** Requests each caller has on the way at once. */
+  /** Requests in flight per client. */
   readonly inFlight: number;
-  /** Open loop: so many requests a second, whatever the answers do. Null: closed loop. */
+  /** Requests per second for an open loop; null for a closed loop. */
   readonly rate: number | null;
   readonly valueBytes: number;
-  /** Share of reads, 0 to 1. */
+  /** Fraction of reads, 0 to 1. */
   readonly reads: number;
   readonly durationMs: number;
-  /** Runs before anything is measured. */
+  /** Unmeasured time at the start of the run. */
   readonly warmupMs: number;
   readonly keys: number;
   readonly distribution: Distribution;
   readonly seed: number;
-  /** Writes are numbered from the next one on. */
+  /** Write IDs start at `lastId + 1`. */
   readonly lastId: number;
-  /** Of this run alone; its values begin with it. */
+  /** Unique prefix of every value written by this run. */
   readonly word: string;
 }
 
-/** One operation that has ended. Times are microseconds on the run's own clock. */
+/** A completed operation. Times are microseconds on the run's clock. */
 export interface Operation {
   readonly caller: number;
   readonly kind: 'get' | 'set';
-  /** Number of the key. */
+  /** Key index. */
   readonly key: number;
-  /** Number of the write, from 1; 0 for a read. */
+  /** Write ID, starting at 1; 0 for a read. */
   readonly id: number;
-  /** When it was sent, also in an open loop. */
+  /** Actual (not scheduled) send time. */
   readonly callUs: number;
   readonly returnUs: number;
   readonly answer: Reply | RkvError;
@@ -50,19 +50,19 @@ export interface Operation {
 export type Observer = (operation: Operation) => void;
 
 export interface LoadResult {
-  /** Of the measured part, as all that follows. */
+  /** Length of the measurement window. All other fields refer to this window. */
   readonly elapsedMs: number;
-  /** That were on their way in it and ended well, be it later. */
+  /** Successful operations, including those that completed after the window closed. */
   readonly operations: number;
-  /** Of those that ended in it. */
+  /** Throughput of operations that completed within the window. */
   readonly perSecond: number;
   readonly writes: LatencySummary;
   readonly reads: LatencySummary;
   readonly all: LatencySummary;
-  /** The longest time in which no operation ended well. */
+  /** Longest interval without a successful operation. */
   readonly longestStallMs: number;
   /** How many operations failed, by code. */
   readonly errors: Readonly<Record<string, number>>;
-  /** Open loop: requests that were due, but no caller was free for them until the end. */
+  /** Open loop only: scheduled requests never sent because all clients were busy. */
   readonly unsent: number;
 }

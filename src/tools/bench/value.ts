@@ -1,18 +1,18 @@
 /**
- * The values of a run: each names its run and the write that made it, so that a read tells which
- * write it saw. The rest is noise that no store can compress.
+ * Benchmark values. Each starts with the run ID and write ID, so a read identifies the write it
+ * observed. The rest is random padding, to resist compression.
  */
 import { randomBytes } from 'node:crypto';
 import { createPrng } from '../../common/prng.js';
 
-/** Bytes that the name of a write needs: the word of its run, digits and a colon. */
+/** Bytes needed for the run ID, the write ID and a colon. */
 export const MIN_NAMED_BYTES = 16;
 
 export type ValueMaker = (id: number) => Buffer;
 
 /**
- * Four characters that a run has for itself: writes are numbered alike in each, and what an earlier
- * one has left would pass for a write that was lost.
+ * Returns a random four-character ID. Write IDs repeat across runs, so without it a value left by
+ * an earlier run could hide a lost write.
  */
 export const newRunWord = (): string => randomBytes(3).toString('base64');
 
@@ -29,7 +29,7 @@ export function valueMaker(bytes: number, seed: number, word: string): ValueMake
   };
 }
 
-/** The number of the write that made this value, or null when it is none of this run's values. */
+/** Returns the write ID in a value, or null if this run did not write it. */
 export function idOf(value: Uint8Array, word: string): number | null {
   for (let at = 0; at < word.length; at += 1) {
     if (value[at] !== word.charCodeAt(at)) return null;

@@ -1,6 +1,6 @@
 /**
- * After the last fault: does every shard serve in time, do all replicas hold the same, has a node
- * given up? Asked of the cluster itself, again and again until it says so or time is up.
+ * Checks after the last fault: every shard must become available, and all replicas must hold the
+ * same data. Both poll the cluster until they succeed or time out.
  */
 import type { Client } from '../../client/client.js';
 import { toRkvError } from '../../common/errors.js';
@@ -10,16 +10,19 @@ import { fencedIn } from './watch.js';
 
 const ASK_EVERY_MS = 100;
 const TIMEOUT_MS = 2_000;
-/** Digests come by themselves, in this many of their own intervals. */
+/** Replicas compute digests periodically; wait for this many intervals. */
 const DIGEST_ROUNDS = 3;
 const DIGEST_SLACK_MS = 5_000;
 const DIGEST_EVERY_MS = 10_000;
 
 const pause = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, ASK_EVERY_MS));
 
-/** Null when a write and a read have gone through every shard by then; else what did not. */
+/**
+ * Waits until a write and a read succeed on every shard. Returns null, or the last error at the
+ * deadline.
+ */
 export async function whoDoesNotServe(client: Client, deadline: number): Promise<string | null> {
-  let why = 'no time was left to ask';
+  let why = 'timed out before the first probe';
   for (;;) {
     const left = deadline - performance.now();
     if (left <= 0) return why;
@@ -34,10 +37,11 @@ export async function whoDoesNotServe(client: Client, deadline: number): Promise
 }
 
 /**
- * Waits until every replica has told its digest of an index that all writes of the run are below.
+ * Waits until all replicas of each group report a digest at one index past the run's writes, and
+ * compares them.
  */
 export async function compareReplicas(client: Client): Promise<ReplicaFinding> {
-  let why = 'no status could be read';
+  let why = 'could not read the cluster status';
   const floors = new Map<number, number>();
   const deadline = performance.now() + (await digestPatience(client));
   do {
@@ -49,7 +53,7 @@ export async function compareReplicas(client: Client): Promise<ReplicaFinding> {
       if (differing.length > 0) return { kind: 'differ', what: differing };
       const missing = groups.find((group) => !compared(group, floors.get(group.id) ?? 0));
       if (missing === undefined) return { kind: 'equal', replicas: replicasOf(status) };
-      why = `the replicas of shard ${missing.id} did not all tell a digest of the same index`;
+      why = `the replicas of shard ${missing.id} did not all report a digest at the same index`;
     }
     await pause();
   } while (performance.now() < deadline);
@@ -71,7 +75,7 @@ function compared({ members }: ShardStatus, floor: number): boolean {
   return indexes.size === 1 && index !== undefined && index >= floor;
 }
 
-/** Unequal digests of one index. */
+/** Describes replicas that report different digests at the same index. */
 export function differences({ id, members }: ShardStatus): string[] {
   const values = new Map<number, Map<string, number[]>>();
   for (const { node, digest } of members) {

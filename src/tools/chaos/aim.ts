@@ -1,23 +1,23 @@
 /**
- * From a planned fault to one that the supervisor can do: who is meant, and how that is kept from
- * taking a majority away unless the plan wants it.
+ * Resolves a planned fault to concrete nodes and links, preserving quorum unless the plan allows
+ * losing it.
  */
 import type { Fault } from '../../launcher/fault-types.js';
 import type { Direction } from '../../launcher/proxies.js';
 import type { PartitionShape, PlannedFault } from './schedule.js';
 
-/** The cluster as it is when a fault comes. */
+/** Cluster state at the time a fault is injected. */
 export interface Scene {
   readonly nodes: readonly number[];
-  /** Leaders of the shards, as far as they are known. */
+  /** Last known shard leaders. */
   readonly leaders: readonly number[];
-  /** Nodes that are out of the game already. */
+  /** Nodes already disabled by another fault. */
   readonly out: ReadonlySet<number>;
 }
 
 const at = <T>(list: readonly T[], index: number): T => list[index % list.length] as T;
 
-/** True: its node can do nothing for its shards meanwhile. */
+/** Whether the fault stops its node from taking part in a quorum. */
 export function takesOut({ plot }: PlannedFault): boolean {
   switch (plot.kind) {
     case 'kill':
@@ -33,7 +33,10 @@ export function takesOut({ plot }: PlannedFault): boolean {
   }
 }
 
-/** The node a fault is for. Too many out: one that is out already. */
+/**
+ * Picks the target node. If disabling one more would break quorum, picks one that is already
+ * disabled.
+ */
 export function victimOf(planned: PlannedFault, { nodes, leaders, out }: Scene): number {
   const { aim } = planned;
   const from = aim.kind === 'leader' && leaders.length > 0 ? leaders : nodes;
@@ -95,7 +98,7 @@ const linksOf = (node: number, nodes: readonly number[]): Direction[] =>
 const allLinks = (nodes: readonly number[]): Direction[] =>
   nodes.flatMap((from) => nodes.filter((to) => to !== from).map((to) => ({ from, to })));
 
-/** Who is meant, for reports: one node, or both ends of a link. */
+/** The nodes to name in reports: the target node, or both ends of a link. */
 export function nodesOf(fault: Fault): number[] {
   if ('node' in fault) return [fault.node];
   const counts = new Map<number, number>();
@@ -106,7 +109,6 @@ export function nodesOf(fault: Fault): number[] {
   return [...counts].filter(([, count]) => count === most).map(([node]) => node);
 }
 
-/** A fault in a few words. */
 export function describeFault(fault: Fault): string {
   switch (fault.kind) {
     case 'kill':
@@ -116,9 +118,9 @@ export function describeFault(fault: Fault): string {
     case 'partition':
       return `${fault.clog ? 'clogged' : 'cut'} for ${fault.forMs} ms: ${linkList(fault.links)}`;
     case 'delay':
-      return `${fault.delayMs} ms late for ${fault.forMs} ms: ${linkList(fault.links)}`;
+      return `delayed by ${fault.delayMs} ms for ${fault.forMs} ms: ${linkList(fault.links)}`;
     case 'slow-disk': {
-      const how = fault.delayMs === null ? 'hangs' : `takes ${fault.delayMs} ms more`;
+      const how = fault.delayMs === null ? 'hangs' : `slowed by ${fault.delayMs} ms`;
       return `disk of node ${fault.node} ${how} for ${fault.forMs} ms`;
     }
     case 'disk-error':

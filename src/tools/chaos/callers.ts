@@ -1,4 +1,4 @@
-/** The callers of a run, by the door that they go through. */
+/** Creates the workload clients for the selected API. */
 import type { Client } from '../../client/client.js';
 import { RkvError } from '../../common/errors.js';
 import type { ClusterView } from '../../launcher/view.js';
@@ -8,7 +8,7 @@ import type { Caller, Via } from './via.js';
 
 export interface CallerSettings {
   readonly view: ClusterView;
-  /** One for each node; callers of gRPC share them. */
+  /** One per node, shared by the gRPC workload clients. */
   readonly connections: readonly Client[];
   readonly clients: number;
   readonly timeoutMs: number;
@@ -19,7 +19,11 @@ type Maker = (settings: CallerSettings) => (index: number) => Caller;
 function redisDoors({ nodes, name }: ClusterView): readonly string[] {
   const doors = nodes.flatMap(({ addresses: { redis } }) => (redis === null ? [] : [redis]));
   if (doors.length > 0) return doors;
-  throw new RkvError('USAGE', `--via redis: the nodes of '${name}' have no Redis door`);
+  throw new RkvError(
+    'USAGE',
+    `Cannot use --via redis: the nodes of '${name}' have no Redis listener. Enable it or use ` +
+      '--via grpc.',
+  );
 }
 
 const MAKERS: Readonly<Record<Via, Maker>> = {
@@ -33,7 +37,7 @@ const MAKERS: Readonly<Record<Via, Maker>> = {
   },
 };
 
-/** Rejects with USAGE when the cluster has no such door. */
+/** @throws {RkvError} `USAGE` if the cluster does not serve that API. */
 export function callersOf(via: Via, settings: CallerSettings): readonly Caller[] {
   const make = MAKERS[via](settings);
   return Array.from({ length: settings.clients }, (_, index) => make(index));

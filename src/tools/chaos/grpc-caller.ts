@@ -1,4 +1,4 @@
-/** A caller on the client of rkv; several share one connection. */
+/** A workload client that uses the rkv gRPC client. */
 import type { Client } from '../../client/client.js';
 import type { HistoryOut } from '../verify/history.js';
 import type { NextOperation } from './operations.js';
@@ -36,6 +36,6 @@ export class GrpcCaller implements Caller {
     }
   }
 
-  /** The connection is not its own. */
+  /** No-op: the connection is shared and owned by the run. */
   close(): void {}
 }

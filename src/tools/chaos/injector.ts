@@ -1,6 +1,6 @@
 /**
- * Runs the plan: each fault at its time, several at once where the plan has them overlap. Ends when
- * the plan is through or `stop` is called, and every fault is over by then.
+ * Injects each planned fault at its scheduled time; faults may overlap. All faults have ended when
+ * `run` or `stop` resolves.
  */
 import { type RkvError, toRkvError } from '../../common/errors.js';
 import type { Fault, FaultOutcome } from '../../launcher/fault-types.js';
@@ -8,7 +8,7 @@ import { describeFault, faultOf, nodesOf, type Scene, takesOut, victimOf } from 
 import type { PlannedFault } from './schedule.js';
 import type { DoneFault } from './types.js';
 
-/** A fault for a node that is down waits so long for it. */
+/** How long a fault waits for its target node to restart. */
 const PATIENCE_MS = 500;
 
 export interface InjectorSettings {
@@ -26,9 +26,9 @@ export interface InjectorSettings {
 export class Injector {
   readonly #settings: InjectorSettings;
   readonly #running = new Set<Promise<void>>();
-  /** Nodes that are out, with the number of faults that keep them out. */
+  /** Number of active faults that disable each node. */
   readonly #out = new Map<number, number>();
-  /** Killed nodes, until they are back: nothing can be done to them meanwhile. */
+  /** Killed nodes, which cannot be targeted until their promise resolves. */
   readonly #dead = new Map<number, Promise<unknown>>();
   #stopped = false;
   #wake: () => void = () => undefined;
@@ -38,7 +38,7 @@ export class Injector {
     this.#settings = settings;
   }
 
-  /** Rejects when the supervisor cannot do a fault, or is gone. */
+  /** Rejects if the supervisor fails to inject a fault or has exited. */
   async run(plan: readonly PlannedFault[]): Promise<void> {
     const begin = performance.now();
     for (const planned of plan) {
@@ -51,7 +51,7 @@ export class Injector {
     if (this.#failure !== null) throw this.#failure;
   }
 
-  /** Begins no more faults, and ends those that are there. */
+  /** Stops injecting and heals the active faults. */
   async stop(): Promise<void> {
     this.#stopped = true;
     this.#wake();
@@ -93,8 +93,8 @@ export class Injector {
   }
 
   /**
-   * Whom it meets, counted as out from this very moment. Null: the plan has ended, or the node is
-   * down and takes too long to come back; what waited for it would come all at once.
+   * Picks the target node and immediately counts it as disabled. Returns null if the injector has
+   * stopped or the node is slow to restart; otherwise the waiting faults would all fire at once.
    */
   async #claim(planned: PlannedFault): Promise<number | null> {
     const { nodes, leaders } = this.#settings;

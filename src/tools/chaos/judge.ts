@@ -1,14 +1,14 @@
 /**
- * The verdict of `--verify`. A run that found nothing proves something only if the cluster was both
- * busy and under fire, and came back: else it says that it proves nothing.
+ * Computes the verdict of `--verify`. A run without violations passes only if it had enough load
+ * and effective faults and the cluster recovered; otherwise it is inconclusive.
  */
 import type { Findings, Proof, Verdict } from './types.js';
 
 export const MIN_OPS_PER_SECOND = 100;
-/** One effective fault in this time. */
+/** A run needs one effective fault per interval, on average. */
 export const FAULT_EVERY_MS = 5_000;
 export const MAX_UNKNOWN_SHARE = 0.2;
-/** All shards serve so long after the last fault. */
+/** All shards must be available this long after the last fault. */
 export const RECOVERY_MS = 10_000;
 
 export function judge(findings: Findings, proof: Proof): Verdict {
@@ -22,12 +22,12 @@ export function judge(findings: Findings, proof: Proof): Verdict {
 function violations({ history, replicas }: Proof): string[] {
   const keys = history.kind === 'violation' ? history.parts.map(({ key }) => key) : [];
   return [
-    ...keys.map((key) => `no order of its operations explains key ${key}`),
+    ...keys.map((key) => `the history of key ${key} is not linearizable`),
     ...(replicas.kind === 'differ' ? replicas.what : []),
   ];
 }
 
-/** What the run lacks to prove anything. */
+/** Reasons why the run did not test enough to be conclusive. */
 export function weakness(findings: Findings): string[] {
   const { operations, durationMs, notServing, reshards } = findings;
   const { ok, refused, unknown } = operations;
@@ -38,21 +38,23 @@ export function weakness(findings: Findings): string[] {
   const found: string[] = [];
   if (perSecond < MIN_OPS_PER_SECOND) {
     const rate = perSecond.toFixed(1);
-    found.push(`${rate} operations a second succeeded; ${MIN_OPS_PER_SECOND} are needed`);
+    found.push(
+      `${rate} operations per second succeeded; at least ${MIN_OPS_PER_SECOND} are required`,
+    );
   }
   if (effective < wanted) {
-    found.push(`${effective} faults had an effect; ${wanted} are needed in this time`);
+    found.push(`${effective} faults had an effect; a run of this length requires ${wanted}`);
   }
   if (unknown > MAX_UNKNOWN_SHARE * all) {
     const share = Math.round((100 * unknown) / all);
-    found.push(`${share} % of the outcomes are unknown; ${100 * MAX_UNKNOWN_SHARE} % are too many`);
+    found.push(`${share} % of the outcomes are unknown; the limit is ${100 * MAX_UNKNOWN_SHARE} %`);
   }
   if (reshards !== null && !Object.values(reshards).some(({ done }) => done > 0)) {
-    found.push('no shard was split, merged, moved or led elsewhere');
+    found.push('no split, merge, move or leader transfer completed');
   }
   if (notServing !== null) {
     const seconds = RECOVERY_MS / 1000;
-    found.push(`not every shard served ${seconds} s after the last fault: ${notServing}`);
+    found.push(`not every shard was available ${seconds} s after the last fault: ${notServing}`);
   }
   return found;
 }

@@ -1,6 +1,6 @@
 /**
- * Which operation comes next, and on which key: registers, counters and lists of words, values that
- * are used once, and a few keys that everybody wants.
+ * Generates random operations on registers, counters and append-only strings, with unique values
+ * and a few hot keys.
  */
 import type { Prng } from '../../common/prng.js';
 
@@ -21,16 +21,16 @@ export type NextOperation =
 
 type Family = 'register' | 'counter' | 'list';
 
-/** Of every four keys two are registers. */
+/** Half of the keys are registers. */
 const FAMILIES: readonly Family[] = ['register', 'counter', 'register', 'list'];
-/** So many keys get half of the operations. */
+/** Half of the operations go to this many keys. */
 const HOT_KEYS = 8;
 
 export class OperationSource {
   readonly #prng: Prng;
   readonly #prefix: string;
   readonly #keys: number;
-  /** What was last seen under a key, for a cas that may succeed. */
+  /** Last observed value per key, so that a compare-and-set has a chance to succeed. */
   readonly #seen = new Map<string, string>();
   #values = 0;
 
@@ -45,7 +45,7 @@ export class OperationSource {
     return Array.from({ length: this.#keys }, (_, index) => this.#name(index));
   }
 
-  /** Somebody has read or written this. */
+  /** Records a value that a client read or wrote. */
   saw(key: string, value: string): void {
     this.#seen.set(key, value);
   }

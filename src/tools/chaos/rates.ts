@@ -1,26 +1,26 @@
-/** Which faults a run has and how often: the kinds asked for, and what this cluster can do. */
+/** Determines fault kinds and rates from the flags and the cluster's capabilities. */
 import { RkvError } from '../../common/errors.js';
 import { FAULT_KINDS, type FaultKind } from '../../launcher/fault-types.js';
 import type { Rates } from './types.js';
 
-/** Faults a minute of all kinds together, unless rates are given. */
+/** Default total of faults per minute, across all kinds. */
 export const DEFAULT_PER_MINUTE = 30;
 export const MAX_PER_MINUTE = 600;
-/** What needs the proxies and adapters of `cluster up --proxied`. */
+/** Faults that require `cluster up --proxied`. */
 const NEEDS_PROXIES: readonly FaultKind[] = ['partition', 'delay', 'slow-disk', 'clock'];
 const NEEDS_PEERS: readonly FaultKind[] = ['partition', 'delay'];
-/** A killed node has lost its memory, and slow memory is no slow disk. */
+/** An in-memory node loses its data when killed, and has no disk to slow down. */
 const NEEDS_DISK: readonly FaultKind[] = ['kill', 'slow-disk'];
 
 export interface Ability {
   readonly proxied: boolean;
   readonly nodes: number;
-  /** Its nodes keep everything in memory. */
+  /** Whether the nodes use the memory engine. */
   readonly inMemory: boolean;
   readonly cluster: string;
 }
 
-/** 'kill=10' as a kind and its faults a minute. Throws USAGE. */
+/** Parses `kill=10` into a fault kind and a rate per minute. Throws `USAGE`. */
 export function parseRate(word: string): readonly [FaultKind, number] {
   const [, name, digits] = /^([a-z-]+)=(\d+(?:\.\d+)?)$/.exec(word) ?? [];
   const kind = FAULT_KINDS.find((one) => one === name);
@@ -28,16 +28,18 @@ export function parseRate(word: string): readonly [FaultKind, number] {
   if (kind === undefined || !(rate > 0 && rate <= MAX_PER_MINUTE)) {
     throw new RkvError(
       'USAGE',
-      `--rate: '${word}' is not a fault and how often a minute: ${FAULT_KINDS.join(', ')}`,
-      { hint: `--rate kill=10, at most ${MAX_PER_MINUTE}` },
+      `Invalid --rate '${word}': expected KIND=PER_MINUTE, where KIND is one of ` +
+        `${FAULT_KINDS.join(', ')}`,
+      { hint: `For example, --rate kill=10. The maximum is ${MAX_PER_MINUTE}.` },
     );
   }
   return [kind, rate];
 }
 
 /**
- * Rates of the kinds that are asked for, by name or by rate; none: of all that the cluster can do.
- * Throws USAGE when it cannot do what is asked for.
+ * Returns rates for the requested fault kinds, or for all supported kinds if none was requested.
+ *
+ * @throws {RkvError} `USAGE` if the cluster does not support a requested kind.
  */
 export function ratesFor(
   asked: readonly FaultKind[],

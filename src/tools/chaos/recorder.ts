@@ -1,6 +1,4 @@
-/**
- * Writes the history of a run: a line per operation (CLI contract), and one per fault between them.
- */
+/** Writes a run's history: one line per operation and one per fault. */
 
 import { RkvError } from '../../common/errors.js';
 import { LineFile } from '../../common/line-file.js';
@@ -8,7 +6,7 @@ import { Recording } from '../../common/recording.js';
 import { formatHistoryLine, type HistoryOp, RECORDING_MARKS } from '../verify/history.js';
 import type { DoneFault, Witness } from './types.js';
 
-/** A fault has no key and no answer, so its line has `fault` where an operation has `op`. */
+/** A fault line has a `fault` field in place of `op`, and no key or reply. */
 export function faultLine({ fault, what, nodes, callUs, returnUs, hits }: DoneFault): string {
   return JSON.stringify({
     fault: fault.kind,

@@ -1,9 +1,8 @@
 /**
- * A caller on the Redis door, with a connection of its own, as a Redis client has it: to one node,
- * which answers reads from its replica, led there or not. When it is over the next one goes to the
- * next node. READONLY is never said: what it reads may be old, which no order of a history
- * explains. Every other compare-and-set is a SET with IFEQ, the others are WATCH, GET, MULTI, SET,
- * EXEC.
+ * A workload client that behaves like a plain Redis client: it has one connection to one node
+ * (leader or not) and moves to the next node when that connection closes. It never sends READONLY,
+ * because stale reads are not linearizable. Compare-and-set alternates between SET IFEQ and
+ * WATCH/GET/MULTI/SET/EXEC.
  */
 
 import { type ErrorCode, RkvError } from '../../common/errors.js';
@@ -14,8 +13,8 @@ import { RedisConnection, type Words } from './redis-connection.js';
 import type { Caller } from './via.js';
 
 /**
- * The first word of an error of the door, where it says what became of the command. Any other is
- * taken for unknown: nothing is believed that no word vouches for.
+ * RESP error prefixes that guarantee the command was not applied. Any other error counts as an
+ * unknown outcome.
  */
 const CODES: Readonly<Record<string, ErrorCode>> = {
   CLUSTERDOWN: 'NO_LEADER',
@@ -27,16 +26,16 @@ const CODES: Readonly<Record<string, ErrorCode>> = {
   EXECABORT: 'NOT_READY',
 };
 
-/** The reply, unless it is an error. */
+/** Returns the reply, or throws if it is missing or an error. */
 function proper(reply: RespValue | undefined): RespValue {
-  if (reply === undefined) throw new RkvError('OUTCOME_UNKNOWN', 'an answer is missing');
+  if (reply === undefined) throw new RkvError('OUTCOME_UNKNOWN', 'missing reply');
   if (reply.kind !== 'error') return reply;
   const code = CODES[reply.text.split(' ', 1)[0] ?? ''] ?? 'OUTCOME_UNKNOWN';
   throw new RkvError(code, reply.text);
 }
 
 function unexpected(reply: RespValue): never {
-  throw new RkvError('OUTCOME_UNKNOWN', `an answer of kind ${reply.kind} was not expected`);
+  throw new RkvError('OUTCOME_UNKNOWN', `unexpected reply of type ${reply.kind}`);
 }
 
 const isNull = ({ kind }: RespValue): boolean => kind === 'null' || kind === 'null-array';
@@ -49,7 +48,7 @@ function textOf(reply: RespValue): string | null {
 const numberOf = (reply: RespValue): bigint =>
   reply.kind === 'integer' ? BigInt(reply.value) : unexpected(reply);
 
-/** OK, or null when a condition was false. */
+/** Parses a SET reply: true for OK, false for null (condition not met). */
 function doneBy(reply: RespValue): boolean {
   if (isNull(reply)) return false;
   return reply.kind === 'simple' && reply.text === 'OK' ? true : unexpected(reply);
@@ -64,8 +63,8 @@ export class RedisCaller implements Caller {
   #connection: RedisConnection | null = null;
 
   /**
-   * `nodes`: host:port of each one's plain listener. The `index`-th caller of a run: they begin on
-   * different nodes, in both protocols.
+   * @param nodes - host:port of each node's standalone (non-cluster) Redis listener.
+   * @param index - Client number, used to spread clients over nodes and RESP versions.
    */
   constructor(nodes: readonly string[], index: number, timeoutMs: number) {
     this.#nodes = nodes;
@@ -103,10 +102,11 @@ export class RedisCaller implements Caller {
   }
 
   /**
-   * False when the value is another one, or when somebody wrote the key between WATCH and EXEC: as
-   * values are used once, it was another one then. Nothing is done before EXEC, so until it is sent
-   * the outcome is never unknown. UNWATCH comes first: where the one before was refused its GET,
-   * its key is watched still, and a write of long ago would answer null to this EXEC.
+   * Returns false if the value differs, or if the key was written between WATCH and EXEC (values
+   * are unique, so it differed then). The outcome cannot be unknown until EXEC is sent.
+   *
+   * UNWATCH comes first because an earlier attempt that stopped before EXEC leaves its key watched,
+   * and an old write to that key would abort this transaction.
    */
   async #watched(key: string, old: string, value: string): Promise<boolean> {
     const connection = await this.#open();
@@ -131,7 +131,7 @@ export class RedisCaller implements Caller {
     return proper(reply);
   }
 
-  /** A connection that works, as far as it is known. Rejects with what is surely a refusal. */
+  /** Returns an open connection. Errors are always definite rejections. */
   async #open(): Promise<RedisConnection> {
     const known = this.#connection;
     if (known?.over === false) return known;
@@ -148,7 +148,6 @@ export class RedisCaller implements Caller {
     }
   }
 
-  /** Next time it is another node. */
   #leave(): void {
     this.#connection?.close();
     this.#connection = null;
@@ -156,7 +155,7 @@ export class RedisCaller implements Caller {
   }
 }
 
-/** What fails before anything can have been changed is no unknown outcome. */
+/** Runs a step that cannot write, converting an unknown outcome into a definite rejection. */
 async function asRefusal<T>(work: () => Promise<T>): Promise<T> {
   try {
     return await work();

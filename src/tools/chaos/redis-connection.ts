@@ -1,8 +1,6 @@
 /**
- * A RESP connection of one caller: commands go out in one write, their replies come in order. What
- * is kept here: as soon as an answer is missing (too late, or the connection has ended) nothing of
- * it is believed any more, and the connection is over, because a late reply would be taken for
- * the next one's.
+ * A minimal pipelined RESP connection. It closes as soon as a reply times out, because a late reply
+ * would be attributed to the next command.
  */
 import { connect, type Socket } from 'node:net';
 import { splitAddress } from '../../common/address.js';
@@ -32,14 +30,14 @@ export class RedisConnection {
     socket.setNoDelay(true);
     socket.on('data', (bytes: Buffer) => this.#onData(bytes));
     socket.on('error', () => undefined);
-    socket.on('close', () => this.#end('the connection ended before the answer came'));
+    socket.on('close', () => this.#end('connection closed before the reply arrived'));
   }
 
   /** `address` is host:port. Rejects with UNREACHABLE. */
   static open(address: string, timeoutMs: number): Promise<RedisConnection> {
     const socket = connect(splitAddress(address));
     return new Promise((resolve, reject) => {
-      const timer = setTimeout(() => socket.destroy(new Error('no answer')), timeoutMs);
+      const timer = setTimeout(() => socket.destroy(new Error('connection timed out')), timeoutMs);
       const refuse = (error?: Error): void => {
         clearTimeout(timer);
         reject(new RkvError('UNREACHABLE', `${address}: ${error?.message ?? 'closed'}`));
@@ -58,11 +56,14 @@ export class RedisConnection {
     return this.#over;
   }
 
-  /** As many replies as commands. Rejects with OUTCOME_UNKNOWN; then the connection is over. */
+  /**
+   * Returns one reply per command. On timeout or disconnect, closes and rejects with
+   * `OUTCOME_UNKNOWN`.
+   */
   ask(commands: readonly Words[], timeoutMs: number): Promise<readonly RespValue[]> {
-    if (this.#over) return Promise.reject(new RkvError('UNREACHABLE', 'the connection is over'));
+    if (this.#over) return Promise.reject(new RkvError('UNREACHABLE', 'connection is closed'));
     return new Promise((resolve, reject) => {
-      const timer = setTimeout(() => this.#end(`no answer within ${timeoutMs} ms`), timeoutMs);
+      const timer = setTimeout(() => this.#end(`no reply within ${timeoutMs} ms`), timeoutMs);
       this.#asked = { count: commands.length, replies: [], timer, resolve, reject };
       this.#socket.write(Buffer.concat(commands.map(encodeCommand)));
     });
@@ -79,14 +80,14 @@ export class RedisConnection {
         this.#take(value);
       }
     } catch {
-      this.#end('the answer is no RESP');
+      this.#end('reply is not valid RESP');
     }
   }
 
   #take(value: RespValue): void {
     const asked = this.#asked;
     if (asked === null) {
-      this.#end('an answer that nobody asked for');
+      this.#end('unsolicited reply');
       return;
     }
     asked.replies.push(value);

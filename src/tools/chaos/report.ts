@@ -1,8 +1,8 @@
-/** A run for eyes; its last line is the verdict. */
+/** Formats a chaos report. The last line of the text form is the verdict. */
 import { formatHistoryLine } from '../verify/history.js';
 import type { ChaosReport, KindCounts, Proof, Verdict } from './types.js';
 
-/** Operations of a violation that are printed. */
+/** Maximum number of operations printed per violation. */
 const MAX_SHOWN = 30;
 
 const timesOf = (nodes: KindCounts['nodes']): string =>
@@ -21,7 +21,7 @@ function faultLines({ faults }: ChaosReport): string[] {
 function reshardLines({ reshards }: ChaosReport): string[] {
   if (reshards === null) return [];
   const counts = Object.entries(reshards).map(([kind, { done, vain }]) => {
-    return `${kind} ${done}${vain === 0 ? '' : ` (${vain} in vain)`}`;
+    return `${kind} ${done}${vain === 0 ? '' : ` (${vain} failed)`}`;
   });
   return [`shards      ${counts.join(', ')}`];
 }
@@ -34,7 +34,7 @@ function proofLines({ history, replicas }: Proof): string[] {
   if (replicas.kind === 'equal') lines.push(`replicas    ${replicas.replicas} with equal digests`);
   if (history.kind !== 'violation') return lines;
   for (const { key, part } of history.parts) {
-    lines.push(`key ${key}: no order explains these`);
+    lines.push(`key ${key}: these operations are not linearizable`);
     for (const op of part.slice(0, MAX_SHOWN)) lines.push(`  ${formatHistoryLine(op)}`);
     if (part.length > MAX_SHOWN) lines.push(`  and ${part.length - MAX_SHOWN} more`);
   }
@@ -53,20 +53,21 @@ export function chaosText(report: ChaosReport): string {
   const perSecond = Math.round((ok * 1000) / durationMs);
   const lines = [
     `cluster     ${cluster}, via ${via}, seed ${seed}, ${durationMs / 1000} s${report.interrupted ? ', interrupted' : ''}`,
-    `operations  ${ok} ok (${perSecond} a second), ${refused} refused, ${unknown} unknown${reasons.length === 0 ? '' : `: ${reasons.join(', ')}`}`,
+    `operations  ${ok} ok (${perSecond}/s), ${refused} refused, ${unknown} ` +
+      `unknown${reasons.length === 0 ? '' : `: ${reasons.join(', ')}`}`,
     'faults',
     ...faultLines(report),
     ...reshardLines(report),
     `leaders     ${leaderChanges} changes`,
     `longest gap ${longestGapMs} ms without a success`,
-    `afterwards  ${notServing === null ? 'every shard serves' : notServing}`,
+    `afterwards  ${notServing === null ? 'all shards available' : notServing}`,
     ...(report.proof === null ? [] : proofLines(report.proof)),
   ];
   if (report.verdict !== null) lines.push(verdictLine(report.verdict));
   return lines.join('\n');
 }
 
-/** The report as a document: maps become objects. */
+/** Converts the report to its `--json` form. */
 export function chaosDocument(report: ChaosReport): object {
   const { ok } = report.operations;
   return {

@@ -1,4 +1,4 @@
-/** What may be done next to the shards of a cluster, and the choice among it. Pure. */
+/** Chooses a random resharding operation that is valid for the current cluster. Pure. */
 
 import type { JobRequest } from '../../common/jobs.js';
 import type { Prng } from '../../common/prng.js';
@@ -11,7 +11,7 @@ export type Reshard =
   | { readonly kind: 'transfer'; readonly shard: number; readonly to: number }
   | Extract<JobRequest, { readonly kind: 'split' | 'merge' | 'move' }>;
 
-/** Above it shards are merged before more are split. */
+/** No more splits are chosen at this shard count. */
 const MAX_SHARDS = 12;
 /** The smallest shard, in slots. */
 const BUCKET_SLOTS = 64;
@@ -22,7 +22,7 @@ const pick = <T>(prng: Prng, from: readonly T[]): T | null =>
 const voters = ({ members }: ShardStatus): readonly number[] =>
   members.filter(({ role }) => role === 'voter').map(({ node }) => node);
 
-/** All that could be done of a kind. */
+/** Lists all valid operations of one kind. */
 function choices(kind: ReshardKind, { nodes, shards }: ClusterStatus): readonly Reshard[] {
   switch (kind) {
     case 'split':
@@ -53,7 +53,7 @@ function choices(kind: ReshardKind, { nodes, shards }: ClusterStatus): readonly 
   }
 }
 
-/** Every kind that is possible is as likely; null: there is nothing to do. */
+/** Chooses uniformly among the possible kinds. Returns null if none is possible. */
 export function drawReshard(prng: Prng, status: ClusterStatus): Reshard | null {
   const possible = RESHARD_KINDS.map((kind) => choices(kind, status)).filter(
     (found) => found.length > 0,

@@ -1,6 +1,6 @@
 /**
- * Splits, merges, moves and transfers beside the faults, one after the other, each seen through.
- * What nodes refuse or forget to answer while they are hit is no failure: the next is drawn.
+ * Runs splits, merges, moves and leader transfers one at a time while faults are injected.
+ * Rejections and timeouts are expected under faults and do not fail the run.
  */
 
 import type { AdminClient } from '../../client/admin.js';
@@ -11,12 +11,15 @@ import { drawReshard, RESHARD_KINDS, type Reshard, type ReshardKind } from './re
 
 const PAUSE_MS = 200;
 const LOOK_MS = 500;
-/** With all faults over a job has so long to end. */
+/** How long the last job may take once all faults have ended. */
 const END_MS = 10_000;
 
 export interface ReshardCounts {
   readonly done: number;
-  /** Refused, failed, or nobody knows. */
+  /**
+   * Operations that were rejected, failed or have an unknown outcome. The name is part of the JSON
+   * output.
+   */
   readonly vain: number;
 }
 
@@ -32,7 +35,7 @@ export class Resharder {
     RESHARD_KINDS.map((kind) => [kind, { done: 0, vain: 0 }]),
   );
   #work: Promise<void> = Promise.resolve();
-  /** When nothing is waited for any more; infinite while it runs. */
+  /** When to cancel the current job. Infinite until `stop` is called. */
   #until = Number.POSITIVE_INFINITY;
 
   constructor(admin: Admin, seed: number, say: (sentence: string) => void) {
@@ -49,7 +52,7 @@ export class Resharder {
     this.#work = this.#run();
   }
 
-  /** Begins nothing more; resolves when the last job is over, or was cancelled. */
+  /** Starts no more jobs. Resolves when the current one has finished or been canceled. */
   async stop(): Promise<void> {
     this.#until = Math.min(this.#until, performance.now() + END_MS);
     await this.#work;
@@ -88,7 +91,7 @@ export class Resharder {
     let job = await this.#admin.startJob(request);
     while (!isFinished(job)) {
       if (performance.now() > this.#until) return this.#admin.cancelJob(job.id);
-      // Who was asked may just have been killed; the job goes on.
+      // The queried node may have been killed; the job continues regardless.
       const seen = await this.#admin.watchJob(job.id, LOOK_MS).catch(pause);
       if (seen !== undefined) job = seen;
     }
@@ -102,12 +105,12 @@ const pause = (): Promise<undefined> =>
 function describe(next: Reshard): string {
   switch (next.kind) {
     case 'split':
-      return `shard ${next.shard} is split`;
+      return `splitting shard ${next.shard}`;
     case 'merge':
-      return `shard ${next.source} is merged into ${next.target}`;
+      return `merging shard ${next.source} into ${next.target}`;
     case 'move':
-      return `shard ${next.shard} moves from node ${next.from} to ${next.to}`;
+      return `moving shard ${next.shard} from node ${next.from} to ${next.to}`;
     case 'transfer':
-      return `node ${next.to} shall lead shard ${next.shard}`;
+      return `transferring leadership of shard ${next.shard} to node ${next.to}`;
   }
 }

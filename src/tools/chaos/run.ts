@@ -1,6 +1,6 @@
 /**
- * One chaos run from beginning to end: callers and faults side by side, then peace, then the
- * questions. Promise kept here: however it ends, every fault is over and nothing of it runs on.
+ * Orchestrates a chaos run: run the workload under faults, heal, then verify. However the run ends,
+ * all faults are healed and all background work is stopped.
  */
 import { randomBytes } from 'node:crypto';
 import type { Client } from '../../client/client.js';
@@ -40,13 +40,13 @@ import type { Caller } from './via.js';
 import { FenceWatch, LeaderWatch } from './watch.js';
 import { Workload } from './workload.js';
 
-/** A cluster that does not serve before the first fault is not worth one. */
+/** How long to wait for the cluster to be ready before the first fault. */
 const READY_MS = 20_000;
-/** A key that takes longer is left undecided. */
+/** A key whose check takes longer is reported as undecided. */
 const KEY_LIMIT_MS = 10_000;
 const DELETED_AT_ONCE = 64;
 
-/** A running cluster, and what it can do. Rejects with NO_CLUSTER. */
+/** Returns a running cluster's view and capabilities. Rejects with `NO_CLUSTER`. */
 export async function lookAt(cluster: ClusterName): Promise<{ view: ClusterView } & Ability> {
   const view = await statusOf(cluster);
   if (view.supervisor === null || view.state !== 'running') throw noCluster(cluster.name);
@@ -59,9 +59,9 @@ export interface ChaosRequest extends Omit<ChaosOptions, 'rates'> {
   readonly cluster: ClusterName;
   readonly asked: readonly FaultKind[];
   readonly rates: ReadonlyMap<FaultKind, number>;
-  /** Aborted: the run ends at once, with what it has. */
+  /** Ends the run early, with partial results. */
   readonly signal: AbortSignal;
-  /** Hears what is going on. */
+  /** Receives progress messages. */
   readonly say: (sentence: string) => void;
 }
 
@@ -88,7 +88,7 @@ export async function runChaos(request: ChaosRequest): Promise<ChaosReport> {
   }
 }
 
-/** One for each node, which it asks first. */
+/** Opens one client per node, each preferring a different endpoint. */
 function connectAll({ nodes }: ClusterView, timeoutMs: number): Promise<Client[]> {
   const endpoints = nodes.flatMap(({ addresses }) => addresses.grpc ?? []);
   return Promise.all(
@@ -99,7 +99,7 @@ function connectAll({ nodes }: ClusterView, timeoutMs: number): Promise<Client[]
   );
 }
 
-/** What a run is given to work with; whoever made it ends it. */
+/** Resources that `runChaos` owns and closes. */
 interface Means {
   readonly connections: readonly Client[];
   readonly callers: readonly Caller[];
@@ -180,7 +180,7 @@ class Run {
       await this.#underFire(planFaults(seed, durationMs, rates));
       await this.#resharder?.stop();
       const notServing = await whoDoesNotServe(this.#client, performance.now() + RECOVERY_MS);
-      // callers ask on until then: coming back under load is harder than coming back alone
+      // The workload runs until here, because recovering under load is the harder case.
       const endUs = this.#nowUs();
       this.#workload.stop();
       await work;
@@ -194,7 +194,7 @@ class Run {
       };
       const interrupted = signal.aborted;
       const proves = this.#options.verify && !interrupted;
-      // Else a write that was lost late shows only if somebody happened to ask for its key again.
+      // Without a final read, a write lost late in the run would only be detected by chance.
       if (proves && notServing === null) findings.notServing = await this.#workload.readBack();
       const proof = proves ? await this.#prove() : null;
       if (!keep) await this.#cleanUp();
@@ -208,7 +208,10 @@ class Run {
     }
   }
 
-  /** Until the time is over, a signal comes or a fault cannot be done; all faults are over then. */
+  /**
+   * Injects faults until the duration elapses, the run is aborted or an injection fails, then heals
+   * them.
+   */
   async #underFire(plan: ReturnType<typeof planFaults>): Promise<void> {
     const { signal } = this.#request;
     const until = this.#beginMs + this.#options.durationMs - performance.now();
@@ -253,12 +256,15 @@ class Run {
         await this.#client.mdel(keys.slice(at, at + DELETED_AT_ONCE));
       }
     } catch (error) {
-      this.#request.say(`the keys of the run were not deleted: ${toRkvError(error).message}`);
+      this.#request.say(`failed to delete the workload's keys: ${toRkvError(error).message}`);
     }
   }
 }
 
-/** The topology of whoever heard most of late; each connection hears from the node it is on. */
+/**
+ * Returns the client topology with the most known leaders. Each client gets updates from a
+ * different node.
+ */
 function newest(connections: readonly Client[]): Client['topology'] {
   let best: Client['topology'] = null;
   for (const { topology } of connections) {
@@ -270,11 +276,11 @@ function newest(connections: readonly Client[]): Client['topology'] {
   return best;
 }
 
-/** No fault of chaos makes a node give up: one that did has met something else. */
+/** No injected fault should cause a fatal error, so a failed node is a violation. */
 function failedNodes({ nodes }: ClusterView): string[] {
   return nodes
     .filter(({ state }) => state === 'failed')
-    .map(({ id, reason }) => `node ${id} has given up: ${reason ?? 'no reason told'}`);
+    .map(({ id, reason }) => `node ${id} failed: ${reason ?? 'no reason reported'}`);
 }
 
 function checkAll(checker: HistoryChecker): HistoryFinding {

@@ -1,19 +1,19 @@
 /**
- * The plan of a run: which faults come when, drawn from a seed before anything happens. The same
- * seed, duration and rates give the same plan; whom a fault meets that is aimed at a leader is
- * known only when it comes.
+ * Generates the fault schedule up front. The same seed, duration and rates give the same schedule,
+ * but a fault that targets a leader is resolved to a node only when injected.
  */
 import { createPrng, type Prng } from '../../common/prng.js';
 import type { FaultKind } from '../../launcher/fault-types.js';
 import type { Rates } from './types.js';
 
-/** Whom a fault is meant for: numbers are taken modulo what there is. */
+/** Selects a fault's node. `index` is taken modulo the number of candidates. */
 export type Aim =
   | { readonly kind: 'node'; readonly index: number }
   | { readonly kind: 'leader'; readonly index: number };
 
 /**
- * isolate: both ways · mute: it sends in vain · deaf: it hears nothing · pair and one-way: one link
+ * `isolate` cuts all of a node's links, `mute` the outbound ones and `deaf` the inbound ones.
+ * `pair` and `one-way` cut the link to a single peer.
  */
 export const PARTITION_SHAPES = ['isolate', 'mute', 'deaf', 'pair', 'one-way'] as const;
 export type PartitionShape = (typeof PARTITION_SHAPES)[number];
@@ -22,9 +22,9 @@ export type Plot =
   | { readonly kind: 'kill' }
   | { readonly kind: 'pause' }
   | { readonly kind: 'partition'; readonly shape: PartitionShape; readonly clog: boolean }
-  /** On all links of a node, or of all nodes. */
+  /** Delays one node's links, or all links if `everywhere` is set. */
   | { readonly kind: 'delay'; readonly everywhere: boolean; readonly delayMs: number }
-  /** Null: it hangs. */
+  /** A null delay makes the disk hang. */
   | { readonly kind: 'slow-disk'; readonly delayMs: number | null }
   | { readonly kind: 'clock'; readonly offsetMs: number };
 
@@ -34,21 +34,23 @@ export interface PlannedFault {
   readonly aim: Aim;
   /** Chooses the other end of a link. */
   readonly other: number;
-  /** May take a shard's majority away, for a short while. */
+  /** Whether the fault may briefly cost a shard its quorum. */
   readonly wide: boolean;
   readonly plot: Plot;
 }
 
-/** Without a first second of peace nothing is there that a fault could spoil. */
+/** Lets the workload write some data before the first fault. */
 const FIRST_AT_MS = 1_000;
-/** The last fault ends so long before the end. */
+/** The last fault ends at least this long before the run does. */
 const CALM_MS = 500;
 const WIDE_MS = 1_500;
 const SHARES = 2 ** 30;
-/** Far beyond what is slewed, and little more than nothing; both ways. */
+/**
+ * Clock offsets, from barely noticeable to far beyond the slew limit. Applied in both directions.
+ */
 const OFFSETS_MS = [300, 2_000, 60_000, 3_600_000];
 
-/** From a fifth of the mean to nearly twice: short runs shall not be spared by chance. */
+/** Uniform between 0.2 and 1.8 times the mean, so that even short runs get faults. */
 function gapMs(prng: Prng, perMinute: number): number {
   const share = 0.2 + (1.6 * prng.below(SHARES)) / SHARES;
   return (share * 60_000) / perMinute;
@@ -92,7 +94,7 @@ function drawFault(prng: Prng, atMs: number, kind: FaultKind): PlannedFault {
   return { atMs, forMs: wide ? Math.min(forMs, WIDE_MS) : forMs, aim, other, wide, plot };
 }
 
-/** Times reach from well below to well above an election timeout (1 to 2 s). */
+/** Durations range from well below to well above the election timeout (1 to 2 s). */
 function draw(prng: Prng, kind: FaultKind): { plot: Plot; forMs: number } {
   switch (kind) {
     case 'kill':

@@ -1,4 +1,4 @@
-/** Counts what happens in a run: outcomes, the longest gap without a success, faults by kind. */
+/** Run statistics: operation outcomes, the longest gap without a success, and faults by kind. */
 import type { FaultKind } from '../../launcher/fault-types.js';
 import type { HistoryOp } from '../verify/history.js';
 import type { DoneFault, KindCounts, OperationCounts, Witness } from './types.js';
@@ -17,7 +17,7 @@ export class Tally implements Witness {
   #lastOkUs: number;
   #longestUs = 0;
 
-  /** Kinds that take part are counted from zero on. */
+  /** @param kinds - Enabled fault kinds, reported even if never injected. */
   constructor(beginUs: number, kinds: Iterable<FaultKind>) {
     this.#lastOkUs = beginUs;
     for (const kind of kinds) {
@@ -48,7 +48,7 @@ export class Tally implements Witness {
     this.#lastOkUs = Math.max(this.#lastOkUs, atUs);
   }
 
-  /** `endUs`: when callers stopped asking. */
+  /** @param endUs - When the workload stopped. */
   operations(endUs: number): OperationCounts {
     const longestUs = Math.max(this.#longestUs, endUs - this.#lastOkUs);
     return { ...this.#outcomes, codes: this.#codes, longestGapMs: Math.round(longestUs / 1000) };

@@ -1,54 +1,54 @@
-/** The words of a chaos run: what is asked for, what happened, what came of it. */
+/** Options, events and results of a chaos run. */
 import type { Fault, FaultKind } from '../../launcher/fault-types.js';
 import type { HistoryOp, HistoryResult } from '../verify/history.js';
 import type { Reshards } from './resharder.js';
 import type { Via } from './via.js';
 
 export interface ChaosOptions {
-  /** The door that callers go through. */
+  /** The API that the workload uses. */
   readonly via: Via;
   readonly seed: number;
   readonly durationMs: number;
-  /** Faults a minute of each kind that takes part. */
+  /** Faults per minute for each enabled kind. */
   readonly rates: Rates;
-  /** Shards are split, merged, moved and led elsewhere meanwhile. */
+  /** Also runs splits, merges, moves and leader transfers. */
   readonly reshard: boolean;
-  /** Callers that each wait for their answer before they ask again. */
+  /** Number of clients, each with one request in flight. */
   readonly clients: number;
-  /** Operations a second of all callers together, as long as the cluster keeps up. */
+  /** Target rate across all clients. */
   readonly opsPerSecond: number;
   readonly keys: number;
   readonly timeoutMs: number;
   readonly verify: boolean;
-  /** A file for the history, or null. */
+  /** Path of the history file, or null to not record. */
   readonly record: string | null;
-  /** Leaves the keys of the run. */
+  /** Skips deleting the keys afterward. */
   readonly keep: boolean;
 }
 
 export type Rates = ReadonlyMap<FaultKind, number>;
 
-/** A fault that is over. Times are microseconds on the run's clock. */
+/** Times are microseconds on the run's clock. */
 export interface DoneFault {
   readonly fault: Fault;
   readonly what: string;
   readonly nodes: readonly number[];
   readonly callUs: number;
   readonly returnUs: number;
-  /** 0: it had no effect. */
+  /** How many times the fault took effect. */
   readonly hits: number;
 }
 
-/** Takes what happens in a run, as it ends. */
+/** Notified of each operation and fault when it completes. */
 export interface Witness {
   operation(op: HistoryOp): void;
   fault(done: DoneFault): void;
 }
 
 export interface OperationCounts extends Readonly<Record<HistoryResult, number>> {
-  /** Refused and unknown ones by code. */
+  /** Rejected and unknown operations, by error code. */
   readonly codes: Readonly<Record<string, number>>;
-  /** The longest time in which no operation ended well. */
+  /** Longest interval without a successful operation. */
   readonly longestGapMs: number;
 }
 
@@ -56,23 +56,25 @@ export interface KindCounts {
   readonly injected: number;
   readonly effective: number;
   readonly hits: number;
-  /** How often each node was meant. */
+  /** How often each node was targeted. */
   readonly nodes: Readonly<Record<string, number>>;
 }
 
-/** What a run found out about itself once it is over; `judge` makes a verdict of it. */
+/** Measurements of a finished run; input to `computeVerdict`. */
 export interface Findings {
   readonly durationMs: number;
   readonly operations: OperationCounts;
   readonly faults: ReadonlyMap<FaultKind, KindCounts>;
   readonly leaderChanges: number;
-  /** Null: it was not asked for. */
+  /** Null unless resharding was enabled. */
   readonly reshards: Reshards | null;
-  /** Null: every shard served within the time allowed after the last fault; else what did not. */
+  /**
+   * The last error if some shard was still unavailable at the recovery deadline, otherwise null.
+   */
   readonly notServing: string | null;
 }
 
-/** What `--verify` looked at besides. */
+/** Results of the `--verify` checks. */
 export interface Proof {
   readonly history: HistoryFinding;
   readonly replicas: ReplicaFinding;
@@ -88,7 +90,7 @@ export type HistoryFinding =
 
 export type ReplicaFinding =
   | { readonly kind: 'equal'; readonly replicas: number }
-  /** Digests of one index never came together. */
+  /** The replicas never reported digests at the same index. */
   | { readonly kind: 'not-compared'; readonly why: string }
   | { readonly kind: 'differ'; readonly what: readonly string[] };
 
@@ -101,11 +103,11 @@ export interface ChaosReport extends Findings {
   readonly cluster: string;
   readonly via: Via;
   readonly seed: number;
-  /** A signal ended it before its time. */
+  /** Whether a signal ended the run early. */
   readonly interrupted: boolean;
   readonly proof: Proof | null;
-  /** Null without --verify, and when it was interrupted. */
+  /** Null without `--verify`, or if the run was interrupted. */
   readonly verdict: Verdict | null;
-  /** Why the file of `--record` lacks lines; null: it does not, or none was asked for. */
+  /** Why the recorded history is incomplete; null if it is complete or was not requested. */
   readonly unrecorded: string | null;
 }

@@ -1,21 +1,21 @@
-/** The doors that callers of a chaos run can go through, and what a caller is. */
+/** The workload client interface, and the APIs it can use. */
 import type { HistoryOut } from '../verify/history.js';
 import type { NextOperation } from './operations.js';
 
-/** One after the other: a caller waits for its answer before it asks again. */
+/** Executes one operation at a time. */
 export interface Caller {
   /**
-   * Rejects with an RkvError: of kind `unknown` when the operation may have been done or may yet
-   * be, of any other kind when it surely is not.
+   * @throws {RkvError} Of kind `unknown` if the operation may have been, or may still be, applied.
+   *   Any other kind means that it was not.
    */
   ask(next: NextOperation): Promise<HistoryOut>;
   close(): void;
 }
 
-/** By name of the door; `--via` takes these. */
+/** Help text for each value of `--via`. */
 export const VIA_HELP = {
-  grpc: 'the client of rkv, which follows leaders',
-  redis: 'RESP connections to all nodes, RESP2 and RESP3, as Redis clients have them',
+  grpc: 'the rkv client, which routes requests to leaders',
+  redis: 'plain Redis connections to all nodes, using RESP2 and RESP3',
 } as const;
 
 export type Via = keyof typeof VIA_HELP;

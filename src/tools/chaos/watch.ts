@@ -1,6 +1,6 @@
 /**
- * Looks at the cluster while it is under fire: who leads, how often that changes, and replicas that
- * were fenced. No fault of chaos damages data, so a fenced replica has found what must not be.
+ * Monitors leader changes and quarantined replicas during a run. No injected fault corrupts data,
+ * so a quarantined replica is a violation.
  */
 import type { Client } from '../../client/client.js';
 import type { ClusterStatus, Topology } from '../../common/status.js';
@@ -13,7 +13,7 @@ export class LeaderWatch {
   readonly #topology: () => Topology | null;
   readonly #leaders = new Map<number, number>();
   readonly #timer: NodeJS.Timeout;
-  /** How often a shard was found under another leader than before. */
+  /** Number of leader changes observed. */
   changes = 0;
 
   constructor(topology: () => Topology | null) {
@@ -40,12 +40,12 @@ export class LeaderWatch {
   }
 }
 
-/** Fenced replicas of a status, in words. */
+/** Describes each quarantined replica. */
 export function fencedIn(status: ClusterStatus): string[] {
   return [status.meta, ...status.shards].flatMap((shard) =>
     shard.members
       .filter((member) => member.fenced === true)
-      .map((member) => `the replica of shard ${shard.id} on node ${member.node} was fenced`),
+      .map((member) => `the replica of shard ${shard.id} on node ${member.node} was quarantined`),
   );
 }
 
@@ -67,7 +67,7 @@ export class FenceWatch {
       const status = await this.#client.admin.status({ timeoutMs: STATUS_TIMEOUT_MS });
       for (const what of fencedIn(status)) this.found.add(what);
     } catch {
-      // under faults a node need not answer; the next look will
+      // Expected under faults; the next poll retries.
     } finally {
       this.#asking = false;
     }

@@ -1,6 +1,6 @@
 /**
- * The callers of a run: each asks, waits for its answer, tells what came of it, and asks again. An
- * answer that says "refused" was surely not applied; everything else that is no answer is unknown.
+ * Drives the workload clients and reports each operation's outcome. `refused` means definitely not
+ * applied; any other failed write is `unknown`.
  */
 
 import { toRkvError } from '../../common/errors.js';
@@ -19,9 +19,9 @@ export interface WorkloadSettings {
   readonly onDone: (op: HistoryOp) => void;
 }
 
-/** After a refusal a caller rests, or it would spin while there is no leader. */
+/** Keeps clients from spinning while there is no leader. */
 const REST_AFTER_REFUSAL_MS = 20;
-/** A connection that a fault has ended tells so to its first reader. */
+/** A connection broken by a fault may only fail on its next use. */
 const TRIES_TO_READ_BACK = 3;
 
 export class Workload {
@@ -40,7 +40,7 @@ export class Workload {
     return this.#source.keys;
   }
 
-  /** Resolves when `stop` was called and every caller has its last answer. */
+  /** Resolves after `stop`, once every client has received its last reply. */
   async run(): Promise<void> {
     const { callers } = this.#settings;
     await Promise.all(callers.map((caller, index) => this.#run(caller, index)));
@@ -52,8 +52,8 @@ export class Workload {
   }
 
   /**
-   * The callers read every key once more, and all of it counts as any other operation. Null, or
-   * which key could not be read. To be called when `run` has ended.
+   * Reads every key once more and adds the reads to the history. Call after `run` has resolved.
+   * Returns an error message, or null on success.
    */
   async readBack(): Promise<string | null> {
     const keys = this.keys.values();
@@ -81,7 +81,7 @@ export class Workload {
       await this.#sleep(dueAt - performance.now());
       if (this.#stopped) return;
       const refused = await this.#one(index, caller, this.#source.next());
-      // What an outage has cost is not made up for.
+      // Do not burst to catch up after an outage.
       dueAt = Math.max(dueAt + everyMs, performance.now());
       if (refused) dueAt += REST_AFTER_REFUSAL_MS;
     }
@@ -100,7 +100,7 @@ export class Workload {
     });
   }
 
-  /** True: refused. */
+  /** Executes and reports one operation. Returns true if it failed. */
   async #one(client: number, caller: Caller, next: NextOperation): Promise<boolean> {
     const { nowUs, onDone } = this.#settings;
     const { op, key, args } = next;

@@ -1,7 +1,7 @@
 /**
- * The catalogue and its group as they stand when all that the log holds is applied. The store lags
- * behind it, and while nobody knows yet who is lost, nothing may be applied for good: what was
- * never committed, and is applied here alone, would part this copy from the others. Reads only.
+ * Replays the metadata group's log in memory to get the latest cluster metadata, since the store
+ * lags behind the log. Read-only: until the lost nodes are known, durably applying uncommitted
+ * entries could make this replica diverge from the others.
  */
 
 import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
@@ -22,7 +22,7 @@ export interface Ahead {
   readonly descriptor: Descriptor;
 }
 
-/** Null: there is no catalogue. `last`: where the log of its group ends. */
+/** Replays up to index `last`. Returns null if the store has no cluster metadata. */
 export async function readAhead(log: Log, rows: ShardState, last: LogIndex): Promise<Ahead | null> {
   const metadata = await readMetadata(rows);
   if (metadata === null) return null;
@@ -30,7 +30,7 @@ export async function readAhead(log: Log, rows: ShardState, last: LogIndex): Pro
   while (now.descriptor.applied.index < last) {
     const next = (now.descriptor.applied.index + 1) as LogIndex;
     const entries = await log.entries(META_GROUP, next, last, PAGE_BYTES);
-    // The store has lost what the log let go of long ago: a copy to be rebuilt.
+    // The store needs entries that were already compacted, so this replica must be rebuilt.
     if (entries === null) break;
     now = entries.reduce(after, now);
   }
@@ -44,7 +44,7 @@ async function readMetadata(rows: ShardState): Promise<ClusterMetadata | null> {
   return null;
 }
 
-/** As the group's own replicas apply it. */
+/** Mirrors how metadata replicas apply an entry. */
 function after({ metadata, descriptor }: Ahead, { index, term, kind, bytes }: LogEntry): Ahead {
   const applied = { index, term };
   if (kind === 'config') {

@@ -1,4 +1,4 @@
-/** Carries a plan out, if all that it was made for still holds. */
+/** Applies a recovery plan after checking that it is still valid. */
 import { RkvError } from '../../common/errors.js';
 import { recoverFrom } from './apply.js';
 import type { Assessment } from './assess.js';
@@ -6,14 +6,17 @@ import { mustIdentity } from './data-dir.js';
 import { bootsOf, mustBelongTogether, type RecoveryPlan } from './plan.js';
 import type { Survivor } from './survivor.js';
 
-const HINT = 'make a new plan: rkv recover plan';
+const HINT = 'Create a new plan with `rkv recover plan`.';
 
-/** Rejects with WRONG_IDENTITY or CONFLICT when the cluster has gone on since the plan was made. */
+/**
+ * @throws {RkvError} `WRONG_IDENTITY` or `CONFLICT` if the cluster has changed since the plan was
+ *   made.
+ */
 export async function applyPlan(plan: RecoveryPlan): Promise<void> {
   for (const { dir, diskId, node } of plan.survivors) {
     const identity = await mustIdentity(dir);
     if (identity.diskId === diskId) continue;
-    const message = `${dir} is not the directory of node ${node} any more`;
+    const message = `${dir} is no longer the data directory of node ${node}`;
     throw new RkvError('WRONG_IDENTITY', message, { hint: HINT });
   }
   const dirs = plan.survivors.map(({ dir }) => dir);
@@ -23,7 +26,9 @@ export async function applyPlan(plan: RecoveryPlan): Promise<void> {
   });
 }
 
-/** Nodes that came, or came back, after the plan may have acknowledged what nobody else has. */
+/**
+ * A node that joined or restarted after planning may hold acknowledged writes that no survivor has.
+ */
 function mustBeAgreed(
   plan: RecoveryPlan,
   survivors: readonly Survivor[],
@@ -32,11 +37,11 @@ function mustBeAgreed(
   for (const node of lost) {
     const planned = plan.lost.find((one) => one.node === node);
     if (planned === undefined) {
-      const message = `node ${node} would be lost, and the plan does not say so: it is too old`;
+      const message = `The plan is out of date: node ${node} would be lost but is not listed in it`;
       throw new RkvError('CONFLICT', message, { hint: HINT });
     }
     if (bootsOf(survivors, node).every((boot) => planned.boots.includes(boot))) continue;
-    const message = `node ${node} was not lost: it has been up since the plan was made`;
+    const message = `The plan lists node ${node} as lost, but it has been up since the plan was made`;
     throw new RkvError('CONFLICT', message, { hint: HINT });
   }
 }

@@ -1,7 +1,8 @@
 /**
- * `rkv recover apply`: a cluster that has lost a majority for good goes on from what is left. Each
- * directory changes by one unit of its log, the catalogue's last, so it may die anywhere and be run
- * again: what is done already is found to need no help.
+ * `rkv recover apply`: recovers a cluster that has permanently lost quorum. Each directory is
+ * changed by one atomic WAL write, and the one holding the cluster metadata goes last. Recovery can
+ * therefore be rerun after a crash at any point: groups already recovered have quorum and are
+ * skipped.
  */
 import { join } from 'node:path';
 import type { ClusterMetadata, ShardReport } from '../../cluster/metadata/cluster-metadata.js';
@@ -28,23 +29,23 @@ export async function lookAll(dirs: readonly string[]): Promise<readonly Survivo
   return survivors;
 }
 
-/** One directory that no node could start from does not keep the others from being recovered. */
+/** Names the unusable directory in a fatal error, so that the operator can recover without it. */
 function blame(dir: string, error: unknown): never {
   if (!(error instanceof RkvError) || error.kind !== 'fatal' || error.code === 'INTERNAL') {
     throw error;
   }
-  const hint = 'a plan without this directory; what only its node had is lost then';
+  const hint = 'Create a plan without this directory. Data held only by its node will be lost.';
   throw new RkvError(error.code, `${dir}: ${error.message}`, { hint, cause: error });
 }
 
-/** Whether anything of the cluster cannot go on by itself. */
+/** Whether any group has lost quorum. */
 export const needsHelp = ({ meta, shards }: Assessment): boolean =>
   [meta, ...shards].some(({ kind }) => kind !== 'whole');
 
-/** Throws when that is not what somebody has agreed to lose. */
+/** Throws if recovery would lose more than the operator agreed to. */
 export type Check = (survivors: readonly Survivor[], found: Assessment) => void;
 
-/** Resolves with what came of it; the nodes of these directories can be started then. */
+/** Recovers the given data directories. Their nodes can be started afterward. */
 export async function recoverFrom(dirs: readonly string[], check: Check): Promise<Assessment> {
   const before = await lookAll(dirs);
   const first = assess(before);
@@ -66,14 +67,17 @@ export async function recoverFrom(dirs: readonly string[], check: Check): Promis
 }
 
 /**
- * Who is lost is shut out by the catalogue, and that can be written here only where it goes on from
- * one copy. So it does, also when a majority survives: the newest copy of a majority has all that
- * was ever decided.
+ * Lost nodes must be removed from the cluster metadata, which can only be written offline if the
+ * group restarts from a single replica. So force that even if a quorum survives; the most
+ * up-to-date replica of a quorum has every committed entry.
  */
 function withoutLost({ lost, meta }: Assessment): Held {
   if (lost.length === 0) return meta;
   if (meta.copy.descriptor.state === 'live') return { ...meta, kind: 'kept' };
-  throw new RkvError('CONFLICT', 'the only copies of the catalogue are damaged');
+  throw new RkvError(
+    'CONFLICT',
+    'Cannot recover: all surviving replicas of the cluster metadata are damaged',
+  );
 }
 
 async function rewrite({ dir, identity, copies }: Survivor, found: Assessment): Promise<void> {
@@ -87,7 +91,7 @@ async function rewrite({ dir, identity, copies }: Survivor, found: Assessment): 
     }
   });
   if (isHome || found.meta.kind === 'whole') return;
-  // It has no catalogue from here on, and asks the node that has.
+  // This node no longer has a metadata replica, so point it at the node that does.
   const seed = found.metadata.nodes.find(({ id }) => id === found.meta.copy.node)?.addresses.peer;
   const seeds = seed == null ? [] : [seed];
   await replaceFile(join(dir, 'node.json'), encodeIdentity({ ...identity, seeds }));
@@ -99,7 +103,7 @@ function fateRecords(copy: Copy, found: Assessment): readonly LogRecord[] {
     (one) => isHeld(one) && one.copy.descriptor.shard === group,
   );
   if (fate?.kind === 'whole' || found.merged.includes(group)) return [];
-  // Another copy is newer, or its buckets belong to another shard by now.
+  // Another replica is more up to date, or another shard now owns these buckets.
   if (fate?.kind !== 'kept' || fate.copy !== copy) return [{ kind: 'tombstone', group, replica }];
   if (applied.index !== copy.last.index) {
     throw new RkvError('INTERNAL', `${nameOf(group)} has not applied its log to the end`);
@@ -115,7 +119,7 @@ function metadataOf(found: Assessment, { descriptor }: Copy): EntryPayload {
   const { lost, shards, nextShard } = found;
   const plans = new Map(plansOf(found).map((plan) => [plan.group, plan]));
   const facts = shards.flatMap((fate): readonly ShardReport[] => {
-    // Told with the copy that it is a part of.
+    // Reported as a child of the replica it is split from.
     if (fate.kind === 'part') return [];
     if (isHeld(fate)) {
       if (fate.kind === 'whole') return [{ ...factsOf(fate.copy.descriptor), range: fate.range }];
@@ -134,7 +138,7 @@ function metadataOf(found: Assessment, { descriptor }: Copy): EntryPayload {
   return { kind: 'meta', stamp: descriptor.clusterTime, commands: [encodeMetaCommand(command)] };
 }
 
-/** Buckets that nobody has begin anew where the catalogue lives. */
+/** Recreates lost buckets as empty shards on the node that holds the cluster metadata. */
 function plansOf({ metadata, meta, shards }: Assessment): readonly GroupPlan[] {
   const node = nodeId(meta.copy.node);
   const member = { replica: replicaId(1), node, role: 'voter', outgoing: null } as const;

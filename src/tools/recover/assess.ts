@@ -1,6 +1,6 @@
 /**
- * What is left of a cluster, by its surviving directories: which groups can still decide, which
- * go on from their best copy, and which buckets nobody has any more. Pure.
+ * Determines from the surviving data directories which groups still have quorum, which must restart
+ * from their best replica, and which buckets are lost. Pure.
  */
 
 import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
@@ -10,34 +10,37 @@ import type { BucketRange, Member } from '../../common/shard/descriptor.js';
 import { BUCKETS } from '../../common/shard/slot.js';
 import type { Copy, Survivor } from './survivor.js';
 
-/** The best copy of a group; `whole`: a majority survives, so it needs no help and gets none. */
+/**
+ * A group and its best replica. `whole`: a quorum survives and the group is left alone. `kept`: it
+ * restarts from this replica.
+ */
 export interface Held {
   readonly kind: 'whole' | 'kept';
   readonly copy: Copy;
-  /** What it owns of the buckets that the copy has. */
+  /** The part of the replica's range that the group still owns. */
   readonly range: BucketRange;
-  /** Where an old copy has to be cut to own no more than that; from the last one on. */
+  /** Splits that trim a stale replica to `range`, highest bucket first. */
   readonly cuts: readonly Cut[];
 }
 
-/** Buckets from `at` on leave for `child`. */
+/** Moves the buckets from `at` upward to `child`. */
 export interface Cut {
   readonly at: number;
   readonly child: GroupId;
-  /** Nobody else has them; else a newer shard does, and this one is never born. */
+  /** False if a newer shard owns these buckets, in which case the child is tombstoned. */
   readonly lives: boolean;
 }
 
 export type Fate =
   | Held
-  /** Once split off from the shard of this copy, which is all that is left of it. */
+  /** A lost split child, recreated from a pre-split replica of its parent. */
   | {
       readonly kind: 'part';
       readonly shard: GroupId;
       readonly copy: Copy;
       readonly range: BucketRange;
     }
-  /** Nobody has these buckets, they begin anew, empty. */
+  /** Buckets with no surviving replica, recreated empty. */
   | { readonly kind: 'gone'; readonly shard: GroupId; readonly range: BucketRange };
 
 export interface Assessment {
@@ -47,18 +50,18 @@ export interface Assessment {
   readonly meta: Held;
   readonly shards: readonly Fate[];
   /**
-   * Part of another shard by now, though not on every node: there the other one still needs it, and
-   * ends it by itself.
+   * Merge sources whose merge is not yet applied on every node. The target still needs them there
+   * and removes them itself.
    */
   readonly merged: readonly GroupId[];
-  /** Above every id that was ever given out, and those of new shards here. */
+  /** Greater than every shard ID allocated so far, including by this recovery. */
   readonly nextShard: number;
 }
 
-/** Room for ids that were given out and that no survivor has heard of. */
+/** IDs to skip, in case they were allocated without any survivor knowing. */
 export const RESERVE = 1_000;
 
-/** Throws CONFLICT with the reason when nothing can be made of them. */
+/** @throws {RkvError} `CONFLICT` if recovery from these directories is impossible. */
 export function assess(survivors: readonly Survivor[]): Assessment {
   const nodes = new Set<number>(survivors.map(({ identity }) => identity.nodeId));
   const best = new Map<GroupId, Copy>();
@@ -71,13 +74,20 @@ export function assess(survivors: readonly Survivor[]): Assessment {
     const { shard, range, members, state } = copy.descriptor;
     if (decides(members, nodes)) return { kind: 'whole', copy, range, cuts: [] };
     if (state === 'live') return { kind: 'kept', copy, range, cuts: [] };
-    throw new RkvError('CONFLICT', `the only copies of ${nameOf(shard)} are damaged`);
+    throw new RkvError(
+      'CONFLICT',
+      `Cannot recover: all surviving replicas of ${nameOf(shard)} are damaged`,
+    );
   });
   const meta = held.find(({ copy }) => copy.descriptor.shard === META_GROUP);
   const home = survivors.find(({ identity }) => identity.nodeId === meta?.copy.node);
   const metadata = home?.metadata;
   if (meta === undefined || !metadata) {
-    throw new RkvError('CONFLICT', 'none of these directories has the catalogue of the cluster');
+    throw new RkvError(
+      'CONFLICT',
+      'None of these directories holds the cluster metadata. Include the directory of a ' +
+        'metadata group member.',
+    );
   }
   const ids = new Ids(
     Math.max(metadata.nextShard + RESERVE, ...[...best.keys()].map((id) => id + 1)),
@@ -92,7 +102,6 @@ export function assess(survivors: readonly Survivor[]): Assessment {
   };
 }
 
-/** Ids that nobody can have given out. */
 class Ids {
   next: number;
 
@@ -106,11 +115,11 @@ class Ids {
 }
 
 export const nameOf = (group: GroupId): string =>
-  group === META_GROUP ? 'the catalogue' : `shard ${group}`;
+  group === META_GROUP ? 'the cluster metadata' : `shard ${group}`;
 
 /**
- * One whose rows can be believed, else the one with the newest log, as Raft compares them; of equal
- * ones the one whose rows are newer.
+ * Prefers an undamaged replica, then the more up-to-date log (as in Raft elections), then the
+ * higher applied index.
  */
 function isBetter(one: Copy, other: Copy): boolean {
   const rank = ({ descriptor, last }: Copy): readonly number[] => [
@@ -124,7 +133,7 @@ function isBetter(one: Copy, other: Copy): boolean {
   return at >= 0 && (a[at] as number) > (b[at] as number);
 }
 
-/** Whether the survivors are a majority of both halves. */
+/** Whether the survivors form a quorum (of both configurations, during joint consensus). */
 function decides(members: readonly Member[], nodes: ReadonlySet<number>): boolean {
   const won = (voters: readonly Member[]): boolean =>
     2 * voters.filter(({ node }) => nodes.has(node)).length > voters.length;
@@ -133,7 +142,7 @@ function decides(members: readonly Member[], nodes: ReadonlySet<number>): boolea
   return won(voters) && (outgoing.length === 0 || won(outgoing));
 }
 
-/** The larger range epoch owns a bucket; what nobody owns is gone. */
+/** Assigns each bucket to the shard with the highest range epoch. Unclaimed buckets are lost. */
 function owners(shards: readonly Held[], ids: Ids): Pick<Assessment, 'shards' | 'merged'> {
   const isTaken: boolean[] = new Array(BUCKETS).fill(false);
   const newestFirst = [...shards].sort(
@@ -144,7 +153,7 @@ function owners(shards: readonly Held[], ids: Ids): Pick<Assessment, 'shards' | 
   for (const held of newestFirst) {
     const { range } = held;
     const left = runsOf(range, (at) => !isTaken[at]);
-    // A copy from before its shard was merged into another.
+    // A stale replica of a shard that has since been merged into another.
     if (left[0]?.first !== range.first) {
       if (held.kind === 'whole') merged.push(held.copy.descriptor.shard);
       continue;
@@ -161,8 +170,8 @@ function owners(shards: readonly Held[], ids: Ids): Pick<Assessment, 'shards' | 
 }
 
 /**
- * A copy from before its shard was split, once or more often: it goes on as what is `left` of it.
- * Those of its children that live elsewhere are newer; those that do not live on from here.
+ * Trims a replica that missed one or more splits to the `unclaimed` ranges. Children that survive
+ * elsewhere are newer and win; the others are recreated from this replica.
  */
 function partsOf(held: Held, left: readonly BucketRange[], ids: Ids): readonly Fate[] {
   const { copy, range } = held;
@@ -179,7 +188,7 @@ function partsOf(held: Held, left: readonly BucketRange[], ids: Ids): readonly F
   return [{ ...held, range: own, cuts: cuts.reverse() }, ...parts];
 }
 
-/** Runs of neighbouring buckets that are so. */
+/** Returns the maximal contiguous ranges of buckets that satisfy the predicate. */
 function runsOf({ first, last }: BucketRange, isSo: (at: number) => boolean): BucketRange[] {
   const found: BucketRange[] = [];
   for (let at = first; at <= last; at++) {

@@ -1,4 +1,4 @@
-/** The data directory of a node that does not run: its log and store, opened as a start would. */
+/** Opens the WAL and store of a stopped node, as node startup does. */
 import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { RkvError } from '../../common/errors.js';
@@ -11,7 +11,7 @@ import { type Identity, readIdentity } from '../../server/node/identity.js';
 import { decodePeerBoots, type PeerBoot } from '../../server/node/identity-file.js';
 import { openStorage, type Storage } from '../../server/node/storage.js';
 
-/** Doors off or anywhere: who recovers a cluster serves nobody. */
+/** Node options for recovery: listeners are disabled or bound to ephemeral loopback ports. */
 export function optionsOf(dir: string, identity: Identity): Options {
   const closed = {
     dataDir: resolve(dir),
@@ -23,16 +23,16 @@ export function optionsOf(dir: string, identity: Identity): Options {
   return adoptRecorded(defaultOptions(closed), () => false, identity);
 }
 
-/** Rejects with USAGE when there is none. */
+/** @throws {RkvError} `USAGE` if `dir` is not a data directory. */
 export async function mustIdentity(dir: string): Promise<Identity> {
   const identity = await readIdentity(dir).catch((error: unknown) => {
     throw toNodeError(error);
   });
   if (identity !== null) return identity;
-  throw new RkvError('USAGE', `${dir} is no data directory of a node: it has no node.json`);
+  throw new RkvError('USAGE', `${dir} is not a node data directory: it has no node.json`);
 }
 
-/** The last start of each other node that the node of this directory has met. */
+/** Returns the last boot of each peer that this node has seen. */
 export async function metBoots(dir: string): Promise<ReadonlyMap<number, PeerBoot>> {
   const path = join(dir, 'peers.json');
   const text = await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
@@ -42,7 +42,7 @@ export async function metBoots(dir: string): Promise<ReadonlyMap<number, PeerBoo
   return text === null ? new Map() : decodePeerBoots(text, path);
 }
 
-/** Keeps every other process out meanwhile. Rejects with IN_USE, or as a start would. */
+/** Runs `use` while holding the directory lock. Rejects with `IN_USE` or any startup error. */
 export async function withStorage<T>(
   dir: string,
   use: (storage: Storage, identity: Identity) => Promise<T>,
@@ -50,7 +50,10 @@ export async function withStorage<T>(
   const identity = await mustIdentity(dir);
   const result = await acquireLock(join(dir, 'LOCK'));
   if (result.kind === 'in-use') {
-    throw new RkvError('IN_USE', `the node of ${dir} is running as process ${result.holder.pid}`);
+    throw new RkvError(
+      'IN_USE',
+      `${dir} is in use by a node running as process ${result.holder.pid}. Stop it first.`,
+    );
   }
   let onFatal: (error: unknown) => void = () => undefined;
   const failure = new Promise<never>((_, reject) => {
@@ -80,7 +83,7 @@ export async function withStorage<T>(
       await Promise.race([storage.state.flush(), failure]);
       return done;
     } finally {
-      // What a start cleans up behind itself may fail from here on: the next one goes on with it.
+      // Background cleanup may fail from here on; the next startup resumes it.
       await storage.close();
     }
   } catch (error) {

@@ -1,7 +1,7 @@
 /**
- * What makes a group go on from one copy: entries at the end of its log that leave this replica as
- * the only member, committed from the start. The next start of the node applies them like any
- * others.
+ * Forces a group to restart from one replica, like etcd's `--force-new-cluster`: appends
+ * already-committed entries that make the replica the only member. The node applies them normally
+ * at its next start.
  */
 import { must } from '../../common/assert.js';
 import {
@@ -26,18 +26,18 @@ import { type Held, RESERVE } from './assess.js';
 import type { Copy } from './survivor.js';
 
 interface Forced {
-  /** As it is when the entries are applied. */
+  /** The descriptor after the entries are applied. */
   readonly descriptor: Descriptor;
   readonly payloads: readonly EntryPayload[];
-  /** Shards that go on from parts of it. */
+  /** Split children to keep. */
   readonly children: readonly Descriptor[];
-  /** Replicas that must never be: newer ones have their buckets. */
+  /** Split children to tombstone, because newer shards own their buckets. */
   readonly unborn: readonly Descriptor[];
 }
 
 /**
- * The others leave it. ReplicaIds that were given out without this copy's knowledge stay unused;
- * a merge that was under way is off; and what others own by now is cut off.
+ * Builds entries that abort any merge in progress, remove the other members, skip replica IDs that
+ * may have been allocated elsewhere, and split off buckets now owned by other shards.
  */
 export function aloneFrom({ copy, cuts }: Pick<Held, 'copy' | 'cuts'>): Forced {
   let { descriptor } = copy;
@@ -57,11 +57,8 @@ export function aloneFrom({ copy, cuts }: Pick<Held, 'copy' | 'cuts'>): Forced {
   }
   const born: Descriptor[] = [];
   for (const { at, child } of cuts) {
-    const order = must(
-      createSplitRequest(descriptor, at, child as ShardId),
-      'a shard that can be cut',
-    );
-    const split = must(planSplit(descriptor, order), 'a cut as it was ordered');
+    const order = must(createSplitRequest(descriptor, at, child as ShardId), 'a splittable shard');
+    const split = must(planSplit(descriptor, order), 'a valid forced split');
     payloads.push({ kind: 'split', stamp, order });
     descriptor = { ...descriptor, ...split.parent };
     born.push(split.child);
@@ -74,11 +71,11 @@ export function aloneFrom({ copy, cuts }: Pick<Held, 'copy' | 'cuts'>): Forced {
 
 function nodeOf({ members, replica }: Descriptor) {
   const own = members.find((member) => member.replica === replica);
-  if (own === undefined) throw new Error(`replica ${replica} is no member of its own group`);
+  if (own === undefined) throw new Error(`replica ${replica} is not a member of its own group`);
   return own.node;
 }
 
-/** Each is one that Raft knows; only nobody is asked. */
+/** Returns ordinary Raft configuration changes that leave `self` as the only voter. */
 function changesTo(members: ConfState, self: ReplicaId): readonly ConfChange[] {
   const changes: ConfChange[] = [];
   let now = members;
@@ -98,10 +95,10 @@ function changesTo(members: ConfState, self: ReplicaId): readonly ConfChange[] {
 function mustChange(members: ConfState, change: ConfChange): ConfState {
   const changed = nextConfState(members, change);
   if (changed.ok) return changed.members;
-  throw new Error(`the members cannot change: ${changed.reason}`);
+  throw new Error(`invalid membership change: ${changed.reason}`);
 }
 
-/** One unit of the log: all of it is durable, or nothing. */
+/** Builds WAL records that must be written as one atomic batch. */
 export function recordsOf(
   copy: Copy,
   payloads: readonly EntryPayload[],

@@ -1,4 +1,7 @@
-/** The plan that `rkv recover plan` writes, for a person to read and for `apply` to hold to. */
+/**
+ * The plan that `rkv recover plan` writes for the operator to review, and that `apply` validates
+ * against.
+ */
 import { readFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { replaceFile } from '../../common/atomic-file.js';
@@ -19,7 +22,7 @@ export interface RecoveryPlan {
     readonly dir: string;
     readonly diskId: string;
   }[];
-  /** They never take part again, whatever comes back of them. */
+  /** These nodes are removed permanently, even if they come back. */
   readonly lost: readonly LostNode[];
   readonly meta: PlannedShard;
   readonly shards: readonly PlannedShard[];
@@ -27,36 +30,40 @@ export interface RecoveryPlan {
 
 export interface LostNode {
   readonly node: number;
-  /** Where it would answer clients if it lived. */
+  /** Last known gRPC address. */
   readonly grpc: string | null;
-  /** Its starts that the survivors have met last: after any other one it was not lost. */
+  /** Boot IDs the survivors last saw. Any other ID means the node has restarted and is not lost. */
   readonly boots: readonly string[];
 }
 
 export interface PlannedShard {
   readonly id: number;
   readonly slots: readonly [number, number];
-  /** `whole`: a majority survives; `kept`: goes on from one copy; `gone`: begins anew, empty. */
+  /** `whole`: a quorum survives. `kept`: restarts from one replica. `gone`: recreated empty. */
   readonly fate: 'whole' | 'kept' | 'gone';
-  /** Whose copy it is. */
+  /** The node that holds the chosen replica. */
   readonly node: number | null;
-  /** The end of its log: what was acknowledged behind it is lost. */
+  /** The replica's last log index. Writes acknowledged after it are lost. */
   readonly index: number;
-  /** Cluster time of what that copy had stored; null: nothing is left. */
+  /** Log time of the replica's stored state, or null if it has none. */
   readonly asOf: string | null;
   readonly keys: number;
   readonly bytes: number;
 }
 
-/** Reads the directories as a start would, and decides nothing. */
+/** Inspects the directories and returns a plan without applying it. */
 export async function planRecovery(dirs: readonly string[]): Promise<RecoveryPlan> {
   const survivors = await lookAll(dirs.map((dir) => resolve(dir)));
   mustBelongTogether(survivors);
   const found = assess(survivors);
   if (!needsHelp(found)) {
-    throw new RkvError('CONFLICT', 'these nodes are a majority of every shard: nothing is lost', {
-      hint: 'start them; for those that are gone: rkv node replace, or rkv node remove',
-    });
+    throw new RkvError(
+      'CONFLICT',
+      'No recovery is needed: these nodes form a majority of every shard',
+      {
+        hint: 'Start them, then use `rkv node replace` or `rkv node remove` for the lost nodes.',
+      },
+    );
   }
   return planOf(survivors, found);
 }
@@ -65,19 +72,28 @@ export const bootsOf = (survivors: readonly Survivor[], node: number): readonly 
   ...new Set(survivors.flatMap(({ boots }) => boots.get(node)?.bootId ?? [])),
 ];
 
-/** Throws WRONG_IDENTITY unless they are of different nodes of one cluster. */
+/** Throws `WRONG_IDENTITY` unless the directories belong to distinct members of one cluster. */
 export function mustBelongTogether(survivors: readonly Survivor[]): void {
   const clusters = new Set(survivors.map(({ identity }) => identity.clusterId));
   if (clusters.size > 1) {
-    throw new RkvError('WRONG_IDENTITY', 'these directories are of different clusters');
+    throw new RkvError(
+      'WRONG_IDENTITY',
+      'These directories belong to different clusters. Pass those of one cluster only.',
+    );
   }
   const nodes = survivors.map(({ identity }) => identity.nodeId);
   if (new Set(nodes).size < nodes.length) {
-    throw new RkvError('WRONG_IDENTITY', 'two of these directories are of the same node');
+    throw new RkvError(
+      'WRONG_IDENTITY',
+      'Two of these directories belong to the same node. Pass only one of them.',
+    );
   }
   const removed = survivors.find(({ identity }) => identity.removed === true);
   if (removed === undefined) return;
-  throw new RkvError('WRONG_IDENTITY', `${removed.dir} is of a node that its cluster has removed`);
+  throw new RkvError(
+    'WRONG_IDENTITY',
+    `${removed.dir} belongs to a node that was removed from the cluster. Leave it out.`,
+  );
 }
 
 export function planOf(survivors: readonly Survivor[], found: Assessment): RecoveryPlan {
@@ -102,8 +118,8 @@ export function planOf(survivors: readonly Survivor[], found: Assessment): Recov
 }
 
 /**
- * Where nodes are lost the catalogue goes on from one copy, also when a majority survives. That is
- * all of it, unless the log of a damaged copy goes on further.
+ * When nodes are lost, the metadata group restarts from one replica even if a quorum survives. That
+ * loses nothing unless a damaged replica has a more up-to-date log.
  */
 function goesOnBehind(survivors: readonly Survivor[], { lost, meta }: Assessment): boolean {
   const { index, term } = meta.copy.last;
@@ -132,10 +148,10 @@ function planned(fate: Fate): PlannedShard {
 export const writePlan = (file: string, plan: RecoveryPlan): Promise<void> =>
   replaceFile(resolve(file), `${JSON.stringify(plan, null, 2)}\n`);
 
-/** Rejects with USAGE when it is none, or its directories are others by now. */
+/** @throws {RkvError} `USAGE` if the file is unreadable or is not a plan in the current format. */
 export async function readPlan(file: string): Promise<RecoveryPlan> {
   const text = await readFile(file, 'utf8').catch((error: NodeJS.ErrnoException) => {
-    throw new RkvError('USAGE', `cannot read the plan ${file}: ${error.code}`);
+    throw new RkvError('USAGE', `Cannot read the plan ${file}: ${error.code}`);
   });
   try {
     const plan = JSON.parse(text) as RecoveryPlan;
@@ -143,9 +159,9 @@ export async function readPlan(file: string): Promise<RecoveryPlan> {
       return plan;
     }
   } catch {
-    // told below, like another format
+    // Invalid JSON is reported below, like an unknown format.
   }
-  throw new RkvError('USAGE', `${file} is no plan of this version of rkv`, {
+  throw new RkvError('USAGE', `${file} is not a recovery plan for this version of rkv`, {
     hint: 'rkv recover plan',
   });
 }

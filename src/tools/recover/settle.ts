@@ -1,7 +1,7 @@
 /**
- * Brings a surviving directory to the end of its own logs. The very node is started, deaf and mute:
- * nobody hears of it. In groups that have lost their majority all that the log holds counts as
- * committed, since nobody is left to say otherwise: what was acknowledged is among it.
+ * Applies a surviving directory's logs by starting its node in isolation. In groups that lost
+ * quorum, the whole log is treated as committed, because it may contain acknowledged writes and no
+ * quorum remains to decide.
  */
 
 import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
@@ -23,13 +23,13 @@ import { optionsOf } from './data-dir.js';
 import { endOf, type Survivor } from './survivor.js';
 
 const POLL_MS = 20;
-/** Without a step ahead for so long it will not come to its end. */
+/** Fail if no replica makes progress for this long. */
 const STUCK_MS = 60_000;
 
 export interface SettleRequest {
   readonly survivor: Survivor;
   readonly metadata: ClusterMetadata;
-  /** Groups that go on by their majority; of these nothing is decided here. */
+  /** Groups that still have quorum keep their commit index. */
   readonly isWhole: (group: GroupId) => boolean;
 }
 
@@ -58,7 +58,7 @@ export async function settle(request: SettleRequest): Promise<void> {
   }
 }
 
-/** Neither peers nor clients reach it, and it reaches nobody. */
+/** An environment with no connectivity to peers or clients. */
 function alone(witness: Witness, identity: Identity, metadata: ClusterMetadata): Environment {
   const { openRedisDoor: _, ...machine } = systemEnvironment;
   const { clusterId, nodeId: node, hard } = identity;
@@ -72,7 +72,7 @@ function alone(witness: Witness, identity: Identity, metadata: ClusterMetadata):
       return Object.assign(transport, { setPeers: () => undefined });
     },
     openDoor: async () => ({ address: '127.0.0.1:0', close: async () => undefined }),
-    // Who has no catalogue of its own gets the best there is.
+    // A node without a metadata replica receives the best surviving metadata.
     strangers: {
       recordsOf: async (address) => [address],
       knock: async () => ({ kind: 'member', member }),
@@ -80,7 +80,7 @@ function alone(witness: Witness, identity: Identity, metadata: ClusterMetadata):
   };
 }
 
-/** The log as it is, but for what it says is committed. */
+/** Wraps the WAL to report every entry as committed for groups without quorum. */
 function committed(log: Log, isWhole: SettleRequest['isWhole']): Log {
   const raise = (held: RestoredGroup): RestoredGroup => {
     if (isWhole(held.group)) return held;
@@ -105,7 +105,7 @@ function committed(log: Log, isWhole: SettleRequest['isWhole']): Log {
   });
 }
 
-/** Every replica, those that splits bring on the way too, stands at the end of its log. */
+/** Waits until every replica, including children of replayed splits, has applied its log. */
 async function applied(host: Host, isWhole: SettleRequest['isWhole']): Promise<void> {
   const ends = new Map<GroupId, number>();
   let before = '';
@@ -125,5 +125,9 @@ async function applied(host: Host, isWhole: SettleRequest['isWhole']): Promise<v
     before = now;
     await sleep(systemEnvironment.clock, POLL_MS);
   }
-  throw new RkvError('TIMEOUT', 'the logs are not applied to their end: nothing moves any more');
+  throw new RkvError(
+    'TIMEOUT',
+    'Recovery stalled while applying the logs. Check the disk and run `rkv recover apply` ' +
+      'again.',
+  );
 }

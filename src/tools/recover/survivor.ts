@@ -1,4 +1,4 @@
-/** What one surviving data directory holds of each group, and how far it is. */
+/** Reads the replicas and their log positions from a surviving data directory. */
 
 import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
 import { logIndex, META_GROUP } from '../../common/ids.js';
@@ -16,21 +16,21 @@ export interface Position {
 export interface Copy {
   readonly node: number;
   readonly descriptor: Descriptor;
-  /** Where its log ends: behind it nothing survives here. */
+  /** The last log entry. */
   readonly last: Position;
-  /** The newest term it has heard of. */
+  /** The highest term the replica has seen. */
   readonly term: number;
-  /** What it has in these buckets. */
+  /** Counts the data stored in a bucket range. */
   readonly sizeOf: (buckets: BucketRange) => { readonly keys: number; readonly bytes: number };
 }
 
 export interface Survivor {
   readonly dir: string;
   readonly identity: Identity;
-  /** Null: the directory has no replica of the meta group. */
+  /** Null if the directory has no metadata replica. */
   readonly metadata: ClusterMetadata | null;
   readonly copies: readonly Copy[];
-  /** The last start that it has met of each other node. */
+  /** The last boot seen of each peer. */
   readonly boots: ReadonlyMap<number, PeerBoot>;
 }
 
@@ -51,7 +51,7 @@ export function look(dir: string): Promise<Survivor> {
       if (held === undefined || descriptor.members.length === 0) continue;
       const { index, term } = endOf(held);
       const rows = state.shard(group);
-      // As a start would have it: such a replica is rebuilt from others.
+      // Same rule as at startup, where such a replica is rebuilt from its peers.
       const isDamaged = state.corrupt.has(group) || descriptor.applied.index < held.floor.index;
       copies.push({
         node: identity.nodeId,

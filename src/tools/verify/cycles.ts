@@ -1,10 +1,10 @@
-/** Cycles in a graph of dependencies: strongly connected parts (Tarjan 1972) and shortest ways. */
+/** A dependency graph with strongly connected components (Tarjan 1972) and shortest paths. */
 
 export interface Edge<Kind extends string> {
   readonly from: number;
   readonly to: number;
   readonly kind: Kind;
-  /** What it was inferred from, for people. */
+  /** Human-readable evidence for the dependency. */
   readonly why: string;
 }
 
@@ -19,7 +19,7 @@ export class Graph<Kind extends string> {
     return this.#out.length;
   }
 
-  /** An edge of a node to itself says nothing and is not kept. */
+  /** Ignores self-loops. */
   add(edge: Edge<Kind>): void {
     if (edge.from !== edge.to) this.#out[edge.from]?.push(edge);
   }
@@ -28,12 +28,12 @@ export class Graph<Kind extends string> {
     return this.#out[node] ?? [];
   }
 
-  /** Parts of more than one node in which each reaches each. */
+  /** Returns the strongly connected components with more than one node. */
   components(): number[][] {
     return new Tarjan(this).run();
   }
 
-  /** The shortest way inside `within` by edges that are allowed, or null. */
+  /** Returns the shortest path that stays in `within` and uses only allowed edges, or null. */
   path(
     from: number,
     to: number,
@@ -73,7 +73,7 @@ function wayBack<Kind extends string>(
   return way.reverse();
 }
 
-/** Without recursion: a history has more transactions than the stack has frames. */
+/** Iterative, because a long history would overflow the call stack. */
 class Tarjan<Kind extends string> {
   readonly #graph: Graph<Kind>;
   readonly #index: Int32Array;

@@ -1,12 +1,7 @@
 /**
- * The history of a run: one line per operation, written by `rkv bench --record`, `rkv chaos` and
- * the simulator, read by `rkv verify`. Promise kept here: a line that is not an operation is
- * refused with its number and what is wrong with it; nothing is guessed.
- *
- *   parseHistoryLine(line, number): HistoryLine   throws HistoryError
- *   formatHistoryLine(op): string                 one line without its newline
- *
- * Strings are byte strings in latin1: one character per byte.
+ * The history format: one JSON line per operation, written by `rkv bench --record`, `rkv chaos` and
+ * the simulator, and read by `rkv verify`. Parsing is strict: an invalid line is rejected with its
+ * number and the reason. Strings are latin1, one character per byte.
  */
 
 import { integerOf } from './model.js';
@@ -15,47 +10,46 @@ export type HistoryResult = 'ok' | 'refused' | 'unknown';
 
 export const RESULTS: readonly HistoryResult[] = ['ok', 'refused', 'unknown'];
 
-/** What an answer said, as far as the operation has it. What is missing binds nothing. */
+/** An operation's reply. Missing fields do not constrain the check. */
 export interface HistoryOut {
   /** get: the value, null for none. incr: the new number. */
   readonly value?: string | null;
   /** set, cas, cad, del: whether it changed anything. */
   readonly applied?: boolean;
-  /** set with GET: the value before. */
+  /** set with GET: the previous value. */
   readonly previous?: string | null;
-  /** append: bytes of the value afterwards. */
+  /** append: the new length in bytes. */
   readonly length?: number;
-  /** exists. */
+  /** exists: whether the key was present. */
   readonly found?: boolean;
-  /** Why it was refused, or what is not known. */
+  /** Error code of a refused or unknown operation. */
   readonly code?: string;
 }
 
 /** One operation of one client on one key. */
 export interface HistoryOp {
   readonly client: number;
-  /** A name of OPERATIONS. */
+  /** A key of `OPERATIONS`. */
   readonly op: string;
   readonly key: string;
-  /** What follows the key on the command line of Redis: set VALUE [NX|XX|IFREV n] [GET] */
+  /** Arguments after the key, in Redis order. For set: VALUE [NX|XX|IFREV n] [GET]. */
   readonly args: readonly string[];
   /** Microseconds on one clock for the whole file. */
   readonly call: number;
-  /** Of an unknown outcome: when the client gave up; the effect may come later. */
+  /** For an unknown outcome, when the client gave up; the operation may take effect later. */
   readonly return: number;
   readonly result: HistoryResult;
   readonly out: HistoryOut;
 }
 
-/** What was done to the cluster meanwhile, beside the operations (rkv chaos). Nothing to check. */
+/** A fault injected by `rkv chaos`. Informational only. */
 export interface FaultLine {
   readonly fault: string;
 }
 
 /**
- * Around what rkv records itself. An operation gets its line when it has ended; so a recording
- * without its end lacks writes that were on their way, and what they did seems to come from
- * nowhere.
+ * Marks the start or end of a recording. Operations are written on completion, so a recording
+ * without an end marker may lack in-flight writes and show false violations.
  */
 export interface RecordingLine {
   readonly recording: 'begin' | 'end';
@@ -71,12 +65,12 @@ export const isFaultLine = (line: HistoryLine): line is FaultLine => 'fault' in 
 export const isRecordingLine = (line: HistoryLine): line is RecordingLine => 'recording' in line;
 
 /**
- * Known operations with the fewest and the most arguments, and what their answers say; docs/api.md
- * has them as a table. Parts of mset, mget and mdel are lines of their own.
+ * Supported operations with their arity and reply field. mset, mget and mdel are recorded as one
+ * line per key.
  */
 export const OPERATIONS: ReadonlyMap<
   string,
-  readonly [min: number, max: number, answer: keyof HistoryOut]
+  readonly [min: number, max: number, replyField: keyof HistoryOut]
 > = new Map([
   ['get', [0, 0, 'value']],
   ['mget', [0, 0, 'value']],
@@ -91,12 +85,12 @@ export const OPERATIONS: ReadonlyMap<
   ['mdel', [0, 0, 'applied']],
 ]);
 
-/** What may follow the value of set, beside IFREV with its number. */
+/** Options of set, other than IFREV. */
 const SET_WORDS: ReadonlySet<string> = new Set(['NX', 'XX', 'GET']);
 
 const OP_FIELDS = ['client', 'op', 'key', 'args', 'call', 'return', 'result', 'out'];
 
-/** What stands in a file is not a history. `line` counts from 1. */
+/** An invalid history line. `line` is 1-based. */
 export class HistoryError extends Error {
   override readonly name = 'HistoryError';
   readonly line: number;
@@ -124,45 +118,46 @@ const isTime = (value: unknown): value is number =>
 
 const OUT_FIELDS = 'value, applied, previous, length, found, code';
 
-/** What is wrong with the answer's fields, or null. */
+/** Returns a description of the first invalid reply field, or null. */
 function problemOfOut(out: Fields): string | null {
   const { value, applied, previous, length, found, code, ...others } = out;
-  // Passed over, it would bind nothing: whatever was lost would be explained.
+  // Ignoring a misspelled field would drop its constraint and could hide a lost write.
   const [other] = Object.keys(others);
   if (other !== undefined) {
-    return `out has ${JSON.stringify(other)}, which is none of ${OUT_FIELDS}`;
+    return `unknown field ${JSON.stringify(other)} in out; expected one of ${OUT_FIELDS}`;
   }
   for (const bytes of [value, previous]) {
     if (bytes !== undefined && bytes !== null && !isBytes(bytes))
-      return 'a value is no byte string';
+      return 'value and previous must be byte strings';
   }
   for (const flag of [applied, found]) {
-    if (flag !== undefined && typeof flag !== 'boolean') return 'applied or found is no boolean';
+    if (flag !== undefined && typeof flag !== 'boolean')
+      return 'applied and found must be booleans';
   }
-  if (length !== undefined && !Number.isSafeInteger(length)) return 'length is no whole number';
-  if (code !== undefined && typeof code !== 'string') return 'code is no string';
+  if (length !== undefined && !Number.isSafeInteger(length)) return 'length must be an integer';
+  if (code !== undefined && typeof code !== 'string') return 'code must be a string';
   return null;
 }
 
-/** An answer under a field that its operation does not have would bind nothing either. */
+/** Rejects reply fields that the operation does not have, since the model would ignore them. */
 function problemOfAnswer({ op, args, result }: HistoryOp, out: Fields): string | null {
   const answer = OPERATIONS.get(op)?.[2];
   for (const name of Object.keys(out)) {
     if (name === 'code') {
-      if (result === 'ok') return 'result ok with a code';
+      if (result === 'ok') return 'result ok must not have a code';
     } else if (name === 'previous' && op === 'set') {
       if (!args.slice(1).some((word) => word.toUpperCase() === 'GET')) {
-        return 'set without GET has a previous value';
+        return 'set without GET must not have a previous value';
       }
-    } else if (name !== answer) return `${op} answers "${answer}", not "${name}"`;
+    } else if (name !== answer) return `${op} returns "${answer}", not "${name}"`;
   }
   return null;
 }
 
-/** A word that the model passes over would make its verdict one on another command. */
+/** Rejects arguments that the model would ignore, since it would then check a different command. */
 function problemOfArgs(op: string, args: readonly string[]): string | null {
   if (op === 'incr' && args[0] !== undefined && integerOf(args[0]) === null) {
-    return `incr by ${JSON.stringify(args[0])}`;
+    return `invalid incr amount ${JSON.stringify(args[0])}`;
   }
   if (op !== 'set') return null;
   const words = args.slice(1);
@@ -172,33 +167,34 @@ function problemOfArgs(op: string, args: readonly string[]): string | null {
     if (word !== 'GET') conditions += 1;
     if (word === 'IFREV') {
       at += 1;
-      if (!/^\d+$/.test(words[at] ?? '')) return 'set with IFREV and no revision';
+      if (!/^\d+$/.test(words[at] ?? '')) return 'set with IFREV requires a revision';
     } else if (!SET_WORDS.has(word)) {
-      return `set with ${JSON.stringify(words[at])}, which cannot be checked`;
+      return `unsupported set option ${JSON.stringify(words[at])}`;
     }
   }
-  // No store takes them together; whichever the model went by would be a guess.
+  // Conditions are mutually exclusive.
   return conditions > 1 ? 'set with more than one condition' : null;
 }
 
 function problemOf(fields: Fields): string | null {
   const { client, op, key, args, call, result, out } = fields;
-  if (!Number.isSafeInteger(client)) return 'client is no whole number';
+  if (!Number.isSafeInteger(client)) return 'client must be an integer';
   const arity = typeof op === 'string' ? OPERATIONS.get(op) : undefined;
-  if (arity === undefined) return `op ${JSON.stringify(op)} is none that can be checked`;
-  if (!isBytes(key)) return 'key is no byte string';
-  if (!Array.isArray(args) || !args.every(isBytes)) return 'args is no list of byte strings';
-  if (args.length < arity[0] || args.length > arity[1]) return `${op} with ${args.length} args`;
-  if (!RESULTS.includes(result as HistoryResult)) return 'result is none of ok, refused, unknown';
+  if (arity === undefined) return `unsupported op ${JSON.stringify(op)}`;
+  if (!isBytes(key)) return 'key must be a byte string';
+  if (!Array.isArray(args) || !args.every(isBytes)) return 'args must be an array of byte strings';
+  if (args.length < arity[0] || args.length > arity[1])
+    return `${op} does not take ${args.length} args`;
+  if (!RESULTS.includes(result as HistoryResult)) return 'result must be ok, refused or unknown';
   const unclear = result === 'refused' ? null : problemOfArgs(op as string, args);
   if (unclear !== null) return unclear;
   const end = fields.return ?? (result === 'unknown' ? call : undefined);
-  if (!isTime(call) || !isTime(end)) return 'call or return is no number of microseconds';
-  if (end < call) return 'it returned before it was called';
-  if (out !== undefined && !isRecord(out)) return 'out is no object';
+  if (!isTime(call) || !isTime(end)) return 'call and return must be numbers (microseconds)';
+  if (end < call) return 'return is earlier than call';
+  if (out !== undefined && !isRecord(out)) return 'out must be an object';
   const misnamed = Object.keys(fields).find((name) => !OP_FIELDS.includes(name));
   if (misnamed !== undefined) {
-    return `it has ${JSON.stringify(misnamed)}, which is none of ${OP_FIELDS.join(', ')}`;
+    return `unknown field ${JSON.stringify(misnamed)}; expected one of ${OP_FIELDS.join(', ')}`;
   }
   const answer = out ?? {};
   return problemOfOut(answer) ?? problemOfAnswer(fields as unknown as HistoryOp, answer);
@@ -210,9 +206,9 @@ export function parseHistoryLine(line: string, number: number): HistoryLine {
   try {
     fields = JSON.parse(line);
   } catch {
-    throw new HistoryError(number, 'it is not JSON', false);
+    throw new HistoryError(number, 'invalid JSON', false);
   }
-  if (!isRecord(fields)) throw new HistoryError(number, 'it is no JSON object');
+  if (!isRecord(fields)) throw new HistoryError(number, 'not a JSON object');
   if (typeof fields.fault === 'string' && fields.op === undefined) return { fault: fields.fault };
   const { recording } = fields;
   if (recording === 'begin' || recording === 'end') return { recording };

@@ -1,23 +1,20 @@
 /**
- * Linearizability of a history, key by key: a history is linearizable when each key's part is
- * (Herlihy and Wing 1990, locality). Keys are absent at the beginning.
+ * Checks linearizability key by key, which suffices by locality (Herlihy and Wing 1990). Keys start
+ * out absent.
  *
- *   checkHistory(ops: Iterable<HistoryOp>, options?): Verdict
- *     options.shouldStop?: (key, steps) => boolean
- *         asked with steps 0 when a key begins, then every 256 steps; true leaves it undecided
- *     options.maxParts?: number
- *         violations that are made small (default 3)
- *   Verdict: { kind: 'linearizable' | 'violation' | 'undecided', operations, keys, … }
- *
- * Outcomes: `ok` took effect between call and return; `refused` never did; `unknown` may at any
- * time after its call, or never. The same time at two places means at once, so in either order.
+ * An `ok` operation took effect between its call and return, a `refused` one never did, and an
+ * `unknown` one may take effect at any time after its call, or never. Events with equal timestamps
+ * are concurrent.
  */
 import type { HistoryOp } from './history.js';
 import { minimise, minimiseBudget } from './minimise.js';
 import { type Move, moveOf } from './model.js';
 import { KeySearch } from './search.js';
 
-/** Asked with 0 steps when a key begins; true leaves the key undecided. */
+/**
+ * Called with 0 steps when a key's check starts, then about every 256 steps. Returning true leaves
+ * the key undecided.
+ */
 export type ShouldStop = (key: string, steps: number) => boolean;
 
 export interface CheckOptions {
@@ -28,11 +25,11 @@ export interface CheckOptions {
 export interface Violation {
   readonly key: string;
   /**
-   * The smallest part found that no order explains, whatever the other operations did; by call.
-   * Empty beyond `maxParts`.
+   * The smallest counterexample found, sorted by call time. It is non-linearizable regardless of
+   * the other operations. Empty after `maxCounterexamples` violations.
    */
   readonly part: readonly HistoryOp[];
-  /** By this time of the history the contradiction was complete. */
+  /** The history is already non-linearizable at this time. */
   readonly at: number;
 }
 
@@ -52,7 +49,7 @@ export type Verdict =
 
 const DEFAULT_MAX_PARTS = 3;
 
-/** Gathers a history that comes line by line, and holds no more of it than the check needs. */
+/** Accumulates a streamed history, keeping only what the check needs. */
 export class HistoryChecker {
   readonly #moves = new Map<string, Move[]>();
   #operations = 0;

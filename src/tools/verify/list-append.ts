@@ -1,14 +1,11 @@
 /**
- * Transactions that append to lists and read them: what they saw tells in which order they ran, and
- * a cycle in that order is an anomaly (Kingsbury and Alvaro, "Elle: inferring isolation anomalies
- * from experimental observations", VLDB 2020; names from Adya 1999). Elements are unique per key.
+ * Checks list-append transactions for serializability, or strict serializability with `realTime`.
+ * Reads reveal dependencies between transactions, and a dependency cycle is an anomaly. Elements
+ * must be unique per key. A transaction with an unknown outcome counts as committed once one of its
+ * elements has been read.
  *
- *   checkListAppend(history: readonly ListTransaction[], options?): ListAppendVerdict
- *     options.realTime     also what returned before another was called comes first: with it the
- *                          verdict is on strict serializability, without it on serializability
- *   ListAppendVerdict: { transactions, anomalies }      no anomaly: nothing speaks against it
- *
- * A transaction of unknown outcome counts as committed once somebody saw an element of it.
+ * @see Kingsbury and Alvaro, "Elle: inferring isolation anomalies from experimental observations",
+ *   VLDB 2020. Anomaly names are from Adya 1999.
  */
 import { must } from '../../common/assert.js';
 import { type Edge, Graph } from './cycles.js';
@@ -17,7 +14,7 @@ import { type Observed, observe } from './list-observations.js';
 
 export type ListStep =
   | { readonly kind: 'append'; readonly key: string; readonly element: string }
-  /** `list` null: what it read is not known. */
+  /** `list` is null if the result is unknown. */
   | { readonly kind: 'read'; readonly key: string; readonly list: readonly string[] | null };
 
 export interface ListTransaction {
@@ -28,23 +25,23 @@ export interface ListTransaction {
   readonly steps: readonly ListStep[];
 }
 
-/** ww: next in the list; wr: saw it; rw: did not see it yet; rt: had returned before. */
+/** Write-write, write-read, read-write (anti-dependency) or real-time order. */
 export type Dependency = 'ww' | 'wr' | 'rw' | 'rt';
 
 export type CycleName = 'G0' | 'G1c' | 'G-single' | 'G2';
 
-/** A contradiction of single reads. */
+/** Anomalies detectable without a dependency cycle. */
 export type ReadAnomalyName =
-  /** An element of a transaction that was refused. */
+  /** Aborted read: an element of a refused transaction. */
   | 'G1a'
-  /** A list as it was in the midst of another transaction. */
+  /** Intermediate read: a state from the middle of another transaction. */
   | 'G1b'
-  /** Not what the transaction itself had read and appended before. */
+  /** A read inconsistent with the transaction's own earlier reads and appends. */
   | 'internal'
-  /** Two reads of which neither begins with the other. */
+  /** Two reads, neither of which is a prefix of the other. */
   | 'incompatible-order'
   | 'duplicate-element'
-  /** An element that nobody appended. */
+  /** An element that was never appended. */
   | 'unknown-element';
 
 export type Anomaly =
@@ -58,7 +55,7 @@ export type Anomaly =
   | {
       readonly kind: 'cycle';
       readonly name: CycleName;
-      /** Only with real time there is a cycle. */
+      /** Whether the cycle needs real-time edges. */
       readonly realTime: boolean;
       readonly edges: readonly {
         readonly from: ListTransaction;
@@ -123,7 +120,7 @@ function* dependencies(
   }
 }
 
-/** Elements that nobody has read, of transactions that say they ran: they come after all others. */
+/** Returns elements that were never read. If committed, they follow all observed elements. */
 function unread(
   order: readonly string[],
   ofKey: ReadonlyMap<string, number> | undefined,
@@ -133,7 +130,7 @@ function unread(
   return [...ofKey].filter(([element]) => !read.has(element));
 }
 
-/** Edges from what had returned; those that follow from others are left out. */
+/** Adds real-time edges, omitting those implied by transitivity. */
 function addRealTime(
   history: readonly ListTransaction[],
   { committed }: Observed,
@@ -145,7 +142,7 @@ function addRealTime(
     events.push({ time: call, isReturn: false, at });
     if (result === 'ok') events.push({ time: end, isReturn: true, at });
   });
-  // At one instant nothing comes before anything.
+  // Calls sort before returns, so that equal timestamps count as concurrent.
   events.sort((a, b) => a.time - b.time || Number(a.isReturn) - Number(b.isReturn));
   const returned = new Set<number>();
   const before = new Map<number, number[]>();
@@ -161,12 +158,15 @@ function addRealTime(
   }
 }
 
-/** In a tangle of thousands a shorter cycle, or a worse name, may be missed; never a cycle. */
+/**
+ * Bounds the search in a large component. It may miss a shorter or more severe cycle, but one is
+ * always reported.
+ */
 const MAX_TRIES = 2000;
 
 type Cycle = readonly Edge<Dependency>[];
 
-/** What may be in a cycle of each name, the worst first; it begins with a `first` edge. */
+/** Edge kinds allowed in each anomaly, most severe first. The cycle starts with a `first` edge. */
 const SEARCHES: readonly {
   readonly name: CycleName;
   readonly first: Dependency;
@@ -215,7 +215,7 @@ function shortestCycle(
   return best;
 }
 
-/** A part in which each reaches each has a cycle through its first node. */
+/** Fallback: a strongly connected component always has a cycle through its first node. */
 function anyCycle(
   graph: Graph<Dependency>,
   part: readonly number[],
@@ -250,7 +250,7 @@ function describeTransaction({ client, call, steps }: ListTransaction): string {
   return `client ${client} at ${call}: ${words.join(', ')}`;
 }
 
-/** An anomaly for people: one line for what it is, then one for each step of it. */
+/** Formats an anomaly as a heading followed by the transactions involved. */
 export function describeAnomaly(anomaly: Anomaly): string {
   if (anomaly.kind === 'read') {
     const { name, key, why, transactions } = anomaly;

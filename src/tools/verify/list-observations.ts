@@ -4,7 +4,7 @@
  */
 import type { Anomaly, ListTransaction, ReadAnomalyName } from './list-append.js';
 
-/** A read of another's list: the first one of its key in a transaction, before it appended. */
+/** A transaction's first read of a key, excluding its own appends. */
 export interface ExternalRead {
   readonly reader: number;
   readonly key: string;
@@ -21,6 +21,10 @@ export interface Observed {
   readonly anomalies: readonly Anomaly[];
 }
 
+/**
+ * Infers element order, writers and commit status from the reads, and finds the non-cycle
+ * anomalies.
+ */
 export function observe(history: readonly ListTransaction[]): Observed {
   return new Observation(history).run();
 }
@@ -31,7 +35,7 @@ const beginsWith = (list: readonly string[], start: readonly string[]): boolean 
 class Observation {
   readonly #history: readonly ListTransaction[];
   readonly #orders = new Map<string, readonly string[]>();
-  /** Who read the longest list of a key. */
+  /** Per key, the transaction that read the longest list. */
   readonly #orderReader = new Map<string, number>();
   readonly #writers = new Map<string, Map<string, number>>();
   readonly #committed: boolean[];
@@ -78,7 +82,7 @@ class Observation {
     }
   }
 
-  /** Later reads of a key have to be the first one and what was appended since. */
+  /** A later read of a key must equal the first read plus the transaction's appends since. */
   #noteReads({ steps }: ListTransaction, at: number): void {
     const known = new Map<string, string[]>();
     const appended = new Map<string, string[]>();
@@ -96,12 +100,12 @@ class Observation {
       const own = appended.get(key) ?? [];
       if (expected !== undefined) {
         if (expected.length !== step.list.length || !beginsWith(step.list, expected)) {
-          this.#tell('internal', key, [at], `it had [${expected.join(' ')}] there`);
+          this.#tell('internal', key, [at], `expected [${expected.join(' ')}]`);
         }
       } else if (own.length > 0) {
         const rest = step.list.slice(-own.length);
         if (rest.length !== own.length || !beginsWith(rest, own)) {
-          this.#tell('internal', key, [at], `it had appended [${own.join(' ')}]`);
+          this.#tell('internal', key, [at], `expected its own appends [${own.join(' ')}]`);
         }
         this.#noteRead(at, key, step.list.slice(0, Math.max(0, step.list.length - own.length)));
       } else this.#noteRead(at, key, step.list);
@@ -121,18 +125,18 @@ class Observation {
 
   #clash(key: string, reader: number): void {
     const other = this.#orderReader.get(key) as number;
-    this.#tell('incompatible-order', key, [other, reader], 'neither list begins with the other');
+    this.#tell('incompatible-order', key, [other, reader], 'neither list is a prefix of the other');
   }
 
   #judge({ reader, key, list }: ExternalRead): void {
     const ofKey = this.#writers.get(key);
     if (new Set(list).size < list.length) {
-      this.#tell('duplicate-element', key, [reader], 'an element stands there twice');
+      this.#tell('duplicate-element', key, [reader], 'an element appears twice');
     }
     for (const element of list) {
       const writer = ofKey?.get(element);
       if (writer === undefined) {
-        this.#tell('unknown-element', key, [reader], `nobody appended ${element}`);
+        this.#tell('unknown-element', key, [reader], `${element} was never appended`);
       } else if (this.#history[writer]?.result === 'refused') {
         this.#tell('G1a', key, [writer, reader], `${element} was refused`);
       } else this.#committed[writer] = true;
@@ -145,7 +149,12 @@ class Observation {
     );
     const final = ofWriter.at(-1);
     if (final?.kind === 'append' && final.element !== last) {
-      this.#tell('G1b', key, [writer, reader], `${last} was not its last element there`);
+      this.#tell(
+        'G1b',
+        key,
+        [writer, reader],
+        `${last} was not the writer's last append to this key`,
+      );
     }
   }
 }

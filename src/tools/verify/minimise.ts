@@ -1,26 +1,26 @@
 /**
- * From a key's history that no order explains to the few operations that show it. Leaving out a
- * write would make honest reads of it look wrong, so nothing is left out: what is not kept is
- * relaxed: a write may have happened at any time after its call, or never, a read says nothing, and
- * what had returned before all that is kept left some value or other. Every order of the whole
- * explains the relaxed one too, so what is kept is proof by itself: it is not linearizable,
- * whatever else happened.
+ * Shrinks a key's non-linearizable history to a small counterexample.
+ *
+ * Dropping a write would make valid reads of it look wrong, so excluded operations are relaxed
+ * instead: a write becomes optional, a read is unconstrained, and operations that returned before
+ * the counterexample leave an arbitrary value. Any linearization of the full history is also one of
+ * the relaxed history, so the counterexample is a violation on its own.
  */
 import { ANY, type Move, relaxed } from './model.js';
 import { KeySearch } from './search.js';
 
-/** Steps of the search that one attempt may take, and all of them together. */
+/** Search step limits, per trial and in total. */
 const STEPS_PER_TRIAL = 4_000;
 const STEPS_IN_ALL = 200_000;
 
 export interface MinimiseBudget {
-  /** Counts what is left; the part is as small as it lets it become. */
+  /** Remaining search steps. Shrinking stops when they run out. */
   steps: number;
 }
 
 export const minimiseBudget = (): MinimiseBudget => ({ steps: STEPS_IN_ALL });
 
-/** What was on its way at this time may have taken effect or not; what came later is left out. */
+/** Relaxes operations in flight at time `at` and drops later ones. */
 function cutAt(moves: readonly Move[], at: number): Move[] {
   const kept: Move[] = [];
   for (const move of moves) {
@@ -32,8 +32,8 @@ function cutAt(moves: readonly Move[], at: number): Move[] {
 }
 
 /**
- * The history up to where the search found it wrong. The answers of what was on its way then may be
- * part of what is wrong; then it has to be as long as they took.
+ * Truncates the history at the violation. If the violation depends on the replies of operations in
+ * flight then, extends it until they return.
  */
 function shortened(moves: readonly Move[], at: number): Move[] {
   const short = cutAt(moves, at);
@@ -47,8 +47,8 @@ function shortened(moves: readonly Move[], at: number): Move[] {
 }
 
 /**
- * What of the others could matter to the kept ones. With `forget`, what came before them all left
- * some value that nobody says anything of: then `fresh` is false.
+ * Returns the subset plus relaxed versions of the operations that could affect it. With
+ * `dropPrefix`, earlier operations are dropped, and `startsAbsent` is false if any of them wrote.
  */
 function around(
   kept: readonly Move[],
@@ -71,7 +71,7 @@ function around(
   return { moves, fresh };
 }
 
-/** True when no order explains the kept moves, whatever the others did. */
+/** Whether the subset is non-linearizable regardless of the other operations. */
 function isProof(
   kept: readonly Move[],
   all: readonly Move[],
@@ -91,7 +91,10 @@ function isProof(
   return result.kind === 'violation';
 }
 
-/** The last operations to return are mostly those at odds: tries how few of them do. */
+/**
+ * Finds a short failing suffix by doubling, since the last operations to return are usually the
+ * conflicting ones.
+ */
 function latest(moves: readonly Move[], all: readonly Move[], budget: MinimiseBudget): Move[] {
   for (let count = 1; count < moves.length; count *= 2) {
     const tail = moves.slice(-count);
@@ -101,8 +104,8 @@ function latest(moves: readonly Move[], all: readonly Move[], budget: MinimiseBu
 }
 
 /**
- * Delta debugging (Zeller and Hildebrandt, 2002) over the required moves of a history that the
- * search found wrong `at` this time. The operations come back by call.
+ * Runs delta debugging (Zeller and Hildebrandt, 2002) on the required operations of a history that
+ * fails at time `at`. The result is sorted by call time.
  */
 export function minimise(history: readonly Move[], at: number, budget: MinimiseBudget): Move[] {
   const moves = shortened(history, at);
@@ -123,7 +126,7 @@ export function minimise(history: readonly Move[], at: number, budget: MinimiseB
     if (!smaller) size = Math.max(1, Math.floor(size / 2));
     else size = Math.max(1, Math.min(size, Math.floor(part.length / 2)));
   }
-  // A value that nobody ever wrote needs the one that saw it, and no window.
+  // A read of a value that was never written is a counterexample by itself.
   const alone = part.find((move) => isProof([move], moves, budget, false));
   if (alone !== undefined) return [alone];
   return part.sort((a, b) => a.source.call - b.source.call);

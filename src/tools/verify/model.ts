@@ -1,22 +1,20 @@
 /**
- * What each operation does to one key: a history line compiled into a move whose effect on a value
- * can be asked for, again and again, by the search. Promise kept here: a move says exactly what
- * rkv's state machine does to a string (machine/commands/strings.ts), and what its answer rules
- * out.
+ * The sequential model of one key. Each history line is compiled into a state transition for the
+ * search to evaluate. Transitions must match the semantics of rkv's string commands exactly.
  */
 import type { HistoryOp } from './history.js';
 
-/** The value of a key; null when there is none. */
+/** The value of a key, or null if absent. */
 export type State = string | null;
 
-/** A value that nothing is known of yet: whoever sees it first says what it was. */
+/** An unknown value, fixed by the first operation that observes it. */
 export const ANY = Symbol('any');
 export type Known = State | typeof ANY;
 
-/** Which values a `set` overwrites; of revisions the model knows nothing. */
+/** The precondition of a `set`. Revisions are not modeled. */
 type SetCondition = 'none' | 'absent' | 'present' | 'revision';
 
-/** Effects by kind; `undefined` fields of the answer bind nothing. */
+/** An operation's arguments and reply. An `undefined` reply field is unconstrained. */
 export type Effect =
   | { readonly kind: 'get'; readonly value: State | undefined }
   | { readonly kind: 'exists'; readonly found: boolean | undefined }
@@ -25,7 +23,7 @@ export type Effect =
       readonly value: string;
       readonly condition: SetCondition;
       readonly applied: boolean | undefined;
-      /** Known only when it was asked for. */
+      /** Known only with the GET option. */
       readonly previous: State | undefined;
     }
   | {
@@ -44,9 +42,9 @@ export interface Move {
   readonly effect: Effect;
   /** May take effect at any time after its call, or never. */
   readonly optional: boolean;
-  /** With this answer it leaves every value as it is. */
+  /** Given its reply, the operation did not change the value. */
   readonly readOnly: boolean;
-  /** Its effect and answer are the same whatever the value was. */
+  /** A blind write: neither effect nor reply depends on the previous value. */
   readonly blind: boolean;
 }
 
@@ -54,8 +52,8 @@ const INTEGER = /^(0|-?[1-9]\d{0,18})$/;
 const INT64_MIN = -(2n ** 63n);
 const INT64_MAX = 2n ** 63n - 1n;
 
-/** What an increment counts on from; null: it would be refused. */
-export function integerOf(text: State): bigint | null {
+/** Parses a value as INCR does (absent is 0). Returns null if it is not a 64-bit integer. */
+export function integerOf(text: string | null): bigint | null {
   if (text === null) return 0n;
   if (!INTEGER.test(text)) return null;
   const value = BigInt(text);
@@ -70,8 +68,8 @@ function sum(state: State, by: bigint): string | null {
 }
 
 /**
- * The value after a move that met a value nothing is known of. What a failed condition rules out is
- * forgotten, so more is allowed than was possible, never less.
+ * Applies an effect to an unknown value. Constraints from failed conditions are dropped, so the
+ * model may accept too much but never too little.
  */
 function afterAny(effect: Effect): Known | undefined {
   switch (effect.kind) {
@@ -95,7 +93,7 @@ function afterAny(effect: Effect): Known | undefined {
   }
 }
 
-/** The value after the move, or undefined when the move cannot have met this value. */
+/** Returns the next state, or undefined if the reply is impossible in this state. */
 export function after(effect: Effect, state: Known): Known | undefined {
   if (state === ANY) return afterAny(effect);
   switch (effect.kind) {
@@ -129,7 +127,7 @@ export function after(effect: Effect, state: Known): Known | undefined {
 function afterSet(effect: Effect & { kind: 'set' }, state: State): State | undefined {
   const { condition, applied, previous, value } = effect;
   if (previous !== undefined && previous !== state) return undefined;
-  // The model has no revisions: what the answer says is believed.
+  // Revisions are not modeled, so trust the reply.
   if (condition === 'revision') return applied === false ? state : value;
   const met = condition === 'none' || (condition === 'absent') === (state === null);
   if (applied !== undefined && applied !== met) return undefined;
@@ -141,7 +139,7 @@ function conditionOf(words: readonly string[]): SetCondition {
   if (words.includes('XX')) return 'present';
   const at = words.indexOf('IFREV');
   if (at === -1) return 'none';
-  // Revision 0 is that of a key which is not there.
+  // Revision 0 means the key is absent.
   return Number(words[at + 1]) === 0 ? 'absent' : 'revision';
 }
 
@@ -184,7 +182,7 @@ function effectOf(op: HistoryOp, known: boolean): Effect | null {
     case 'append':
       return { kind: 'append', tail: arg(0), length: known ? out.length : undefined };
     default:
-      throw new RangeError(`${op.op} is no operation that can be checked`);
+      throw new RangeError(`unsupported operation ${op.op}`);
   }
 }
 
@@ -211,7 +209,7 @@ function isBlind(effect: Effect): boolean {
   return effect.condition === 'revision' && effect.applied !== false;
 }
 
-/** An incr that met no number, or one too large, was refused but tells of the value. */
+/** An incr rejected for a non-integer value or overflow still acts as a read. */
 function failedIncr(op: HistoryOp): Move | null {
   const { code } = op.out;
   if (op.op !== 'incr' || (code !== 'NOT_INTEGER' && code !== 'OVERFLOW')) return null;
@@ -221,12 +219,12 @@ function failedIncr(op: HistoryOp): Move | null {
   return { source: op, effect, optional: false, readOnly: true, blind: false };
 }
 
-/** The move of a history line; null when it can neither change the key nor tell anything of it. */
+/** Compiles a history line. Returns null if it neither changes nor observes the key. */
 export function moveOf(op: HistoryOp): Move | null {
   if (op.result === 'refused') return failedIncr(op);
   const effect = effectOf(op, op.result === 'ok');
   if (effect === null) return null;
-  // Applied or not is not known here, so the model cannot say what a value is afterwards.
+  // The model cannot tell whether the revision matched, so the write is optional.
   const vague =
     effect.kind === 'set' && effect.condition === 'revision' && effect.applied === undefined;
   const optional = op.result === 'unknown' || vague;
@@ -234,14 +232,14 @@ export function moveOf(op: HistoryOp): Move | null {
   return { source: op, effect, optional, readOnly, blind: isBlind(effect) };
 }
 
-/** Its answer fits one value alone, or values of one length. */
+/** Whether the reply determines the previous value, or its length. */
 export function isExact({ effect }: Move): boolean {
   if (effect.kind === 'incr') return effect.value !== undefined;
   if (effect.kind === 'append') return effect.length !== undefined;
   return effect.kind === 'swap' && effect.applied === true;
 }
 
-/** The same operation with all that bound it taken away; null when nothing is left of it. */
+/** Returns the operation as if its outcome were unknown, or null if it is read-only. */
 export function relaxed(move: Move): Move | null {
   if (move.optional) return move;
   if (move.readOnly) return null;
@@ -250,7 +248,7 @@ export function relaxed(move: Move): Move | null {
   return { source: move.source, effect, optional: true, readOnly: false, blind: isBlind(effect) };
 }
 
-/** Two optional moves with one name may stand for each other once both were called. */
+/** Optional transitions with the same key are interchangeable once both have been called. */
 export function nameOf({ effect }: Move): string {
   switch (effect.kind) {
     case 'set':

@@ -1,18 +1,17 @@
 /**
- * Which operations of unknown outcome are worth a try. An optional move matters only when one that
- * has to come meets its value: at once, or after more optional moves that do not overwrite it. What
- * cannot lead there is left out, which loses nothing; the rest is tried the likeliest first.
+ * Prunes and ranks optional transitions (operations with an unknown outcome). One matters only if a
+ * required transition observes its result, directly or through further non-blind optional
+ * transitions. The others can be skipped safely.
  */
 import { ANY, after, integerOf, type Known, type Move, nameOf, type State } from './model.js';
 import { wasSeen } from './values.js';
 
-/** Optional moves with one effect, by call. */
+/** Optional transitions with the same effect. `calls` is sorted. */
 export interface OptionalClass {
   readonly move: Move;
   readonly calls: readonly number[];
 }
 
-/** By name, each with the calls of its moves. */
 export function classesOf(optional: readonly Move[]): OptionalClass[] {
   const byName = new Map<string, { move: Move; calls: number[] }>();
   for (const move of optional) {
@@ -26,21 +25,21 @@ export function classesOf(optional: readonly Move[]): OptionalClass[] {
 
 const sizeOf = (value: bigint): bigint => (value < 0n ? -value : value);
 
-/** Two optional increments of this value give the same in either order: none leaves the 64 bits. */
+/** Whether both are increments that commute in this state, because neither order overflows. */
 export function commute(a: Move, b: Move, state: Known): boolean {
   if (a.effect.kind !== 'incr' || b.effect.kind !== 'incr' || state === ANY) return false;
   const value = integerOf(state);
   return value !== null && sizeOf(value) + sizeOf(a.effect.by) + sizeOf(b.effect.by) < 2n ** 63n;
 }
 
-/** A value that this move has to meet, if that is one value. */
+/** The exact value the transition must observe, if there is one. */
 function targetOf({ effect, optional }: Move): State | undefined {
   if (effect.kind === 'get') return effect.value;
   if (effect.kind === 'swap' && (optional || effect.applied === true)) return effect.old;
   return undefined;
 }
 
-/** Can a longer value, made by appending, be what this move meets? */
+/** Whether appending to `value` could produce a state that this transition needs. */
 function meetsLonger(move: Move, value: string): boolean {
   const { effect } = move;
   switch (effect.kind) {
@@ -56,7 +55,7 @@ function meetsLonger(move: Move, value: string): boolean {
       return effect.previous !== undefined;
     case 'exists':
     case 'del':
-      // They tell a value from none, and this one is a value already.
+      // These only observe presence, which appending to an existing value does not change.
       return false;
     case 'incr':
     case 'incr-fails':
@@ -64,7 +63,7 @@ function meetsLonger(move: Move, value: string): boolean {
   }
 }
 
-/** Can a larger number, made by increments that only add, be what this move meets? */
+/** Whether positive increments could produce a state that this transition needs. */
 function meetsLarger({ effect }: Move, now: bigint): boolean {
   if (effect.kind === 'get') {
     if (typeof effect.value !== 'string') return effect.value === undefined;
@@ -77,7 +76,7 @@ function meetsLarger({ effect }: Move, now: bigint): boolean {
   return counted === null || counted - effect.by > now;
 }
 
-/** Could other optional moves turn this value into one that a move has to meet? */
+/** Whether further optional transitions could turn `value` into one that an observer needs. */
 function leadsOn(value: Known, seers: readonly Move[], onward: readonly Move[]): boolean {
   if (onward.length === 0) return false;
   if (value === ANY) return true;
@@ -91,17 +90,17 @@ function leadsOn(value: Known, seers: readonly Move[], onward: readonly Move[]):
     if (seers.some((move) => meetsLarger(move, now))) return true;
   }
   if (appends.length > 0) {
-    // Whatever is appended makes a value of none: also nothing, which makes none longer.
+    // Any append creates an absent key, even an empty one.
     if (value === null) return true;
     if (seers.some((move) => meetsLonger(move, value))) return true;
     if (swaps.some((move) => meetsLonger(move, value))) return true;
   }
   if (swaps.some((move) => targetOf(move) === value)) return true;
-  // Conditional writes: few, and any value may do for them.
+  // Conditional writes are rare, so assume that any value may suit them.
   return increments.length + appends.length + swaps.length < onward.length;
 }
 
-/** An optional move, the value it would make, and the value before it. */
+/** An optional transition with its resulting and previous values. */
 export interface OptionalStep {
   readonly move: Move;
   readonly value: Known;
@@ -109,9 +108,12 @@ export interface OptionalStep {
 }
 
 /**
- * How likely it is that an optional move took effect here that makes `value` of `before`, 0 first;
- * null when it would make no difference. `seers` have to come and look; `onward` are optional and
- * do not overwrite; `ahead` is what later reads see.
+ * Ranks how likely an optional transition is to have taken effect here.
+ *
+ * @param observers - Required, non-blind candidates.
+ * @param chainable - Available optional, non-blind transitions.
+ * @param upcomingReads - Values returned by later reads.
+ * @returns 0 for the most likely, or null if the transition makes no difference.
  */
 export function rankOf(
   { move: { effect }, value, before }: OptionalStep,
@@ -130,6 +132,6 @@ export function rankOf(
   const text = typeof value === 'string' ? value : null;
   const soon = ahead.some((next) => next === value || (text !== null && next?.startsWith(text)));
   if (soon) return seen ? 1 : 3;
-  // What somebody saw is needed where it was seen; here it would be spent for nothing.
+  // A value that is read elsewhere is probably needed there, so try it last here.
   return (seen ? 2 : 4) + (wasSeen(effect) ? 3 : 0);
 }

@@ -1,19 +1,20 @@
 /**
- * Is there an order of one key's operations that explains every answer? Wing and Gong's search
- * ("Testing and Verifying Concurrent Objects", 1993) with Lowe's memo of configurations that have
- * failed ("Testing for linearizability", 2017). A configuration is what is in order already and the
- * value that gives; candidates to come next are operations called before any other one returned.
+ * Searches for a linearization of one key's operations, using Wing and Gong's algorithm ("Testing
+ * and Verifying Concurrent Objects", 1993) with Lowe's memoization of failed configurations
+ * ("Testing for linearizability", 2017). A configuration is the set of linearized operations and
+ * the resulting value. Candidates are the operations called before any remaining one returned.
  *
- * What keeps it fast, and why nothing is lost by it:
- *   1. A read-only candidate that fits the value goes at once: wherever else an order has it, it
- *      could as well stand here.
- *   2. An optional move (unknown outcome) is never followed by one that would do the same without
- *      it: the order without it is as good. So it is tried only where it makes a difference.
- *   3. Optional moves of one name are one class with a count; a configuration that failed with
- *      fewer of them used fails with more.
- *   4. A candidate whose value nobody is left to write ends the branch (supply.ts).
- *   5. Rows of optional moves are tried by their length, round by round; only the last round, which
- *      has no limit, or one that met none, says that there is no order.
+ * Optimizations, all of which preserve completeness:
+ * 1. A read-only candidate that matches the value is linearized immediately, since any valid order
+ *   can move it here.
+ * 2. An optional transition (unknown outcome) is never followed by one that would give the same
+ *   result without it.
+ * 3. Equivalent optional transitions form a counted class. A configuration that failed with fewer
+ *   of them used also fails with more.
+ * 4. A branch is pruned when a candidate needs a value that can no longer be written
+ *   (reachability.ts).
+ * 5. Chains of optional transitions use iterative deepening. Only a round that never hit its limit
+ *   reports a violation.
  */
 import { AssertionError } from '../../common/assert.js';
 import { ANY, after, type Known, type Move, type State } from './model.js';
@@ -23,71 +24,73 @@ import { hideUnseen, lastNeeds } from './values.js';
 
 export type SearchResult =
   | { readonly kind: 'linearizable' }
-  /** No order explains the answers of what was called by `at`; later moves play no part. */
+  /** The operations called up to time `at` are not linearizable, regardless of later ones. */
   | { readonly kind: 'violation'; readonly at: number }
   | { readonly kind: 'undecided' };
 
-/** Asked now and then with the steps taken so far; true ends the search undecided. */
+/** Called periodically with the step count. Returning true ends the search undecided. */
 export type StopSearch = (steps: number) => boolean;
 
 const STEPS_BETWEEN_QUESTIONS = 256;
-/** The last move was not optional. */
+/** The previous transition was not optional. */
 const NONE = -1;
-/** Moves looked at beyond the candidates, to guess which optional move took effect. */
+/** Transitions examined beyond the candidates to guess which optional one took effect. */
 const READS_AHEAD = 24;
 /**
- * Optional moves in a row that are tried, round by round. Mostly one explains what is seen; with
- * more, a branch that is wrong already could go on through every sum of a dozen of them.
+ * Maximum consecutive optional transitions in each round. One usually suffices; without a limit, a
+ * dead branch could enumerate every subset of a dozen increments.
  */
 const CHAIN_LIMITS = [1, 2, 4, Number.POSITIVE_INFINITY];
 
 const valueName = (value: Known): string =>
   value === ANY ? '?' : value === null ? '-' : `=${value.length}=${value}`;
 
-/** What decides how the search goes on, beside the optional moves used so far. */
+/** The search state, excluding the optional transitions used so far. */
 interface Place {
   readonly state: Known;
-  /** Unplaced required moves that may come next, by call. */
+  /** Required transitions that may be linearized next, by call time. */
   readonly candidates: readonly number[];
-  /** The class of the last move when it was optional, and the value before it. */
+  /** The class of the previous transition if it was optional, and the value before it. */
   readonly last: number;
   readonly before: Known;
-  /** Optional moves in a row up to here. */
+  /** Number of consecutive optional transitions so far. */
   readonly chain: number;
 }
 
 interface Frame extends Place {
-  /** Undo the trail down to here to stand at this configuration again. */
+  /** Trail length to restore when backtracking to this frame. */
   readonly trail: number;
   readonly frontier: number;
-  /** What to try: a required move's index, or −1 − class. */
+  /** Branches to try: a required transition's index, or −1 − class. */
   readonly choices: readonly number[];
   next: number;
 }
 
 export class KeySearch {
-  /** Required moves by call. */
+  /** Required transitions, by call time. */
   readonly #moves: readonly Move[];
   readonly #classes: readonly OptionalClass[];
   readonly #byReturn: readonly number[];
   readonly #needs: readonly number[];
   readonly #supply: Supply;
   readonly #stop: StopSearch;
-  /** Unplaced moves as a doubly linked list by call; the last index is its head and end. */
+  /**
+   * Remaining transitions, as a doubly linked list by call time. The last index is the sentinel.
+   */
   readonly #nextOf: Int32Array;
   readonly #prevOf: Int32Array;
   readonly #placed: Uint8Array;
   readonly #used: Uint32Array;
-  /** What was placed, in order: a move's index, or −1 − class. */
+  /** The linearization so far, encoded like `Frame.choices`. */
   readonly #trail: number[] = [];
   readonly #failed = new Map<string, Uint32Array[]>();
-  /** How many of #byReturn, from the first, are placed; and the most that ever were. */
+  /** Length of the linearized prefix of `#byReturn`, and its maximum so far. */
   #frontier = 0;
   #furthest = 0;
-  /** The latest return of a move that was seen to be lost before its time. */
+  /** Latest return time of a transition that caused a branch to be pruned. */
   #blamed = Number.NEGATIVE_INFINITY;
   #chainLimit = 0;
-  /** An optional move was not tried only because of the limit. */
+  /** Whether the chain limit excluded a branch in this round. */
   #limited = false;
   #steps = 0;
   #nextQuestion = STEPS_BETWEEN_QUESTIONS;
@@ -115,13 +118,13 @@ export class KeySearch {
     if (count === 0) this.#nextOf[0] = 0;
   }
 
-  /** A fresh key is absent: `initial` null. */
+  /** @param initial - The key's initial value; absent by default. */
   run(initial: Known = null): SearchResult {
     for (const limit of CHAIN_LIMITS) {
       this.#chainLimit = limit;
       this.#limited = false;
       const result = this.#round(initial);
-      // Only a search that had all it asked for proves that there is no order.
+      // Only an exhaustive round proves a violation.
       if (result.kind !== 'violation' || !this.#limited) return result;
       this.#rewind();
     }
@@ -210,7 +213,7 @@ export class KeySearch {
     return (this.#moves[byReturn[this.#frontier] as number] as Move).source.return;
   }
 
-  /** Places what can only go now, and says what may come next. */
+  /** Linearizes the matching reads, then builds the frame of remaining choices. */
   #enter(arrival: Omit<Place, 'candidates'>): Frame | 'done' | 'failed' {
     const end = this.#moves.length;
     const { state, before } = arrival;
@@ -240,7 +243,7 @@ export class KeySearch {
     return { ...at, trail, frontier: this.#frontier, choices, next: 0 };
   }
 
-  /** True when a candidate has to meet a value that can no longer come about. */
+  /** Whether some candidate needs a value that is no longer reachable. */
   #isLost({ state, candidates }: Place): boolean {
     if (state === ANY) return false;
     const left = { required: this.#isLeft, optional: this.#isFree, tails: this.#tailsLeft };
@@ -283,7 +286,7 @@ export class KeySearch {
       const { effect } = this.#moves[index] as Move;
       const value = after(effect, state);
       if (value === undefined) return false;
-      // It would do the same without the optional move before it.
+      // Skip it if the preceding optional transition makes no difference (optimization 2).
       return last === NONE || after(effect, before) !== value;
     });
     const needs = this.#needs;
@@ -306,7 +309,7 @@ export class KeySearch {
     return available;
   }
 
-  /** Optional moves that change the value to one that matters, the likeliest first. */
+  /** Returns the optional transitions worth trying, most likely first. */
   #usefulOptional(
     available: readonly number[],
     candidates: readonly number[],
@@ -334,7 +337,7 @@ export class KeySearch {
     return ranked.map(([choice]) => choice);
   }
 
-  /** What the next reads will see that may not come yet. */
+  /** Values returned by the next reads that are not yet candidates. */
   #readsAhead(candidates: readonly number[]): State[] {
     const values: State[] = [];
     const end = this.#moves.length;

@@ -1,24 +1,23 @@
 /**
- * Can a value still come about? Values are mostly written once, so when the move that made one is
- * in the order already and the value is gone, whoever has to meet it never will, and a branch of
- * the search ends there instead of after everything else was tried.
+ * Decides whether a value can still be produced. Most values are written once, so after that write
+ * has been linearized and overwritten, a branch that still needs the value can be pruned.
  */
 import type { Effect, Move, State } from './model.js';
 
-/** More writers of one value than this are not followed, nor more steps back. */
+/** Beyond these limits a value is assumed to be reachable. */
 const MAX_WRITERS = 16;
 const MAX_STEPS_BACK = 64;
 
-/** What the search has not used yet and what was called by a time. */
+/** The transitions not yet linearized that were called by time `calledBy`. */
 export interface Left {
   readonly required: (at: number, by: number) => boolean;
   readonly optional: (at: number, by: number) => boolean;
   readonly by: number;
-  /** Bytes of all tails that are left, called by then. */
+  /** Total bytes of the remaining appends. */
   readonly tails: (by: number) => number;
 }
 
-/** Places in the lists of required and of optional moves. */
+/** Indexes into the required and optional transition lists. */
 class Writers {
   readonly required: number[] = [];
   readonly optional: number[] = [];
@@ -44,13 +43,13 @@ function writersOf<Key>(map: Map<Key, Writers>, key: Key): Writers {
 }
 
 export class Supply {
-  /** Who writes a value as a whole, or says that it was the outcome. */
+  /** Transitions known to produce each exact value. */
   readonly #whole = new Map<State, Writers>();
   readonly #byTail = new Map<string, Writers>();
   readonly #tailLengths: readonly number[];
-  /** Increments whose outcome is not known: they may make any number. */
+  /** Increments with an unknown result, which may produce any number. */
   readonly #anyNumber = new Writers();
-  /** Nothing but appends makes a value longer here. */
+  /** Whether only appends can lengthen the value in this history. */
   #onlyAppends = true;
 
   constructor(required: readonly Move[], optional: readonly Move[]) {
@@ -84,7 +83,10 @@ export class Supply {
     }
   }
 
-  /** False only when no order of what is left gives this move the value that its answer needs. */
+  /**
+   * Returns false only if no order of the remaining transitions produces the value that `effect`
+   * needs.
+   */
   canMeet(effect: Effect, state: State, left: Left): boolean {
     if (effect.kind === 'get' && effect.value !== undefined) {
       return this.#canBecome(effect.value, state, left);
@@ -98,7 +100,10 @@ export class Supply {
     return true;
   }
 
-  /** Goes back through tails that are left, to the value there is or to one that may come. */
+  /**
+   * Strips remaining appends off `target` until it equals the current value or one that can still
+   * be written.
+   */
   #canBecome(wanted: State, state: State, left: Left): boolean {
     let value = wanted;
     for (let steps = 0; steps < MAX_STEPS_BACK; steps += 1) {
@@ -110,14 +115,16 @@ export class Supply {
       const before = this.#beforeTail(value, left);
       if (before === 'several') return true;
       if (before === null) return false;
-      // The empty value and none begin alike; whether a deletion is left is not looked at.
+      // Appends treat empty and absent alike. Assume it is reachable without checking for a delete.
       if (before === '') return true;
       value = before;
     }
     return true;
   }
 
-  /** The value without the one tail that may still come; null when none may. */
+  /**
+   * Strips the only remaining append that matches the end of `value`. Returns null if none does.
+   */
   #beforeTail(value: string, left: Left): string | 'several' | null {
     let found: string | null = null;
     for (const length of this.#tailLengths) {
@@ -131,7 +138,7 @@ export class Supply {
     return found;
   }
 
-  /** Is there a value of this length to come, by all the tails that are left? */
+  /** Whether the remaining appends can reach this length. */
   #canGrow(length: number, state: State, left: Left): boolean {
     if (!this.#onlyAppends) return true;
     const now = state?.length ?? 0;

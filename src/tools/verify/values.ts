@@ -1,14 +1,16 @@
-/** What the values of one key tell before any search: which of them nobody ever saw. */
+/** Preprocesses one key's values to reduce and order the search. */
 import { type Effect, isExact, type Move, type State } from './model.js';
 
-/** Stands for a byte that nobody saw; no byte string of a history has it. */
+/**
+ * Placeholder for a byte that was never observed. Outside latin1, so it cannot occur in a history.
+ */
 const UNSEEN = '\uffff';
-/** Between the values seen; none has it either. */
+/** Separates observed values. Also outside latin1. */
 const BORDER = '\u0100';
-/** Characters that may be looked through for values nobody saw; beyond it none is hidden. */
+/** Masking is skipped if it would scan more characters than this. */
 const MAX_LOOKED_THROUGH = 2_000_000_000;
 
-/** What an operation writes as a whole or as a tail. */
+/** The value an operation writes or appends. */
 function writtenBy(effect: Effect): string | null {
   if (effect.kind === 'append') return effect.tail;
   return effect.kind === 'set' || effect.kind === 'swap' ? effect.value : null;
@@ -27,9 +29,9 @@ function seenBy(effect: Effect): (State | undefined)[] {
 }
 
 /**
- * Moves whose bytes no answer and no condition ever had in it get other ones of the same length:
- * then values that cannot be told apart are one, and so are optional moves that write them. Numbers
- * stay when the key was counted with.
+ * Replaces written bytes that appear in no reply or condition with placeholders of the same length.
+ * Indistinguishable states, and the optional transitions that write them, then collapse into one.
+ * Numbers are preserved if the key is ever incremented.
  */
 export function hideUnseen(moves: readonly Move[]): readonly Move[] {
   const seen = new Set<string>();
@@ -57,15 +59,15 @@ export function hideUnseen(moves: readonly Move[]): readonly Move[] {
   });
 }
 
-/** Whether what a move of `hideUnseen` writes was ever seen. */
+/** Whether the effect writes bytes that `maskUnobserved` left intact. */
 export function wasSeen(effect: Effect): boolean {
   const bytes = writtenBy(effect);
   return bytes !== null && !bytes.startsWith(UNSEEN);
 }
 
 /**
- * When a written value was last asked for: writes whose values are needed for longer come later. Of
- * all orders, the one that explains the answers is mostly the first one tried.
+ * Returns a sort key per transition: the last time its value was read. Trying writes in this order
+ * usually finds the linearization on the first attempt.
  */
 export function lastNeeds(moves: readonly Move[]): number[] {
   const readAt = new Map<State, number>();
@@ -78,7 +80,7 @@ export function lastNeeds(moves: readonly Move[]): number[] {
   }
   return moves.map((move) => {
     const { effect, source } = move;
-    // Only one value suits it: where it fits it mostly belongs.
+    // It matches only one value, so try it first wherever it matches.
     if (isExact(move)) return -1;
     const value = effect.kind === 'set' || effect.kind === 'swap' ? effect.value : undefined;
     return Math.max(source.call, (value === undefined ? undefined : readAt.get(value)) ?? 0);
