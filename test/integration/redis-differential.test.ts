@@ -1,10 +1,10 @@
 /**
  * rkv beside a real Redis: the same sequences of commands, generated from the door's rows, in RESP2
  * and RESP3, one by one and pipelined; replies must be equal byte for byte. What differs on purpose
- * is a row of scripts/redis/differences.mjs, from which docs/redis.md is generated.
+ * is a row of scripts/redis/differences.ts, from which docs/redis.md is generated.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { MISSING } from '../../scripts/redis/missing.mjs';
+import { MISSING } from '../../scripts/redis/missing.js';
 import { told } from '../server/resp/differential/command-info.js';
 import { mismatch } from '../server/resp/differential/compare.js';
 import {

@@ -1,13 +1,13 @@
 import { expect, it } from 'vitest';
-import { pickSeeds } from '../../scripts/sim/pick.mjs';
+import { pickSeeds } from '../../scripts/sim/pick-seeds.js';
 
-const seed = (seed: number, cpuMs: number, ...rows: string[]) => ({
+const seed = (seed: number, cpuMs: number, ...points: string[]) => ({
   seed,
   cpuMs,
-  coverage: rows.map((row): [string, number] => [row, 1]),
+  coverage: points.map((point): [string, number] => [point, 1]),
 });
 
-it('names first who shows much for little, then what the others have not shown', () => {
+it('prefers cheap seeds, then seeds that add new coverage', () => {
   const results = [
     seed(1, 400, 'crash', 'split'),
     seed(2, 100, 'crash', 'split'),

@@ -5,13 +5,17 @@ import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
 
 const run = promisify(execFile);
-const script = fileURLToPath(new URL('../../scripts/sim.mjs', import.meta.url));
+const script = fileURLToPath(new URL('../../scripts/sim.ts', import.meta.url));
 
 /** The last line names the hash of everything that happened. */
 async function traceOf(seed: number): Promise<string> {
-  const { stdout } = await run(process.execPath, [script, '--seed', String(seed)], {
-    maxBuffer: 64 * 1024 * 1024,
-  });
+  const { stdout } = await run(
+    process.execPath,
+    ['--import', 'tsx', script, '--seed', String(seed)],
+    {
+      maxBuffer: 64 * 1024 * 1024,
+    },
+  );
   return stdout.trim().split('\n').at(-1) ?? '';
 }
 
@@ -29,7 +33,7 @@ describe('npm run sim', () => {
     [['--seeds', '-1'], /--seeds/],
     [['--sedes', '3'], /--sedes/],
   ])('refuses %s with a sentence and exit code 2', async (args, sentence) => {
-    const failed = run(process.execPath, [script, ...args]);
+    const failed = run(process.execPath, ['--import', 'tsx', script, ...args]);
     await expect(failed).rejects.toMatchObject({
       code: 2,
       stderr: expect.stringMatching(sentence),

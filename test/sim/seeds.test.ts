@@ -6,12 +6,11 @@ import { execFileSync } from 'node:child_process';
 import { rm } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { bundle } from '../../scripts/sim/bundle.mjs';
-import { runCrew } from '../../scripts/sim/crew.mjs';
-import { COVERING_SEEDS, failureText, Report } from '../../scripts/sim/report.mjs';
+import { bundleSimulator } from '../../scripts/sim/bundle.js';
+import { formatFailure, MIN_SEEDS_FOR_COVERAGE, Report } from '../../scripts/sim/report.js';
+import { runSeeds } from '../../scripts/sim/workers.js';
 import { REQUIRED_ROWS } from './coverage-rows.js';
 import { FIXED_SEEDS } from './fixed-seeds.js';
-import type { Result } from './run.js';
 
 /**
  * What they found: 4, a cut-off clock that set itself; 123, a lagging clock; 148, an installed
@@ -53,7 +52,7 @@ function inTurn(): number[] {
 
 let file = '';
 beforeAll(async () => {
-  file = await bundle();
+  file = await bundleSimulator();
 }, 60_000);
 afterAll(() => rm(file, { force: true }));
 
@@ -63,20 +62,20 @@ describe('the simulator', () => {
     const seeds = inTurn();
     const failed: string[] = [];
     const report = new Report(REQUIRED_ROWS);
-    const died = await runCrew(file, {
+    const died = await runSeeds(file, {
       seeds,
       workers: availableParallelism(),
-      enough: () => report.seeds >= LEAST && performance.now() - began > BUDGET_MS,
-      onResult(result: Result) {
+      shouldStop: () => report.seeds >= LEAST && performance.now() - began > BUDGET_MS,
+      onResult(result) {
         report.add(result);
-        if (result.violation !== null) failed.push(failureText(result));
+        if (result.violation !== null) failed.push(formatFailure(result));
       },
     });
     const seconds = ((performance.now() - began) / 1000).toFixed(0);
     console.info(`${report.seeds} of ${seeds.length} seeds in ${seconds} s`);
     expect(failed.join('\n\n')).toBe('');
     expect(died).toBeNull();
-    const whole = report.seeds >= COVERING_SEEDS;
+    const whole = report.seeds >= MIN_SEEDS_FOR_COVERAGE;
     expect(report.missing.filter((row: string) => whole || row.startsWith('checked: '))).toEqual(
       [],
     );

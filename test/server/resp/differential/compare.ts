@@ -1,5 +1,5 @@
 /** Whether two replies to one command are equal, as far as they can be. */
-import { DIFFERENCES } from '../../../../scripts/redis/differences.mjs';
+import { DIFFERENCES } from '../../../../scripts/redis/differences.js';
 import type { Words } from './raw-client.js';
 import { isNear, shapeOf, sorted, withSortedSets } from './reply.js';
 
@@ -84,7 +84,7 @@ function page(reply: string, width: 1 | 2): string {
   return `${head[1]} ${sorted(reply.slice(head[0].length), width)}`;
 }
 
-/** Null: equal, or different in a way that scripts/redis/differences.mjs tells. */
+/** Null: equal, or different in a way that scripts/redis/differences.ts tells. */
 export function mismatch(exchange: Exchange): string | null {
   const { name, words, ours, theirs } = exchange;
   if (ours === theirs || equal(RULES[name] ?? 'exact', exchange)) return null;

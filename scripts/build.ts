@@ -1,0 +1,61 @@
+/**
+ * `npm run build`: compiles src/ and commands/ into dist/, bundles the CLI and writes the oclif
+ * manifest. Build tools are imported lazily because `npx rkv` runs this script, with `--if-stale`,
+ * before every command.
+ */
+import { spawnSync } from 'node:child_process';
+import { cpSync, existsSync, rmSync, writeFileSync } from 'node:fs';
+import { join, relative } from 'node:path';
+import { isFresh, removeStamp, writeStamp } from './build/stamp.js';
+import { parseOptions } from './lib/options.js';
+import { listFiles, ROOT } from './lib/paths.js';
+
+const DIST = join(ROOT, 'dist');
+/** Generated JavaScript, which the compiler does not copy. */
+const GENERATED = 'src/rpc/codec/generated';
+
+const flags = parseOptions('npm run build -- [--if-stale] [--skip-type-check]', {
+  'if-stale': { type: 'boolean' },
+  'skip-type-check': { type: 'boolean' },
+});
+
+function compile(): void {
+  const args = [join(ROOT, 'node_modules/typescript/bin/tsc'), '-p', join(ROOT, 'tsconfig.json')];
+  if (flags['skip-type-check']) args.push('--noCheck');
+  const { status } = spawnSync(process.execPath, args, { stdio: 'inherit' });
+  if (status !== 0) process.exit(1);
+}
+
+/** Deletes outputs whose source is gone; oclif treats every file in dist/commands as a command. */
+function removeOrphanedOutputs(): void {
+  for (const output of [...listFiles(join(DIST, 'src')), ...listFiles(join(DIST, 'commands'))]) {
+    const copiedFrom = join(ROOT, relative(DIST, output));
+    const compiledFrom = copiedFrom.replace(/\.(js\.map|d\.ts|js)$/, '.ts');
+    if (!existsSync(copiedFrom) && !existsSync(compiledFrom)) rmSync(output);
+  }
+}
+
+/** The manifest lets oclif run one command without loading all the others, which saves 50 ms. */
+async function writeManifest(): Promise<void> {
+  const { Plugin } = await import('@oclif/core');
+  const plugin = new Plugin({
+    root: ROOT,
+    type: 'core',
+    ignoreManifest: true,
+    errorOnManifestCreate: true,
+    respectNoCacheDefault: true,
+  });
+  await plugin.load();
+  writeFileSync(join(ROOT, 'oclif.manifest.json'), JSON.stringify(plugin.manifest));
+}
+
+if (!flags['if-stale'] || !isFresh(ROOT)) {
+  removeStamp(ROOT);
+  compile();
+  cpSync(join(ROOT, GENERATED), join(DIST, GENERATED), { recursive: true });
+  removeOrphanedOutputs();
+  const { bundleCli } = await import('./build/bundle.js');
+  await bundleCli();
+  await writeManifest();
+  writeStamp(ROOT);
+}

@@ -1,0 +1,44 @@
+import { readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { build } from 'esbuild';
+import { listFiles, ROOT } from '../lib/paths.js';
+
+const BUNDLED_PACKAGES = ['@oclif/core', '@grpc/grpc-js'];
+/** oclif loads these on demand to run TypeScript sources. The built CLI does not need them. */
+const OPTIONAL_PACKAGES = ['ts-node', 'typescript', 'tsx', '@swc/*'];
+
+/** Defines the globals that bundled CommonJS code expects. */
+const COMMONJS_SHIM = [
+  "import { createRequire as shimCreateRequire } from 'node:module';",
+  'const require = shimCreateRequire(import.meta.url);',
+  'const __filename = import.meta.filename;',
+  'const __dirname = import.meta.dirname;',
+].join('\n');
+
+/**
+ * Bundles the CLI and the server into a few chunks. Unbundled, resolving hundreds of small modules
+ * dominates startup time (ADR 10).
+ */
+export async function bundleCli(): Promise<void> {
+  const { dependencies } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
+  const unbundled = Object.keys(dependencies).filter((name) => !BUNDLED_PACKAGES.includes(name));
+  const commands = listFiles(join(ROOT, 'commands')).filter((path) => path.endsWith('.ts'));
+  rmSync(join(ROOT, 'dist/chunks'), { recursive: true, force: true });
+  await build({
+    absWorkingDir: ROOT,
+    entryPoints: [...commands, 'src/cli/main.ts'],
+    outbase: ROOT,
+    outdir: 'dist',
+    bundle: true,
+    splitting: true,
+    chunkNames: 'chunks/[name]-[hash]',
+    format: 'esm',
+    platform: 'node',
+    target: 'node20',
+    sourcemap: true,
+    sourcesContent: false,
+    banner: { js: COMMONJS_SHIM },
+    external: [...unbundled, ...OPTIONAL_PACKAGES],
+    logLevel: 'warning',
+  });
+}

@@ -1,0 +1,22 @@
+/** A few cheap simulator seeds for the fast test tier. seeds.test.ts runs the full set. */
+import { rm } from 'node:fs/promises';
+import { expect, it, onTestFinished } from 'vitest';
+import { bundleSimulator } from '../../scripts/sim/bundle.js';
+import { formatFailure } from '../../scripts/sim/report.js';
+import { runSeeds, type WorkerResult } from '../../scripts/sim/workers.js';
+import { FIXED_SEEDS } from './fixed-seeds.js';
+
+it('violates no invariant in the first few fixed seeds', async () => {
+  const bundlePath = await bundleSimulator();
+  onTestFinished(() => rm(bundlePath));
+  const seeds = FIXED_SEEDS.slice(0, 6);
+  const results: WorkerResult[] = [];
+  const crash = await runSeeds(bundlePath, {
+    seeds,
+    workers: 1,
+    onResult: (result) => results.push(result),
+  });
+  expect(crash).toBeNull();
+  expect(results.filter(({ violation }) => violation !== null).map(formatFailure)).toEqual([]);
+  expect(results).toHaveLength(seeds.length);
+});
