@@ -3,7 +3,7 @@ import { Flags } from '@oclif/core';
 import { ClientCommand, durationFlag } from '../src/cli/client-command.js';
 import { runUntilSignal } from '../src/cli/until-signal.js';
 import { DISTRIBUTIONS, type Distribution } from '../src/tools/bench/keys.js';
-import { benchText } from '../src/tools/bench/report.js';
+import { formatBenchReport } from '../src/tools/bench/report.js';
 import type { BenchReport } from '../src/tools/bench/run.js';
 
 const READ_MODES = ['linearizable', 'follower', 'lease'] as const;
@@ -73,7 +73,7 @@ export default class Bench extends ClientCommand<typeof Bench> {
     };
     const progress = process.stderr.isTTY ? (line: string) => this.note(line) : () => undefined;
     const print = (report: BenchReport): Promise<void> =>
-      this.print({ load: options, ...report }, { table: () => benchText(options, report) });
+      this.print({ load: options, ...report }, { table: () => formatBenchReport(options, report) });
     const { result: report, code } = await runUntilSignal((signal) =>
       this.withClient((client) => runBench(client, options, progress, { signal, report: print })),
     );

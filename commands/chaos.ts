@@ -6,7 +6,7 @@ import { durationFlag } from '../src/cli/client-command.js';
 import { ClusterCommand } from '../src/cli/cluster-command.js';
 import { endProcess } from '../src/cli/ending.js';
 import { runUntilSignal } from '../src/cli/until-signal.js';
-import { chaosDocument, chaosText } from '../src/tools/chaos/report.js';
+import { chaosReportToJson, formatChaosReport } from '../src/tools/chaos/report.js';
 import { VIA_HELP, VIAS, type Via } from '../src/tools/chaos/via.js';
 
 const kind = (what: string) => Flags.boolean({ description: what, helpGroup: 'FAULTS' });
@@ -90,7 +90,7 @@ export default class Chaos extends ClusterCommand<typeof Chaos> {
     };
     const { result, code } = await runUntilSignal((signal) => runChaos({ ...request, signal }));
     // lines also for a script: the last one is the verdict
-    await this.print(chaosDocument(result), { text: () => chaosText(result) });
+    await this.print(chaosReportToJson(result), { text: () => formatChaosReport(result) });
     if (code !== null) await endProcess(code);
     const { verdict, unrecorded } = result;
     if (verdict !== null) this.exitWith(VERDICT_EXIT_CODES[verdict.kind]);

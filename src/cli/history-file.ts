@@ -116,7 +116,7 @@ export async function checkHistoryFile(
   const { cutOff } = history;
   const found = checker.check({
     shouldStop: perKeyBudget(budgetMs),
-    ...(cutOff ? { maxParts: 0 } : {}),
+    ...(cutOff ? { maxCounterexamples: 0 } : {}),
   });
   const verdict = cutOff ? withoutItsEnd(found) : found;
   return { verdict, cutOff, faults, elapsedMs: Math.round(performance.now() - beganAt) };

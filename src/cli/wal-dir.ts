@@ -3,7 +3,7 @@ import { readdir } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { RkvError } from '../common/errors.js';
 import { lockHolder } from '../common/lockfile.js';
-import { holdsLog } from '../tools/wal-verify.js';
+import { containsWal } from '../tools/wal-verify.js';
 
 const namesIn = (dir: string): Promise<string[]> =>
   readdir(dir).catch((error: NodeJS.ErrnoException) => {
@@ -17,7 +17,7 @@ export async function mustWalDir(word: string): Promise<string> {
   const inside = names.includes('wal');
   const wal = inside ? join(dir, 'wal') : dir;
   const files = inside ? await namesIn(wal) : names;
-  if (!holdsLog(files)) {
+  if (!containsWal(files)) {
     throw new RkvError('USAGE', `there is no log in ${word}`, {
       hint: "a node's data directory, or the wal folder in it",
     });

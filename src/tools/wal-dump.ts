@@ -31,16 +31,17 @@ export interface WalLine {
  * yields the preceding records and then throws.
  */
 export async function* dumpWal(dir: string, files: LogFs = nodeLogFs): AsyncGenerator<WalLine> {
-  const pathOf = (number: number) => path.join(dir, segmentName(number));
+  const segmentPath = (number: number) => path.join(dir, segmentName(number));
   const numbers = await listSegments(files, dir);
-  const damage = await findDamage(files, numbers, pathOf);
+  const corruption = await findCorruption(files, numbers, segmentPath);
   for (const number of numbers) {
-    const isHere = damage?.file === pathOf(number);
+    const isCorruptSegment = corruption?.file === segmentPath(number);
     const lines: WalLine[] = [];
-    let failure: unknown = isHere ? damage : null;
+    let failure: unknown = isCorruptSegment ? corruption : null;
     try {
-      await scanLog(files, [number], pathOf, null, (segment, frame) => {
-        if (!isHere || frame.offset < damage.offset) lines.push(...frameLines(segment, frame));
+      await scanLog(files, [number], segmentPath, null, (segment, frame) => {
+        if (!isCorruptSegment || frame.offset < corruption.offset)
+          lines.push(...frameLines(segment, frame));
       });
     } catch (thrown) {
       failure = thrown;
@@ -54,13 +55,13 @@ export async function* dumpWal(dir: string, files: LogFs = nodeLogFs): AsyncGene
  * Telling a torn tail from corruption requires the later segments, so scan the whole WAL first.
  * Records are read in a second pass because they may not fit in memory.
  */
-async function findDamage(
+async function findCorruption(
   files: LogFs,
   numbers: readonly number[],
-  pathOf: (number: number) => string,
+  segmentPath: (number: number) => string,
 ): Promise<LogCorruption | null> {
   try {
-    await scanLog(files, numbers, pathOf, null, () => undefined);
+    await scanLog(files, numbers, segmentPath, null, () => undefined);
   } catch (thrown) {
     // Any other error recurs at the right position in the second pass.
     if (thrown instanceof LogCorruption) return thrown;
@@ -73,8 +74,8 @@ function frameLines(ref: SegmentRef, frame: FoundFrame): WalLine[] {
   const segment = segmentName(ref.number);
   const lines: WalLine[] = [];
   try {
-    decodePayload(frame.payload, (it) => {
-      lines.push({ segment, offset, sequence, ...describe(it) });
+    decodePayload(frame.payload, (decoded) => {
+      lines.push({ segment, offset, sequence, ...describe(decoded) });
     });
   } catch (thrown) {
     if (!(thrown instanceof MalformedRecord)) throw thrown;
@@ -83,23 +84,23 @@ function frameLines(ref: SegmentRef, frame: FoundFrame): WalLine[] {
   return lines;
 }
 
-type Described = Pick<WalLine, 'kind' | 'group' | 'replica' | 'text'>;
+type RecordDescription = Pick<WalLine, 'kind' | 'group' | 'replica' | 'text'>;
 
-function describe(it: Decoded): Described {
-  switch (it.kind) {
+function describe(decoded: Decoded): RecordDescription {
+  switch (decoded.kind) {
     case 'append':
     case 'copy': {
-      const { kind, group, replica, entries } = it;
+      const { kind, group, replica, entries } = decoded;
       return { kind, group, replica, text: describeEntries(entries) };
     }
     case 'meta': {
-      const { kind, group, replica } = it.record;
-      return { kind, group, replica, text: describeMeta(it.record) };
+      const { kind, group, replica } = decoded.record;
+      return { kind, group, replica, text: describeMeta(decoded.record) };
     }
     case 'seal':
       return { kind: 'seal', group: null, replica: null, text: '' };
     default:
-      return unreachable(it);
+      return unreachable(decoded);
   }
 }
 
@@ -125,10 +126,10 @@ function describeMeta(record: MetaRecord): string {
     case 'floor':
       return `index ${record.index}, term ${record.term}`;
     case 'snapshot': {
-      const above = record.keepsAbove ? 'keeps later entries' : 'discards all entries';
+      const retention = record.keepsAbove ? 'keeps later entries' : 'discards all entries';
       const { index, term, space, descriptor } = record;
       return (
-        `index ${index}, term ${term}, storage prefix ${space}, ${above}, ${descriptor.length} ` +
+        `index ${index}, term ${term}, storage prefix ${space}, ${retention}, ${descriptor.length} ` +
         'bytes'
       );
     }

@@ -45,7 +45,7 @@ export interface WalReport {
 }
 
 /** Whether a directory listing contains WAL segments. */
-export const holdsLog = (names: readonly string[]): boolean =>
+export const containsWal = (names: readonly string[]): boolean =>
   names.some((name) => segmentNumber(name) !== null);
 
 /**
@@ -61,8 +61,8 @@ export async function verifyWal(dir: string, files: LogFs = nodeLogFs): Promise<
   let tornTail: WalReport['tornTail'] = null;
   try {
     const numbers = await listSegments(files, dir);
-    const pathOf = (number: number) => path.join(dir, segmentName(number));
-    const scan = await scanLog(files, numbers, pathOf, null, (segment, found, again) => {
+    const segmentPath = (number: number) => path.join(dir, segmentName(number));
+    const scan = await scanLog(files, numbers, segmentPath, null, (segment, found, again) => {
       const { offset, sequence, payload } = found;
       const frame = { segment, offset, length: payload.length, sequence, payload: null };
       replayer.frame(frame, payload, again);
@@ -104,13 +104,13 @@ const reportSegment = (segment: ScannedSegment): WalSegmentReport => ({
 function reportGroups(state: LogState): WalGroupReport[] {
   const groups = [...state.groups.values()].sort((a, b) => a.group - b.group);
   return groups.map((log) => {
-    const hard = log.hardState?.record;
+    const hardState = log.hardState?.record;
     const snapshot = log.snapshotRef?.record;
     return {
       group: log.group,
       replica: log.replica,
-      term: hard?.kind === 'hard-state' ? hard.state.term : 0,
-      commit: hard?.kind === 'hard-state' ? hard.state.commit : 0,
+      term: hardState?.kind === 'hard-state' ? hardState.state.term : 0,
+      commit: hardState?.kind === 'hard-state' ? hardState.state.commit : 0,
       floor: log.floor.index,
       last: log.last,
       bytes: log.bytes,

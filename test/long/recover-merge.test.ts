@@ -6,7 +6,7 @@ import type { Client } from '../../src/client/client.js';
 import { preferredLeader } from '../../src/common/shard/preferred-leader.js';
 import { injectFault, killNode } from '../../src/launcher/local.js';
 import type { Direction } from '../../src/launcher/proxies.js';
-import { lookAll } from '../../src/tools/recover/apply.js';
+import { inspectSurvivors } from '../../src/tools/recover/apply.js';
 import { kill, type LocalCluster, useSandbox, waitFor } from '../integration/support.js';
 import { clientOf, lost, settled, startWriters } from '../integration/writers.js';
 
@@ -113,8 +113,8 @@ it('two of five are left, and only one of them has seen the merge', async () => 
   await killNode(local(), target, 'SIGTERM', false);
   const left = [slow, target];
   await power(left);
-  const copies = (await lookAll(left.map(dirOf))).map((one) =>
-    one.copies.map(({ descriptor }) => Number(descriptor.shard)).sort(),
+  const copies = (await inspectSurvivors(left.map(dirOf))).map((one) =>
+    one.replicas.map(({ descriptor }) => Number(descriptor.shard)).sort(),
   );
   expect(copies).toEqual([
     [0, 1, 2],

@@ -14,9 +14,9 @@ import { createFirstGroups, initialMetadata } from '../../src/server/node/first-
 import { openDataDir } from '../../src/server/node/identity.js';
 import { applyPlan } from '../../src/tools/recover/apply-plan.js';
 import { withStorage } from '../../src/tools/recover/data-dir.js';
-import { recordsOf } from '../../src/tools/recover/force.js';
+import { toWalRecords } from '../../src/tools/recover/force.js';
 import { planRecovery } from '../../src/tools/recover/plan.js';
-import { look } from '../../src/tools/recover/survivor.js';
+import { inspectSurvivor } from '../../src/tools/recover/survivor.js';
 import { nodeFacts } from '../cluster/metadata/support.js';
 
 let root: string;
@@ -61,10 +61,10 @@ async function logged(
   payloads: readonly EntryPayload[],
   committed: boolean,
 ): Promise<void> {
-  const { copies } = await look(dirOf(node));
-  const meta = copies.find(({ descriptor }) => descriptor.shard === META_GROUP);
+  const { replicas } = await inspectSurvivor(dirOf(node));
+  const meta = replicas.find(({ descriptor }) => descriptor.shard === META_GROUP);
   if (meta === undefined) return expect.fail('no catalogue');
-  const [entries, state] = recordsOf(meta, payloads);
+  const [entries, state] = toWalRecords(meta, payloads);
   if (entries === undefined || state === undefined) return expect.fail('no records');
   const records = committed ? [entries, state] : [entries];
   await withStorage(dirOf(node), ({ log }) => {
@@ -80,7 +80,7 @@ const command = (told: MetaCommand): EntryPayload => ({
 
 /** Members, and who was removed, as the node will say when it runs; null: it has to ask another. */
 async function nodesOf(node: number): Promise<string | null> {
-  const { metadata } = await look(dirOf(node));
+  const { metadata } = await inspectSurvivor(dirOf(node));
   if (metadata === null) return null;
   const members = metadata.nodes.map(({ id }) => id);
   return `${members} without ${metadata.removedNodes}`;
@@ -97,7 +97,8 @@ it('a plan takes nobody out who has come since, or come back; run again it chang
   await applyPlan(plan);
   expect(await nodesOf(1)).toBe('1 without 2,3');
 
-  const { nextReplica } = (await look(dirOf(1))).copies[0]?.descriptor ?? expect.fail('a copy');
+  const { nextReplica } =
+    (await inspectSurvivor(dirOf(1))).replicas[0]?.descriptor ?? expect.fail('a copy');
   const placed = [4, 5].map((id, i) => ({ replica: replicaId(nextReplica + i), node: nodeId(id) }));
   const steps = placed.map(({ replica }) => ({ op: 'add-voter', replica }) as const);
   const joined = [4, 5].map((id) => command({ op: 'join-node', id, node: nodeFacts(id, `${id}`) }));
@@ -121,7 +122,7 @@ it('the lost are shut out, also where the catalogue has kept its majority', asyn
   for (const _ of ['written', 'applied']) {
     await applyPlan(plan);
     expect([await nodesOf(1), await nodesOf(2)]).toEqual([null, '1,2 without 3,4']);
-    expect((await look(dirOf(2))).metadata?.balancing).toBe(false);
+    expect((await inspectSurvivor(dirOf(2))).metadata?.balancing).toBe(false);
   }
 });
 

@@ -6,10 +6,10 @@ import type { Descriptor, Member } from '../../src/common/shard/descriptor.js';
 import { emptyDescriptor } from '../../src/common/shard/descriptor.js';
 import { toRaftMembers } from '../../src/common/shard/members.js';
 import type { Identity } from '../../src/server/node/identity-file.js';
-import { assess, RESERVE } from '../../src/tools/recover/assess.js';
-import { aloneFrom, recordsOf } from '../../src/tools/recover/force.js';
-import { planOf } from '../../src/tools/recover/plan.js';
-import type { Copy, Survivor } from '../../src/tools/recover/survivor.js';
+import { assess, ID_SAFETY_GAP } from '../../src/tools/recover/assess.js';
+import { forceSingleMember, toWalRecords } from '../../src/tools/recover/force.js';
+import { buildPlan } from '../../src/tools/recover/plan.js';
+import type { SurvivingReplica, Survivor } from '../../src/tools/recover/survivor.js';
 import { newMetadata } from '../cluster/metadata/support.js';
 
 const voter = (node: number): Member => ({
@@ -27,7 +27,12 @@ interface Told {
   readonly change?: Partial<Descriptor>;
 }
 
-function copy(node: number, group: number, range: readonly [number, number], told: Told): Copy {
+function copy(
+  node: number,
+  group: number,
+  range: readonly [number, number],
+  told: Told,
+): SurvivingReplica {
   const { nodes = [1, 2, 3], last = 20, term = 5, change = {} } = told;
   const descriptor: Descriptor = {
     ...emptyDescriptor(groupId(group), replicaId(node)),
@@ -38,14 +43,18 @@ function copy(node: number, group: number, range: readonly [number, number], tol
     ...change,
   };
   const end = { index: last, term };
-  return { node, descriptor, last: end, term, sizeOf: () => ({ keys: 0, bytes: 0 }) };
+  return { node, descriptor, last: end, term, rangeSize: () => ({ keys: 0, bytes: 0 }) };
 }
 
-const survivor = (node: number, copies: readonly Copy[], metadata?: ClusterMetadata): Survivor => ({
+const survivor = (
+  node: number,
+  copies: readonly SurvivingReplica[],
+  metadata?: ClusterMetadata,
+): Survivor => ({
   dir: `d${node}`,
   identity: { nodeId: node as NodeId } as Identity,
   metadata: metadata ?? newMetadata(5, 1),
-  copies: [copy(node, META_GROUP, [0, 0], { nodes: [1, 2, 3, 4, 5] }), ...copies],
+  replicas: [copy(node, META_GROUP, [0, 0], { nodes: [1, 2, 3, 4, 5] }), ...copies],
   boots: new Map(),
 });
 
@@ -60,12 +69,14 @@ describe('what is left of a cluster', () => {
   it('is not all of the catalogue when a damaged copy of it had gone on further', () => {
     const three = [1, 2, 3].map((node) => survivor(node, [copy(node, 1, [0, 255], {})]));
     const fateIn = (survivors: readonly Survivor[]) =>
-      planOf(survivors, assess(survivors)).meta.fate;
+      buildPlan(survivors, assess(survivors)).meta.fate;
     expect(fateIn(three)).toBe('whole');
     const [one, ...others] = three as [Survivor, ...Survivor[]];
     const nodes = [1, 2, 3, 4, 5];
     const damaged = copy(1, META_GROUP, [0, 0], { nodes, last: 21, change: { state: 'fenced' } });
-    expect(fateIn([{ ...one, copies: [damaged, ...one.copies.slice(1)] }, ...others])).toBe('kept');
+    expect(fateIn([{ ...one, replicas: [damaged, ...one.replicas.slice(1)] }, ...others])).toBe(
+      'kept',
+    );
   });
 
   it('is the copy with the newest log, as Raft compares them', () => {
@@ -91,7 +102,7 @@ describe('what is left of a cluster', () => {
     const one = survivor(1, [copy(1, 1, [0, 99], {}), copy(1, 2, [200, 255], {})]);
     expect(fates([one])).toEqual([
       ['kept', 1, 0, 99, 1],
-      ['gone', 2 + RESERVE, 100, 199, null],
+      ['gone', 2 + ID_SAFETY_GAP, 100, 199, null],
       ['kept', 2, 200, 255, 1],
     ]);
   });
@@ -111,7 +122,7 @@ describe('what is left of a cluster', () => {
     const child = (shard: number, range: readonly [number, number]) =>
       copy(2, shard, range, { nodes: [2, 3, 4], change: { rangeEpoch: 3 as never } });
     const left = [survivor(1, [old]), survivor(2, [child(7, [64, 127]), child(9, [192, 255])])];
-    const part = 2 + RESERVE;
+    const part = 2 + ID_SAFETY_GAP;
     expect(fates(left)).toEqual([
       ['kept', 1, 0, 63, 1],
       ['kept', 7, 64, 127, 2],
@@ -120,7 +131,7 @@ describe('what is left of a cluster', () => {
     ]);
     const [held] = assess(left).shards;
     if (held?.kind !== 'kept') return expect.fail('the old copy');
-    const { descriptor, payloads, children, unborn } = aloneFrom(held);
+    const { descriptor, payloads, children, discarded } = forceSingleMember(held);
     expect(payloads.map(({ kind }) => kind)).toEqual([
       'config',
       'config',
@@ -130,8 +141,8 @@ describe('what is left of a cluster', () => {
     ]);
     expect(descriptor.range).toEqual({ first: 0, last: 63 });
     expect(children).toMatchObject([{ shard: part, range: { first: 128, last: 191 } }]);
-    expect(unborn.map(({ range }) => range.first)).toEqual([192, 64]);
-    const ids = [part, ...unborn.map(({ shard }) => shard)];
+    expect(discarded.map(({ range }) => range.first)).toEqual([192, 64]);
+    const ids = [part, ...discarded.map(({ shard }) => shard)];
     expect(new Set(ids).size).toBe(3);
     expect(Math.max(...ids)).toBeLessThan(assess(left).nextShard);
   });
@@ -149,11 +160,11 @@ describe('a group that goes on from one copy', () => {
     ['the midst of a change', [voter(1), { ...voter(2), role: null, outgoing: 'voter' as const }]],
   ])('has no other member any more: from %s', (_, members) => {
     const left = copy(1, 1, [0, 255], { change: { members } });
-    const { descriptor, payloads } = aloneFrom({ copy: left, cuts: [] });
+    const { descriptor, payloads } = forceSingleMember({ copy: left, splits: [] });
     expect(toRaftMembers(descriptor)).toMatchObject({ voters: [1], outgoing: [], learners: [] });
-    expect(descriptor.nextReplica).toBeGreaterThan(RESERVE);
+    expect(descriptor.nextReplica).toBeGreaterThan(ID_SAFETY_GAP);
     expect(descriptor.membersEpoch).toBeGreaterThan(left.descriptor.membersEpoch);
-    const [append, state] = recordsOf(left, payloads);
+    const [append, state] = toWalRecords(left, payloads);
     const last = 20 + payloads.length;
     expect(append).toMatchObject({ kind: 'append', replica: 1 });
     expect(state).toMatchObject({

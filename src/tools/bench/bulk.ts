@@ -9,50 +9,54 @@ import type { Command } from '../../common/request.js';
 import type { Target } from './types.js';
 
 const MAX_IN_FLIGHT = 512;
-const REST_MS = 100;
+const RETRY_DELAY_MS = 100;
 
-export interface Bulk {
+export interface BulkJob {
   /** Returns the next command, or undefined when there are no more. */
   next(): Command | undefined;
-  take(command: Command, answer: Reply): void;
+  onReply(command: Command, reply: Reply): void;
   /**
    * Returns the replacement for a command that was rejected or has an unknown outcome, or undefined
    * to skip it. By default the same command is resent.
    */
-  readonly again?: (command: Command, error: RkvError) => Command | undefined;
+  readonly retryWith?: (command: Command, error: RkvError) => Command | undefined;
   /** Maximum number of concurrent commands. Defaults to `MAX_IN_FLIGHT`. */
   readonly inFlight?: number;
 }
 
 /** Rejects on a non-retryable error, or when no command has succeeded for `stallTimeoutMs`. */
-export async function runBulk(target: Target, bulk: Bulk, patienceMs: number): Promise<void> {
-  let lastGood = performance.now();
-  let isOver = false;
-  const answerTo = (command: Command): Promise<Reply | RkvError> =>
+export async function runBulk(
+  target: Target,
+  bulk: BulkJob,
+  stallTimeoutMs: number,
+): Promise<void> {
+  let lastSuccessAt = performance.now();
+  let finished = false;
+  const submit = (command: Command): Promise<Reply | RkvError> =>
     new Promise((resolve) => target.submit(command, resolve));
 
-  const getThrough = async (first: Command): Promise<void> => {
+  const submitWithRetry = async (first: Command): Promise<void> => {
     for (let command: Command | undefined = first; command !== undefined; ) {
-      const answer = await answerTo(command);
-      if (!(answer instanceof RkvError)) {
-        lastGood = performance.now();
-        bulk.take(command, answer);
+      const reply = await submit(command);
+      if (!(reply instanceof RkvError)) {
+        lastSuccessAt = performance.now();
+        bulk.onReply(command, reply);
         return;
       }
-      const mayPass = answer.retryable || answer.kind === 'unknown';
-      if (!mayPass || performance.now() - lastGood > patienceMs) throw answer;
-      await delay(REST_MS);
-      if (bulk.again !== undefined) command = bulk.again(command, answer);
+      const isTransient = reply.retryable || reply.kind === 'unknown';
+      if (!isTransient || performance.now() - lastSuccessAt > stallTimeoutMs) throw reply;
+      await delay(RETRY_DELAY_MS);
+      if (bulk.retryWith !== undefined) command = bulk.retryWith(command, reply);
     }
   };
-  const work = async (): Promise<void> => {
-    for (let command = bulk.next(); command !== undefined && !isOver; command = bulk.next()) {
-      await getThrough(command);
+  const worker = async (): Promise<void> => {
+    for (let command = bulk.next(); command !== undefined && !finished; command = bulk.next()) {
+      await submitWithRetry(command);
     }
   };
   try {
-    await Promise.all(Array.from({ length: bulk.inFlight ?? MAX_IN_FLIGHT }, work));
+    await Promise.all(Array.from({ length: bulk.inFlight ?? MAX_IN_FLIGHT }, worker));
   } finally {
-    isOver = true;
+    finished = true;
   }
 }

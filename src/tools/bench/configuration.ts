@@ -19,12 +19,14 @@ export interface Configuration {
   readonly options: NodeOptionValues;
 }
 
-const USUAL_NODES = 3;
-const USUAL_SHARDS = 4;
+const DEFAULT_NODES = 3;
+const DEFAULT_SHARDS = 4;
 
-export function configurationOf(status: ClusterStatus, options: NodeOptionValues): Configuration {
+export function toConfiguration(status: ClusterStatus, options: NodeOptionValues): Configuration {
   const { nodes, shards } = status;
-  const voters = shards.map(({ members }) => members.filter((one) => one.role === 'voter').length);
+  const voters = shards.map(
+    ({ members }) => members.filter((member) => member.role === 'voter').length,
+  );
   return {
     nodes: nodes.length,
     shards: shards.length,
@@ -40,23 +42,23 @@ export function configurationOf(status: ClusterStatus, options: NodeOptionValues
 
 /** Lists the differences from a plain `cluster up -n 3`. */
 export const deviations = (configuration: Configuration): string[] => [
-  ...lasting(configuration),
-  ...passing(configuration),
+  ...permanentDeviations(configuration),
+  ...transientDeviations(configuration),
 ];
 
 /** Deviations that resolve within seconds of startup, once leaders are balanced. */
-export function passing({ leadersPerNode, health }: Configuration): string[] {
+export function transientDeviations({ leadersPerNode, health }: Configuration): string[] {
   const found: string[] = [];
   if (leadersPerNode.some((leaders) => leaders === 0)) found.push('a node leads no shard');
   if (health !== 'ok') found.push(`health is ${health}`);
   return found;
 }
 
-function lasting(configuration: Configuration): string[] {
+function permanentDeviations(configuration: Configuration): string[] {
   const { nodes, shards, votersPerShard, engines, sync } = configuration;
   const found: string[] = [];
-  if (nodes !== USUAL_NODES) found.push(`${nodes} nodes instead of ${USUAL_NODES}`);
-  if (shards !== USUAL_SHARDS) found.push(`${shards} shards instead of ${USUAL_SHARDS}`);
+  if (nodes !== DEFAULT_NODES) found.push(`${nodes} nodes instead of ${DEFAULT_NODES}`);
+  if (shards !== DEFAULT_SHARDS) found.push(`${shards} shards instead of ${DEFAULT_SHARDS}`);
   if (votersPerShard.some((voters) => voters !== 3)) {
     found.push(`${votersPerShard.join(' or ')} voters per shard instead of 3`);
   }

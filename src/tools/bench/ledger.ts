@@ -5,7 +5,7 @@
  */
 import { RkvError } from '../../common/errors.js';
 import type { Operation } from './types.js';
-import { idOf } from './value.js';
+import { parseWriteId } from './value.js';
 
 export interface Loss {
   readonly key: number;
@@ -15,28 +15,28 @@ export interface Loss {
 export class Ledger {
   /** Completion time by write ID. Writes with an unknown outcome have no entry. */
   readonly #endedUs = new Map<number, number>();
-  readonly #keyOf = new Map<number, number>();
+  readonly #keyByWriteId = new Map<number, number>();
   /** Per key, the acknowledged write that started last. */
   readonly #newest = new Map<number, { readonly id: number; readonly callUs: number }>();
-  readonly #word: string;
+  readonly #runId: string;
   #acknowledged = 0;
 
   /** @param runId - Prefix of every value written by this run. */
-  constructor(word: string) {
-    this.#word = word;
+  constructor(runId: string) {
+    this.#runId = runId;
   }
 
   /** Must be called for every completed operation, in any order. */
-  note({ kind, key, id, callUs, returnUs, answer }: Operation): void {
+  record({ kind, key, id, callUs, returnUs, reply }: Operation): void {
     if (kind !== 'set') return;
-    if (answer instanceof RkvError) {
+    if (reply instanceof RkvError) {
       // Unless definitely rejected, the write may have been applied (e.g. the replica stopped).
-      if (answer.kind !== 'refused' && answer.kind !== 'usage') this.#keyOf.set(id, key);
+      if (reply.kind !== 'refused' && reply.kind !== 'usage') this.#keyByWriteId.set(id, key);
       return;
     }
-    if (answer.kind === 'failed') return;
+    if (reply.kind === 'failed') return;
     this.#acknowledged += 1;
-    this.#keyOf.set(id, key);
+    this.#keyByWriteId.set(id, key);
     this.#endedUs.set(id, returnUs);
     const newest = this.#newest.get(key);
     if (newest === undefined || callUs > newest.callUs) this.#newest.set(key, { id, callUs });
@@ -57,8 +57,8 @@ export class Ledger {
     if (newest === undefined) return null;
     if (value === null)
       return { key, why: `write ${newest.id} was acknowledged, but the key is missing` };
-    const id = idOf(value, this.#word);
-    if (id === null || this.#keyOf.get(id) !== key) {
+    const id = parseWriteId(value, this.#runId);
+    if (id === null || this.#keyByWriteId.get(id) !== key) {
       return {
         key,
         why:

@@ -12,7 +12,7 @@ import type { Command } from '../../common/request.js';
 import { Histogram } from './histogram.js';
 import { type KeyChooser, keyChooser, keyName } from './keys.js';
 import type { LoadOptions, LoadResult, Observer, Operation, Target } from './types.js';
-import { type ValueMaker, valueMaker } from './value.js';
+import { createValueGenerator, type ValueGenerator } from './value.js';
 
 /** Returns a monotonic microsecond clock, shared by all phases of a run. */
 export function microClock(): () => number {
@@ -23,8 +23,8 @@ export function microClock(): () => number {
 /** Open-loop requests are sent in batches, at the resolution of a timer. */
 const OPEN_LOOP_STEP_MS = 1;
 /** Keeps clients from spinning while there is no leader. */
-const REST_AFTER_REFUSAL_MS = 5;
-const SHARES = 1_000_000;
+const ERROR_BACKOFF_MS = 5;
+const RATIO_SCALE = 1_000_000;
 
 const GET = codeOf('get');
 const SET = codeOf('set');
@@ -34,25 +34,25 @@ export class LoadRun {
   readonly #options: LoadOptions;
   readonly #observe: Observer | null;
   readonly #keys: KeyChooser;
-  readonly #values: ValueMaker;
+  readonly #values: ValueGenerator;
   readonly #prng;
   readonly #writes = new Histogram();
   readonly #reads = new Histogram();
   readonly #errors = new Map<string, number>();
   /** Open loop only: idle clients, and the scheduled start times waiting for one. */
   readonly #idle: number[] = [];
-  readonly #due: number[] = [];
+  readonly #backlog: number[] = [];
   readonly #nowUs: () => number;
   #beginUs = 0;
   #lastId: number;
-  #onTheWay = 0;
-  #resting = 0;
+  #inFlight = 0;
+  #backingOff = 0;
   /** When the run stopped sending requests. */
   #endUs = Number.POSITIVE_INFINITY;
   #stopped = false;
   /** Operations that succeeded within the measurement window. */
-  #inTime = 0;
-  #lastGoodUs = 0;
+  #succeededInWindow = 0;
+  #lastSuccessUs = 0;
   #longestStallUs = 0;
   #drained: (() => void) | null = null;
 
@@ -69,7 +69,7 @@ export class LoadRun {
     this.#lastId = options.lastId;
     this.#prng = createPrng(options.seed);
     this.#keys = keyChooser(options.distribution, options.keys, createPrng(options.seed + 1));
-    this.#values = valueMaker(options.valueBytes, options.seed + 2, options.word);
+    this.#values = createValueGenerator(options.valueBytes, options.seed + 2, options.runId);
   }
 
   /** Runs the warm-up and the measurement, unless aborted. Resolves after the last reply. */
@@ -77,15 +77,15 @@ export class LoadRun {
     const { callers, inFlight, rate, warmupMs, durationMs } = this.#options;
     const slots = callers * inFlight;
     this.#beginUs = this.#nowUs();
-    this.#lastGoodUs = this.#beginUs;
+    this.#lastSuccessUs = this.#beginUs;
     if (signal.aborted) this.#stopped = true;
     else if (rate === null) for (let slot = 0; slot < slots; slot += 1) this.#issue(slot % callers);
     else this.#openLoop(slots, rate);
     await delay(warmupMs + durationMs, undefined, { signal }).catch(() => undefined);
     this.#stopped = true;
     this.#endUs = this.#nowUs();
-    this.#noteStall(this.#endUs);
-    if (this.#onTheWay + this.#resting > 0) {
+    this.#trackStall(this.#endUs);
+    if (this.#inFlight + this.#backingOff > 0) {
       await new Promise<void>((done) => {
         this.#drained = done;
       });
@@ -103,26 +103,26 @@ export class LoadRun {
       if (this.#stopped) return;
       while (beginUs + step * OPEN_LOOP_STEP_MS * 1000 <= this.#nowUs()) {
         const intendedUs = beginUs + step * OPEN_LOOP_STEP_MS * 1000;
-        const wanted = Math.floor(((step + 1) * OPEN_LOOP_STEP_MS * rate) / 1000);
-        for (; sent < wanted; sent += 1) this.#due.push(intendedUs);
+        const targetCount = Math.floor(((step + 1) * OPEN_LOOP_STEP_MS * rate) / 1000);
+        for (; sent < targetCount; sent += 1) this.#backlog.push(intendedUs);
         step += 1;
       }
-      this.#sendDue();
+      this.#sendBacklog();
       setTimeout(send, OPEN_LOOP_STEP_MS);
     };
     send();
   }
 
-  #sendDue(): void {
+  #sendBacklog(): void {
     let next = 0;
-    for (; next < this.#due.length && this.#idle.length > 0; next += 1) {
-      this.#issue(this.#idle.pop() as number, this.#due[next]);
+    for (; next < this.#backlog.length && this.#idle.length > 0; next += 1) {
+      this.#issue(this.#idle.pop() as number, this.#backlog[next]);
     }
-    if (next > 0) this.#due.splice(0, next);
+    if (next > 0) this.#backlog.splice(0, next);
   }
 
-  #issue(caller: number, intendedUs?: number): void {
-    const isRead = this.#prng.below(SHARES) < this.#options.reads * SHARES;
+  #issue(client: number, intendedUs?: number): void {
+    const isRead = this.#prng.below(RATIO_SCALE) < this.#options.reads * RATIO_SCALE;
     const key = this.#keys.next();
     const id = isRead ? 0 : ++this.#lastId;
     const name = Buffer.from(keyName(key), 'latin1');
@@ -131,48 +131,48 @@ export class LoadRun {
       : { code: SET, database: 0, args: [name, this.#values(id)] };
     const callUs = this.#nowUs();
     const kind = isRead ? 'get' : 'set';
-    this.#onTheWay += 1;
-    this.#target.submit(command, (answer) =>
-      this.#finished(
-        { caller, kind, key, id, callUs, returnUs: this.#nowUs(), answer },
+    this.#inFlight += 1;
+    this.#target.submit(command, (reply) =>
+      this.#onCompleted(
+        { client, kind, key, id, callUs, returnUs: this.#nowUs(), reply },
         intendedUs,
       ),
     );
   }
 
   /** @param intendedUs - Scheduled send time, from which latency is measured. */
-  #finished(operation: Operation, intendedUs = operation.callUs): void {
-    const { caller, kind, returnUs, answer } = operation;
-    this.#onTheWay -= 1;
-    this.#count(kind, intendedUs, returnUs, answer);
+  #onCompleted(operation: Operation, intendedUs = operation.callUs): void {
+    const { client, kind, returnUs, reply } = operation;
+    this.#inFlight -= 1;
+    this.#recordOutcome(kind, intendedUs, returnUs, reply);
     // Checkers get the actual start time, so that sequential operations do not appear concurrent.
     this.#observe?.(operation);
-    if (answer instanceof RkvError && !this.#stopped) {
-      this.#resting += 1;
+    if (reply instanceof RkvError && !this.#stopped) {
+      this.#backingOff += 1;
       setTimeout(() => {
-        this.#resting -= 1;
-        this.#next(caller);
-      }, REST_AFTER_REFUSAL_MS);
-    } else this.#next(caller);
+        this.#backingOff -= 1;
+        this.#next(client);
+      }, ERROR_BACKOFF_MS);
+    } else this.#next(client);
   }
 
-  #next(caller: number): void {
+  #next(client: number): void {
     if (this.#stopped) {
-      if (this.#onTheWay + this.#resting === 0) this.#drained?.();
-    } else if (this.#options.rate === null) this.#issue(caller);
+      if (this.#inFlight + this.#backingOff === 0) this.#drained?.();
+    } else if (this.#options.rate === null) this.#issue(client);
     else {
-      this.#idle.push(caller);
-      this.#sendDue();
+      this.#idle.push(client);
+      this.#sendBacklog();
     }
   }
 
-  #count(
+  #recordOutcome(
     kind: Operation['kind'],
     sinceUs: number,
     returnUs: number,
-    answer: Reply | RkvError,
+    reply: Reply | RkvError,
   ): void {
-    const code = answer instanceof RkvError || answer.kind === 'failed' ? answer.code : null;
+    const code = reply instanceof RkvError || reply.kind === 'failed' ? reply.code : null;
     // Also count requests delayed by a stall at the end of the run.
     const lastUs = Math.min(returnUs, this.#endUs);
     const measured = lastUs - this.#beginUs >= this.#options.warmupMs * 1000;
@@ -181,19 +181,19 @@ export class LoadRun {
       return;
     }
     if (!measured) {
-      this.#lastGoodUs = lastUs;
+      this.#lastSuccessUs = lastUs;
       return;
     }
     if (!this.#stopped) {
-      this.#inTime += 1;
-      this.#noteStall(returnUs);
+      this.#succeededInWindow += 1;
+      this.#trackStall(returnUs);
     }
     (kind === 'get' ? this.#reads : this.#writes).record(returnUs - sinceUs);
   }
 
-  #noteStall(nowUs: number): void {
-    this.#longestStallUs = Math.max(this.#longestStallUs, nowUs - this.#lastGoodUs);
-    this.#lastGoodUs = nowUs;
+  #trackStall(nowUs: number): void {
+    this.#longestStallUs = Math.max(this.#longestStallUs, nowUs - this.#lastSuccessUs);
+    this.#lastSuccessUs = nowUs;
   }
 
   #result(elapsedMs: number): LoadResult {
@@ -203,13 +203,13 @@ export class LoadRun {
     return {
       elapsedMs,
       operations: all.count,
-      perSecond: elapsedMs === 0 ? 0 : Math.round((this.#inTime / elapsedMs) * 1000),
+      perSecond: elapsedMs === 0 ? 0 : Math.round((this.#succeededInWindow / elapsedMs) * 1000),
       writes: this.#writes.summary(),
       reads: this.#reads.summary(),
       all: all.summary(),
       longestStallMs: Math.round(this.#longestStallUs / 100) / 10,
       errors: Object.fromEntries(this.#errors),
-      unsent: this.#due.length,
+      unsent: this.#backlog.length,
     };
   }
 }

@@ -7,64 +7,64 @@ import {
   formatHistoryLine,
   type HistoryOut,
   type HistoryResult,
-  RECORDING_MARKS,
+  RECORDING_MARKERS,
 } from '../verify/history.js';
 import { keyName } from './keys.js';
 import type { Operation } from './types.js';
-import { idOf } from './value.js';
+import { parseWriteId } from './value.js';
 
 /** Values are recorded as their write ID, which is short and unique. */
-function outOf({ kind, answer }: Operation, word: string): HistoryOut {
-  if (answer instanceof RkvError || answer.kind === 'failed') return { code: answer.code };
+function toHistoryOut({ kind, reply }: Operation, runId: string): HistoryOut {
+  if (reply instanceof RkvError || reply.kind === 'failed') return { code: reply.code };
   if (kind === 'get') {
-    if (answer.kind !== 'item') return { value: null };
-    const id = idOf(answer.value, word);
-    return { value: id === null ? Buffer.from(answer.value).toString('latin1') : String(id) };
+    if (reply.kind !== 'item') return { value: null };
+    const id = parseWriteId(reply.value, runId);
+    return { value: id === null ? Buffer.from(reply.value).toString('latin1') : String(id) };
   }
-  return answer.kind === 'written' ? { applied: answer.applied } : {};
+  return reply.kind === 'written' ? { applied: reply.applied } : {};
 }
 
 /** Unless definitely rejected, a write may have been applied (e.g. the replica stopped). */
-function resultOf({ kind, answer }: Operation): HistoryResult {
-  if (!(answer instanceof RkvError)) return answer.kind === 'failed' ? 'refused' : 'ok';
-  return kind === 'get' || answer.kind === 'refused' || answer.kind === 'usage'
+function toHistoryResult({ kind, reply }: Operation): HistoryResult {
+  if (!(reply instanceof RkvError)) return reply.kind === 'failed' ? 'refused' : 'ok';
+  return kind === 'get' || reply.kind === 'refused' || reply.kind === 'usage'
     ? 'refused'
     : 'unknown';
 }
 
 /** @param runId - Prefix of every value written by this run. */
-export function historyLine(operation: Operation, word: string): string {
-  const { caller, kind, key, id, callUs, returnUs } = operation;
+export function historyLine(operation: Operation, runId: string): string {
+  const { client, kind, key, id, callUs, returnUs } = operation;
   return formatHistoryLine({
-    client: caller,
+    client,
     op: kind,
     key: keyName(key),
     args: kind === 'set' ? [String(id)] : [],
     call: Math.floor(callUs),
     return: Math.ceil(returnUs),
-    result: resultOf(operation),
-    out: outOf(operation, word),
+    result: toHistoryResult(operation),
+    out: toHistoryOut(operation, runId),
   });
 }
 
 /** Writes a run's history to a file. */
 export class Recorder extends Recording {
-  readonly #word: string;
+  readonly #runId: string;
 
-  private constructor(file: LineFile, word: string) {
-    super(file, RECORDING_MARKS);
-    this.#word = word;
+  private constructor(file: LineFile, runId: string) {
+    super(file, RECORDING_MARKERS);
+    this.#runId = runId;
   }
 
   /** @throws {RkvError} `USAGE` if the file cannot be opened for writing. */
-  static async open(path: string, word: string): Promise<Recorder> {
+  static async open(path: string, runId: string): Promise<Recorder> {
     const file = await LineFile.open(path).catch((error: Error) => {
       throw new RkvError('USAGE', `--record: ${error.message}`);
     });
-    return new Recorder(file, word);
+    return new Recorder(file, runId);
   }
 
-  note(operation: Operation): void {
-    this.write(historyLine(operation, this.#word));
+  record(operation: Operation): void {
+    this.write(historyLine(operation, this.#runId));
   }
 }

@@ -6,8 +6,8 @@ const ms = (us: number): string => (us / 1000).toFixed(us < 100_000 ? 2 : 0).pad
 
 function latencyLine(name: string, summary: LatencySummary): string {
   const { count, p50Us, p90Us, p99Us, p999Us, maxUs } = summary;
-  const figures = [p50Us, p90Us, p99Us, p999Us, maxUs].map(ms).join(' ');
-  return `${name.padEnd(8)}${String(count).padStart(10)} ${figures}`;
+  const columns = [p50Us, p90Us, p99Us, p999Us, maxUs].map(ms).join(' ');
+  return `${name.padEnd(8)}${String(count).padStart(10)} ${columns}`;
 }
 
 function loadLine(options: BenchOptions): string {
@@ -17,7 +17,7 @@ function loadLine(options: BenchOptions): string {
   return `load     ${callers} clients × ${inFlight} in flight, ${loop}, ${mix}, values of ${valueBytes} bytes, ${keys} ${distribution} keys`;
 }
 
-export function benchText(options: BenchOptions, report: BenchReport): string {
+export function formatBenchReport(options: BenchOptions, report: BenchReport): string {
   const { configuration, deviations, result, verified, unverified, losses } = report;
   const { nodes, shards, votersPerShard, engines, sync } = configuration;
   const errors = Object.entries(result.errors).map(([code, count]) => `${code} ${count}`);

@@ -9,24 +9,29 @@ import { codeOf } from '../../common/commands/catalog.js';
 import { RkvError, toRkvError } from '../../common/errors.js';
 import { MAX_VALUE_BYTES } from '../../common/limits.js';
 import type { Command, ReadMode } from '../../common/request.js';
-import { type Bulk, runBulk } from './bulk.js';
-import { type Configuration, configurationOf, deviations, passing } from './configuration.js';
+import { type BulkJob, runBulk } from './bulk.js';
+import {
+  type Configuration,
+  deviations,
+  toConfiguration,
+  transientDeviations,
+} from './configuration.js';
 import { keyName } from './keys.js';
 import { Ledger, type Loss } from './ledger.js';
 import { LoadRun, microClock } from './load.js';
 import { Recorder } from './record.js';
 import type { LoadOptions, LoadResult, Observer, Operation, Target } from './types.js';
-import { MIN_NAMED_BYTES, newRunWord, valueMaker } from './value.js';
+import { createValueGenerator, newRunId, VALUE_HEADER_BYTES } from './value.js';
 
-const DELETED_AT_ONCE = 256;
+const DELETE_BATCH_SIZE = 256;
 /**
  * Requests in flight when a client disconnects keep a deduplication record in each bucket for ten
  * minutes. Sending all deletions at once would leave about 100,000 records for the next run.
  */
 const DELETIONS_IN_FLIGHT = 4;
 /** How long to wait for a freshly started cluster to balance its leaders. */
-const SETTLE_MS = 10_000;
-const SETTLE_POLL_MS = 200;
+const BALANCE_TIMEOUT_MS = 10_000;
+const BALANCE_POLL_MS = 200;
 
 export interface BenchOptions extends Omit<LoadOptions, 'lastId' | 'word'> {
   readonly read: ReadMode;
@@ -55,12 +60,12 @@ export interface BenchReport {
   readonly unrecorded: string | null;
 }
 
-function mustBeSensible(options: BenchOptions): void {
-  const named = options.verify || options.record !== null;
-  if (named && options.valueBytes < MIN_NAMED_BYTES) {
+function validateOptions(options: BenchOptions): void {
+  const needsWriteIds = options.verify || options.record !== null;
+  if (needsWriteIds && options.valueBytes < VALUE_HEADER_BYTES) {
     throw new RkvError(
       'USAGE',
-      `--verify and --record require --value-bytes ${MIN_NAMED_BYTES} or more`,
+      `--verify and --record require --value-bytes ${VALUE_HEADER_BYTES} or more`,
     );
   }
   if (options.valueBytes > MAX_VALUE_BYTES) {
@@ -75,23 +80,23 @@ async function readConfiguration(
 ): Promise<Configuration> {
   const read = async (): Promise<Configuration> => {
     const [status, options] = await Promise.all([client.admin.status(), client.admin.options()]);
-    return configurationOf(status, options);
+    return toConfiguration(status, options);
   };
-  const until = performance.now() + SETTLE_MS;
+  const deadline = performance.now() + BALANCE_TIMEOUT_MS;
   let configuration = await read();
-  const settles = (): boolean => {
-    const differs = deviations(configuration).length;
-    return differs > 0 && differs === passing(configuration).length;
+  const isStillBalancing = (): boolean => {
+    const differences = deviations(configuration).length;
+    return differences > 0 && differences === transientDeviations(configuration).length;
   };
-  while (!any && !signal.aborted && settles() && performance.now() < until) {
-    await delay(SETTLE_POLL_MS);
+  while (!any && !signal.aborted && isStillBalancing() && performance.now() < deadline) {
+    await delay(BALANCE_POLL_MS);
     configuration = await read();
   }
-  const differs = deviations(configuration);
-  if (differs.length === 0 || any) return configuration;
+  const differences = deviations(configuration);
+  if (differences.length === 0 || any) return configuration;
   throw new RkvError(
     'CONFLICT',
-    `The cluster is not in the default configuration: ${differs.join(', ')}`,
+    `The cluster is not in the default configuration: ${differences.join(', ')}`,
     {
       hint: 'Pass --any to benchmark it anyway.',
     },
@@ -110,11 +115,11 @@ export interface BenchContext {
   readonly report?: (report: BenchReport) => Promise<void>;
 }
 
-interface Means {
+interface BenchDeps {
   readonly recorder: Recorder | null;
   readonly signal: AbortSignal;
   /** Prefix of every value written by this run. */
-  readonly word: string;
+  readonly runId: string;
 }
 
 class Bench {
@@ -124,26 +129,26 @@ class Bench {
   readonly #recorder: Recorder | null;
   readonly #touched: Uint8Array;
   readonly #signal: AbortSignal;
-  readonly #word: string;
+  readonly #runId: string;
   readonly #nowUs = microClock();
 
-  constructor(client: Client, options: BenchOptions, { recorder, signal, word }: Means) {
+  constructor(client: Client, options: BenchOptions, { recorder, signal, runId }: BenchDeps) {
     const { read, timeoutMs } = options;
     this.#options = options;
     this.#target = {
       submit: (command, done) => client.submit(command, done, { read, timeoutMs }),
     };
-    this.#ledger = options.verify ? new Ledger(word) : null;
+    this.#ledger = options.verify ? new Ledger(runId) : null;
     this.#recorder = recorder;
     this.#signal = signal;
-    this.#word = word;
+    this.#runId = runId;
     this.#touched = new Uint8Array(options.keys);
   }
 
   /** Writes every key once so that reads hit. Returns the last write ID. */
-  async fill(): Promise<number> {
+  async prefill(): Promise<number> {
     const { keys, valueBytes, seed } = this.#options;
-    const values = valueMaker(valueBytes, seed, this.#word);
+    const values = createValueGenerator(valueBytes, seed, this.#runId);
     const set = codeOf('set');
     const writes = new Map<Command, Pick<Operation, 'key' | 'id' | 'callUs'>>();
     let lastId = 0;
@@ -154,20 +159,20 @@ class Bench {
       writes.set(command, { key, id: lastId, callUs: this.#nowUs() });
       return command;
     };
-    const ended = (command: Command, answer: Operation['answer']): number => {
-      const begun = must(writes.get(command), 'a write of this run');
+    const onCompleted = (command: Command, reply: Operation['reply']): number => {
+      const pending = must(writes.get(command), 'a write of this run');
       writes.delete(command);
-      this.#note({ caller: 0, kind: 'set', ...begun, returnUs: this.#nowUs(), answer });
-      return begun.key;
+      this.#record({ client: 0, kind: 'set', ...pending, returnUs: this.#nowUs(), reply });
+      return pending.key;
     };
     let next = 0;
     await this.#bulk({
       next: () => (next === keys || this.#signal.aborted ? undefined : write(next++)),
-      take: ended,
+      onReply: onCompleted,
       // Retry under a new write ID: the first attempt may still be applied, even after later
       // writes.
-      again: (command, error) => {
-        const key = ended(command, error);
+      retryWith: (command, error) => {
+        const key = onCompleted(command, error);
         return this.#signal.aborted ? undefined : write(key);
       },
     });
@@ -175,19 +180,19 @@ class Bench {
   }
 
   /** Gives up after four request timeouts without a success. */
-  #bulk(bulk: Bulk): Promise<void> {
+  #bulk(bulk: BulkJob): Promise<void> {
     return runBulk(this.#target, bulk, 4 * this.#options.timeoutMs);
   }
 
-  #note(operation: Operation): void {
+  #record(operation: Operation): void {
     if (operation.kind === 'set') this.#touched[operation.key] = 1;
-    this.#ledger?.note(operation);
-    this.#recorder?.note(operation);
+    this.#ledger?.record(operation);
+    this.#recorder?.record(operation);
   }
 
   load(lastId: number): Promise<LoadResult> {
-    const observe: Observer = (operation) => this.#note(operation);
-    const options = { ...this.#options, lastId, word: this.#word };
+    const observe: Observer = (operation) => this.#record(operation);
+    const options = { ...this.#options, lastId, word: this.#runId };
     return new LoadRun(this.#target, options, observe, this.#nowUs).run(this.#signal);
   }
 
@@ -218,9 +223,9 @@ class Bench {
 
   async #readBack(
     keys: readonly number[],
-    take: (key: number, value: Uint8Array | null) => void,
+    onValue: (key: number, value: Uint8Array | null) => void,
   ): Promise<void> {
-    const numbers = new Map<Command, number>();
+    const keyByCommand = new Map<Command, number>();
     const get = codeOf('get');
     let next = 0;
     await this.#bulk({
@@ -229,15 +234,15 @@ class Bench {
         if (key === undefined || this.#signal.aborted) return undefined;
         next += 1;
         const command = { code: get, database: 0, args: [Buffer.from(keyName(key), 'latin1')] };
-        numbers.set(command, key);
+        keyByCommand.set(command, key);
         return command;
       },
-      take: (command, answer) => {
-        const key = must(numbers.get(command), 'a read of this run');
-        numbers.delete(command);
-        take(key, answer.kind === 'item' ? answer.value : null);
+      onReply: (command, reply) => {
+        const key = must(keyByCommand.get(command), 'a read of this run');
+        keyByCommand.delete(command);
+        onValue(key, reply.kind === 'item' ? reply.value : null);
       },
-      again: (command) => (this.#signal.aborted ? undefined : command),
+      retryWith: (command) => (this.#signal.aborted ? undefined : command),
     });
   }
 
@@ -247,7 +252,7 @@ class Bench {
     let key = 0;
     const next = (): Command | undefined => {
       const args: Buffer[] = [];
-      for (; key < this.#touched.length && args.length < DELETED_AT_ONCE; key += 1) {
+      for (; key < this.#touched.length && args.length < DELETE_BATCH_SIZE; key += 1) {
         if (this.#touched[key] === 1) args.push(Buffer.from(keyName(key), 'latin1'));
       }
       return args.length === 0 ? undefined : { code: mdel, database: 0, args };
@@ -271,20 +276,20 @@ class Bench {
 export async function runBench(
   client: Client,
   options: BenchOptions,
-  progress: (sentence: string) => void,
-  { signal = new AbortController().signal, report: tell }: BenchContext = {},
+  progress: (message: string) => void,
+  { signal = new AbortController().signal, report: onReport }: BenchContext = {},
 ): Promise<BenchOutcome> {
-  mustBeSensible(options);
+  validateOptions(options);
   const onAbort = (): void =>
     progress('stopping gracefully; send the signal again to exit immediately');
   signal.addEventListener('abort', onAbort, { once: true });
   const configuration = await readConfiguration(client, options.any, signal);
-  const word = newRunWord();
+  const runId = newRunId();
   // Open the history file first, so that a bad path fails before any key is written.
-  const recorder = options.record === null ? null : await Recorder.open(options.record, word);
-  const bench = new Bench(client, options, { recorder, signal, word });
+  const recorder = options.record === null ? null : await Recorder.open(options.record, runId);
+  const bench = new Bench(client, options, { recorder, signal, runId });
   if (options.reads > 0) progress(`prefilling ${options.keys} keys`);
-  const lastId = options.reads > 0 ? await bench.fill() : 0;
+  const lastId = options.reads > 0 ? await bench.prefill() : 0;
   progress(`running ${(options.warmupMs + options.durationMs) / 1000} s`);
   const result = await bench.load(lastId);
   const unrecorded = (await recorder?.end()) ?? null;
@@ -297,7 +302,7 @@ export async function runBench(
     interrupted: signal.aborted,
     unrecorded,
   };
-  await tell?.(report);
+  await onReport?.(report);
   if (options.keep) return { ...report, undeleted: null };
   progress('deleting the benchmark keys');
   return { ...report, undeleted: await bench.cleanUp() };

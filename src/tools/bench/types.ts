@@ -8,7 +8,7 @@ import type { Distribution } from './keys.js';
 /** Executes commands: the client, or a fake in tests. */
 export interface Target {
   /** `done` is called exactly once. */
-  submit(command: Command, done: (answer: Reply | RkvError) => void): void;
+  submit(command: Command, done: (reply: Reply | RkvError) => void): void;
 }
 
 export interface LoadOptions {
@@ -30,12 +30,12 @@ export interface LoadOptions {
   /** Write IDs start at `lastId + 1`. */
   readonly lastId: number;
   /** Unique prefix of every value written by this run. */
-  readonly word: string;
+  readonly runId: string;
 }
 
 /** A completed operation. Times are microseconds on the run's clock. */
 export interface Operation {
-  readonly caller: number;
+  readonly client: number;
   readonly kind: 'get' | 'set';
   /** Key index. */
   readonly key: number;
@@ -44,7 +44,7 @@ export interface Operation {
   /** Actual (not scheduled) send time. */
   readonly callUs: number;
   readonly returnUs: number;
-  readonly answer: Reply | RkvError;
+  readonly reply: Reply | RkvError;
 }
 
 export type Observer = (operation: Operation) => void;

@@ -7,26 +7,26 @@ import type { Direction } from '../../launcher/proxies.js';
 import type { PartitionShape, PlannedFault } from './schedule.js';
 
 /** Cluster state at the time a fault is injected. */
-export interface Scene {
+export interface ClusterState {
   readonly nodes: readonly number[];
   /** Last known shard leaders. */
   readonly leaders: readonly number[];
   /** Nodes already disabled by another fault. */
-  readonly out: ReadonlySet<number>;
+  readonly disabled: ReadonlySet<number>;
 }
 
-const at = <T>(list: readonly T[], index: number): T => list[index % list.length] as T;
+const cyclicAt = <T>(list: readonly T[], index: number): T => list[index % list.length] as T;
 
 /** Whether the fault stops its node from taking part in a quorum. */
-export function takesOut({ plot }: PlannedFault): boolean {
-  switch (plot.kind) {
+export function disablesNode({ spec }: PlannedFault): boolean {
+  switch (spec.kind) {
     case 'kill':
     case 'pause':
       return true;
     case 'partition':
-      return plot.shape !== 'pair' && plot.shape !== 'one-way';
+      return spec.shape !== 'pair' && spec.shape !== 'one-way';
     case 'slow-disk':
-      return plot.delayMs === null;
+      return spec.delayMs === null;
     case 'delay':
     case 'clock':
       return false;
@@ -37,33 +37,42 @@ export function takesOut({ plot }: PlannedFault): boolean {
  * Picks the target node. If disabling one more would break quorum, picks one that is already
  * disabled.
  */
-export function victimOf(planned: PlannedFault, { nodes, leaders, out }: Scene): number {
-  const { aim } = planned;
-  const from = aim.kind === 'leader' && leaders.length > 0 ? leaders : nodes;
-  const wanted = at(from, aim.index);
-  if (planned.wide || !takesOut(planned) || out.has(wanted)) return wanted;
-  const bearable = Math.floor((nodes.length - 1) / 2);
-  return out.size < Math.max(1, bearable) ? wanted : at([...out], aim.index);
+export function chooseVictim(
+  planned: PlannedFault,
+  { nodes, leaders, disabled }: ClusterState,
+): number {
+  const { target } = planned;
+  const candidates = target.kind === 'leader' && leaders.length > 0 ? leaders : nodes;
+  const preferred = cyclicAt(candidates, target.index);
+  if (planned.mayBreakQuorum || !disablesNode(planned) || disabled.has(preferred)) return preferred;
+  const faultTolerance = Math.floor((nodes.length - 1) / 2);
+  return disabled.size < Math.max(1, faultTolerance)
+    ? preferred
+    : cyclicAt([...disabled], target.index);
 }
 
-export function faultOf(planned: PlannedFault, victim: number, nodes: readonly number[]): Fault {
-  const { plot, forMs, other } = planned;
-  switch (plot.kind) {
+export function resolveFault(
+  planned: PlannedFault,
+  victim: number,
+  nodes: readonly number[],
+): Fault {
+  const { spec, forMs, peerIndex } = planned;
+  switch (spec.kind) {
     case 'kill':
     case 'pause':
-      return { kind: plot.kind, node: victim, forMs };
+      return { kind: spec.kind, node: victim, forMs };
     case 'partition': {
-      const links = cutLinks(plot.shape, victim, other, nodes);
-      return { kind: 'partition', links, clog: plot.clog, forMs };
+      const links = cutLinks(spec.shape, victim, peerIndex, nodes);
+      return { kind: 'partition', links, clog: spec.clog, forMs };
     }
     case 'delay': {
-      const links = plot.everywhere ? allLinks(nodes) : linksOf(victim, nodes);
-      return { kind: 'delay', links, delayMs: plot.delayMs, forMs };
+      const links = spec.everywhere ? allLinks(nodes) : nodeLinks(victim, nodes);
+      return { kind: 'delay', links, delayMs: spec.delayMs, forMs };
     }
     case 'slow-disk':
-      return { kind: 'slow-disk', node: victim, delayMs: plot.delayMs, forMs };
+      return { kind: 'slow-disk', node: victim, delayMs: spec.delayMs, forMs };
     case 'clock':
-      return { kind: 'clock', node: victim, offsetMs: plot.offsetMs, forMs };
+      return { kind: 'clock', node: victim, offsetMs: spec.offsetMs, forMs };
   }
 }
 
@@ -74,10 +83,10 @@ function cutLinks(
   nodes: readonly number[],
 ): Direction[] {
   const others = nodes.filter((node) => node !== victim);
-  const peer = at(others, other);
+  const peer = cyclicAt(others, other);
   switch (shape) {
     case 'isolate':
-      return linksOf(victim, nodes);
+      return nodeLinks(victim, nodes);
     case 'mute':
       return others.map((to) => ({ from: victim, to }));
     case 'deaf':
@@ -92,21 +101,21 @@ function cutLinks(
   }
 }
 
-const linksOf = (node: number, nodes: readonly number[]): Direction[] =>
+const nodeLinks = (node: number, nodes: readonly number[]): Direction[] =>
   allLinks(nodes).filter(({ from, to }) => from === node || to === node);
 
 const allLinks = (nodes: readonly number[]): Direction[] =>
   nodes.flatMap((from) => nodes.filter((to) => to !== from).map((to) => ({ from, to })));
 
 /** The nodes to name in reports: the target node, or both ends of a link. */
-export function nodesOf(fault: Fault): number[] {
+export function affectedNodes(fault: Fault): number[] {
   if ('node' in fault) return [fault.node];
   const counts = new Map<number, number>();
   for (const { from, to } of fault.links) {
     for (const node of [from, to]) counts.set(node, (counts.get(node) ?? 0) + 1);
   }
-  const most = Math.max(...counts.values());
-  return [...counts].filter(([, count]) => count === most).map(([node]) => node);
+  const maxCount = Math.max(...counts.values());
+  return [...counts].filter(([, count]) => count === maxCount).map(([node]) => node);
 }
 
 export function describeFault(fault: Fault): string {
@@ -120,8 +129,8 @@ export function describeFault(fault: Fault): string {
     case 'delay':
       return `delayed by ${fault.delayMs} ms for ${fault.forMs} ms: ${linkList(fault.links)}`;
     case 'slow-disk': {
-      const how = fault.delayMs === null ? 'hangs' : `slowed by ${fault.delayMs} ms`;
-      return `disk of node ${fault.node} ${how} for ${fault.forMs} ms`;
+      const effect = fault.delayMs === null ? 'hangs' : `slowed by ${fault.delayMs} ms`;
+      return `disk of node ${fault.node} ${effect} for ${fault.forMs} ms`;
     }
     case 'disk-error':
       return `disk of node ${fault.node} fails`;

@@ -2,11 +2,11 @@
 import type { Client } from '../../client/client.js';
 import { RkvError } from '../../common/errors.js';
 import type { ClusterView } from '../../launcher/view.js';
-import { GrpcCaller } from './grpc-caller.js';
-import { RedisCaller } from './redis-caller.js';
-import type { Caller, Via } from './via.js';
+import { GrpcWorkloadClient } from './grpc-caller.js';
+import { RedisWorkloadClient } from './redis-caller.js';
+import type { Via, WorkloadClient } from './via.js';
 
-export interface CallerSettings {
+export interface WorkloadClientOptions {
   readonly view: ClusterView;
   /** One per node, shared by the gRPC workload clients. */
   readonly connections: readonly Client[];
@@ -14,11 +14,11 @@ export interface CallerSettings {
   readonly timeoutMs: number;
 }
 
-type Maker = (settings: CallerSettings) => (index: number) => Caller;
+type ClientFactory = (settings: WorkloadClientOptions) => (index: number) => WorkloadClient;
 
-function redisDoors({ nodes, name }: ClusterView): readonly string[] {
-  const doors = nodes.flatMap(({ addresses: { redis } }) => (redis === null ? [] : [redis]));
-  if (doors.length > 0) return doors;
+function redisAddresses({ nodes, name }: ClusterView): readonly string[] {
+  const addresses = nodes.flatMap(({ addresses: { redis } }) => (redis === null ? [] : [redis]));
+  if (addresses.length > 0) return addresses;
   throw new RkvError(
     'USAGE',
     `Cannot use --via redis: the nodes of '${name}' have no Redis listener. Enable it or use ` +
@@ -26,19 +26,22 @@ function redisDoors({ nodes, name }: ClusterView): readonly string[] {
   );
 }
 
-const MAKERS: Readonly<Record<Via, Maker>> = {
+const FACTORIES: Readonly<Record<Via, ClientFactory>> = {
   grpc:
     ({ connections, timeoutMs }) =>
     (index) =>
-      new GrpcCaller(connections[index % connections.length] as Client, timeoutMs),
+      new GrpcWorkloadClient(connections[index % connections.length] as Client, timeoutMs),
   redis: ({ view, timeoutMs }) => {
-    const doors = redisDoors(view);
-    return (index) => new RedisCaller(doors, index, timeoutMs);
+    const addresses = redisAddresses(view);
+    return (index) => new RedisWorkloadClient(addresses, index, timeoutMs);
   },
 };
 
 /** @throws {RkvError} `USAGE` if the cluster does not serve that API. */
-export function callersOf(via: Via, settings: CallerSettings): readonly Caller[] {
-  const make = MAKERS[via](settings);
+export function createWorkloadClients(
+  via: Via,
+  settings: WorkloadClientOptions,
+): readonly WorkloadClient[] {
+  const make = FACTORIES[via](settings);
   return Array.from({ length: settings.clients }, (_, index) => make(index));
 }

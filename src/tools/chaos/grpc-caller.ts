@@ -1,10 +1,10 @@
 /** A workload client that uses the rkv gRPC client. */
 import type { Client } from '../../client/client.js';
 import type { HistoryOut } from '../verify/history.js';
-import type { NextOperation } from './operations.js';
-import type { Caller } from './via.js';
+import type { WorkloadOperation } from './operations.js';
+import type { WorkloadClient } from './via.js';
 
-export class GrpcCaller implements Caller {
+export class GrpcWorkloadClient implements WorkloadClient {
   readonly #client: Client;
   readonly #timeoutMs: number;
 
@@ -13,7 +13,7 @@ export class GrpcCaller implements Caller {
     this.#timeoutMs = timeoutMs;
   }
 
-  async ask(next: NextOperation): Promise<HistoryOut> {
+  async execute(next: WorkloadOperation): Promise<HistoryOut> {
     const { key } = next;
     const client = this.#client;
     const options = { timeoutMs: this.#timeoutMs };

@@ -4,14 +4,21 @@
  */
 import { type RkvError, toRkvError } from '../../common/errors.js';
 import type { Fault, FaultOutcome } from '../../launcher/fault-types.js';
-import { describeFault, faultOf, nodesOf, type Scene, takesOut, victimOf } from './aim.js';
+import {
+  affectedNodes,
+  type ClusterState,
+  chooseVictim,
+  describeFault,
+  disablesNode,
+  resolveFault,
+} from './aim.js';
 import type { PlannedFault } from './schedule.js';
-import type { DoneFault } from './types.js';
+import type { CompletedFault } from './types.js';
 
 /** How long a fault waits for its target node to restart. */
-const PATIENCE_MS = 500;
+const RESTART_WAIT_MS = 500;
 
-export interface InjectorSettings {
+export interface InjectorDeps {
   readonly nodes: readonly number[];
   readonly leaders: () => readonly number[];
   /** Resolves when the fault is over. */
@@ -19,23 +26,23 @@ export interface InjectorSettings {
   /** Ends all faults. */
   readonly heal: () => Promise<unknown>;
   readonly nowUs: () => number;
-  readonly onDone: (done: DoneFault) => void;
-  readonly say: (sentence: string) => void;
+  readonly onDone: (done: CompletedFault) => void;
+  readonly log: (message: string) => void;
 }
 
 export class Injector {
-  readonly #settings: InjectorSettings;
+  readonly #deps: InjectorDeps;
   readonly #running = new Set<Promise<void>>();
   /** Number of active faults that disable each node. */
-  readonly #out = new Map<number, number>();
+  readonly #disabled = new Map<number, number>();
   /** Killed nodes, which cannot be targeted until their promise resolves. */
   readonly #dead = new Map<number, Promise<unknown>>();
   #stopped = false;
   #wake: () => void = () => undefined;
   #failure: RkvError | null = null;
 
-  constructor(settings: InjectorSettings) {
-    this.#settings = settings;
+  constructor(deps: InjectorDeps) {
+    this.#deps = deps;
   }
 
   /** Rejects if the supervisor fails to inject a fault or has exited. */
@@ -44,7 +51,7 @@ export class Injector {
     for (const planned of plan) {
       await this.#sleep(begin + planned.atMs - performance.now());
       if (this.#stopped) break;
-      const work = this.#one(planned).finally(() => this.#running.delete(work));
+      const work = this.#inject(planned).finally(() => this.#running.delete(work));
       this.#running.add(work);
     }
     await Promise.all(this.#running);
@@ -55,7 +62,7 @@ export class Injector {
   async stop(): Promise<void> {
     this.#stopped = true;
     this.#wake();
-    await this.#settings.heal();
+    await this.#deps.heal();
     await Promise.all(this.#running);
   }
 
@@ -70,25 +77,25 @@ export class Injector {
     });
   }
 
-  async #one(planned: PlannedFault): Promise<void> {
-    const { nodes, inject, nowUs, onDone, say } = this.#settings;
-    const victim = await this.#claim(planned);
+  async #inject(planned: PlannedFault): Promise<void> {
+    const { nodes, inject, nowUs, onDone, log } = this.#deps;
+    const victim = await this.#claimVictim(planned);
     if (victim === null) return;
-    const fault = faultOf(planned, victim, nodes);
+    const fault = resolveFault(planned, victim, nodes);
     const callUs = nowUs();
-    const what = describeFault(fault);
-    say(what);
+    const description = describeFault(fault);
+    log(description);
     const outcome = inject(fault);
-    if (fault.kind === 'kill') this.#bury(fault.node, outcome);
+    if (fault.kind === 'kill') this.#trackRestart(fault.node, outcome);
     try {
       const { hits } = await outcome;
-      onDone({ fault, what, nodes: nodesOf(fault), callUs, returnUs: nowUs(), hits });
+      onDone({ fault, description, nodes: affectedNodes(fault), callUs, returnUs: nowUs(), hits });
     } catch (thrown) {
       this.#failure ??= toRkvError(thrown);
       this.#stopped = true;
       this.#wake();
     } finally {
-      if (takesOut(planned)) this.#count(victim, -1);
+      if (disablesNode(planned)) this.#adjustDisabled(victim, -1);
     }
   }
 
@@ -96,36 +103,40 @@ export class Injector {
    * Picks the target node and immediately counts it as disabled. Returns null if the injector has
    * stopped or the node is slow to restart; otherwise the waiting faults would all fire at once.
    */
-  async #claim(planned: PlannedFault): Promise<number | null> {
-    const { nodes, leaders } = this.#settings;
-    const until = performance.now() + PATIENCE_MS;
+  async #claimVictim(planned: PlannedFault): Promise<number | null> {
+    const { nodes, leaders } = this.#deps;
+    const deadline = performance.now() + RESTART_WAIT_MS;
     while (!this.#stopped) {
-      const scene: Scene = { nodes, leaders: leaders(), out: new Set(this.#out.keys()) };
-      const victim = victimOf(planned, scene);
-      const back = this.#dead.get(victim);
-      if (back === undefined) {
-        if (takesOut(planned)) this.#count(victim, 1);
+      const state: ClusterState = {
+        nodes,
+        leaders: leaders(),
+        disabled: new Set(this.#disabled.keys()),
+      };
+      const victim = chooseVictim(planned, state);
+      const restarted = this.#dead.get(victim);
+      if (restarted === undefined) {
+        if (disablesNode(planned)) this.#adjustDisabled(victim, 1);
         return victim;
       }
-      const left = until - performance.now();
-      if (left <= 0) return null;
-      await Promise.race([back, new Promise((resolve) => setTimeout(resolve, left))]);
+      const remainingMs = deadline - performance.now();
+      if (remainingMs <= 0) return null;
+      await Promise.race([restarted, new Promise((resolve) => setTimeout(resolve, remainingMs))]);
     }
     return null;
   }
 
-  #bury(node: number, outcome: Promise<unknown>): void {
-    const back = outcome
+  #trackRestart(node: number, outcome: Promise<unknown>): void {
+    const restarted = outcome
       .catch(() => undefined)
       .finally(() => {
-        if (this.#dead.get(node) === back) this.#dead.delete(node);
+        if (this.#dead.get(node) === restarted) this.#dead.delete(node);
       });
-    this.#dead.set(node, back);
+    this.#dead.set(node, restarted);
   }
 
-  #count(node: number, by: number): void {
-    const count = (this.#out.get(node) ?? 0) + by;
-    if (count === 0) this.#out.delete(node);
-    else this.#out.set(node, count);
+  #adjustDisabled(node: number, delta: number): void {
+    const count = (this.#disabled.get(node) ?? 0) + delta;
+    if (count === 0) this.#disabled.delete(node);
+    else this.#disabled.set(node, count);
   }
 }

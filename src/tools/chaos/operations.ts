@@ -4,7 +4,7 @@
  */
 import type { Prng } from '../../common/prng.js';
 
-export type NextOperation =
+export type WorkloadOperation =
   | {
       readonly op: 'get';
       readonly key: string;
@@ -19,20 +19,20 @@ export type NextOperation =
     }
   | { readonly op: 'cas'; readonly key: string; readonly args: readonly [string, string] };
 
-type Family = 'register' | 'counter' | 'list';
+type KeyKind = 'register' | 'counter' | 'list';
 
 /** Half of the keys are registers. */
-const FAMILIES: readonly Family[] = ['register', 'counter', 'register', 'list'];
+const KEY_KINDS: readonly KeyKind[] = ['register', 'counter', 'register', 'list'];
 /** Half of the operations go to this many keys. */
 const HOT_KEYS = 8;
 
-export class OperationSource {
+export class OperationGenerator {
   readonly #prng: Prng;
   readonly #prefix: string;
   readonly #keys: number;
   /** Last observed value per key, so that a compare-and-set has a chance to succeed. */
   readonly #seen = new Map<string, string>();
-  #values = 0;
+  #valueCount = 0;
 
   constructor(prng: Prng, prefix: string, keys: number) {
     this.#prng = prng;
@@ -42,48 +42,49 @@ export class OperationSource {
 
   /** Every key that may be used. */
   get keys(): string[] {
-    return Array.from({ length: this.#keys }, (_, index) => this.#name(index));
+    return Array.from({ length: this.#keys }, (_, index) => this.#keyName(index));
   }
 
   /** Records a value that a client read or wrote. */
-  saw(key: string, value: string): void {
+  observe(key: string, value: string): void {
     this.#seen.set(key, value);
   }
 
-  next(): NextOperation {
+  next(): WorkloadOperation {
     const prng = this.#prng;
     const hot = prng.below(2) === 0;
     const index = prng.below(hot ? Math.min(HOT_KEYS, this.#keys) : this.#keys);
-    const key = this.#name(index);
-    const dice = prng.below(100);
-    switch (FAMILIES[index % FAMILIES.length] as Family) {
+    const key = this.#keyName(index);
+    const roll = prng.below(100);
+    switch (KEY_KINDS[index % KEY_KINDS.length] as KeyKind) {
       case 'register':
-        if (dice < 45) return this.#get(key);
-        if (dice < 70) return { op: 'set', key, args: [this.#value()] };
-        if (dice < 92) return { op: 'cas', key, args: [this.#seen.get(key) ?? '', this.#value()] };
-        if (dice < 95) return { op: 'append', key, args: [`+${this.#value()}`] };
+        if (roll < 45) return this.#get(key);
+        if (roll < 70) return { op: 'set', key, args: [this.#nextValue()] };
+        if (roll < 92)
+          return { op: 'cas', key, args: [this.#seen.get(key) ?? '', this.#nextValue()] };
+        if (roll < 95) return { op: 'append', key, args: [`+${this.#nextValue()}`] };
         return { op: 'del', key, args: [] };
       case 'counter':
-        if (dice < 45) return this.#get(key);
-        if (dice < 97) return { op: 'incr', key, args: [String(1 + prng.below(1000))] };
+        if (roll < 45) return this.#get(key);
+        if (roll < 97) return { op: 'incr', key, args: [String(1 + prng.below(1000))] };
         return { op: 'del', key, args: [] };
       case 'list':
-        if (dice < 45) return this.#get(key);
-        if (dice < 97) return { op: 'append', key, args: [`${this.#value()},`] };
+        if (roll < 45) return this.#get(key);
+        if (roll < 97) return { op: 'append', key, args: [`${this.#nextValue()},`] };
         return { op: 'del', key, args: [] };
     }
   }
 
-  #get(key: string): NextOperation {
+  #get(key: string): WorkloadOperation {
     return { op: 'get', key, args: [], follower: this.#prng.below(3) === 0 };
   }
 
-  #name(index: number): string {
-    return `${this.#prefix}${FAMILIES[index % FAMILIES.length]}:${index}`;
+  #keyName(index: number): string {
+    return `${this.#prefix}${KEY_KINDS[index % KEY_KINDS.length]}:${index}`;
   }
 
-  #value(): string {
-    this.#values += 1;
-    return `v${this.#values}`;
+  #nextValue(): string {
+    this.#valueCount += 1;
+    return `v${this.#valueCount}`;
   }
 }

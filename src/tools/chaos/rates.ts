@@ -12,7 +12,7 @@ const NEEDS_PEERS: readonly FaultKind[] = ['partition', 'delay'];
 /** An in-memory node loses its data when killed, and has no disk to slow down. */
 const NEEDS_DISK: readonly FaultKind[] = ['kill', 'slow-disk'];
 
-export interface Ability {
+export interface ClusterCapabilities {
   readonly proxied: boolean;
   readonly nodes: number;
   /** Whether the nodes use the memory engine. */
@@ -21,14 +21,14 @@ export interface Ability {
 }
 
 /** Parses `kill=10` into a fault kind and a rate per minute. Throws `USAGE`. */
-export function parseRate(word: string): readonly [FaultKind, number] {
-  const [, name, digits] = /^([a-z-]+)=(\d+(?:\.\d+)?)$/.exec(word) ?? [];
-  const kind = FAULT_KINDS.find((one) => one === name);
+export function parseRate(text: string): readonly [FaultKind, number] {
+  const [, name, digits] = /^([a-z-]+)=(\d+(?:\.\d+)?)$/.exec(text) ?? [];
+  const kind = FAULT_KINDS.find((candidate) => candidate === name);
   const rate = Number(digits);
   if (kind === undefined || !(rate > 0 && rate <= MAX_PER_MINUTE)) {
     throw new RkvError(
       'USAGE',
-      `Invalid --rate '${word}': expected KIND=PER_MINUTE, where KIND is one of ` +
+      `Invalid --rate '${text}': expected KIND=PER_MINUTE, where KIND is one of ` +
         `${FAULT_KINDS.join(', ')}`,
       { hint: `For example, --rate kill=10. The maximum is ${MAX_PER_MINUTE}.` },
     );
@@ -41,31 +41,34 @@ export function parseRate(word: string): readonly [FaultKind, number] {
  *
  * @throws {RkvError} `USAGE` if the cluster does not support a requested kind.
  */
-export function ratesFor(
-  asked: readonly FaultKind[],
-  given: ReadonlyMap<FaultKind, number>,
-  ability: Ability,
+export function resolveRates(
+  requestedKinds: readonly FaultKind[],
+  explicitRates: ReadonlyMap<FaultKind, number>,
+  capabilities: ClusterCapabilities,
 ): Rates {
-  const named = FAULT_KINDS.filter((kind) => asked.includes(kind) || given.has(kind));
-  for (const kind of named) mustBeAble(kind, ability);
-  const kinds = named.length > 0 ? named : FAULT_KINDS.filter((kind) => !obstacle(kind, ability));
-  const usual = DEFAULT_PER_MINUTE / kinds.length;
-  return new Map(kinds.map((kind) => [kind, given.get(kind) ?? usual]));
+  const named = FAULT_KINDS.filter(
+    (kind) => requestedKinds.includes(kind) || explicitRates.has(kind),
+  );
+  for (const kind of named) requireSupported(kind, capabilities);
+  const kinds =
+    named.length > 0 ? named : FAULT_KINDS.filter((kind) => !unsupportedReason(kind, capabilities));
+  const defaultRate = DEFAULT_PER_MINUTE / kinds.length;
+  return new Map(kinds.map((kind) => [kind, explicitRates.get(kind) ?? defaultRate]));
 }
 
-function obstacle(kind: FaultKind, ability: Ability): string | null {
-  const { proxied, nodes, inMemory, cluster } = ability;
+function unsupportedReason(kind: FaultKind, capabilities: ClusterCapabilities): string | null {
+  const { proxied, nodes, inMemory, cluster } = capabilities;
   if (NEEDS_PROXIES.includes(kind) && !proxied) return `cluster '${cluster}' is not proxied`;
   if (NEEDS_PEERS.includes(kind) && nodes < 2) return `cluster '${cluster}' has only one node`;
   if (NEEDS_DISK.includes(kind) && inMemory) return `cluster '${cluster}' is in memory only`;
   return null;
 }
 
-function mustBeAble(kind: FaultKind, ability: Ability): void {
-  const why = obstacle(kind, ability);
-  if (why === null) return;
-  const { cluster, proxied } = ability;
-  throw new RkvError('USAGE', `--${kind}: ${why}`, {
+function requireSupported(kind: FaultKind, capabilities: ClusterCapabilities): void {
+  const reason = unsupportedReason(kind, capabilities);
+  if (reason === null) return;
+  const { cluster, proxied } = capabilities;
+  throw new RkvError('USAGE', `--${kind}: ${reason}`, {
     ...(NEEDS_PROXIES.includes(kind) && !proxied
       ? { hint: `rkv cluster down --name ${cluster}, then up --proxied --name ${cluster}` }
       : {}),

@@ -8,9 +8,9 @@
 import { type ErrorCode, RkvError } from '../../common/errors.js';
 import type { RespValue } from '../../server/resp/codec/resp-value.js';
 import type { HistoryOut } from '../verify/history.js';
-import type { NextOperation } from './operations.js';
-import { RedisConnection, type Words } from './redis-connection.js';
-import type { Caller } from './via.js';
+import type { WorkloadOperation } from './operations.js';
+import { type CommandArgs, RedisConnection } from './redis-connection.js';
+import type { WorkloadClient } from './via.js';
 
 /**
  * RESP error prefixes that guarantee the command was not applied. Any other error counts as an
@@ -27,7 +27,7 @@ const CODES: Readonly<Record<string, ErrorCode>> = {
 };
 
 /** Returns the reply, or throws if it is missing or an error. */
-function proper(reply: RespValue | undefined): RespValue {
+function unwrapReply(reply: RespValue | undefined): RespValue {
   if (reply === undefined) throw new RkvError('OUTCOME_UNKNOWN', 'missing reply');
   if (reply.kind !== 'error') return reply;
   const code = CODES[reply.text.split(' ', 1)[0] ?? ''] ?? 'OUTCOME_UNKNOWN';
@@ -40,26 +40,26 @@ function unexpected(reply: RespValue): never {
 
 const isNull = ({ kind }: RespValue): boolean => kind === 'null' || kind === 'null-array';
 
-function textOf(reply: RespValue): string | null {
+function parseText(reply: RespValue): string | null {
   if (isNull(reply)) return null;
   return reply.kind === 'bulk' ? Buffer.from(reply.bytes).toString('latin1') : unexpected(reply);
 }
 
-const numberOf = (reply: RespValue): bigint =>
+const parseInteger = (reply: RespValue): bigint =>
   reply.kind === 'integer' ? BigInt(reply.value) : unexpected(reply);
 
 /** Parses a SET reply: true for OK, false for null (condition not met). */
-function doneBy(reply: RespValue): boolean {
+function wasApplied(reply: RespValue): boolean {
   if (isNull(reply)) return false;
   return reply.kind === 'simple' && reply.text === 'OK' ? true : unexpected(reply);
 }
 
-export class RedisCaller implements Caller {
+export class RedisWorkloadClient implements WorkloadClient {
   readonly #nodes: readonly string[];
   readonly #timeoutMs: number;
-  readonly #greeting: readonly Words[];
+  readonly #handshake: readonly CommandArgs[];
   #node: number;
-  #compared = 0;
+  #casCount = 0;
   #connection: RedisConnection | null = null;
 
   /**
@@ -70,22 +70,22 @@ export class RedisCaller implements Caller {
     this.#nodes = nodes;
     this.#timeoutMs = timeoutMs;
     this.#node = index % nodes.length;
-    this.#greeting = [['HELLO', 2 + (Math.floor(index / nodes.length) % 2)]];
+    this.#handshake = [['HELLO', 2 + (Math.floor(index / nodes.length) % 2)]];
   }
 
-  async ask(next: NextOperation): Promise<HistoryOut> {
+  async execute(next: WorkloadOperation): Promise<HistoryOut> {
     const { key } = next;
     switch (next.op) {
       case 'get':
-        return { value: textOf(await this.#one(['GET', key])) };
+        return { value: parseText(await this.#call(['GET', key])) };
       case 'set':
-        return { applied: doneBy(await this.#one(['SET', key, next.args[0]])) };
+        return { applied: wasApplied(await this.#call(['SET', key, next.args[0]])) };
       case 'append':
-        return { length: Number(numberOf(await this.#one(['APPEND', key, next.args[0]]))) };
+        return { length: Number(parseInteger(await this.#call(['APPEND', key, next.args[0]]))) };
       case 'incr':
-        return { value: String(numberOf(await this.#one(['INCRBY', key, next.args[0]]))) };
+        return { value: String(parseInteger(await this.#call(['INCRBY', key, next.args[0]]))) };
       case 'del':
-        return { applied: numberOf(await this.#one(['DEL', key])) === 1n };
+        return { applied: parseInteger(await this.#call(['DEL', key])) === 1n };
       case 'cas':
         return { applied: await this.#compareAndSet(key, next.args[0], next.args[1]) };
     }
@@ -96,9 +96,9 @@ export class RedisCaller implements Caller {
   }
 
   #compareAndSet(key: string, old: string, value: string): Promise<boolean> {
-    this.#compared += 1;
-    if (this.#compared % 2 === 0) return this.#watched(key, old, value);
-    return this.#one(['SET', key, value, 'IFEQ', old]).then(doneBy);
+    this.#casCount += 1;
+    if (this.#casCount % 2 === 0) return this.#compareAndSetWithWatch(key, old, value);
+    return this.#call(['SET', key, value, 'IFEQ', old]).then(wasApplied);
   }
 
   /**
@@ -108,47 +108,47 @@ export class RedisCaller implements Caller {
    * UNWATCH comes first because an earlier attempt that stopped before EXEC leaves its key watched,
    * and an old write to that key would abort this transaction.
    */
-  async #watched(key: string, old: string, value: string): Promise<boolean> {
+  async #compareAndSetWithWatch(key: string, old: string, value: string): Promise<boolean> {
     const connection = await this.#open();
-    const looked = await asRefusal(() =>
-      connection.ask([['UNWATCH'], ['WATCH', key], ['GET', key]], this.#timeoutMs),
+    const watchReplies = await withDefiniteErrors(() =>
+      connection.send([['UNWATCH'], ['WATCH', key], ['GET', key]], this.#timeoutMs),
     );
-    const found = await asRefusal(async () => {
-      proper(looked[1]);
-      return textOf(proper(looked[2]));
+    const current = await withDefiniteErrors(async () => {
+      unwrapReply(watchReplies[1]);
+      return parseText(unwrapReply(watchReplies[2]));
     });
-    if (found !== old) return false;
-    const plan: readonly Words[] = [['MULTI'], ['SET', key, value], ['EXEC']];
-    const replies = await connection.ask(plan, this.#timeoutMs);
-    const result = proper(replies[2]);
+    if (current !== old) return false;
+    const transaction: readonly CommandArgs[] = [['MULTI'], ['SET', key, value], ['EXEC']];
+    const replies = await connection.send(transaction, this.#timeoutMs);
+    const result = unwrapReply(replies[2]);
     if (isNull(result)) return false;
-    return result.kind === 'array' ? doneBy(proper(result.items[0])) : unexpected(result);
+    return result.kind === 'array' ? wasApplied(unwrapReply(result.items[0])) : unexpected(result);
   }
 
-  async #one(words: Words): Promise<RespValue> {
+  async #call(args: CommandArgs): Promise<RespValue> {
     const connection = await this.#open();
-    const [reply] = await connection.ask([words], this.#timeoutMs);
-    return proper(reply);
+    const [reply] = await connection.send([args], this.#timeoutMs);
+    return unwrapReply(reply);
   }
 
   /** Returns an open connection. Errors are always definite rejections. */
   async #open(): Promise<RedisConnection> {
-    const known = this.#connection;
-    if (known?.over === false) return known;
-    if (known !== null) this.#leave();
+    const existing = this.#connection;
+    if (existing?.closed === false) return existing;
+    if (existing !== null) this.#switchNode();
     const address = this.#nodes[this.#node] as string;
     try {
       const connection = await RedisConnection.open(address, this.#timeoutMs);
       this.#connection = connection;
-      await asRefusal(() => connection.ask(this.#greeting, this.#timeoutMs));
+      await withDefiniteErrors(() => connection.send(this.#handshake, this.#timeoutMs));
       return connection;
     } catch (error) {
-      this.#leave();
+      this.#switchNode();
       throw error;
     }
   }
 
-  #leave(): void {
+  #switchNode(): void {
     this.#connection?.close();
     this.#connection = null;
     this.#node = (this.#node + 1) % this.#nodes.length;
@@ -156,7 +156,7 @@ export class RedisCaller implements Caller {
 }
 
 /** Runs a step that cannot write, converting an unknown outcome into a definite rejection. */
-async function asRefusal<T>(work: () => Promise<T>): Promise<T> {
+async function withDefiniteErrors<T>(work: () => Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (error) {

@@ -9,9 +9,9 @@ import { type Argument, encodeCommand } from '../../server/resp/codec/encode-com
 import { ReplyParser } from '../../server/resp/codec/reply-parser.js';
 import type { RespValue } from '../../server/resp/codec/resp-value.js';
 
-export type Words = readonly Argument[];
+export type CommandArgs = readonly Argument[];
 
-interface Asked {
+interface PendingPipeline {
   readonly count: number;
   readonly replies: RespValue[];
   readonly timer: NodeJS.Timeout;
@@ -22,15 +22,15 @@ interface Asked {
 export class RedisConnection {
   readonly #socket: Socket;
   readonly #parser = new ReplyParser();
-  #asked: Asked | null = null;
-  #over = false;
+  #pending: PendingPipeline | null = null;
+  #closed = false;
 
   private constructor(socket: Socket) {
     this.#socket = socket;
     socket.setNoDelay(true);
     socket.on('data', (bytes: Buffer) => this.#onData(bytes));
     socket.on('error', () => undefined);
-    socket.on('close', () => this.#end('connection closed before the reply arrived'));
+    socket.on('close', () => this.#destroy('connection closed before the reply arrived'));
   }
 
   /** `address` is host:port. Rejects with UNREACHABLE. */
@@ -38,12 +38,12 @@ export class RedisConnection {
     const socket = connect(splitAddress(address));
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => socket.destroy(new Error('connection timed out')), timeoutMs);
-      const refuse = (error?: Error): void => {
+      const fail = (error?: Error): void => {
         clearTimeout(timer);
         reject(new RkvError('UNREACHABLE', `${address}: ${error?.message ?? 'closed'}`));
       };
-      socket.once('error', refuse);
-      socket.once('close', () => refuse());
+      socket.once('error', fail);
+      socket.once('close', () => fail());
       socket.once('connect', () => {
         clearTimeout(timer);
         socket.removeAllListeners();
@@ -52,58 +52,58 @@ export class RedisConnection {
     });
   }
 
-  get over(): boolean {
-    return this.#over;
+  get closed(): boolean {
+    return this.#closed;
   }
 
   /**
    * Returns one reply per command. On timeout or disconnect, closes and rejects with
    * `OUTCOME_UNKNOWN`.
    */
-  ask(commands: readonly Words[], timeoutMs: number): Promise<readonly RespValue[]> {
-    if (this.#over) return Promise.reject(new RkvError('UNREACHABLE', 'connection is closed'));
+  send(commands: readonly CommandArgs[], timeoutMs: number): Promise<readonly RespValue[]> {
+    if (this.#closed) return Promise.reject(new RkvError('UNREACHABLE', 'connection is closed'));
     return new Promise((resolve, reject) => {
-      const timer = setTimeout(() => this.#end(`no reply within ${timeoutMs} ms`), timeoutMs);
-      this.#asked = { count: commands.length, replies: [], timer, resolve, reject };
+      const timer = setTimeout(() => this.#destroy(`no reply within ${timeoutMs} ms`), timeoutMs);
+      this.#pending = { count: commands.length, replies: [], timer, resolve, reject };
       this.#socket.write(Buffer.concat(commands.map(encodeCommand)));
     });
   }
 
   close(): void {
-    this.#end('closed');
+    this.#destroy('closed');
   }
 
   #onData(bytes: Buffer): void {
     this.#parser.push(bytes);
     try {
       for (let value = this.#parser.next(); value !== undefined; value = this.#parser.next()) {
-        this.#take(value);
+        this.#onReply(value);
       }
     } catch {
-      this.#end('reply is not valid RESP');
+      this.#destroy('reply is not valid RESP');
     }
   }
 
-  #take(value: RespValue): void {
-    const asked = this.#asked;
-    if (asked === null) {
-      this.#end('unsolicited reply');
+  #onReply(value: RespValue): void {
+    const pending = this.#pending;
+    if (pending === null) {
+      this.#destroy('unsolicited reply');
       return;
     }
-    asked.replies.push(value);
-    if (asked.replies.length < asked.count) return;
-    clearTimeout(asked.timer);
-    this.#asked = null;
-    asked.resolve(asked.replies);
+    pending.replies.push(value);
+    if (pending.replies.length < pending.count) return;
+    clearTimeout(pending.timer);
+    this.#pending = null;
+    pending.resolve(pending.replies);
   }
 
-  #end(why: string): void {
-    this.#over = true;
+  #destroy(reason: string): void {
+    this.#closed = true;
     this.#socket.destroy();
-    const asked = this.#asked;
-    if (asked === null) return;
-    this.#asked = null;
-    clearTimeout(asked.timer);
-    asked.reject(new RkvError('OUTCOME_UNKNOWN', why));
+    const pending = this.#pending;
+    if (pending === null) return;
+    this.#pending = null;
+    clearTimeout(pending.timer);
+    pending.reject(new RkvError('OUTCOME_UNKNOWN', reason));
   }
 }

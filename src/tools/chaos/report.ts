@@ -1,11 +1,11 @@
 /** Formats a chaos report. The last line of the text form is the verdict. */
 import { formatHistoryLine } from '../verify/history.js';
-import type { ChaosReport, KindCounts, Proof, Verdict } from './types.js';
+import type { ChaosReport, FaultCounts, Verdict, Verification } from './types.js';
 
 /** Maximum number of operations printed per violation. */
 const MAX_SHOWN = 30;
 
-const timesOf = (nodes: KindCounts['nodes']): string =>
+const formatNodeCounts = (nodes: FaultCounts['nodes']): string =>
   Object.entries(nodes)
     .map(([node, count]) => `node ${node} × ${count}`)
     .join(', ');
@@ -13,8 +13,8 @@ const timesOf = (nodes: KindCounts['nodes']): string =>
 function faultLines({ faults }: ChaosReport): string[] {
   return [...faults].map(([kind, { injected, effective, hits, nodes }]) => {
     const counts = `${injected} injected, ${effective} with effect (${hits} hits)`;
-    const met = timesOf(nodes);
-    return `  ${kind.padEnd(10)} ${counts}${met === '' ? '' : `: ${met}`}`;
+    const targets = formatNodeCounts(nodes);
+    return `  ${kind.padEnd(10)} ${counts}${targets === '' ? '' : `: ${targets}`}`;
   });
 }
 
@@ -26,7 +26,7 @@ function reshardLines({ reshards }: ChaosReport): string[] {
   return [`shards      ${counts.join(', ')}`];
 }
 
-function proofLines({ history, replicas }: Proof): string[] {
+function verificationLines({ history, replicas }: Verification): string[] {
   const lines: string[] = [];
   if (history.kind === 'linearizable') {
     lines.push(`history     ${history.operations} operations on ${history.keys} keys checked`);
@@ -46,7 +46,7 @@ export function verdictLine(verdict: Verdict): string {
   return `${verdict.kind}: ${verdict.reasons.join('; ')}`;
 }
 
-export function chaosText(report: ChaosReport): string {
+export function formatChaosReport(report: ChaosReport): string {
   const { cluster, via, seed, durationMs, operations, leaderChanges, notServing } = report;
   const { ok, refused, unknown, codes, longestGapMs } = operations;
   const reasons = Object.entries(codes).map(([code, count]) => `${code} ${count}`);
@@ -61,14 +61,14 @@ export function chaosText(report: ChaosReport): string {
     `leaders     ${leaderChanges} changes`,
     `longest gap ${longestGapMs} ms without a success`,
     `afterwards  ${notServing === null ? 'all shards available' : notServing}`,
-    ...(report.proof === null ? [] : proofLines(report.proof)),
+    ...(report.proof === null ? [] : verificationLines(report.proof)),
   ];
   if (report.verdict !== null) lines.push(verdictLine(report.verdict));
   return lines.join('\n');
 }
 
 /** Converts the report to its `--json` form. */
-export function chaosDocument(report: ChaosReport): object {
+export function chaosReportToJson(report: ChaosReport): object {
   const { ok } = report.operations;
   return {
     ...report,

@@ -23,7 +23,7 @@ const voters = ({ members }: ShardStatus): readonly number[] =>
   members.filter(({ role }) => role === 'voter').map(({ node }) => node);
 
 /** Lists all valid operations of one kind. */
-function choices(kind: ReshardKind, { nodes, shards }: ClusterStatus): readonly Reshard[] {
+function candidates(kind: ReshardKind, { nodes, shards }: ClusterStatus): readonly Reshard[] {
   switch (kind) {
     case 'split':
       if (shards.length >= MAX_SHARDS) return [];
@@ -38,8 +38,8 @@ function choices(kind: ReshardKind, { nodes, shards }: ClusterStatus): readonly 
       );
     case 'move':
       return shards.flatMap((shard) => {
-        const held = shard.members.map(({ node }) => node);
-        const free = nodes.filter(({ id, state }) => state === 'up' && !held.includes(id));
+        const memberNodes = shard.members.map(({ node }) => node);
+        const free = nodes.filter(({ id, state }) => state === 'up' && !memberNodes.includes(id));
         return voters(shard).flatMap((from) =>
           free.map(({ id: to }): Reshard => ({ kind, shard: shard.id, from, to })),
         );
@@ -54,8 +54,8 @@ function choices(kind: ReshardKind, { nodes, shards }: ClusterStatus): readonly 
 }
 
 /** Chooses uniformly among the possible kinds. Returns null if none is possible. */
-export function drawReshard(prng: Prng, status: ClusterStatus): Reshard | null {
-  const possible = RESHARD_KINDS.map((kind) => choices(kind, status)).filter(
+export function chooseReshard(prng: Prng, status: ClusterStatus): Reshard | null {
+  const possible = RESHARD_KINDS.map((kind) => candidates(kind, status)).filter(
     (found) => found.length > 0,
   );
   return pick(prng, pick(prng, possible) ?? []);

@@ -7,12 +7,12 @@ import type { AdminClient } from '../../client/admin.js';
 import { toRkvError } from '../../common/errors.js';
 import { isFinished, type JobRequest, type JobStatus } from '../../common/jobs.js';
 import { createPrng, type Prng } from '../../common/prng.js';
-import { drawReshard, RESHARD_KINDS, type Reshard, type ReshardKind } from './reshard-plan.js';
+import { chooseReshard, RESHARD_KINDS, type Reshard, type ReshardKind } from './reshard-plan.js';
 
 const PAUSE_MS = 200;
-const LOOK_MS = 500;
+const WATCH_TIMEOUT_MS = 500;
 /** How long the last job may take once all faults have ended. */
-const END_MS = 10_000;
+const STOP_TIMEOUT_MS = 10_000;
 
 export interface ReshardCounts {
   readonly done: number;
@@ -30,18 +30,18 @@ type Admin = Pick<AdminClient, 'status' | 'startJob' | 'watchJob' | 'cancelJob' 
 export class Resharder {
   readonly #admin: Admin;
   readonly #prng: Prng;
-  readonly #say: (sentence: string) => void;
+  readonly #log: (message: string) => void;
   readonly #counts = new Map<ReshardKind, { done: number; vain: number }>(
     RESHARD_KINDS.map((kind) => [kind, { done: 0, vain: 0 }]),
   );
   #work: Promise<void> = Promise.resolve();
   /** When to cancel the current job. Infinite until `stop` is called. */
-  #until = Number.POSITIVE_INFINITY;
+  #deadline = Number.POSITIVE_INFINITY;
 
-  constructor(admin: Admin, seed: number, say: (sentence: string) => void) {
+  constructor(admin: Admin, seed: number, log: (message: string) => void) {
     this.#admin = admin;
     this.#prng = createPrng(seed);
-    this.#say = say;
+    this.#log = log;
   }
 
   get counts(): Reshards {
@@ -54,16 +54,16 @@ export class Resharder {
 
   /** Starts no more jobs. Resolves when the current one has finished or been canceled. */
   async stop(): Promise<void> {
-    this.#until = Math.min(this.#until, performance.now() + END_MS);
+    this.#deadline = Math.min(this.#deadline, performance.now() + STOP_TIMEOUT_MS);
     await this.#work;
   }
 
   async #run(): Promise<void> {
-    while (this.#until === Number.POSITIVE_INFINITY) {
-      const next = await this.#draw();
+    while (this.#deadline === Number.POSITIVE_INFINITY) {
+      const next = await this.#choose();
       if (next !== null) {
-        const isDone = await this.#change(next).catch((error: unknown) => {
-          this.#say(`${next.kind}: ${toRkvError(error).message}`);
+        const isDone = await this.#execute(next).catch((error: unknown) => {
+          this.#log(`${next.kind}: ${toRkvError(error).message}`);
           return false;
         });
         const counts = this.#counts.get(next.kind);
@@ -73,27 +73,27 @@ export class Resharder {
     }
   }
 
-  async #draw(): Promise<Reshard | null> {
+  async #choose(): Promise<Reshard | null> {
     const status = await this.#admin.status().catch(() => null);
-    return status === null ? null : drawReshard(this.#prng, status);
+    return status === null ? null : chooseReshard(this.#prng, status);
   }
 
-  async #change(next: Reshard): Promise<boolean> {
-    this.#say(describe(next));
+  async #execute(next: Reshard): Promise<boolean> {
+    this.#log(describe(next));
     if (next.kind === 'transfer') {
       await this.#admin.transferLeader(next.shard, next.to);
       return true;
     }
-    return (await this.#seeThrough(next)).state === 'done';
+    return (await this.#runJob(next)).state === 'done';
   }
 
-  async #seeThrough(request: JobRequest): Promise<JobStatus> {
+  async #runJob(request: JobRequest): Promise<JobStatus> {
     let job = await this.#admin.startJob(request);
     while (!isFinished(job)) {
-      if (performance.now() > this.#until) return this.#admin.cancelJob(job.id);
+      if (performance.now() > this.#deadline) return this.#admin.cancelJob(job.id);
       // The queried node may have been killed; the job continues regardless.
-      const seen = await this.#admin.watchJob(job.id, LOOK_MS).catch(pause);
-      if (seen !== undefined) job = seen;
+      const latest = await this.#admin.watchJob(job.id, WATCH_TIMEOUT_MS).catch(pause);
+      if (latest !== undefined) job = latest;
     }
     return job;
   }

@@ -18,36 +18,38 @@ import { noCluster, readRecord } from '../../launcher/record.js';
 import type { ClusterView } from '../../launcher/view.js';
 import type { HistoryOp } from '../verify/history.js';
 import { HistoryChecker } from '../verify/linearizability.js';
-import { compareReplicas, whoDoesNotServe } from './aftermath.js';
-import { callersOf } from './callers.js';
+import { compareReplicas, waitForAvailability } from './aftermath.js';
+import { createWorkloadClients } from './callers.js';
 import { Injector } from './injector.js';
-import { judge, RECOVERY_MS } from './judge.js';
-import { type Ability, ratesFor } from './rates.js';
+import { computeVerdict, RECOVERY_MS } from './judge.js';
+import { type ClusterCapabilities, resolveRates } from './rates.js';
 import { Recorder } from './recorder.js';
 import { Resharder } from './resharder.js';
 import { planFaults } from './schedule.js';
-import { Tally } from './tally.js';
+import { RunStats } from './tally.js';
 import type {
   ChaosOptions,
   ChaosReport,
-  DoneFault,
+  CompletedFault,
   HistoryFinding,
-  Proof,
   ReplicaFinding,
-  Witness,
+  RunObserver,
+  Verification,
 } from './types.js';
-import type { Caller } from './via.js';
-import { FenceWatch, LeaderWatch } from './watch.js';
+import type { WorkloadClient } from './via.js';
+import { LeaderMonitor, QuarantineMonitor } from './watch.js';
 import { Workload } from './workload.js';
 
 /** How long to wait for the cluster to be ready before the first fault. */
-const READY_MS = 20_000;
+const READY_TIMEOUT_MS = 20_000;
 /** A key whose check takes longer is reported as undecided. */
-const KEY_LIMIT_MS = 10_000;
-const DELETED_AT_ONCE = 64;
+const KEY_CHECK_TIMEOUT_MS = 10_000;
+const DELETE_BATCH_SIZE = 64;
 
 /** Returns a running cluster's view and capabilities. Rejects with `NO_CLUSTER`. */
-export async function lookAt(cluster: ClusterName): Promise<{ view: ClusterView } & Ability> {
+export async function inspectCluster(
+  cluster: ClusterName,
+): Promise<{ view: ClusterView } & ClusterCapabilities> {
   const view = await statusOf(cluster);
   if (view.supervisor === null || view.state !== 'running') throw noCluster(cluster.name);
   const { proxied = false, nodes, name } = view;
@@ -57,32 +59,36 @@ export async function lookAt(cluster: ClusterName): Promise<{ view: ClusterView 
 
 export interface ChaosRequest extends Omit<ChaosOptions, 'rates'> {
   readonly cluster: ClusterName;
-  readonly asked: readonly FaultKind[];
+  readonly requestedKinds: readonly FaultKind[];
   readonly rates: ReadonlyMap<FaultKind, number>;
   /** Ends the run early, with partial results. */
   readonly signal: AbortSignal;
   /** Receives progress messages. */
-  readonly say: (sentence: string) => void;
+  readonly log: (message: string) => void;
 }
 
 export async function runChaos(request: ChaosRequest): Promise<ChaosReport> {
   const { cluster } = request;
-  const able = await lookAt(cluster);
+  const capabilities = await inspectCluster(cluster);
   const options: ChaosOptions = {
     ...request,
-    rates: ratesFor(request.asked, request.rates, able),
+    rates: resolveRates(request.requestedKinds, request.rates, capabilities),
   };
   const recorder = options.record === null ? null : await Recorder.open(options.record);
   const connections: Client[] = [];
-  let callers: readonly Caller[] = [];
+  let workloadClients: readonly WorkloadClient[] = [];
   try {
-    const view = await waitFor(cluster, READY_MS);
+    const view = await waitFor(cluster, READY_TIMEOUT_MS);
     connections.push(...(await connectAll(view, options.timeoutMs)));
-    callers = callersOf(options.via, { ...options, view, connections });
-    const found = await new Run(request, options, view, { connections, callers, recorder }).run();
-    return { ...found, unrecorded: (await recorder?.end()) ?? null };
+    workloadClients = createWorkloadClients(options.via, { ...options, view, connections });
+    const report = await new Run(request, options, view, {
+      connections,
+      workloadClients,
+      recorder,
+    }).run();
+    return { ...report, unrecorded: (await recorder?.end()) ?? null };
   } finally {
-    for (const caller of callers) caller.close();
+    for (const workloadClient of workloadClients) workloadClient.close();
     await Promise.all(connections.map((client) => client.close()));
     await recorder?.close();
   }
@@ -93,16 +99,16 @@ function connectAll({ nodes }: ClusterView, timeoutMs: number): Promise<Client[]
   const endpoints = nodes.flatMap(({ addresses }) => addresses.grpc ?? []);
   return Promise.all(
     endpoints.map((_, index) => {
-      const turned = [...endpoints.slice(index), ...endpoints.slice(0, index)];
-      return connect({ endpoints: turned, timeoutMs });
+      const rotated = [...endpoints.slice(index), ...endpoints.slice(0, index)];
+      return connect({ endpoints: rotated, timeoutMs });
     }),
   );
 }
 
 /** Resources that `runChaos` owns and closes. */
-interface Means {
+interface RunDeps {
   readonly connections: readonly Client[];
-  readonly callers: readonly Caller[];
+  readonly workloadClients: readonly WorkloadClient[];
   readonly recorder: Recorder | null;
 }
 
@@ -114,20 +120,20 @@ class Run {
   readonly #workload: Workload;
   readonly #injector: Injector;
   readonly #resharder: Resharder | null;
-  readonly #leaders: LeaderWatch;
-  readonly #fences: FenceWatch;
-  readonly #tally: Tally;
+  readonly #leaders: LeaderMonitor;
+  readonly #quarantines: QuarantineMonitor;
+  readonly #stats: RunStats;
   readonly #checker = new HistoryChecker();
-  readonly #witnesses: Witness[];
+  readonly #observers: RunObserver[];
   readonly #beginMs = performance.now();
 
   constructor(
     request: ChaosRequest,
     options: ChaosOptions,
     { nodes }: ClusterView,
-    { connections, callers, recorder }: Means,
+    { connections, workloadClients, recorder }: RunDeps,
   ) {
-    const { cluster, say } = request;
+    const { cluster, log } = request;
     const nowUs = (): number => this.#nowUs();
     this.#request = request;
     this.#options = options;
@@ -135,18 +141,18 @@ class Run {
     const client = connections[0];
     if (client === undefined) throw new RkvError('NOT_READY', 'no node is up');
     this.#client = client;
-    this.#tally = new Tally(this.#nowUs(), options.rates.keys());
-    this.#witnesses = recorder === null ? [this.#tally] : [this.#tally, recorder];
-    this.#leaders = new LeaderWatch(() => newest(connections));
-    this.#fences = new FenceWatch(client);
+    this.#stats = new RunStats(this.#nowUs(), options.rates.keys());
+    this.#observers = recorder === null ? [this.#stats] : [this.#stats, recorder];
+    this.#leaders = new LeaderMonitor(() => bestTopology(connections));
+    this.#quarantines = new QuarantineMonitor(client);
     this.#workload = new Workload({
       ...options,
-      callers,
+      workloadClients,
       prefix: `chaos:${randomBytes(4).toString('hex')}:`,
       nowUs,
       onDone: (op) => this.#onOperation(op),
     });
-    this.#resharder = options.reshard ? new Resharder(client.admin, options.seed, say) : null;
+    this.#resharder = options.reshard ? new Resharder(client.admin, options.seed, log) : null;
     this.#injector = new Injector({
       nodes: this.#nodes,
       leaders: () => this.#leaders.leaders,
@@ -154,7 +160,7 @@ class Run {
       heal: () => healFaults(cluster),
       nowUs,
       onDone: (done) => this.#onFault(done),
-      say,
+      log,
     });
   }
 
@@ -164,11 +170,11 @@ class Run {
 
   #onOperation(op: HistoryOp): void {
     if (this.#options.verify) this.#checker.add(op);
-    for (const witness of this.#witnesses) witness.operation(op);
+    for (const observer of this.#observers) observer.operation(op);
   }
 
-  #onFault(done: DoneFault): void {
-    for (const witness of this.#witnesses) witness.fault(done);
+  #onFault(done: CompletedFault): void {
+    for (const observer of this.#observers) observer.fault(done);
   }
 
   async run(): Promise<Omit<ChaosReport, 'unrecorded'>> {
@@ -177,32 +183,33 @@ class Run {
     try {
       const work = this.#workload.run();
       this.#resharder?.start();
-      await this.#underFire(planFaults(seed, durationMs, rates));
+      await this.#injectFaults(planFaults(seed, durationMs, rates));
       await this.#resharder?.stop();
-      const notServing = await whoDoesNotServe(this.#client, performance.now() + RECOVERY_MS);
+      const notServing = await waitForAvailability(this.#client, performance.now() + RECOVERY_MS);
       // The workload runs until here, because recovering under load is the harder case.
       const endUs = this.#nowUs();
       this.#workload.stop();
       await work;
       const findings = {
         durationMs: Math.round(endUs / 1000),
-        operations: this.#tally.operations(endUs),
-        faults: this.#tally.faults,
+        operations: this.#stats.operations(endUs),
+        faults: this.#stats.faults,
         leaderChanges: this.#leaders.changes,
         reshards: this.#resharder?.counts ?? null,
         notServing,
       };
       const interrupted = signal.aborted;
-      const proves = this.#options.verify && !interrupted;
+      const shouldVerify = this.#options.verify && !interrupted;
       // Without a final read, a write lost late in the run would only be detected by chance.
-      if (proves && notServing === null) findings.notServing = await this.#workload.readBack();
-      const proof = proves ? await this.#prove() : null;
+      if (shouldVerify && notServing === null)
+        findings.notServing = await this.#workload.readBack();
+      const proof = shouldVerify ? await this.#verify() : null;
       if (!keep) await this.#cleanUp();
-      const verdict = proof === null ? null : judge(findings, proof);
+      const verdict = proof === null ? null : computeVerdict(findings, proof);
       return { ...findings, cluster: cluster.name, via, seed, interrupted, proof, verdict };
     } finally {
       this.#leaders.stop();
-      this.#fences.stop();
+      this.#quarantines.stop();
       this.#workload.stop();
       await this.#resharder?.stop();
     }
@@ -212,21 +219,21 @@ class Run {
    * Injects faults until the duration elapses, the run is aborted or an injection fails, then heals
    * them.
    */
-  async #underFire(plan: ReturnType<typeof planFaults>): Promise<void> {
+  async #injectFaults(plan: ReturnType<typeof planFaults>): Promise<void> {
     const { signal } = this.#request;
-    const until = this.#beginMs + this.#options.durationMs - performance.now();
+    const remainingMs = this.#beginMs + this.#options.durationMs - performance.now();
     let timer: NodeJS.Timeout | undefined;
     let abort: () => void = () => undefined;
-    const time = new Promise<void>((resolve) => {
+    const timeUp = new Promise<void>((resolve) => {
       abort = resolve;
-      timer = setTimeout(resolve, until);
+      timer = setTimeout(resolve, remainingMs);
       if (signal.aborted) resolve();
       signal.addEventListener('abort', abort, { once: true });
     });
     const faults = this.#injector.run(plan);
-    const broken = faults.then(() => new Promise<never>(() => undefined));
+    const injectionFailure = faults.then(() => new Promise<never>(() => undefined));
     try {
-      await Promise.race([time, broken]);
+      await Promise.race([timeUp, injectionFailure]);
     } finally {
       clearTimeout(timer);
       signal.removeEventListener('abort', abort);
@@ -235,28 +242,31 @@ class Run {
     await faults;
   }
 
-  async #prove(): Promise<Proof> {
-    const { say, cluster } = this.#request;
-    say('waiting for the digests of all replicas');
+  async #verify(): Promise<Verification> {
+    const { log, cluster } = this.#request;
+    log('waiting for the digests of all replicas');
     const replicas = await compareReplicas(this.#client);
-    this.#fences.stop();
-    const wrong = [...this.#fences.found, ...failedNodes(await statusOf(cluster))];
-    say('checking the history');
+    this.#quarantines.stop();
+    const problems = [...this.#quarantines.found, ...failedNodes(await statusOf(cluster))];
+    log('checking the history');
     const history = checkAll(this.#checker);
-    if (wrong.length === 0) return { history, replicas };
-    const more = replicas.kind === 'differ' ? replicas.what : [];
-    const differ: ReplicaFinding = { kind: 'differ', what: [...new Set([...wrong, ...more])] };
+    if (problems.length === 0) return { history, replicas };
+    const mismatches = replicas.kind === 'differ' ? replicas.what : [];
+    const differ: ReplicaFinding = {
+      kind: 'differ',
+      what: [...new Set([...problems, ...mismatches])],
+    };
     return { history, replicas: differ };
   }
 
   async #cleanUp(): Promise<void> {
     const { keys } = this.#workload;
     try {
-      for (let at = 0; at < keys.length; at += DELETED_AT_ONCE) {
-        await this.#client.mdel(keys.slice(at, at + DELETED_AT_ONCE));
+      for (let i = 0; i < keys.length; i += DELETE_BATCH_SIZE) {
+        await this.#client.mdel(keys.slice(i, i + DELETE_BATCH_SIZE));
       }
     } catch (error) {
-      this.#request.say(`failed to delete the workload's keys: ${toRkvError(error).message}`);
+      this.#request.log(`failed to delete the workload's keys: ${toRkvError(error).message}`);
     }
   }
 }
@@ -265,13 +275,13 @@ class Run {
  * Returns the client topology with the most known leaders. Each client gets updates from a
  * different node.
  */
-function newest(connections: readonly Client[]): Client['topology'] {
+function bestTopology(connections: readonly Client[]): Client['topology'] {
   let best: Client['topology'] = null;
   for (const { topology } of connections) {
     if (topology === null) continue;
-    const known = (one: NonNullable<Client['topology']>): number =>
-      one.shards.filter(({ leader }) => leader !== null).length;
-    if (best === null || known(topology) > known(best)) best = topology;
+    const knownLeaders = (candidate: NonNullable<Client['topology']>): number =>
+      candidate.shards.filter(({ leader }) => leader !== null).length;
+    if (best === null || knownLeaders(topology) > knownLeaders(best)) best = topology;
   }
   return best;
 }
@@ -284,11 +294,11 @@ function failedNodes({ nodes }: ClusterView): string[] {
 }
 
 function checkAll(checker: HistoryChecker): HistoryFinding {
-  let beganMs = performance.now();
+  let startMs = performance.now();
   const verdict = checker.check({
     shouldStop(_key, steps) {
-      if (steps === 0) beganMs = performance.now();
-      return performance.now() - beganMs > KEY_LIMIT_MS;
+      if (steps === 0) startMs = performance.now();
+      return performance.now() - startMs > KEY_CHECK_TIMEOUT_MS;
     },
   });
   switch (verdict.kind) {

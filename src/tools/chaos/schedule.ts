@@ -7,7 +7,7 @@ import type { FaultKind } from '../../launcher/fault-types.js';
 import type { Rates } from './types.js';
 
 /** Selects a fault's node. `index` is taken modulo the number of candidates. */
-export type Aim =
+export type FaultTarget =
   | { readonly kind: 'node'; readonly index: number }
   | { readonly kind: 'leader'; readonly index: number };
 
@@ -18,7 +18,7 @@ export type Aim =
 export const PARTITION_SHAPES = ['isolate', 'mute', 'deaf', 'pair', 'one-way'] as const;
 export type PartitionShape = (typeof PARTITION_SHAPES)[number];
 
-export type Plot =
+export type FaultSpec =
   | { readonly kind: 'kill' }
   | { readonly kind: 'pause' }
   | { readonly kind: 'partition'; readonly shape: PartitionShape; readonly clog: boolean }
@@ -31,20 +31,20 @@ export type Plot =
 export interface PlannedFault {
   readonly atMs: number;
   readonly forMs: number;
-  readonly aim: Aim;
+  readonly target: FaultTarget;
   /** Chooses the other end of a link. */
-  readonly other: number;
+  readonly peerIndex: number;
   /** Whether the fault may briefly cost a shard its quorum. */
-  readonly wide: boolean;
-  readonly plot: Plot;
+  readonly mayBreakQuorum: boolean;
+  readonly spec: FaultSpec;
 }
 
 /** Lets the workload write some data before the first fault. */
 const FIRST_AT_MS = 1_000;
 /** The last fault ends at least this long before the run does. */
-const CALM_MS = 500;
-const WIDE_MS = 1_500;
-const SHARES = 2 ** 30;
+const COOLDOWN_MS = 500;
+const MAX_QUORUM_LOSS_MS = 1_500;
+const PRNG_RANGE = 2 ** 30;
 /**
  * Clock offsets, from barely noticeable to far beyond the slew limit. Applied in both directions.
  */
@@ -52,8 +52,8 @@ const OFFSETS_MS = [300, 2_000, 60_000, 3_600_000];
 
 /** Uniform between 0.2 and 1.8 times the mean, so that even short runs get faults. */
 function gapMs(prng: Prng, perMinute: number): number {
-  const share = 0.2 + (1.6 * prng.below(SHARES)) / SHARES;
-  return (share * 60_000) / perMinute;
+  const factor = 0.2 + (1.6 * prng.below(PRNG_RANGE)) / PRNG_RANGE;
+  return (factor * 60_000) / perMinute;
 }
 
 const between = (prng: Prng, from: number, to: number): number => from + prng.below(to - from + 1);
@@ -65,59 +65,66 @@ export function planFaults(seed: number, durationMs: number, rates: Rates): Plan
   const plan: PlannedFault[] = [];
   if (perMinute <= 0) return plan;
   for (let atMs = FIRST_AT_MS; ; ) {
-    const planned = drawFault(prng, Math.round(atMs), kindOf(prng, rates, perMinute));
-    const forMs = Math.min(planned.forMs, durationMs - CALM_MS - planned.atMs);
+    const planned = randomFault(prng, Math.round(atMs), randomKind(prng, rates, perMinute));
+    const forMs = Math.min(planned.forMs, durationMs - COOLDOWN_MS - planned.atMs);
     if (forMs < 100) return plan;
     plan.push({ ...planned, forMs });
     atMs += gapMs(prng, perMinute);
   }
 }
 
-function kindOf(prng: Prng, rates: Rates, total: number): FaultKind {
-  let at = (prng.below(SHARES) / SHARES) * total;
+function randomKind(prng: Prng, rates: Rates, total: number): FaultKind {
+  let remaining = (prng.below(PRNG_RANGE) / PRNG_RANGE) * total;
   let last: FaultKind = 'kill';
   for (const [kind, rate] of rates) {
     if (rate <= 0) continue;
     last = kind;
-    at -= rate;
-    if (at < 0) break;
+    remaining -= rate;
+    if (remaining < 0) break;
   }
   return last;
 }
 
-function drawFault(prng: Prng, atMs: number, kind: FaultKind): PlannedFault {
-  const wide = oneIn(prng, 8);
-  const index = prng.below(SHARES);
-  const aim: Aim = oneIn(prng, 2) ? { kind: 'leader', index } : { kind: 'node', index };
-  const other = prng.below(SHARES);
-  const { plot, forMs } = draw(prng, kind);
-  return { atMs, forMs: wide ? Math.min(forMs, WIDE_MS) : forMs, aim, other, wide, plot };
+function randomFault(prng: Prng, atMs: number, kind: FaultKind): PlannedFault {
+  const mayBreakQuorum = oneIn(prng, 8);
+  const index = prng.below(PRNG_RANGE);
+  const target: FaultTarget = oneIn(prng, 2) ? { kind: 'leader', index } : { kind: 'node', index };
+  const peerIndex = prng.below(PRNG_RANGE);
+  const { spec, forMs } = randomSpec(prng, kind);
+  return {
+    atMs,
+    forMs: mayBreakQuorum ? Math.min(forMs, MAX_QUORUM_LOSS_MS) : forMs,
+    target,
+    peerIndex,
+    mayBreakQuorum,
+    spec,
+  };
 }
 
 /** Durations range from well below to well above the election timeout (1 to 2 s). */
-function draw(prng: Prng, kind: FaultKind): { plot: Plot; forMs: number } {
+function randomSpec(prng: Prng, kind: FaultKind): { spec: FaultSpec; forMs: number } {
   switch (kind) {
     case 'kill':
-      return { plot: { kind }, forMs: between(prng, 100, 1_500) };
+      return { spec: { kind }, forMs: between(prng, 100, 1_500) };
     case 'pause':
-      return { plot: { kind }, forMs: between(prng, 200, 3_000) };
+      return { spec: { kind }, forMs: between(prng, 200, 3_000) };
     case 'partition': {
       const shape = PARTITION_SHAPES[prng.below(PARTITION_SHAPES.length)] as PartitionShape;
-      return { plot: { kind, shape, clog: oneIn(prng, 3) }, forMs: between(prng, 500, 6_000) };
+      return { spec: { kind, shape, clog: oneIn(prng, 3) }, forMs: between(prng, 500, 6_000) };
     }
     case 'delay': {
       const everywhere = oneIn(prng, 4);
       const delayMs = everywhere ? between(prng, 5, 60) : between(prng, 10, 800);
-      return { plot: { kind, everywhere, delayMs }, forMs: between(prng, 1_000, 5_000) };
+      return { spec: { kind, everywhere, delayMs }, forMs: between(prng, 1_000, 5_000) };
     }
     case 'slow-disk': {
       const delayMs = oneIn(prng, 3) ? null : between(prng, 5, 300);
-      return { plot: { kind, delayMs }, forMs: between(prng, 500, 4_000) };
+      return { spec: { kind, delayMs }, forMs: between(prng, 500, 4_000) };
     }
     case 'clock': {
       const size = OFFSETS_MS[prng.below(OFFSETS_MS.length)] as number;
       const offsetMs = oneIn(prng, 2) ? -size : size;
-      return { plot: { kind, offsetMs }, forMs: between(prng, 1_000, 8_000) };
+      return { spec: { kind, offsetMs }, forMs: between(prng, 1_000, 8_000) };
     }
   }
 }

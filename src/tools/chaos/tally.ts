@@ -1,19 +1,19 @@
 /** Run statistics: operation outcomes, the longest gap without a success, and faults by kind. */
 import type { FaultKind } from '../../launcher/fault-types.js';
 import type { HistoryOp } from '../verify/history.js';
-import type { DoneFault, KindCounts, OperationCounts, Witness } from './types.js';
+import type { CompletedFault, FaultCounts, OperationCounts, RunObserver } from './types.js';
 
-interface OneKind {
+interface MutableFaultCounts {
   injected: number;
   effective: number;
   hits: number;
   readonly nodes: Record<string, number>;
 }
 
-export class Tally implements Witness {
+export class RunStats implements RunObserver {
   readonly #outcomes = { ok: 0, refused: 0, unknown: 0 };
   readonly #codes: Record<string, number> = {};
-  readonly #kinds = new Map<FaultKind, OneKind>();
+  readonly #kinds = new Map<FaultKind, MutableFaultCounts>();
   #lastOkUs: number;
   #longestUs = 0;
 
@@ -34,7 +34,7 @@ export class Tally implements Witness {
     }
   }
 
-  fault({ fault, nodes, hits }: DoneFault): void {
+  fault({ fault, nodes, hits }: CompletedFault): void {
     const counts = fault.kind === 'disk-error' ? undefined : this.#kinds.get(fault.kind);
     if (counts === undefined) return;
     counts.injected += 1;
@@ -54,7 +54,7 @@ export class Tally implements Witness {
     return { ...this.#outcomes, codes: this.#codes, longestGapMs: Math.round(longestUs / 1000) };
   }
 
-  get faults(): ReadonlyMap<FaultKind, KindCounts> {
+  get faults(): ReadonlyMap<FaultKind, FaultCounts> {
     return this.#kinds;
   }
 }

@@ -29,9 +29,9 @@ export interface ChaosOptions {
 export type Rates = ReadonlyMap<FaultKind, number>;
 
 /** Times are microseconds on the run's clock. */
-export interface DoneFault {
+export interface CompletedFault {
   readonly fault: Fault;
-  readonly what: string;
+  readonly description: string;
   readonly nodes: readonly number[];
   readonly callUs: number;
   readonly returnUs: number;
@@ -40,9 +40,9 @@ export interface DoneFault {
 }
 
 /** Notified of each operation and fault when it completes. */
-export interface Witness {
+export interface RunObserver {
   operation(op: HistoryOp): void;
-  fault(done: DoneFault): void;
+  fault(done: CompletedFault): void;
 }
 
 export interface OperationCounts extends Readonly<Record<HistoryResult, number>> {
@@ -52,7 +52,7 @@ export interface OperationCounts extends Readonly<Record<HistoryResult, number>>
   readonly longestGapMs: number;
 }
 
-export interface KindCounts {
+export interface FaultCounts {
   readonly injected: number;
   readonly effective: number;
   readonly hits: number;
@@ -64,7 +64,7 @@ export interface KindCounts {
 export interface Findings {
   readonly durationMs: number;
   readonly operations: OperationCounts;
-  readonly faults: ReadonlyMap<FaultKind, KindCounts>;
+  readonly faults: ReadonlyMap<FaultKind, FaultCounts>;
   readonly leaderChanges: number;
   /** Null unless resharding was enabled. */
   readonly reshards: Reshards | null;
@@ -75,7 +75,7 @@ export interface Findings {
 }
 
 /** Results of the `--verify` checks. */
-export interface Proof {
+export interface Verification {
   readonly history: HistoryFinding;
   readonly replicas: ReplicaFinding;
 }
@@ -105,7 +105,7 @@ export interface ChaosReport extends Findings {
   readonly seed: number;
   /** Whether a signal ended the run early. */
   readonly interrupted: boolean;
-  readonly proof: Proof | null;
+  readonly proof: Verification | null;
   /** Null without `--verify`, or if the run was interrupted. */
   readonly verdict: Verdict | null;
   /** Why the recorded history is incomplete; null if it is complete or was not requested. */

@@ -1,14 +1,14 @@
 /** The workload client interface, and the APIs it can use. */
 import type { HistoryOut } from '../verify/history.js';
-import type { NextOperation } from './operations.js';
+import type { WorkloadOperation } from './operations.js';
 
 /** Executes one operation at a time. */
-export interface Caller {
+export interface WorkloadClient {
   /**
    * @throws {RkvError} Of kind `unknown` if the operation may have been, or may still be, applied.
    *   Any other kind means that it was not.
    */
-  ask(next: NextOperation): Promise<HistoryOut>;
+  execute(next: WorkloadOperation): Promise<HistoryOut>;
   close(): void;
 }
 

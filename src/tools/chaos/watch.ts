@@ -5,11 +5,11 @@
 import type { Client } from '../../client/client.js';
 import type { ClusterStatus, Topology } from '../../common/status.js';
 
-const LEADERS_EVERY_MS = 50;
-const STATUS_EVERY_MS = 500;
+const LEADER_POLL_MS = 50;
+const STATUS_POLL_MS = 500;
 const STATUS_TIMEOUT_MS = 2_000;
 
-export class LeaderWatch {
+export class LeaderMonitor {
   readonly #topology: () => Topology | null;
   readonly #leaders = new Map<number, number>();
   readonly #timer: NodeJS.Timeout;
@@ -18,10 +18,10 @@ export class LeaderWatch {
 
   constructor(topology: () => Topology | null) {
     this.#topology = topology;
-    this.#timer = setInterval(() => this.look(), LEADERS_EVERY_MS);
+    this.#timer = setInterval(() => this.poll(), LEADER_POLL_MS);
   }
 
-  look(): void {
+  poll(): void {
     for (const { id, leader } of this.#topology()?.shards ?? []) {
       if (leader === null) continue;
       const before = this.#leaders.get(id);
@@ -41,7 +41,7 @@ export class LeaderWatch {
 }
 
 /** Describes each quarantined replica. */
-export function fencedIn(status: ClusterStatus): string[] {
+export function quarantinedReplicas(status: ClusterStatus): string[] {
   return [status.meta, ...status.shards].flatMap((shard) =>
     shard.members
       .filter((member) => member.fenced === true)
@@ -49,27 +49,27 @@ export function fencedIn(status: ClusterStatus): string[] {
   );
 }
 
-export class FenceWatch {
+export class QuarantineMonitor {
   readonly #client: Client;
   readonly #timer: NodeJS.Timeout;
   readonly found = new Set<string>();
-  #asking = false;
+  #polling = false;
 
   constructor(client: Client) {
     this.#client = client;
-    this.#timer = setInterval(() => void this.#ask(), STATUS_EVERY_MS);
+    this.#timer = setInterval(() => void this.#poll(), STATUS_POLL_MS);
   }
 
-  async #ask(): Promise<void> {
-    if (this.#asking) return;
-    this.#asking = true;
+  async #poll(): Promise<void> {
+    if (this.#polling) return;
+    this.#polling = true;
     try {
       const status = await this.#client.admin.status({ timeoutMs: STATUS_TIMEOUT_MS });
-      for (const what of fencedIn(status)) this.found.add(what);
+      for (const description of quarantinedReplicas(status)) this.found.add(description);
     } catch {
       // Expected under faults; the next poll retries.
     } finally {
-      this.#asking = false;
+      this.#polling = false;
     }
   }
 

@@ -6,11 +6,11 @@
 import { toRkvError } from '../../common/errors.js';
 import { createPrng } from '../../common/prng.js';
 import type { HistoryOp, HistoryOut } from '../verify/history.js';
-import { type NextOperation, OperationSource } from './operations.js';
-import type { Caller } from './via.js';
+import { OperationGenerator, type WorkloadOperation } from './operations.js';
+import type { WorkloadClient } from './via.js';
 
-export interface WorkloadSettings {
-  readonly callers: readonly Caller[];
+export interface WorkloadOptions {
+  readonly workloadClients: readonly WorkloadClient[];
   readonly opsPerSecond: number;
   readonly keys: number;
   readonly prefix: string;
@@ -20,30 +20,32 @@ export interface WorkloadSettings {
 }
 
 /** Keeps clients from spinning while there is no leader. */
-const REST_AFTER_REFUSAL_MS = 20;
+const ERROR_BACKOFF_MS = 20;
 /** A connection broken by a fault may only fail on its next use. */
-const TRIES_TO_READ_BACK = 3;
+const READ_BACK_ATTEMPTS = 3;
 
 export class Workload {
-  readonly #settings: WorkloadSettings;
-  readonly #source: OperationSource;
+  readonly #settings: WorkloadOptions;
+  readonly #generator: OperationGenerator;
   #stopped = false;
   #wakes = new Set<() => void>();
 
-  constructor(settings: WorkloadSettings) {
+  constructor(settings: WorkloadOptions) {
     this.#settings = settings;
     const { seed, prefix, keys } = settings;
-    this.#source = new OperationSource(createPrng(seed), prefix, keys);
+    this.#generator = new OperationGenerator(createPrng(seed), prefix, keys);
   }
 
   get keys(): string[] {
-    return this.#source.keys;
+    return this.#generator.keys;
   }
 
   /** Resolves after `stop`, once every client has received its last reply. */
   async run(): Promise<void> {
-    const { callers } = this.#settings;
-    await Promise.all(callers.map((caller, index) => this.#run(caller, index)));
+    const { workloadClients } = this.#settings;
+    await Promise.all(
+      workloadClients.map((workloadClient, index) => this.#run(workloadClient, index)),
+    );
   }
 
   stop(): void {
@@ -57,33 +59,36 @@ export class Workload {
    */
   async readBack(): Promise<string | null> {
     const keys = this.keys.values();
-    let unread: string | null = null;
-    const readOn = async (caller: Caller, index: number): Promise<void> => {
+    let failure: string | null = null;
+    const readKeys = async (workloadClient: WorkloadClient, index: number): Promise<void> => {
       for (const key of keys) {
-        const next: NextOperation = { op: 'get', key, args: [], follower: false };
-        for (let left = TRIES_TO_READ_BACK; await this.#one(index, caller, next); ) {
-          left -= 1;
-          if (left === 0) unread = `key ${key} could not be read`;
-          if (unread !== null) return;
-          await new Promise((resolve) => setTimeout(resolve, REST_AFTER_REFUSAL_MS));
+        const next: WorkloadOperation = { op: 'get', key, args: [], follower: false };
+        for (
+          let attemptsLeft = READ_BACK_ATTEMPTS;
+          await this.#execute(index, workloadClient, next);
+        ) {
+          attemptsLeft -= 1;
+          if (attemptsLeft === 0) failure = `key ${key} could not be read`;
+          if (failure !== null) return;
+          await new Promise((resolve) => setTimeout(resolve, ERROR_BACKOFF_MS));
         }
       }
     };
-    await Promise.all(this.#settings.callers.map(readOn));
-    return unread;
+    await Promise.all(this.#settings.workloadClients.map(readKeys));
+    return failure;
   }
 
-  async #run(caller: Caller, index: number): Promise<void> {
-    const { callers, opsPerSecond } = this.#settings;
-    const everyMs = (1000 * callers.length) / opsPerSecond;
-    let dueAt = performance.now() + (everyMs * index) / callers.length;
+  async #run(workloadClient: WorkloadClient, index: number): Promise<void> {
+    const { workloadClients, opsPerSecond } = this.#settings;
+    const intervalMs = (1000 * workloadClients.length) / opsPerSecond;
+    let nextAt = performance.now() + (intervalMs * index) / workloadClients.length;
     while (!this.#stopped) {
-      await this.#sleep(dueAt - performance.now());
+      await this.#sleep(nextAt - performance.now());
       if (this.#stopped) return;
-      const refused = await this.#one(index, caller, this.#source.next());
+      const failed = await this.#execute(index, workloadClient, this.#generator.next());
       // Do not burst to catch up after an outage.
-      dueAt = Math.max(dueAt + everyMs, performance.now());
-      if (refused) dueAt += REST_AFTER_REFUSAL_MS;
+      nextAt = Math.max(nextAt + intervalMs, performance.now());
+      if (failed) nextAt += ERROR_BACKOFF_MS;
     }
   }
 
@@ -101,15 +106,19 @@ export class Workload {
   }
 
   /** Executes and reports one operation. Returns true if it failed. */
-  async #one(client: number, caller: Caller, next: NextOperation): Promise<boolean> {
+  async #execute(
+    client: number,
+    workloadClient: WorkloadClient,
+    next: WorkloadOperation,
+  ): Promise<boolean> {
     const { nowUs, onDone } = this.#settings;
     const { op, key, args } = next;
     const call = Math.floor(nowUs());
     let result: HistoryOp['result'] = 'ok';
     let out: HistoryOut;
     try {
-      out = await caller.ask(next);
-      this.#learn(next, out);
+      out = await workloadClient.execute(next);
+      this.#observe(next, out);
     } catch (thrown) {
       const { kind, code } = toRkvError(thrown);
       result = kind === 'refused' || kind === 'usage' || op === 'get' ? 'refused' : 'unknown';
@@ -119,9 +128,9 @@ export class Workload {
     return result !== 'ok';
   }
 
-  #learn({ op, key, args }: NextOperation, out: HistoryOut): void {
-    if (op === 'get' && typeof out.value === 'string') this.#source.saw(key, out.value);
-    if (op === 'set') this.#source.saw(key, args[0]);
-    if (op === 'cas' && out.applied === true) this.#source.saw(key, args[1]);
+  #observe({ op, key, args }: WorkloadOperation, out: HistoryOut): void {
+    if (op === 'get' && typeof out.value === 'string') this.#generator.observe(key, out.value);
+    if (op === 'set') this.#generator.observe(key, args[0]);
+    if (op === 'cas' && out.applied === true) this.#generator.observe(key, args[1]);
   }
 }

@@ -17,50 +17,58 @@ import type { Log, LogEntry } from '../../storage/wal/log.js';
 
 const PAGE_BYTES = 1024 * 1024;
 
-export interface Ahead {
+export interface ReplayedMetadata {
   readonly metadata: ClusterMetadata;
   readonly descriptor: Descriptor;
 }
 
 /** Replays up to index `last`. Returns null if the store has no cluster metadata. */
-export async function readAhead(log: Log, rows: ShardState, last: LogIndex): Promise<Ahead | null> {
-  const metadata = await readMetadata(rows);
+export async function replayMetadata(
+  log: Log,
+  store: ShardState,
+  last: LogIndex,
+): Promise<ReplayedMetadata | null> {
+  const metadata = await readMetadata(store);
   if (metadata === null) return null;
-  let now: Ahead = { metadata, descriptor: rows.descriptor };
-  while (now.descriptor.applied.index < last) {
-    const next = (now.descriptor.applied.index + 1) as LogIndex;
+  let current: ReplayedMetadata = { metadata, descriptor: store.descriptor };
+  while (current.descriptor.applied.index < last) {
+    const next = (current.descriptor.applied.index + 1) as LogIndex;
     const entries = await log.entries(META_GROUP, next, last, PAGE_BYTES);
     // The store needs entries that were already compacted, so this replica must be rebuilt.
     if (entries === null) break;
-    now = entries.reduce(after, now);
+    current = entries.reduce(applyEntry, current);
   }
-  return now;
+  return current;
 }
 
-async function readMetadata(rows: ShardState): Promise<ClusterMetadata | null> {
-  for await (const { key, value } of rows.records('m')) {
+async function readMetadata(store: ShardState): Promise<ClusterMetadata | null> {
+  for await (const { key, value } of store.records('m')) {
     if (key === 'catalogue') return decodeMetadata(value);
   }
   return null;
 }
 
 /** Mirrors how metadata replicas apply an entry. */
-function after({ metadata, descriptor }: Ahead, { index, term, kind, bytes }: LogEntry): Ahead {
+function applyEntry(
+  { metadata, descriptor }: ReplayedMetadata,
+  { index, term, kind, bytes }: LogEntry,
+): ReplayedMetadata {
   const applied = { index, term };
   if (kind === 'config') {
     const { change, placed } = decodeConfig(bytes);
     const before = toRaftMembers(descriptor);
     const changed = nextConfState(before, change);
     const members = changed.ok ? changed.members : before;
-    const more = applyConfigToDescriptor(descriptor, { placed }, members);
-    return { metadata, descriptor: { ...descriptor, ...more, applied } };
+    const update = applyConfigToDescriptor(descriptor, { placed }, members);
+    return { metadata, descriptor: { ...descriptor, ...update, applied } };
   }
   const payload = kind === 'normal' ? decodeEntry(bytes) : null;
   const commands = payload?.kind === 'meta' ? payload.commands : [];
-  const homes = descriptor.members.map(({ node }) => node);
-  const told = commands.reduce(
-    (known, command) => applyMetaCommand(known, decodeMetaCommand(command), homes).metadata,
+  const memberNodes = descriptor.members.map(({ node }) => node);
+  const updated = commands.reduce(
+    (current, command) =>
+      applyMetaCommand(current, decodeMetaCommand(command), memberNodes).metadata,
     metadata,
   );
-  return { metadata: told, descriptor: { ...descriptor, applied } };
+  return { metadata: updated, descriptor: { ...descriptor, applied } };
 }

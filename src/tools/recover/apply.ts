@@ -17,20 +17,27 @@ import { createFirstGroups } from '../../server/node/first-groups.js';
 import { encodeIdentity } from '../../server/node/identity-file.js';
 import { factsOf } from '../../server/node/shard-facts.js';
 import type { LogRecord } from '../../storage/wal/log.js';
-import { type Assessment, assess, type Fate, type Held, nameOf } from './assess.js';
+import {
+  type Assessment,
+  assess,
+  groupName,
+  type ShardOutcome,
+  type SurvivingGroup,
+} from './assess.js';
 import { withStorage } from './data-dir.js';
-import { aloneFrom, recordsOf } from './force.js';
-import { settle } from './settle.js';
-import { type Copy, look, type Survivor } from './survivor.js';
+import { forceSingleMember, toWalRecords } from './force.js';
+import { replayLogs } from './settle.js';
+import { inspectSurvivor, type SurvivingReplica, type Survivor } from './survivor.js';
 
-export async function lookAll(dirs: readonly string[]): Promise<readonly Survivor[]> {
+export async function inspectSurvivors(dirs: readonly string[]): Promise<readonly Survivor[]> {
   const survivors: Survivor[] = [];
-  for (const dir of dirs) survivors.push(await look(dir).catch((error) => blame(dir, error)));
+  for (const dir of dirs)
+    survivors.push(await inspectSurvivor(dir).catch((error) => rethrowWithDir(dir, error)));
   return survivors;
 }
 
 /** Names the unusable directory in a fatal error, so that the operator can recover without it. */
-function blame(dir: string, error: unknown): never {
+function rethrowWithDir(dir: string, error: unknown): never {
   if (!(error instanceof RkvError) || error.kind !== 'fatal' || error.code === 'INTERNAL') {
     throw error;
   }
@@ -39,31 +46,36 @@ function blame(dir: string, error: unknown): never {
 }
 
 /** Whether any group has lost quorum. */
-export const needsHelp = ({ meta, shards }: Assessment): boolean =>
+export const needsRecovery = ({ meta, shards }: Assessment): boolean =>
   [meta, ...shards].some(({ kind }) => kind !== 'whole');
 
 /** Throws if recovery would lose more than the operator agreed to. */
-export type Check = (survivors: readonly Survivor[], found: Assessment) => void;
+export type AssessmentCheck = (survivors: readonly Survivor[], assessment: Assessment) => void;
 
 /** Recovers the given data directories. Their nodes can be started afterward. */
-export async function recoverFrom(dirs: readonly string[], check: Check): Promise<Assessment> {
-  const before = await lookAll(dirs);
+export async function recoverFrom(
+  dirs: readonly string[],
+  check: AssessmentCheck,
+): Promise<Assessment> {
+  const before = await inspectSurvivors(dirs);
   const first = assess(before);
   check(before, first);
-  if (!needsHelp(first) && first.lost.length === 0) return first;
-  const kept = [first.meta, ...first.shards].flatMap((fate) =>
-    fate.kind === 'kept' ? [fate.copy.descriptor.shard] : [],
+  if (!needsRecovery(first) && first.lost.length === 0) return first;
+  const forcedGroups = [first.meta, ...first.shards].flatMap((outcome) =>
+    outcome.kind === 'kept' ? [outcome.copy.descriptor.shard] : [],
   );
-  const isWhole = (group: GroupId): boolean => !kept.includes(group);
-  for (const survivor of before) await settle({ survivor, metadata: first.metadata, isWhole });
-  const now = await lookAll(dirs);
-  const settled = assess(now);
-  check(now, settled);
-  const found = { ...settled, meta: withoutLost(settled) };
-  const home = found.meta.copy.node;
-  const last = (one: Survivor): number => (one.identity.nodeId === home ? 1 : 0);
-  for (const survivor of [...now].sort((a, b) => last(a) - last(b))) await rewrite(survivor, found);
-  return found;
+  const hasQuorum = (group: GroupId): boolean => !forcedGroups.includes(group);
+  for (const survivor of before)
+    await replayLogs({ survivor, metadata: first.metadata, hasQuorum });
+  const replayed = await inspectSurvivors(dirs);
+  const reassessed = assess(replayed);
+  check(replayed, reassessed);
+  const assessment = { ...reassessed, meta: metadataOutcome(reassessed) };
+  const metadataNode = assessment.meta.copy.node;
+  const order = (survivor: Survivor): number => (survivor.identity.nodeId === metadataNode ? 1 : 0);
+  for (const survivor of [...replayed].sort((a, b) => order(a) - order(b)))
+    await rewriteDataDir(survivor, assessment);
+  return assessment;
 }
 
 /**
@@ -71,7 +83,7 @@ export async function recoverFrom(dirs: readonly string[], check: Check): Promis
  * group restarts from a single replica. So force that even if a quorum survives; the most
  * up-to-date replica of a quorum has every committed entry.
  */
-function withoutLost({ lost, meta }: Assessment): Held {
+function metadataOutcome({ lost, meta }: Assessment): SurvivingGroup {
   if (lost.length === 0) return meta;
   if (meta.copy.descriptor.state === 'live') return { ...meta, kind: 'kept' };
   throw new RkvError(
@@ -80,77 +92,97 @@ function withoutLost({ lost, meta }: Assessment): Held {
   );
 }
 
-async function rewrite({ dir, identity, copies }: Survivor, found: Assessment): Promise<void> {
+async function rewriteDataDir(
+  { dir, identity, replicas }: Survivor,
+  assessment: Assessment,
+): Promise<void> {
   const self = identity.nodeId;
-  const isHome = found.meta.copy.node === self;
+  const isMetadataNode = assessment.meta.copy.node === self;
   await withStorage(dir, async ({ log, state }) => {
-    if (isHome) await createFirstGroups(self, plansOf(found), null, log, state);
-    const records = copies.flatMap((copy) => fateRecords(copy, found));
+    if (isMetadataNode)
+      await createFirstGroups(self, emptyShardPlans(assessment), null, log, state);
+    const records = replicas.flatMap((copy) => recoveryRecords(copy, assessment));
     if (records.length > 0) {
       await new Promise<void>((resolve) => log.write(records, true, resolve));
     }
   });
-  if (isHome || found.meta.kind === 'whole') return;
+  if (isMetadataNode || assessment.meta.kind === 'whole') return;
   // This node no longer has a metadata replica, so point it at the node that does.
-  const seed = found.metadata.nodes.find(({ id }) => id === found.meta.copy.node)?.addresses.peer;
+  const seed = assessment.metadata.nodes.find(({ id }) => id === assessment.meta.copy.node)
+    ?.addresses.peer;
   const seeds = seed == null ? [] : [seed];
   await replaceFile(join(dir, 'node.json'), encodeIdentity({ ...identity, seeds }));
 }
 
-function fateRecords(copy: Copy, found: Assessment): readonly LogRecord[] {
+function recoveryRecords(copy: SurvivingReplica, assessment: Assessment): readonly LogRecord[] {
   const { shard: group, replica, applied } = copy.descriptor;
-  const fate = [found.meta, ...found.shards].find(
-    (one) => isHeld(one) && one.copy.descriptor.shard === group,
+  const outcome = [assessment.meta, ...assessment.shards].find(
+    (candidate) => isSurviving(candidate) && candidate.copy.descriptor.shard === group,
   );
-  if (fate?.kind === 'whole' || found.merged.includes(group)) return [];
+  if (outcome?.kind === 'whole' || assessment.merged.includes(group)) return [];
   // Another replica is more up to date, or another shard now owns these buckets.
-  if (fate?.kind !== 'kept' || fate.copy !== copy) return [{ kind: 'tombstone', group, replica }];
+  if (outcome?.kind !== 'kept' || outcome.copy !== copy)
+    return [{ kind: 'tombstone', group, replica }];
   if (applied.index !== copy.last.index) {
-    throw new RkvError('INTERNAL', `${nameOf(group)} has not applied its log to the end`);
+    throw new RkvError('INTERNAL', `${groupName(group)} has not applied its log to the end`);
   }
-  const { payloads, unborn } = aloneFrom(fate);
-  const more = group === META_GROUP ? [metadataOf(found, copy)] : [];
-  return recordsOf(copy, [...payloads, ...more], unborn);
+  const { payloads, discarded } = forceSingleMember(outcome);
+  const extra = group === META_GROUP ? [recoveryEntry(assessment, copy)] : [];
+  return toWalRecords(copy, [...payloads, ...extra], discarded);
 }
 
-const isHeld = (fate: Fate): fate is Held => fate.kind === 'whole' || fate.kind === 'kept';
+const isSurviving = (outcome: ShardOutcome): outcome is SurvivingGroup =>
+  outcome.kind === 'whole' || outcome.kind === 'kept';
 
-function metadataOf(found: Assessment, { descriptor }: Copy): EntryPayload {
-  const { lost, shards, nextShard } = found;
-  const plans = new Map(plansOf(found).map((plan) => [plan.group, plan]));
-  const facts = shards.flatMap((fate): readonly ShardReport[] => {
+function recoveryEntry(assessment: Assessment, { descriptor }: SurvivingReplica): EntryPayload {
+  const { lost, shards, nextShard } = assessment;
+  const plans = new Map(emptyShardPlans(assessment).map((plan) => [plan.group, plan]));
+  const shardInfos = shards.flatMap((outcome): readonly ShardReport[] => {
     // Reported as a child of the replica it is split from.
-    if (fate.kind === 'part') return [];
-    if (isHeld(fate)) {
-      if (fate.kind === 'whole') return [{ ...factsOf(fate.copy.descriptor), range: fate.range }];
-      const { descriptor: left, children } = aloneFrom(fate);
-      return [left, ...children].map(factsOf);
+    if (outcome.kind === 'part') return [];
+    if (isSurviving(outcome)) {
+      if (outcome.kind === 'whole')
+        return [{ ...factsOf(outcome.copy.descriptor), range: outcome.range }];
+      const { descriptor: parent, children } = forceSingleMember(outcome);
+      return [parent, ...children].map(factsOf);
     }
-    const { range, rangeEpoch = 1, members } = plans.get(fate.shard) as GroupPlan;
-    const named = members.map(({ replica, node }) => ({ replica, node, role: 'voter' as const }));
+    const { range, rangeEpoch = 1, members } = plans.get(outcome.shard) as GroupPlan;
+    const voters = members.map(({ replica, node }) => ({ replica, node, role: 'voter' as const }));
     const epochs = { rangeEpoch, membersEpoch: 1 };
     return [
-      { id: fate.shard, range, ...epochs, members: named, nextReplica: 2, mergeState: NOT_MERGING },
+      {
+        id: outcome.shard,
+        range,
+        ...epochs,
+        members: voters,
+        nextReplica: 2,
+        mergeState: NOT_MERGING,
+      },
     ];
   });
-  const kept = shards.flatMap((fate) => (fate.kind === 'kept' ? [fate.copy.descriptor.shard] : []));
-  const command = { op: 'recover', recovery: { lost, shards: facts, kept, nextShard } } as const;
+  const kept = shards.flatMap((outcome) =>
+    outcome.kind === 'kept' ? [outcome.copy.descriptor.shard] : [],
+  );
+  const command = {
+    op: 'recover',
+    recovery: { lost, shards: shardInfos, kept, nextShard },
+  } as const;
   return { kind: 'meta', stamp: descriptor.clusterTime, commands: [encodeMetaCommand(command)] };
 }
 
 /** Recreates lost buckets as empty shards on the node that holds the cluster metadata. */
-function plansOf({ metadata, meta, shards }: Assessment): readonly GroupPlan[] {
+function emptyShardPlans({ metadata, meta, shards }: Assessment): readonly GroupPlan[] {
   const node = nodeId(meta.copy.node);
   const member = { replica: replicaId(1), node, role: 'voter', outgoing: null } as const;
-  return shards.flatMap((fate) =>
-    fate.kind !== 'gone'
+  return shards.flatMap((outcome) =>
+    outcome.kind !== 'gone'
       ? []
       : [
           {
-            group: fate.shard,
-            range: fate.range,
+            group: outcome.shard,
+            range: outcome.range,
             members: [{ ...member, demoted: false }],
-            rangeEpoch: epoch(newestEpoch(metadata, fate) + 1),
+            rangeEpoch: epoch(newestEpoch(metadata, outcome) + 1),
           },
         ],
   );
@@ -158,10 +190,10 @@ function plansOf({ metadata, meta, shards }: Assessment): readonly GroupPlan[] {
 
 function newestEpoch(
   { shards }: ClusterMetadata,
-  { range }: Extract<Fate, { kind: 'gone' }>,
+  { range }: Extract<ShardOutcome, { kind: 'gone' }>,
 ): number {
-  const before = shards.filter(
-    (one) => one.range.first <= range.last && range.first <= one.range.last,
+  const overlapping = shards.filter(
+    (shard) => shard.range.first <= range.last && range.first <= shard.range.last,
   );
-  return Math.max(0, ...before.map(({ rangeEpoch }) => rangeEpoch));
+  return Math.max(0, ...overlapping.map(({ rangeEpoch }) => rangeEpoch));
 }

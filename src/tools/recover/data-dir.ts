@@ -12,19 +12,19 @@ import { decodePeerBoots, type PeerBoot } from '../../server/node/identity-file.
 import { openStorage, type Storage } from '../../server/node/storage.js';
 
 /** Node options for recovery: listeners are disabled or bound to ephemeral loopback ports. */
-export function optionsOf(dir: string, identity: Identity): Options {
-  const closed = {
+export function offlineOptions(dir: string, identity: Identity): Options {
+  const overrides = {
     dataDir: resolve(dir),
     listenGrpc: '127.0.0.1:0',
     listenPeer: '127.0.0.1:0',
     listenRedis: 'off',
     listenRedisCluster: 'off',
   };
-  return adoptRecorded(defaultOptions(closed), () => false, identity);
+  return adoptRecorded(defaultOptions(overrides), () => false, identity);
 }
 
 /** @throws {RkvError} `USAGE` if `dir` is not a data directory. */
-export async function mustIdentity(dir: string): Promise<Identity> {
+export async function requireIdentity(dir: string): Promise<Identity> {
   const identity = await readIdentity(dir).catch((error: unknown) => {
     throw toNodeError(error);
   });
@@ -33,7 +33,7 @@ export async function mustIdentity(dir: string): Promise<Identity> {
 }
 
 /** Returns the last boot of each peer that this node has seen. */
-export async function metBoots(dir: string): Promise<ReadonlyMap<number, PeerBoot>> {
+export async function readPeerBoots(dir: string): Promise<ReadonlyMap<number, PeerBoot>> {
   const path = join(dir, 'peers.json');
   const text = await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT') return null;
@@ -47,7 +47,7 @@ export async function withStorage<T>(
   dir: string,
   use: (storage: Storage, identity: Identity) => Promise<T>,
 ): Promise<T> {
-  const identity = await mustIdentity(dir);
+  const identity = await requireIdentity(dir);
   const result = await acquireLock(join(dir, 'LOCK'));
   if (result.kind === 'in-use') {
     throw new RkvError(
@@ -66,7 +66,7 @@ export async function withStorage<T>(
       dir: resolve(dir),
       clusterId: identity.clusterId,
       nodeId: identity.nodeId,
-      options: optionsOf(dir, identity),
+      options: offlineOptions(dir, identity),
       clock: systemEnvironment.clock,
       environment: systemEnvironment,
       logger: silentLogger,
@@ -79,9 +79,9 @@ export async function withStorage<T>(
       },
     });
     try {
-      const done = await Promise.race([use(storage, identity), failure]);
+      const value = await Promise.race([use(storage, identity), failure]);
       await Promise.race([storage.state.flush(), failure]);
-      return done;
+      return value;
     } finally {
       // Background cleanup may fail from here on; the next startup resumes it.
       await storage.close();

@@ -22,24 +22,27 @@ import type { ConfChange, ConfChangeSingle, ConfState, EntryKind } from '../../r
 import { encodeEntry } from '../../rpc/codec/entry/codec.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
 import type { LogEntry, LogRecord } from '../../storage/wal/log.js';
-import { type Held, RESERVE } from './assess.js';
-import type { Copy } from './survivor.js';
+import { ID_SAFETY_GAP, type SurvivingGroup } from './assess.js';
+import type { SurvivingReplica } from './survivor.js';
 
-interface Forced {
+interface ForcedEntries {
   /** The descriptor after the entries are applied. */
   readonly descriptor: Descriptor;
   readonly payloads: readonly EntryPayload[];
   /** Split children to keep. */
   readonly children: readonly Descriptor[];
   /** Split children to tombstone, because newer shards own their buckets. */
-  readonly unborn: readonly Descriptor[];
+  readonly discarded: readonly Descriptor[];
 }
 
 /**
  * Builds entries that abort any merge in progress, remove the other members, skip replica IDs that
  * may have been allocated elsewhere, and split off buckets now owned by other shards.
  */
-export function aloneFrom({ copy, cuts }: Pick<Held, 'copy' | 'cuts'>): Forced {
+export function forceSingleMember({
+  copy,
+  splits,
+}: Pick<SurvivingGroup, 'copy' | 'cuts'>): ForcedEntries {
   let { descriptor } = copy;
   const { replica: self, nextReplica, pact, clusterTime: stamp } = descriptor;
   const payloads: EntryPayload[] = [];
@@ -48,75 +51,80 @@ export function aloneFrom({ copy, cuts }: Pick<Held, 'copy' | 'cuts'>): Forced {
     payloads.push({ kind: 'pact', stamp, order });
     descriptor = { ...descriptor, ...planMergeStep(descriptor, order, descriptor.applied) };
   }
-  let placed = [{ replica: replicaId(nextReplica + RESERVE), node: nodeOf(descriptor) }];
-  for (const change of changesTo(toRaftMembers(descriptor), self)) {
+  let placed = [{ replica: replicaId(nextReplica + ID_SAFETY_GAP), node: localNode(descriptor) }];
+  for (const change of changesToSingleVoter(toRaftMembers(descriptor), self)) {
     payloads.push({ kind: 'config', change, placed });
-    const members = mustChange(toRaftMembers(descriptor), change);
+    const members = applyChange(toRaftMembers(descriptor), change);
     descriptor = { ...descriptor, ...applyConfigToDescriptor(descriptor, { placed }, members) };
     placed = [];
   }
-  const born: Descriptor[] = [];
-  for (const { at, child } of cuts) {
+  const allChildren: Descriptor[] = [];
+  for (const { at, child } of splits) {
     const order = must(createSplitRequest(descriptor, at, child as ShardId), 'a splittable shard');
     const split = must(planSplit(descriptor, order), 'a valid forced split');
     payloads.push({ kind: 'split', stamp, order });
     descriptor = { ...descriptor, ...split.parent };
-    born.push(split.child);
+    allChildren.push(split.child);
   }
-  const lives = ({ shard }: Descriptor): boolean =>
-    cuts.some((cut) => cut.child === shard && cut.lives);
-  const children = born.filter(lives);
-  return { descriptor, payloads, children, unborn: born.filter((child) => !lives(child)) };
+  const isKept = ({ shard }: Descriptor): boolean =>
+    splits.some((split) => split.child === shard && split.keepChild);
+  const children = allChildren.filter(isKept);
+  return {
+    descriptor,
+    payloads,
+    children,
+    discarded: allChildren.filter((child) => !isKept(child)),
+  };
 }
 
-function nodeOf({ members, replica }: Descriptor) {
+function localNode({ members, replica }: Descriptor) {
   const own = members.find((member) => member.replica === replica);
   if (own === undefined) throw new Error(`replica ${replica} is not a member of its own group`);
   return own.node;
 }
 
 /** Returns ordinary Raft configuration changes that leave `self` as the only voter. */
-function changesTo(members: ConfState, self: ReplicaId): readonly ConfChange[] {
+function changesToSingleVoter(members: ConfState, self: ReplicaId): readonly ConfChange[] {
   const changes: ConfChange[] = [];
-  let now = members;
-  const go = (change: ConfChange): void => {
-    now = mustChange(now, change);
+  let current = members;
+  const push = (change: ConfChange): void => {
+    current = applyChange(current, change);
     changes.push(change);
   };
-  if (isJoint(now)) go({ kind: 'leave' });
-  const others = [...now.voters, ...now.learners].filter((replica) => replica !== self);
+  if (isJoint(current)) push({ kind: 'leave' });
+  const others = [...current.voters, ...current.learners].filter((replica) => replica !== self);
   const steps: ConfChangeSingle[] = others.map((replica) => ({ op: 'remove', replica }));
-  if (!now.voters.includes(self)) steps.push({ op: 'add-voter', replica: self });
-  if (steps.length > 0) go({ kind: 'change', steps, autoLeave: true });
-  if (isJoint(now)) go({ kind: 'leave' });
+  if (!current.voters.includes(self)) steps.push({ op: 'add-voter', replica: self });
+  if (steps.length > 0) push({ kind: 'change', steps, autoLeave: true });
+  if (isJoint(current)) push({ kind: 'leave' });
   return changes;
 }
 
-function mustChange(members: ConfState, change: ConfChange): ConfState {
+function applyChange(members: ConfState, change: ConfChange): ConfState {
   const changed = nextConfState(members, change);
   if (changed.ok) return changed.members;
   throw new Error(`invalid membership change: ${changed.reason}`);
 }
 
 /** Builds WAL records that must be written as one atomic batch. */
-export function recordsOf(
-  copy: Copy,
+export function toWalRecords(
+  copy: SurvivingReplica,
   payloads: readonly EntryPayload[],
-  unborn: readonly Descriptor[] = [],
+  discarded: readonly Descriptor[] = [],
 ): readonly LogRecord[] {
   const { shard: group, replica } = copy.descriptor;
-  const newer = term(copy.term + 1);
+  const nextTerm = term(copy.term + 1);
   const entries = payloads.map((payload, i): LogEntry => {
     const kind: EntryKind = payload.kind === 'config' ? 'config' : 'normal';
     const index = logIndex(copy.last.index + 1 + i);
-    return { index, term: newer, kind, bytes: encodeEntry(payload) };
+    return { index, term: nextTerm, kind, bytes: encodeEntry(payload) };
   });
   const commit = (entries.at(-1)?.index ?? copy.last.index) as LogIndex;
-  const state = { term: newer as Term, vote: null, commit };
+  const state = { term: nextTerm as Term, vote: null, commit };
   return [
     { kind: 'append', group, replica, entries },
     { kind: 'hard-state', group, replica, state },
-    ...unborn.map((child) => {
+    ...discarded.map((child) => {
       return { kind: 'tombstone', group: child.shard, replica: child.replica } as const;
     }),
   ];

@@ -8,9 +8,9 @@ import { replaceFile } from '../../common/atomic-file.js';
 import { RkvError } from '../../common/errors.js';
 import { META_GROUP } from '../../common/ids.js';
 import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
-import { lookAll, needsHelp } from './apply.js';
-import { type Assessment, assess, type Fate } from './assess.js';
-import type { Copy, Survivor } from './survivor.js';
+import { inspectSurvivors, needsRecovery } from './apply.js';
+import { type Assessment, assess, type ShardOutcome } from './assess.js';
+import type { SurvivingReplica, Survivor } from './survivor.js';
 
 const FORMAT = 2;
 
@@ -53,10 +53,10 @@ export interface PlannedShard {
 
 /** Inspects the directories and returns a plan without applying it. */
 export async function planRecovery(dirs: readonly string[]): Promise<RecoveryPlan> {
-  const survivors = await lookAll(dirs.map((dir) => resolve(dir)));
-  mustBelongTogether(survivors);
-  const found = assess(survivors);
-  if (!needsHelp(found)) {
+  const survivors = await inspectSurvivors(dirs.map((dir) => resolve(dir)));
+  validateSurvivors(survivors);
+  const assessment = assess(survivors);
+  if (!needsRecovery(assessment)) {
     throw new RkvError(
       'CONFLICT',
       'No recovery is needed: these nodes form a majority of every shard',
@@ -65,15 +65,15 @@ export async function planRecovery(dirs: readonly string[]): Promise<RecoveryPla
       },
     );
   }
-  return planOf(survivors, found);
+  return buildPlan(survivors, assessment);
 }
 
-export const bootsOf = (survivors: readonly Survivor[], node: number): readonly string[] => [
+export const knownBootIds = (survivors: readonly Survivor[], node: number): readonly string[] => [
   ...new Set(survivors.flatMap(({ boots }) => boots.get(node)?.bootId ?? [])),
 ];
 
 /** Throws `WRONG_IDENTITY` unless the directories belong to distinct members of one cluster. */
-export function mustBelongTogether(survivors: readonly Survivor[]): void {
+export function validateSurvivors(survivors: readonly Survivor[]): void {
   const clusters = new Set(survivors.map(({ identity }) => identity.clusterId));
   if (clusters.size > 1) {
     throw new RkvError(
@@ -96,8 +96,8 @@ export function mustBelongTogether(survivors: readonly Survivor[]): void {
   );
 }
 
-export function planOf(survivors: readonly Survivor[], found: Assessment): RecoveryPlan {
-  const { metadata, lost, meta, shards } = found;
+export function buildPlan(survivors: readonly Survivor[], assessment: Assessment): RecoveryPlan {
+  const { metadata, lost, meta, shards } = assessment;
   const { clusterId = '' } = survivors[0]?.identity ?? {};
   return {
     format: FORMAT,
@@ -110,10 +110,10 @@ export function planOf(survivors: readonly Survivor[], found: Assessment): Recov
     lost: lost.map((node) => ({
       node,
       grpc: metadata.nodes.find(({ id }) => id === node)?.addresses.grpc ?? null,
-      boots: bootsOf(survivors, node),
+      boots: knownBootIds(survivors, node),
     })),
-    meta: planned(goesOnBehind(survivors, found) ? { ...meta, kind: 'kept' } : meta),
-    shards: shards.map(planned),
+    meta: toPlannedShard(mayLoseMetadata(survivors, assessment) ? { ...meta, kind: 'kept' } : meta),
+    shards: shards.map(toPlannedShard),
   };
 }
 
@@ -121,27 +121,27 @@ export function planOf(survivors: readonly Survivor[], found: Assessment): Recov
  * When nodes are lost, the metadata group restarts from one replica even if a quorum survives. That
  * loses nothing unless a damaged replica has a more up-to-date log.
  */
-function goesOnBehind(survivors: readonly Survivor[], { lost, meta }: Assessment): boolean {
+function mayLoseMetadata(survivors: readonly Survivor[], { lost, meta }: Assessment): boolean {
   const { index, term } = meta.copy.last;
-  const isBehind = ({ descriptor, last }: Copy): boolean =>
+  const hasNewerLog = ({ descriptor, last }: SurvivingReplica): boolean =>
     descriptor.shard === META_GROUP &&
     (last.term > term || (last.term === term && last.index > index));
-  return lost.length > 0 && survivors.some(({ copies }) => copies.some(isBehind));
+  return lost.length > 0 && survivors.some(({ replicas }) => replicas.some(hasNewerLog));
 }
 
-function planned(fate: Fate): PlannedShard {
-  const { first, last } = fate.range;
+function toPlannedShard(outcome: ShardOutcome): PlannedShard {
+  const { first, last } = outcome.range;
   const slots = [first * SLOTS_PER_BUCKET, (last + 1) * SLOTS_PER_BUCKET - 1] as const;
-  if (fate.kind === 'gone') {
-    const nothing = { node: null, index: 0, asOf: null, keys: 0, bytes: 0 };
-    return { id: fate.shard, slots, fate: 'gone', ...nothing };
+  if (outcome.kind === 'gone') {
+    const empty = { node: null, index: 0, asOf: null, keys: 0, bytes: 0 };
+    return { id: outcome.shard, slots, fate: 'gone', ...empty };
   }
-  const { node, descriptor, last: end } = fate.copy;
+  const { node, descriptor, last: end } = outcome.copy;
   const { clusterTime } = descriptor;
   const [id, kind] =
-    fate.kind === 'part' ? ([fate.shard, 'kept'] as const) : [descriptor.shard, fate.kind];
+    outcome.kind === 'part' ? ([outcome.shard, 'kept'] as const) : [descriptor.shard, outcome.kind];
   const asOf = clusterTime === 0 ? null : new Date(clusterTime).toISOString();
-  const size = fate.copy.sizeOf(fate.range);
+  const size = outcome.copy.rangeSize(outcome.range);
   return { id, slots, fate: kind, node, index: end.index, asOf, ...size };
 }
 

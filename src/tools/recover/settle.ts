@@ -19,53 +19,58 @@ import {
 import type { Identity } from '../../server/node/identity.js';
 import { startNode } from '../../server/node/node.js';
 import type { Log, RestoredGroup } from '../../storage/wal/log.js';
-import { optionsOf } from './data-dir.js';
-import { endOf, type Survivor } from './survivor.js';
+import { offlineOptions } from './data-dir.js';
+import { lastPosition, type Survivor } from './survivor.js';
 
 const POLL_MS = 20;
 /** Fail if no replica makes progress for this long. */
-const STUCK_MS = 60_000;
+const STALL_TIMEOUT_MS = 60_000;
 
-export interface SettleRequest {
+export interface ReplayRequest {
   readonly survivor: Survivor;
   readonly metadata: ClusterMetadata;
   /** Groups that still have quorum keep their commit index. */
-  readonly isWhole: (group: GroupId) => boolean;
+  readonly hasQuorum: (group: GroupId) => boolean;
 }
 
-export async function settle(request: SettleRequest): Promise<void> {
+export async function replayLogs(request: ReplayRequest): Promise<void> {
   const { dir, identity } = request.survivor;
-  const seen: { host: Host | null } = { host: null };
+  const captured: { host: Host | null } = { host: null };
   const witness: Witness = {
     trace: () => undefined,
     host(host) {
-      seen.host = host;
+      captured.host = host;
     },
-    log: (log) => committed(log, request.isWhole),
+    log: (log) => withForcedCommit(log, request.hasQuorum),
     machine: (_, machine) => machine,
   };
-  const options = optionsOf(dir, identity);
+  const options = offlineOptions(dir, identity);
   const node = await startNode(
     { options, bootstrap: null, join: null, labels: {} },
     silentLogger,
-    alone(witness, identity, request.metadata),
+    isolatedEnvironment(witness, identity, request.metadata),
   );
   try {
     const failed = node.failed.then((error) => Promise.reject(error));
-    if (seen.host !== null) await Promise.race([applied(seen.host, request.isWhole), failed]);
+    if (captured.host !== null)
+      await Promise.race([waitUntilApplied(captured.host, request.hasQuorum), failed]);
   } finally {
     await node.stop();
   }
 }
 
 /** An environment with no connectivity to peers or clients. */
-function alone(witness: Witness, identity: Identity, metadata: ClusterMetadata): Environment {
-  const { openRedisDoor: _, ...machine } = systemEnvironment;
+function isolatedEnvironment(
+  witness: Witness,
+  identity: Identity,
+  metadata: ClusterMetadata,
+): Environment {
+  const { openRedisDoor: _, ...base } = systemEnvironment;
   const { clusterId, nodeId: node, hard } = identity;
   const { clusterName } = metadata;
   const member = { clusterId, clusterName, node, hard, metadata, former: 0 };
   return {
-    ...machine,
+    ...base,
     witness,
     async openTransport(options) {
       const transport = await openGrpcTransport({ ...options, checkPeer: () => 'unknown-node' });
@@ -81,24 +86,24 @@ function alone(witness: Witness, identity: Identity, metadata: ClusterMetadata):
 }
 
 /** Wraps the WAL to report every entry as committed for groups without quorum. */
-function committed(log: Log, isWhole: SettleRequest['isWhole']): Log {
-  const raise = (held: RestoredGroup): RestoredGroup => {
-    if (isWhole(held.group)) return held;
-    const commit = endOf(held).index as LogIndex;
-    return { ...held, hardState: { ...held.hardState, commit } };
+function withForcedCommit(log: Log, hasQuorum: ReplayRequest['hasQuorum']): Log {
+  const forceCommit = (restoredGroup: RestoredGroup): RestoredGroup => {
+    if (hasQuorum(restoredGroup.group)) return restoredGroup;
+    const commit = lastPosition(restoredGroup).index as LogIndex;
+    return { ...restoredGroup, hardState: { ...restoredGroup.hardState, commit } };
   };
   const { restored } = log;
-  const groups = new Map([...restored.groups].map(([group, held]) => [group, raise(held)]));
-  const changed: Partial<Log> = {
+  const groups = new Map([...restored.groups].map(([group, held]) => [group, forceCommit(held)]));
+  const overrides: Partial<Log> = {
     restored: { ...restored, groups },
     held(group) {
       const held = log.held(group);
-      return held && raise(held);
+      return held && forceCommit(held);
     },
   };
   return new Proxy(log, {
     get(target, name) {
-      if (name in changed) return Reflect.get(changed, name);
+      if (name in overrides) return Reflect.get(overrides, name);
       const value: unknown = Reflect.get(target, name, target);
       return typeof value === 'function' ? value.bind(target) : value;
     },
@@ -106,23 +111,26 @@ function committed(log: Log, isWhole: SettleRequest['isWhole']): Log {
 }
 
 /** Waits until every replica, including children of replayed splits, has applied its log. */
-async function applied(host: Host, isWhole: SettleRequest['isWhole']): Promise<void> {
-  const ends = new Map<GroupId, number>();
+async function waitUntilApplied(host: Host, hasQuorum: ReplayRequest['hasQuorum']): Promise<void> {
+  const targetIndexes = new Map<GroupId, number>();
   let before = '';
-  for (let left = STUCK_MS; left > 0; left -= POLL_MS) {
-    const news = [...host.replicas].map(([group, replica]) => {
+  for (let remainingMs = STALL_TIMEOUT_MS; remainingMs > 0; remainingMs -= POLL_MS) {
+    const progress = [...host.replicas].map(([group, replica]) => {
       const { lastIndex, commit } = replica.view();
-      if (!ends.has(group)) ends.set(group, isWhole(group) ? commit : lastIndex);
+      if (!targetIndexes.has(group))
+        targetIndexes.set(group, hasQuorum(group) ? commit : lastIndex);
       return [group, replica.applied] as const;
     });
-    const behind = news.filter(([group, at]) => {
+    const behind = progress.filter(([group, index]) => {
       const replica = host.replicas.get(group);
-      return replica?.machine !== null && !replica?.fenced && at < (ends.get(group) ?? 0);
+      return (
+        replica?.machine !== null && !replica?.fenced && index < (targetIndexes.get(group) ?? 0)
+      );
     });
-    const now = news.join(' ');
-    if (behind.length === 0 && now === before) return;
-    if (now !== before) left = STUCK_MS;
-    before = now;
+    const current = progress.join(' ');
+    if (behind.length === 0 && current === before) return;
+    if (current !== before) remainingMs = STALL_TIMEOUT_MS;
+    before = current;
     await sleep(systemEnvironment.clock, POLL_MS);
   }
   throw new RkvError(

@@ -5,15 +5,15 @@ import { logIndex, META_GROUP } from '../../common/ids.js';
 import type { BucketRange, Descriptor } from '../../common/shard/descriptor.js';
 import type { Identity, PeerBoot } from '../../server/node/identity-file.js';
 import type { RestoredGroup } from '../../storage/wal/log.js';
-import { readAhead } from './ahead.js';
-import { metBoots, withStorage } from './data-dir.js';
+import { replayMetadata } from './ahead.js';
+import { readPeerBoots, withStorage } from './data-dir.js';
 
 export interface Position {
   readonly index: number;
   readonly term: number;
 }
 
-export interface Copy {
+export interface SurvivingReplica {
   readonly node: number;
   readonly descriptor: Descriptor;
   /** The last log entry. */
@@ -21,7 +21,7 @@ export interface Copy {
   /** The highest term the replica has seen. */
   readonly term: number;
   /** Counts the data stored in a bucket range. */
-  readonly sizeOf: (buckets: BucketRange) => { readonly keys: number; readonly bytes: number };
+  readonly rangeSize: (buckets: BucketRange) => { readonly keys: number; readonly bytes: number };
 }
 
 export interface Survivor {
@@ -29,39 +29,44 @@ export interface Survivor {
   readonly identity: Identity;
   /** Null if the directory has no metadata replica. */
   readonly metadata: ClusterMetadata | null;
-  readonly copies: readonly Copy[];
+  readonly replicas: readonly SurvivingReplica[];
   /** The last boot seen of each peer. */
   readonly boots: ReadonlyMap<number, PeerBoot>;
 }
 
-export const endOf = ({ entries, floor }: RestoredGroup): Position => entries.at(-1) ?? floor;
+export const lastPosition = ({ entries, floor }: RestoredGroup): Position =>
+  entries.at(-1) ?? floor;
 
-export function look(dir: string): Promise<Survivor> {
+export function inspectSurvivor(dir: string): Promise<Survivor> {
   return withStorage(dir, async ({ log, state }, identity) => {
     const { groups } = log.restored;
-    const begun = groups.get(META_GROUP);
+    const metadataLog = groups.get(META_GROUP);
     const meta =
-      begun && state.descriptors.has(META_GROUP)
-        ? await readAhead(log, state.shard(META_GROUP), logIndex(endOf(begun).index))
+      metadataLog && state.descriptors.has(META_GROUP)
+        ? await replayMetadata(
+            log,
+            state.shard(META_GROUP),
+            logIndex(lastPosition(metadataLog).index),
+          )
         : null;
-    const copies: Copy[] = [];
+    const replicas: SurvivingReplica[] = [];
     for (const [group, stored] of state.descriptors) {
-      const held = groups.get(group);
+      const groupLog = groups.get(group);
       const descriptor = group === META_GROUP && meta !== null ? meta.descriptor : stored;
-      if (held === undefined || descriptor.members.length === 0) continue;
-      const { index, term } = endOf(held);
-      const rows = state.shard(group);
+      if (groupLog === undefined || descriptor.members.length === 0) continue;
+      const { index, term } = lastPosition(groupLog);
+      const store = state.shard(group);
       // Same rule as at startup, where such a replica is rebuilt from its peers.
-      const isDamaged = state.corrupt.has(group) || descriptor.applied.index < held.floor.index;
-      copies.push({
+      const isDamaged = state.corrupt.has(group) || descriptor.applied.index < groupLog.floor.index;
+      replicas.push({
         node: identity.nodeId,
         descriptor: isDamaged ? { ...descriptor, state: 'fenced' } : descriptor,
         last: { index, term },
-        term: Math.max(term, held.hardState.term),
-        sizeOf: (buckets) => rows.counts(undefined, buckets),
+        term: Math.max(term, groupLog.hardState.term),
+        rangeSize: (buckets) => store.counts(undefined, buckets),
       });
     }
-    const boots = await metBoots(dir);
-    return { dir, identity, metadata: meta?.metadata ?? null, copies, boots };
+    const boots = await readPeerBoots(dir);
+    return { dir, identity, metadata: meta?.metadata ?? null, copies: replicas, boots };
   });
 }

@@ -5,7 +5,7 @@ export interface Edge<Kind extends string> {
   readonly to: number;
   readonly kind: Kind;
   /** Human-readable evidence for the dependency. */
-  readonly why: string;
+  readonly reason: string;
 }
 
 export class Graph<Kind extends string> {
@@ -24,7 +24,7 @@ export class Graph<Kind extends string> {
     if (edge.from !== edge.to) this.#out[edge.from]?.push(edge);
   }
 
-  edgesOf(node: number): readonly Edge<Kind>[] {
+  outEdges(node: number): readonly Edge<Kind>[] {
     return this.#out[node] ?? [];
   }
 
@@ -40,37 +40,37 @@ export class Graph<Kind extends string> {
     within: ReadonlySet<number>,
     allowed: (kind: Kind) => boolean,
   ): Edge<Kind>[] | null {
-    const cameBy = new Map<number, Edge<Kind>>();
-    let front = [from];
-    while (front.length > 0) {
+    const parentEdges = new Map<number, Edge<Kind>>();
+    let frontier = [from];
+    while (frontier.length > 0) {
       const next: number[] = [];
-      for (const node of front) {
-        for (const edge of this.edgesOf(node)) {
-          if (!allowed(edge.kind) || !within.has(edge.to) || cameBy.has(edge.to)) continue;
-          cameBy.set(edge.to, edge);
-          if (edge.to === to) return wayBack(cameBy, from, to);
+      for (const node of frontier) {
+        for (const edge of this.outEdges(node)) {
+          if (!allowed(edge.kind) || !within.has(edge.to) || parentEdges.has(edge.to)) continue;
+          parentEdges.set(edge.to, edge);
+          if (edge.to === to) return reconstructPath(parentEdges, from, to);
           next.push(edge.to);
         }
       }
-      front = next;
+      frontier = next;
     }
     return null;
   }
 }
 
-function wayBack<Kind extends string>(
-  cameBy: ReadonlyMap<number, Edge<Kind>>,
+function reconstructPath<Kind extends string>(
+  parentEdges: ReadonlyMap<number, Edge<Kind>>,
   from: number,
   to: number,
 ): Edge<Kind>[] {
-  const way: Edge<Kind>[] = [];
+  const path: Edge<Kind>[] = [];
   let node = to;
   do {
-    const edge = cameBy.get(node) as Edge<Kind>;
-    way.push(edge);
+    const edge = parentEdges.get(node) as Edge<Kind>;
+    path.push(edge);
     node = edge.from;
   } while (node !== from);
-  return way.reverse();
+  return path.reverse();
 }
 
 /** Iterative, because a long history would overflow the call stack. */
@@ -80,7 +80,7 @@ class Tarjan<Kind extends string> {
   readonly #low: Int32Array;
   readonly #onStack: Uint8Array;
   readonly #stack: number[] = [];
-  readonly #found: number[][] = [];
+  readonly #components: number[][] = [];
   #count = 0;
 
   constructor(graph: Graph<Kind>) {
@@ -94,7 +94,7 @@ class Tarjan<Kind extends string> {
     for (let node = 0; node < this.#graph.size; node += 1) {
       if (this.#index[node] === -1) this.#visit(node);
     }
-    return this.#found;
+    return this.#components;
   }
 
   #visit(root: number): void {
@@ -102,7 +102,7 @@ class Tarjan<Kind extends string> {
     this.#open(root);
     for (let call = calls.at(-1); call !== undefined; call = calls.at(-1)) {
       const { node } = call;
-      const edge = this.#graph.edgesOf(node)[call.next];
+      const edge = this.#graph.outEdges(node)[call.next];
       call.next += 1;
       if (edge !== undefined) {
         if (this.#index[edge.to] === -1) {
@@ -131,13 +131,13 @@ class Tarjan<Kind extends string> {
   }
 
   #close(root: number): void {
-    const part: number[] = [];
+    const component: number[] = [];
     let node: number;
     do {
       node = this.#stack.pop() as number;
       this.#onStack[node] = 0;
-      part.push(node);
+      component.push(node);
     } while (node !== root);
-    if (part.length > 1) this.#found.push(part);
+    if (component.length > 1) this.#components.push(component);
   }
 }

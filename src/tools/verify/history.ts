@@ -4,7 +4,7 @@
  * number and the reason. Strings are latin1, one character per byte.
  */
 
-import { integerOf } from './model.js';
+import { parseCounter } from './model.js';
 
 export type HistoryResult = 'ok' | 'refused' | 'unknown';
 
@@ -57,7 +57,7 @@ export interface RecordingLine {
 
 export const RECORDING_BEGIN = '{"recording":"begin"}';
 export const RECORDING_END = '{"recording":"end"}';
-export const RECORDING_MARKS = { first: RECORDING_BEGIN, last: RECORDING_END } as const;
+export const RECORDING_MARKERS = { first: RECORDING_BEGIN, last: RECORDING_END } as const;
 
 export type HistoryLine = HistoryOp | FaultLine | RecordingLine;
 
@@ -86,7 +86,7 @@ export const OPERATIONS: ReadonlyMap<
 ]);
 
 /** Options of set, other than IFREV. */
-const SET_WORDS: ReadonlySet<string> = new Set(['NX', 'XX', 'GET']);
+const SET_OPTIONS: ReadonlySet<string> = new Set(['NX', 'XX', 'GET']);
 
 const OP_FIELDS = ['client', 'op', 'key', 'args', 'call', 'return', 'result', 'out'];
 
@@ -119,7 +119,7 @@ const isTime = (value: unknown): value is number =>
 const OUT_FIELDS = 'value, applied, previous, length, found, code';
 
 /** Returns a description of the first invalid reply field, or null. */
-function problemOfOut(out: Fields): string | null {
+function validateOut(out: Fields): string | null {
   const { value, applied, previous, length, found, code, ...others } = out;
   // Ignoring a misspelled field would drop its constraint and could hide a lost write.
   const [other] = Object.keys(others);
@@ -140,43 +140,43 @@ function problemOfOut(out: Fields): string | null {
 }
 
 /** Rejects reply fields that the operation does not have, since the model would ignore them. */
-function problemOfAnswer({ op, args, result }: HistoryOp, out: Fields): string | null {
-  const answer = OPERATIONS.get(op)?.[2];
+function validateReplyFields({ op, args, result }: HistoryOp, out: Fields): string | null {
+  const replyField = OPERATIONS.get(op)?.[2];
   for (const name of Object.keys(out)) {
     if (name === 'code') {
       if (result === 'ok') return 'result ok must not have a code';
     } else if (name === 'previous' && op === 'set') {
-      if (!args.slice(1).some((word) => word.toUpperCase() === 'GET')) {
+      if (!args.slice(1).some((option) => option.toUpperCase() === 'GET')) {
         return 'set without GET must not have a previous value';
       }
-    } else if (name !== answer) return `${op} returns "${answer}", not "${name}"`;
+    } else if (name !== replyField) return `${op} returns "${replyField}", not "${name}"`;
   }
   return null;
 }
 
 /** Rejects arguments that the model would ignore, since it would then check a different command. */
-function problemOfArgs(op: string, args: readonly string[]): string | null {
-  if (op === 'incr' && args[0] !== undefined && integerOf(args[0]) === null) {
+function validateArgs(op: string, args: readonly string[]): string | null {
+  if (op === 'incr' && args[0] !== undefined && parseCounter(args[0]) === null) {
     return `invalid incr amount ${JSON.stringify(args[0])}`;
   }
   if (op !== 'set') return null;
-  const words = args.slice(1);
+  const options = args.slice(1);
   let conditions = 0;
-  for (let at = 0; at < words.length; at += 1) {
-    const word = (words[at] as string).toUpperCase();
-    if (word !== 'GET') conditions += 1;
-    if (word === 'IFREV') {
-      at += 1;
-      if (!/^\d+$/.test(words[at] ?? '')) return 'set with IFREV requires a revision';
-    } else if (!SET_WORDS.has(word)) {
-      return `unsupported set option ${JSON.stringify(words[at])}`;
+  for (let i = 0; i < options.length; i += 1) {
+    const option = (options[i] as string).toUpperCase();
+    if (option !== 'GET') conditions += 1;
+    if (option === 'IFREV') {
+      i += 1;
+      if (!/^\d+$/.test(options[i] ?? '')) return 'set with IFREV requires a revision';
+    } else if (!SET_OPTIONS.has(option)) {
+      return `unsupported set option ${JSON.stringify(options[i])}`;
     }
   }
   // Conditions are mutually exclusive.
   return conditions > 1 ? 'set with more than one condition' : null;
 }
 
-function problemOf(fields: Fields): string | null {
+function validateOperation(fields: Fields): string | null {
   const { client, op, key, args, call, result, out } = fields;
   if (!Number.isSafeInteger(client)) return 'client must be an integer';
   const arity = typeof op === 'string' ? OPERATIONS.get(op) : undefined;
@@ -186,18 +186,18 @@ function problemOf(fields: Fields): string | null {
   if (args.length < arity[0] || args.length > arity[1])
     return `${op} does not take ${args.length} args`;
   if (!RESULTS.includes(result as HistoryResult)) return 'result must be ok, refused or unknown';
-  const unclear = result === 'refused' ? null : problemOfArgs(op as string, args);
-  if (unclear !== null) return unclear;
+  const argsProblem = result === 'refused' ? null : validateArgs(op as string, args);
+  if (argsProblem !== null) return argsProblem;
   const end = fields.return ?? (result === 'unknown' ? call : undefined);
   if (!isTime(call) || !isTime(end)) return 'call and return must be numbers (microseconds)';
   if (end < call) return 'return is earlier than call';
   if (out !== undefined && !isRecord(out)) return 'out must be an object';
-  const misnamed = Object.keys(fields).find((name) => !OP_FIELDS.includes(name));
-  if (misnamed !== undefined) {
-    return `unknown field ${JSON.stringify(misnamed)}; expected one of ${OP_FIELDS.join(', ')}`;
+  const unknownField = Object.keys(fields).find((name) => !OP_FIELDS.includes(name));
+  if (unknownField !== undefined) {
+    return `unknown field ${JSON.stringify(unknownField)}; expected one of ${OP_FIELDS.join(', ')}`;
   }
-  const answer = out ?? {};
-  return problemOfOut(answer) ?? problemOfAnswer(fields as unknown as HistoryOp, answer);
+  const reply = out ?? {};
+  return validateOut(reply) ?? validateReplyFields(fields as unknown as HistoryOp, reply);
 }
 
 /** Throws HistoryError. An unknown outcome may have `return` null. */
@@ -212,7 +212,7 @@ export function parseHistoryLine(line: string, number: number): HistoryLine {
   if (typeof fields.fault === 'string' && fields.op === undefined) return { fault: fields.fault };
   const { recording } = fields;
   if (recording === 'begin' || recording === 'end') return { recording };
-  const problem = problemOf(fields);
+  const problem = validateOperation(fields);
   if (problem !== null) throw new HistoryError(number, problem);
   const op = fields as unknown as HistoryOp;
   return {

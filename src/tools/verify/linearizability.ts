@@ -7,8 +7,8 @@
  * are concurrent.
  */
 import type { HistoryOp } from './history.js';
-import { minimise, minimiseBudget } from './minimise.js';
-import { type Move, moveOf } from './model.js';
+import { minimize, minimizeBudget } from './minimise.js';
+import { type Transition, toTransition } from './model.js';
 import { KeySearch } from './search.js';
 
 /**
@@ -19,7 +19,7 @@ export type ShouldStop = (key: string, steps: number) => boolean;
 
 export interface CheckOptions {
   readonly shouldStop?: ShouldStop;
-  readonly maxParts?: number;
+  readonly maxCounterexamples?: number;
 }
 
 export interface Violation {
@@ -33,55 +33,56 @@ export interface Violation {
   readonly at: number;
 }
 
-interface Counted {
+interface Counts {
   readonly operations: number;
   readonly keys: number;
 }
 
 export type Verdict =
-  | (Counted & { readonly kind: 'linearizable' })
-  | (Counted & {
+  | (Counts & { readonly kind: 'linearizable' })
+  | (Counts & {
       readonly kind: 'violation';
       readonly violations: readonly Violation[];
       readonly undecided: readonly string[];
     })
-  | (Counted & { readonly kind: 'undecided'; readonly undecided: readonly string[] });
+  | (Counts & { readonly kind: 'undecided'; readonly undecided: readonly string[] });
 
-const DEFAULT_MAX_PARTS = 3;
+const DEFAULT_MAX_COUNTEREXAMPLES = 3;
 
 /** Accumulates a streamed history, keeping only what the check needs. */
 export class HistoryChecker {
-  readonly #moves = new Map<string, Move[]>();
+  readonly #transitions = new Map<string, Transition[]>();
   #operations = 0;
 
   add(op: HistoryOp): void {
     this.#operations += 1;
-    let moves = this.#moves.get(op.key);
-    if (moves === undefined) {
-      moves = [];
-      this.#moves.set(op.key, moves);
+    let transitions = this.#transitions.get(op.key);
+    if (transitions === undefined) {
+      transitions = [];
+      this.#transitions.set(op.key, transitions);
     }
-    const move = moveOf(op);
-    if (move !== null) moves.push(move);
+    const transition = toTransition(op);
+    if (transition !== null) transitions.push(transition);
   }
 
   check(options: CheckOptions = {}): Verdict {
     const shouldStop = options.shouldStop ?? (() => false);
     const violations: Violation[] = [];
     const undecided: string[] = [];
-    for (const [key, moves] of this.#moves) {
+    for (const [key, transitions] of this.#transitions) {
       shouldStop(key, 0);
-      const result = new KeySearch(moves, (steps) => shouldStop(key, steps)).run();
+      const result = new KeySearch(transitions, (steps) => shouldStop(key, steps)).run();
       if (result.kind === 'undecided') undecided.push(key);
       if (result.kind !== 'violation') continue;
-      const small = violations.length < (options.maxParts ?? DEFAULT_MAX_PARTS);
-      const part = small ? minimise(moves, result.at, minimiseBudget()) : [];
+      const shouldMinimize =
+        violations.length < (options.maxCounterexamples ?? DEFAULT_MAX_COUNTEREXAMPLES);
+      const part = shouldMinimize ? minimize(transitions, result.at, minimizeBudget()) : [];
       violations.push({ key, part: part.map(({ source }) => source), at: result.at });
     }
-    const counted = { operations: this.#operations, keys: this.#moves.size };
-    if (violations.length > 0) return { kind: 'violation', ...counted, violations, undecided };
-    if (undecided.length > 0) return { kind: 'undecided', ...counted, undecided };
-    return { kind: 'linearizable', ...counted };
+    const counts = { operations: this.#operations, keys: this.#transitions.size };
+    if (violations.length > 0) return { kind: 'violation', ...counts, violations, undecided };
+    if (undecided.length > 0) return { kind: 'undecided', ...counts, undecided };
+    return { kind: 'linearizable', ...counts };
   }
 }
 

@@ -50,7 +50,7 @@ export type Anomaly =
       readonly name: ReadAnomalyName;
       readonly key: string;
       readonly transactions: readonly ListTransaction[];
-      readonly why: string;
+      readonly reason: string;
     }
   | {
       readonly kind: 'cycle';
@@ -61,7 +61,7 @@ export type Anomaly =
         readonly from: ListTransaction;
         readonly to: ListTransaction;
         readonly kind: Dependency;
-        readonly why: string;
+        readonly reason: string;
       }[];
     };
 
@@ -83,9 +83,9 @@ export function checkListAppend(
   for (const edge of dependencies(history, observed)) graph.add(edge);
   if (options.realTime === true) addRealTime(history, observed, graph);
   const anomalies = [...observed.anomalies];
-  for (const part of graph.components()) {
-    const cycle = worstCycle(graph, new Set(part));
-    anomalies.push(cycleAnomaly(history, cycle ?? anyCycle(graph, part)));
+  for (const component of graph.components()) {
+    const cycle = worstCycle(graph, new Set(component));
+    anomalies.push(cycleAnomaly(history, cycle ?? anyCycle(graph, component)));
   }
   return { transactions: history.length, anomalies };
 }
@@ -95,39 +95,42 @@ function* dependencies(
   { orders, writers, committed, reads }: Observed,
 ): Generator<Edge<Dependency>> {
   for (const [key, order] of orders) {
-    for (let at = 1; at < order.length; at += 1) {
-      const [before, element] = [order[at - 1] as string, order[at] as string];
+    for (let index = 1; index < order.length; index += 1) {
+      const [before, element] = [order[index - 1] as string, order[index] as string];
       const from = writers.get(key)?.get(before);
       const to = writers.get(key)?.get(element);
       if (from === undefined || to === undefined) continue;
-      yield { from, to, kind: 'ww', why: `${key}: ${element} follows ${before}` };
+      yield { from, to, kind: 'ww', reason: `${key}: ${element} follows ${before}` };
     }
   }
   for (const { reader, key, list } of reads) {
     const order = orders.get(key) ?? [];
-    const ofKey = writers.get(key);
+    const keyWriters = writers.get(key);
     const last = list.at(-1);
-    const seen = last === undefined ? undefined : ofKey?.get(last);
-    if (seen !== undefined)
-      yield { from: seen, to: reader, kind: 'wr', why: `${key}: saw ${last}` };
+    const lastWriter = last === undefined ? undefined : keyWriters?.get(last);
+    if (lastWriter !== undefined)
+      yield { from: lastWriter, to: reader, kind: 'wr', reason: `${key}: saw ${last}` };
     const next = order[list.length];
-    const unseen = next === undefined ? unread(order, ofKey) : [[next, ofKey?.get(next)] as const];
+    const unseen =
+      next === undefined
+        ? unreadElements(order, keyWriters)
+        : [[next, keyWriters?.get(next)] as const];
     for (const [element, writer] of unseen) {
       if (writer === undefined || !committed[writer]) continue;
       if (history[writer]?.result === 'refused') continue;
-      yield { from: reader, to: writer, kind: 'rw', why: `${key}: did not see ${element}` };
+      yield { from: reader, to: writer, kind: 'rw', reason: `${key}: did not see ${element}` };
     }
   }
 }
 
 /** Returns elements that were never read. If committed, they follow all observed elements. */
-function unread(
+function unreadElements(
   order: readonly string[],
-  ofKey: ReadonlyMap<string, number> | undefined,
+  keyWriters: ReadonlyMap<string, number> | undefined,
 ): (readonly [string, number])[] {
-  if (ofKey === undefined || ofKey.size === order.length) return [];
+  if (keyWriters === undefined || keyWriters.size === order.length) return [];
   const read = new Set(order);
-  return [...ofKey].filter(([element]) => !read.has(element));
+  return [...keyWriters].filter(([element]) => !read.has(element));
 }
 
 /** Adds real-time edges, omitting those implied by transitivity. */
@@ -136,25 +139,26 @@ function addRealTime(
   { committed }: Observed,
   graph: Graph<Dependency>,
 ): void {
-  const events: { time: number; isReturn: boolean; at: number }[] = [];
-  history.forEach(({ call, return: end, result }, at) => {
-    if (!committed[at]) return;
-    events.push({ time: call, isReturn: false, at });
-    if (result === 'ok') events.push({ time: end, isReturn: true, at });
+  const events: { time: number; isReturn: boolean; index: number }[] = [];
+  history.forEach(({ call, return: end, result }, index) => {
+    if (!committed[index]) return;
+    events.push({ time: call, isReturn: false, index });
+    if (result === 'ok') events.push({ time: end, isReturn: true, index });
   });
   // Calls sort before returns, so that equal timestamps count as concurrent.
   events.sort((a, b) => a.time - b.time || Number(a.isReturn) - Number(b.isReturn));
   const returned = new Set<number>();
   const before = new Map<number, number[]>();
-  for (const { isReturn, at } of events) {
+  for (const { isReturn, index } of events) {
     if (!isReturn) {
-      before.set(at, [...returned]);
-      for (const from of returned) graph.add({ from, to: at, kind: 'rt', why: 'had returned' });
+      before.set(index, [...returned]);
+      for (const from of returned)
+        graph.add({ from, to: index, kind: 'rt', reason: 'had returned' });
       continue;
     }
-    for (const earlier of before.get(at) ?? []) returned.delete(earlier);
-    before.delete(at);
-    returned.add(at);
+    for (const earlier of before.get(index) ?? []) returned.delete(earlier);
+    before.delete(index);
+    returned.add(index);
   }
 }
 
@@ -202,7 +206,7 @@ function shortestCycle(
   let best: Cycle | null = null;
   let tries = 0;
   for (const node of within) {
-    for (const edge of graph.edgesOf(node)) {
+    for (const edge of graph.outEdges(node)) {
       if (edge.kind !== first || !within.has(edge.to)) continue;
       tries += 1;
       if (tries > MAX_TRIES) return best;
@@ -218,11 +222,11 @@ function shortestCycle(
 /** Fallback: a strongly connected component always has a cycle through its first node. */
 function anyCycle(
   graph: Graph<Dependency>,
-  part: readonly number[],
+  component: readonly number[],
 ): NonNullable<ReturnType<typeof worstCycle>> {
-  const first = part[0] as number;
+  const first = component[0] as number;
   const cycle = must(
-    graph.path(first, first, new Set(part), () => true),
+    graph.path(first, first, new Set(component), () => true),
     'a cycle in a strongly connected part',
   );
   return { name: 'G2', realTime: cycle.some(({ kind }) => kind === 'rt'), cycle };
@@ -232,34 +236,34 @@ function cycleAnomaly(
   history: readonly ListTransaction[],
   { name, realTime, cycle }: NonNullable<ReturnType<typeof worstCycle>>,
 ): Anomaly {
-  const edges = cycle.map(({ from, to, kind, why }) => ({
+  const edges = cycle.map(({ from, to, kind, reason }) => ({
     from: history[from] as ListTransaction,
     to: history[to] as ListTransaction,
     kind,
-    why,
+    why: reason,
   }));
   return { kind: 'cycle', name, realTime, edges };
 }
 
 function describeTransaction({ client, call, steps }: ListTransaction): string {
-  const words = steps.map((step) =>
+  const descriptions = steps.map((step) =>
     step.kind === 'append'
       ? `append ${step.key} ${step.element}`
       : `read ${step.key} [${step.list?.join(' ') ?? '?'}]`,
   );
-  return `client ${client} at ${call}: ${words.join(', ')}`;
+  return `client ${client} at ${call}: ${descriptions.join(', ')}`;
 }
 
 /** Formats an anomaly as a heading followed by the transactions involved. */
 export function describeAnomaly(anomaly: Anomaly): string {
   if (anomaly.kind === 'read') {
-    const { name, key, why, transactions } = anomaly;
+    const { name, key, reason, transactions } = anomaly;
     const lines = transactions.map((transaction) => `  ${describeTransaction(transaction)}`);
-    return [`${name} on ${key}: ${why}`, ...lines].join('\n');
+    return [`${name} on ${key}: ${reason}`, ...lines].join('\n');
   }
   const { name, realTime, edges } = anomaly;
   const lines = edges.map(
-    ({ from, kind, why }) => `  ${describeTransaction(from)}\n    ${kind} (${why}) →`,
+    ({ from, kind, reason }) => `  ${describeTransaction(from)}\n    ${kind} (${reason}) →`,
   );
   return [`${name}${realTime ? ' in real time' : ''}`, ...lines].join('\n');
 }

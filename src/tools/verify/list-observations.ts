@@ -26,13 +26,13 @@ export interface Observed {
  * anomalies.
  */
 export function observe(history: readonly ListTransaction[]): Observed {
-  return new Observation(history).run();
+  return new ReadAnalyzer(history).run();
 }
 
 const beginsWith = (list: readonly string[], start: readonly string[]): boolean =>
-  start.length <= list.length && start.every((element, at) => element === list[at]);
+  start.length <= list.length && start.every((element, index) => element === list[index]);
 
-class Observation {
+class ReadAnalyzer {
   readonly #history: readonly ListTransaction[];
   readonly #orders = new Map<string, readonly string[]>();
   /** Per key, the transaction that read the longest list. */
@@ -48,11 +48,12 @@ class Observation {
   }
 
   run(): Observed {
-    for (const [at, transaction] of this.#history.entries()) this.#noteAppends(transaction, at);
-    for (const [at, transaction] of this.#history.entries()) {
-      if (transaction.result === 'ok') this.#noteReads(transaction, at);
+    for (const [index, transaction] of this.#history.entries())
+      this.#recordAppends(transaction, index);
+    for (const [index, transaction] of this.#history.entries()) {
+      if (transaction.result === 'ok') this.#recordReads(transaction, index);
     }
-    for (const read of this.#reads) this.#judge(read);
+    for (const read of this.#reads) this.#checkRead(read);
     return {
       orders: this.#orders,
       writers: this.#writers,
@@ -62,28 +63,28 @@ class Observation {
     };
   }
 
-  #tell(name: ReadAnomalyName, key: string, indexes: readonly number[], why: string): void {
-    const transactions = indexes.map((at) => this.#history[at] as ListTransaction);
-    this.#anomalies.push({ kind: 'read', name, key, transactions, why });
+  #report(name: ReadAnomalyName, key: string, indexes: readonly number[], reason: string): void {
+    const transactions = indexes.map((index) => this.#history[index] as ListTransaction);
+    this.#anomalies.push({ kind: 'read', name, key, transactions, reason });
   }
 
-  #noteAppends({ steps }: ListTransaction, at: number): void {
+  #recordAppends({ steps }: ListTransaction, index: number): void {
     for (const step of steps) {
       if (step.kind !== 'append') continue;
-      let ofKey = this.#writers.get(step.key);
-      if (ofKey === undefined) {
-        ofKey = new Map();
-        this.#writers.set(step.key, ofKey);
+      let keyWriters = this.#writers.get(step.key);
+      if (keyWriters === undefined) {
+        keyWriters = new Map();
+        this.#writers.set(step.key, keyWriters);
       }
-      if (ofKey.has(step.element)) {
+      if (keyWriters.has(step.element)) {
         throw new RangeError(`element ${step.element} is appended twice to ${step.key}`);
       }
-      ofKey.set(step.element, at);
+      keyWriters.set(step.element, index);
     }
   }
 
   /** A later read of a key must equal the first read plus the transaction's appends since. */
-  #noteReads({ steps }: ListTransaction, at: number): void {
+  #recordReads({ steps }: ListTransaction, index: number): void {
     const known = new Map<string, string[]>();
     const appended = new Map<string, string[]>();
     for (const step of steps) {
@@ -100,56 +101,66 @@ class Observation {
       const own = appended.get(key) ?? [];
       if (expected !== undefined) {
         if (expected.length !== step.list.length || !beginsWith(step.list, expected)) {
-          this.#tell('internal', key, [at], `expected [${expected.join(' ')}]`);
+          this.#report('internal', key, [index], `expected [${expected.join(' ')}]`);
         }
       } else if (own.length > 0) {
-        const rest = step.list.slice(-own.length);
-        if (rest.length !== own.length || !beginsWith(rest, own)) {
-          this.#tell('internal', key, [at], `expected its own appends [${own.join(' ')}]`);
+        const suffix = step.list.slice(-own.length);
+        if (suffix.length !== own.length || !beginsWith(suffix, own)) {
+          this.#report('internal', key, [index], `expected its own appends [${own.join(' ')}]`);
         }
-        this.#noteRead(at, key, step.list.slice(0, Math.max(0, step.list.length - own.length)));
-      } else this.#noteRead(at, key, step.list);
+        this.#recordRead(
+          index,
+          key,
+          step.list.slice(0, Math.max(0, step.list.length - own.length)),
+        );
+      } else this.#recordRead(index, key, step.list);
       known.set(key, [...step.list]);
     }
   }
 
-  #noteRead(reader: number, key: string, list: readonly string[]): void {
+  #recordRead(reader: number, key: string, list: readonly string[]): void {
     this.#reads.push({ reader, key, list });
     const longest = this.#orders.get(key);
     if (longest === undefined || list.length > longest.length) {
-      if (longest !== undefined && !beginsWith(list, longest)) this.#clash(key, reader);
+      if (longest !== undefined && !beginsWith(list, longest))
+        this.#reportIncompatibleOrder(key, reader);
       this.#orders.set(key, list);
       this.#orderReader.set(key, reader);
-    } else if (!beginsWith(longest, list)) this.#clash(key, reader);
+    } else if (!beginsWith(longest, list)) this.#reportIncompatibleOrder(key, reader);
   }
 
-  #clash(key: string, reader: number): void {
+  #reportIncompatibleOrder(key: string, reader: number): void {
     const other = this.#orderReader.get(key) as number;
-    this.#tell('incompatible-order', key, [other, reader], 'neither list is a prefix of the other');
+    this.#report(
+      'incompatible-order',
+      key,
+      [other, reader],
+      'neither list is a prefix of the other',
+    );
   }
 
-  #judge({ reader, key, list }: ExternalRead): void {
-    const ofKey = this.#writers.get(key);
+  #checkRead({ reader, key, list }: ExternalRead): void {
+    const keyWriters = this.#writers.get(key);
     if (new Set(list).size < list.length) {
-      this.#tell('duplicate-element', key, [reader], 'an element appears twice');
+      this.#report('duplicate-element', key, [reader], 'an element appears twice');
     }
     for (const element of list) {
-      const writer = ofKey?.get(element);
+      const writer = keyWriters?.get(element);
       if (writer === undefined) {
-        this.#tell('unknown-element', key, [reader], `${element} was never appended`);
+        this.#report('unknown-element', key, [reader], `${element} was never appended`);
       } else if (this.#history[writer]?.result === 'refused') {
-        this.#tell('G1a', key, [writer, reader], `${element} was refused`);
+        this.#report('G1a', key, [writer, reader], `${element} was refused`);
       } else this.#committed[writer] = true;
     }
     const last = list.at(-1);
-    const writer = last === undefined ? undefined : ofKey?.get(last);
+    const writer = last === undefined ? undefined : keyWriters?.get(last);
     if (last === undefined || writer === undefined || writer === reader) return;
-    const ofWriter = (this.#history[writer] as ListTransaction).steps.filter(
+    const writerAppends = (this.#history[writer] as ListTransaction).steps.filter(
       (step) => step.kind === 'append' && step.key === key,
     );
-    const final = ofWriter.at(-1);
+    const final = writerAppends.at(-1);
     if (final?.kind === 'append' && final.element !== last) {
-      this.#tell(
+      this.#report(
         'G1b',
         key,
         [writer, reader],

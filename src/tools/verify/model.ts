@@ -9,7 +9,7 @@ export type State = string | null;
 
 /** An unknown value, fixed by the first operation that observes it. */
 export const ANY = Symbol('any');
-export type Known = State | typeof ANY;
+export type SearchState = State | typeof ANY;
 
 /** The precondition of a `set`. Revisions are not modeled. */
 type SetCondition = 'none' | 'absent' | 'present' | 'revision';
@@ -37,7 +37,7 @@ export type Effect =
   | { readonly kind: 'incr-fails'; readonly by: bigint }
   | { readonly kind: 'append'; readonly tail: string; readonly length: number | undefined };
 
-export interface Move {
+export interface Transition {
   readonly source: HistoryOp;
   readonly effect: Effect;
   /** May take effect at any time after its call, or never. */
@@ -53,7 +53,7 @@ const INT64_MIN = -(2n ** 63n);
 const INT64_MAX = 2n ** 63n - 1n;
 
 /** Parses a value as INCR does (absent is 0). Returns null if it is not a 64-bit integer. */
-export function integerOf(text: string | null): bigint | null {
+export function parseCounter(text: string | null): bigint | null {
   if (text === null) return 0n;
   if (!INTEGER.test(text)) return null;
   const value = BigInt(text);
@@ -61,7 +61,7 @@ export function integerOf(text: string | null): bigint | null {
 }
 
 function sum(state: State, by: bigint): string | null {
-  const before = integerOf(state);
+  const before = parseCounter(state);
   if (before === null) return null;
   const value = before + by;
   return value < INT64_MIN || value > INT64_MAX ? null : value.toString();
@@ -71,7 +71,7 @@ function sum(state: State, by: bigint): string | null {
  * Applies an effect to an unknown value. Constraints from failed conditions are dropped, so the
  * model may accept too much but never too little.
  */
-function afterAny(effect: Effect): Known | undefined {
+function applyToAny(effect: Effect): SearchState | undefined {
   switch (effect.kind) {
     case 'get':
       return effect.value === undefined ? ANY : effect.value;
@@ -94,15 +94,15 @@ function afterAny(effect: Effect): Known | undefined {
 }
 
 /** Returns the next state, or undefined if the reply is impossible in this state. */
-export function after(effect: Effect, state: Known): Known | undefined {
-  if (state === ANY) return afterAny(effect);
+export function applyEffect(effect: Effect, state: SearchState): SearchState | undefined {
+  if (state === ANY) return applyToAny(effect);
   switch (effect.kind) {
     case 'get':
       return effect.value === undefined || effect.value === state ? state : undefined;
     case 'exists':
       return effect.found === undefined || effect.found === (state !== null) ? state : undefined;
     case 'set':
-      return afterSet(effect, state);
+      return applySet(effect, state);
     case 'swap': {
       const matches = state === effect.old;
       if (effect.applied !== undefined && effect.applied !== matches) return undefined;
@@ -124,7 +124,7 @@ export function after(effect: Effect, state: Known): Known | undefined {
   }
 }
 
-function afterSet(effect: Effect & { kind: 'set' }, state: State): State | undefined {
+function applySet(effect: Effect & { kind: 'set' }, state: State): State | undefined {
   const { condition, applied, previous, value } = effect;
   if (previous !== undefined && previous !== state) return undefined;
   // Revisions are not modeled, so trust the reply.
@@ -134,39 +134,39 @@ function afterSet(effect: Effect & { kind: 'set' }, state: State): State | undef
   return met ? value : state;
 }
 
-function conditionOf(words: readonly string[]): SetCondition {
-  if (words.includes('NX')) return 'absent';
-  if (words.includes('XX')) return 'present';
-  const at = words.indexOf('IFREV');
-  if (at === -1) return 'none';
+function parseCondition(options: readonly string[]): SetCondition {
+  if (options.includes('NX')) return 'absent';
+  if (options.includes('XX')) return 'present';
+  const index = options.indexOf('IFREV');
+  if (index === -1) return 'none';
   // Revision 0 means the key is absent.
-  return Number(words[at + 1]) === 0 ? 'absent' : 'revision';
+  return Number(options[index + 1]) === 0 ? 'absent' : 'revision';
 }
 
-function setEffect({ args, out }: HistoryOp, known: boolean): Effect {
-  const words = args.slice(1).map((word) => word.toUpperCase());
+function setEffect({ args, out }: HistoryOp, hasReply: boolean): Effect {
+  const options = args.slice(1).map((option) => option.toUpperCase());
   return {
     kind: 'set',
     value: args[0] as string,
-    condition: conditionOf(words),
-    applied: known ? out.applied : undefined,
-    previous: known && words.includes('GET') ? out.previous : undefined,
+    condition: parseCondition(options),
+    applied: hasReply ? out.applied : undefined,
+    previous: hasReply && options.includes('GET') ? out.previous : undefined,
   };
 }
 
-function effectOf(op: HistoryOp, known: boolean): Effect | null {
+function toEffect(op: HistoryOp, hasReply: boolean): Effect | null {
   const { args, out } = op;
-  const applied = known ? out.applied : undefined;
-  const arg = (at: number): string => args[at] as string;
+  const applied = hasReply ? out.applied : undefined;
+  const arg = (index: number): string => args[index] as string;
   switch (op.op) {
     case 'get':
     case 'mget':
-      return known ? { kind: 'get', value: out.value } : null;
+      return hasReply ? { kind: 'get', value: out.value } : null;
     case 'exists':
-      return known ? { kind: 'exists', found: out.found } : null;
+      return hasReply ? { kind: 'exists', found: out.found } : null;
     case 'set':
     case 'mset':
-      return setEffect(op, known);
+      return setEffect(op, hasReply);
     case 'cas':
       return { kind: 'swap', old: arg(0), value: arg(1), applied };
     case 'cad':
@@ -175,12 +175,12 @@ function effectOf(op: HistoryOp, known: boolean): Effect | null {
     case 'mdel':
       return { kind: 'del', applied };
     case 'incr': {
-      const by = integerOf(args[0] ?? '1');
+      const by = parseCounter(args[0] ?? '1');
       if (by === null) return null;
-      return { kind: 'incr', by, value: known ? out.value : undefined };
+      return { kind: 'incr', by, value: hasReply ? out.value : undefined };
     }
     case 'append':
-      return { kind: 'append', tail: arg(0), length: known ? out.length : undefined };
+      return { kind: 'append', tail: arg(0), length: hasReply ? out.length : undefined };
     default:
       throw new RangeError(`unsupported operation ${op.op}`);
   }
@@ -210,46 +210,52 @@ function isBlind(effect: Effect): boolean {
 }
 
 /** An incr rejected for a non-integer value or overflow still acts as a read. */
-function failedIncr(op: HistoryOp): Move | null {
+function failedIncr(op: HistoryOp): Transition | null {
   const { code } = op.out;
   if (op.op !== 'incr' || (code !== 'NOT_INTEGER' && code !== 'OVERFLOW')) return null;
-  const by = integerOf(op.args[0] ?? '1');
+  const by = parseCounter(op.args[0] ?? '1');
   if (by === null) return null;
   const effect: Effect = { kind: 'incr-fails', by };
   return { source: op, effect, optional: false, readOnly: true, blind: false };
 }
 
 /** Compiles a history line. Returns null if it neither changes nor observes the key. */
-export function moveOf(op: HistoryOp): Move | null {
+export function toTransition(op: HistoryOp): Transition | null {
   if (op.result === 'refused') return failedIncr(op);
-  const effect = effectOf(op, op.result === 'ok');
+  const effect = toEffect(op, op.result === 'ok');
   if (effect === null) return null;
   // The model cannot tell whether the revision matched, so the write is optional.
-  const vague =
+  const indeterminate =
     effect.kind === 'set' && effect.condition === 'revision' && effect.applied === undefined;
-  const optional = op.result === 'unknown' || vague;
+  const optional = op.result === 'unknown' || indeterminate;
   const readOnly = !optional && isReadOnly(effect);
   return { source: op, effect, optional, readOnly, blind: isBlind(effect) };
 }
 
 /** Whether the reply determines the previous value, or its length. */
-export function isExact({ effect }: Move): boolean {
+export function isExact({ effect }: Transition): boolean {
   if (effect.kind === 'incr') return effect.value !== undefined;
   if (effect.kind === 'append') return effect.length !== undefined;
   return effect.kind === 'swap' && effect.applied === true;
 }
 
 /** Returns the operation as if its outcome were unknown, or null if it is read-only. */
-export function relaxed(move: Move): Move | null {
-  if (move.optional) return move;
-  if (move.readOnly) return null;
-  const effect = effectOf(move.source, false);
+export function relaxed(transition: Transition): Transition | null {
+  if (transition.optional) return transition;
+  if (transition.readOnly) return null;
+  const effect = toEffect(transition.source, false);
   if (effect === null) return null;
-  return { source: move.source, effect, optional: true, readOnly: false, blind: isBlind(effect) };
+  return {
+    source: transition.source,
+    effect,
+    optional: true,
+    readOnly: false,
+    blind: isBlind(effect),
+  };
 }
 
 /** Optional transitions with the same key are interchangeable once both have been called. */
-export function nameOf({ effect }: Move): string {
+export function equivalenceKey({ effect }: Transition): string {
   switch (effect.kind) {
     case 'set':
       return `set ${effect.condition} ${effect.value}`;

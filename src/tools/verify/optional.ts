@@ -3,50 +3,58 @@
  * required transition observes its result, directly or through further non-blind optional
  * transitions. The others can be skipped safely.
  */
-import { ANY, after, integerOf, type Known, type Move, nameOf, type State } from './model.js';
+import {
+  ANY,
+  applyEffect,
+  equivalenceKey,
+  parseCounter,
+  type SearchState,
+  type State,
+  type Transition,
+} from './model.js';
 import { wasSeen } from './values.js';
 
 /** Optional transitions with the same effect. `calls` is sorted. */
 export interface OptionalClass {
-  readonly move: Move;
+  readonly transition: Transition;
   readonly calls: readonly number[];
 }
 
-export function classesOf(optional: readonly Move[]): OptionalClass[] {
-  const byName = new Map<string, { move: Move; calls: number[] }>();
-  for (const move of optional) {
-    const name = nameOf(move);
-    const found = byName.get(name);
-    if (found === undefined) byName.set(name, { move, calls: [move.source.call] });
-    else found.calls.push(move.source.call);
+export function groupIntoClasses(optional: readonly Transition[]): OptionalClass[] {
+  const byKey = new Map<string, { transition: Transition; calls: number[] }>();
+  for (const transition of optional) {
+    const key = equivalenceKey(transition);
+    const found = byKey.get(key);
+    if (found === undefined) byKey.set(key, { transition, calls: [transition.source.call] });
+    else found.calls.push(transition.source.call);
   }
-  return [...byName.values()];
+  return [...byKey.values()];
 }
 
-const sizeOf = (value: bigint): bigint => (value < 0n ? -value : value);
+const abs = (value: bigint): bigint => (value < 0n ? -value : value);
 
 /** Whether both are increments that commute in this state, because neither order overflows. */
-export function commute(a: Move, b: Move, state: Known): boolean {
+export function commute(a: Transition, b: Transition, state: SearchState): boolean {
   if (a.effect.kind !== 'incr' || b.effect.kind !== 'incr' || state === ANY) return false;
-  const value = integerOf(state);
-  return value !== null && sizeOf(value) + sizeOf(a.effect.by) + sizeOf(b.effect.by) < 2n ** 63n;
+  const value = parseCounter(state);
+  return value !== null && abs(value) + abs(a.effect.by) + abs(b.effect.by) < 2n ** 63n;
 }
 
 /** The exact value the transition must observe, if there is one. */
-function targetOf({ effect, optional }: Move): State | undefined {
+function expectedValue({ effect, optional }: Transition): State | undefined {
   if (effect.kind === 'get') return effect.value;
   if (effect.kind === 'swap' && (optional || effect.applied === true)) return effect.old;
   return undefined;
 }
 
 /** Whether appending to `value` could produce a state that this transition needs. */
-function meetsLonger(move: Move, value: string): boolean {
-  const { effect } = move;
+function acceptsLonger(transition: Transition, value: string): boolean {
+  const { effect } = transition;
   switch (effect.kind) {
     case 'get':
     case 'swap': {
       if (effect.kind === 'swap' && effect.applied === false) return true;
-      const target = targetOf(move);
+      const target = expectedValue(transition);
       return typeof target === 'string' && target.length > value.length && target.startsWith(value);
     }
     case 'append':
@@ -64,47 +72,51 @@ function meetsLonger(move: Move, value: string): boolean {
 }
 
 /** Whether positive increments could produce a state that this transition needs. */
-function meetsLarger({ effect }: Move, now: bigint): boolean {
+function acceptsLarger({ effect }: Transition, current: bigint): boolean {
   if (effect.kind === 'get') {
     if (typeof effect.value !== 'string') return effect.value === undefined;
-    const seen = integerOf(effect.value);
-    return seen !== null && seen > now;
+    const seen = parseCounter(effect.value);
+    return seen !== null && seen > current;
   }
   if (effect.kind === 'exists' || effect.kind === 'del') return false;
   if (effect.kind !== 'incr' || typeof effect.value !== 'string') return true;
-  const counted = integerOf(effect.value);
-  return counted === null || counted - effect.by > now;
+  const result = parseCounter(effect.value);
+  return result === null || result - effect.by > current;
 }
 
 /** Whether further optional transitions could turn `value` into one that an observer needs. */
-function leadsOn(value: Known, seers: readonly Move[], onward: readonly Move[]): boolean {
-  if (onward.length === 0) return false;
+function canLeadToObserved(
+  value: SearchState,
+  observers: readonly Transition[],
+  chainable: readonly Transition[],
+): boolean {
+  if (chainable.length === 0) return false;
   if (value === ANY) return true;
-  const increments = onward.filter(({ effect }) => effect.kind === 'incr');
-  const appends = onward.filter(({ effect }) => effect.kind === 'append');
-  const swaps = onward.filter(({ effect }) => effect.kind === 'swap');
-  const now = integerOf(value);
-  if (increments.length > 0 && now !== null) {
+  const increments = chainable.filter(({ effect }) => effect.kind === 'incr');
+  const appends = chainable.filter(({ effect }) => effect.kind === 'append');
+  const swaps = chainable.filter(({ effect }) => effect.kind === 'swap');
+  const current = parseCounter(value);
+  if (increments.length > 0 && current !== null) {
     const adding = increments.every(({ effect }) => effect.kind === 'incr' && effect.by > 0n);
-    if (!adding || increments.length < onward.length) return true;
-    if (seers.some((move) => meetsLarger(move, now))) return true;
+    if (!adding || increments.length < chainable.length) return true;
+    if (observers.some((transition) => acceptsLarger(transition, current))) return true;
   }
   if (appends.length > 0) {
     // Any append creates an absent key, even an empty one.
     if (value === null) return true;
-    if (seers.some((move) => meetsLonger(move, value))) return true;
-    if (swaps.some((move) => meetsLonger(move, value))) return true;
+    if (observers.some((transition) => acceptsLonger(transition, value))) return true;
+    if (swaps.some((transition) => acceptsLonger(transition, value))) return true;
   }
-  if (swaps.some((move) => targetOf(move) === value)) return true;
+  if (swaps.some((transition) => expectedValue(transition) === value)) return true;
   // Conditional writes are rare, so assume that any value may suit them.
-  return increments.length + appends.length + swaps.length < onward.length;
+  return increments.length + appends.length + swaps.length < chainable.length;
 }
 
 /** An optional transition with its resulting and previous values. */
 export interface OptionalStep {
-  readonly move: Move;
-  readonly value: Known;
-  readonly before: Known;
+  readonly transition: Transition;
+  readonly value: SearchState;
+  readonly before: SearchState;
 }
 
 /**
@@ -115,23 +127,25 @@ export interface OptionalStep {
  * @param upcomingReads - Values returned by later reads.
  * @returns 0 for the most likely, or null if the transition makes no difference.
  */
-export function rankOf(
-  { move: { effect }, value, before }: OptionalStep,
-  seers: readonly Move[],
-  onward: readonly Move[],
-  ahead: readonly State[],
+export function rankOptional(
+  { transition: { effect }, value, before }: OptionalStep,
+  observers: readonly Transition[],
+  chainable: readonly Transition[],
+  upcomingReads: readonly State[],
 ): number | null {
   let seen = false;
-  for (const move of seers) {
-    const result = after(move.effect, value);
-    if (result === undefined || result === after(move.effect, before)) continue;
-    if (targetOf(move) === value || move.effect.kind === 'incr') return 0;
+  for (const transition of observers) {
+    const result = applyEffect(transition.effect, value);
+    if (result === undefined || result === applyEffect(transition.effect, before)) continue;
+    if (expectedValue(transition) === value || transition.effect.kind === 'incr') return 0;
     seen = true;
   }
-  if (!seen && !leadsOn(value, seers, onward)) return null;
+  if (!seen && !canLeadToObserved(value, observers, chainable)) return null;
   const text = typeof value === 'string' ? value : null;
-  const soon = ahead.some((next) => next === value || (text !== null && next?.startsWith(text)));
-  if (soon) return seen ? 1 : 3;
+  const readSoon = upcomingReads.some(
+    (next) => next === value || (text !== null && next?.startsWith(text)),
+  );
+  if (readSoon) return seen ? 1 : 3;
   // A value that is read elsewhere is probably needed there, so try it last here.
   return (seen ? 2 : 4) + (wasSeen(effect) ? 3 : 0);
 }

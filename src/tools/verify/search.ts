@@ -17,10 +17,10 @@
  *   reports a violation.
  */
 import { AssertionError } from '../../common/assert.js';
-import { ANY, after, type Known, type Move, type State } from './model.js';
-import { classesOf, commute, type OptionalClass, rankOf } from './optional.js';
-import { Supply } from './supply.js';
-import { hideUnseen, lastNeeds } from './values.js';
+import { ANY, applyEffect, type SearchState, type State, type Transition } from './model.js';
+import { commute, groupIntoClasses, type OptionalClass, rankOptional } from './optional.js';
+import { Reachability } from './supply.js';
+import { maskUnobserved, searchPriorities } from './values.js';
 
 export type SearchResult =
   | { readonly kind: 'linearizable' }
@@ -31,7 +31,7 @@ export type SearchResult =
 /** Called periodically with the step count. Returning true ends the search undecided. */
 export type StopSearch = (steps: number) => boolean;
 
-const STEPS_BETWEEN_QUESTIONS = 256;
+const STOP_CHECK_STEPS = 256;
 /** The previous transition was not optional. */
 const NONE = -1;
 /** Transitions examined beyond the candidates to guess which optional one took effect. */
@@ -42,22 +42,22 @@ const READS_AHEAD = 24;
  */
 const CHAIN_LIMITS = [1, 2, 4, Number.POSITIVE_INFINITY];
 
-const valueName = (value: Known): string =>
+const encodeValue = (value: SearchState): string =>
   value === ANY ? '?' : value === null ? '-' : `=${value.length}=${value}`;
 
 /** The search state, excluding the optional transitions used so far. */
-interface Place {
-  readonly state: Known;
+interface Configuration {
+  readonly state: SearchState;
   /** Required transitions that may be linearized next, by call time. */
   readonly candidates: readonly number[];
   /** The class of the previous transition if it was optional, and the value before it. */
   readonly last: number;
-  readonly before: Known;
+  readonly before: SearchState;
   /** Number of consecutive optional transitions so far. */
   readonly chain: number;
 }
 
-interface Frame extends Place {
+interface Frame extends Configuration {
   /** Trail length to restore when backtracking to this frame. */
   readonly trail: number;
   readonly frontier: number;
@@ -68,18 +68,18 @@ interface Frame extends Place {
 
 export class KeySearch {
   /** Required transitions, by call time. */
-  readonly #moves: readonly Move[];
+  readonly #transitions: readonly Transition[];
   readonly #classes: readonly OptionalClass[];
   readonly #byReturn: readonly number[];
-  readonly #needs: readonly number[];
-  readonly #supply: Supply;
+  readonly #priorities: readonly number[];
+  readonly #reachability: Reachability;
   readonly #stop: StopSearch;
   /**
    * Remaining transitions, as a doubly linked list by call time. The last index is the sentinel.
    */
-  readonly #nextOf: Int32Array;
-  readonly #prevOf: Int32Array;
-  readonly #placed: Uint8Array;
+  readonly #next: Int32Array;
+  readonly #prev: Int32Array;
+  readonly #linearized: Uint8Array;
   readonly #used: Uint32Array;
   /** The linearization so far, encoded like `Frame.choices`. */
   readonly #trail: number[] = [];
@@ -88,38 +88,38 @@ export class KeySearch {
   #frontier = 0;
   #furthest = 0;
   /** Latest return time of a transition that caused a branch to be pruned. */
-  #blamed = Number.NEGATIVE_INFINITY;
+  #latestPrunedReturn = Number.NEGATIVE_INFINITY;
   #chainLimit = 0;
   /** Whether the chain limit excluded a branch in this round. */
   #limited = false;
   #steps = 0;
-  #nextQuestion = STEPS_BETWEEN_QUESTIONS;
+  #nextStopCheck = STOP_CHECK_STEPS;
 
-  constructor(history: readonly Move[], stop: StopSearch) {
-    const moves = hideUnseen(history);
-    const required = moves.filter((move) => !move.optional);
+  constructor(history: readonly Transition[], stop: StopSearch) {
+    const transitions = maskUnobserved(history);
+    const required = transitions.filter((transition) => !transition.optional);
     required.sort((a, b) => a.source.call - b.source.call);
-    const optional = moves.filter((move) => move.optional);
+    const optional = transitions.filter((transition) => transition.optional);
     optional.sort((a, b) => a.source.call - b.source.call);
-    this.#moves = required;
-    this.#classes = classesOf(optional);
+    this.#transitions = required;
+    this.#classes = groupIntoClasses(optional);
     this.#stop = stop;
-    this.#needs = lastNeeds(required);
-    const kinds = this.#classes.map(({ move }) => move);
-    this.#supply = new Supply(required, kinds);
-    const returnOf = (index: number): number => (required[index] as Move).source.return;
+    this.#priorities = searchPriorities(required);
+    const kinds = this.#classes.map(({ transition }) => transition);
+    this.#reachability = new Reachability(required, kinds);
+    const returnTime = (index: number): number => (required[index] as Transition).source.return;
     const indexes = required.map((_, index) => index);
-    this.#byReturn = indexes.sort((a, b) => returnOf(a) - returnOf(b));
+    this.#byReturn = indexes.sort((a, b) => returnTime(a) - returnTime(b));
     const count = required.length;
-    this.#placed = new Uint8Array(count);
+    this.#linearized = new Uint8Array(count);
     this.#used = new Uint32Array(this.#classes.length);
-    this.#nextOf = Int32Array.from({ length: count + 1 }, (_, i) => (i === count ? 0 : i + 1));
-    this.#prevOf = Int32Array.from({ length: count + 1 }, (_, i) => (i === 0 ? count : i - 1));
-    if (count === 0) this.#nextOf[0] = 0;
+    this.#next = Int32Array.from({ length: count + 1 }, (_, i) => (i === count ? 0 : i + 1));
+    this.#prev = Int32Array.from({ length: count + 1 }, (_, i) => (i === 0 ? count : i - 1));
+    if (count === 0) this.#next[0] = 0;
   }
 
   /** @param initial - The key's initial value; absent by default. */
-  run(initial: Known = null): SearchResult {
+  run(initial: SearchState = null): SearchResult {
     for (const limit of CHAIN_LIMITS) {
       this.#chainLimit = limit;
       this.#limited = false;
@@ -131,7 +131,7 @@ export class KeySearch {
     throw new AssertionError('the last round has no limit');
   }
 
-  #round(initial: Known): SearchResult {
+  #round(initial: SearchState): SearchResult {
     const first = this.#enter({ state: initial, last: NONE, before: initial, chain: 0 });
     if (first === 'done') return { kind: 'linearizable' };
     const stack: Frame[] = first === 'failed' ? [] : [first];
@@ -139,18 +139,18 @@ export class KeySearch {
       const frame = stack[stack.length - 1] as Frame;
       this.#undo(frame);
       this.#steps += 1;
-      if (this.#steps >= this.#nextQuestion) {
-        this.#nextQuestion = this.#steps + STEPS_BETWEEN_QUESTIONS;
+      if (this.#steps >= this.#nextStopCheck) {
+        this.#nextStopCheck = this.#steps + STOP_CHECK_STEPS;
         if (this.#stop(this.#steps)) return { kind: 'undecided' };
       }
       const choice = frame.choices[frame.next];
       if (choice === undefined) {
-        this.#remember(frame);
+        this.#memoizeFailure(frame);
         stack.pop();
         continue;
       }
       frame.next += 1;
-      const state = this.#place(choice, frame.state);
+      const state = this.#config(choice, frame.state);
       const entered = this.#enter(
         choice < 0
           ? { state, last: -1 - choice, before: frame.state, chain: frame.chain + 1 }
@@ -159,15 +159,15 @@ export class KeySearch {
       if (entered === 'done') return { kind: 'linearizable' };
       if (entered !== 'failed') stack.push(entered);
     }
-    const blocking = this.#moves[this.#byReturn[this.#furthest] as number] as Move;
-    return { kind: 'violation', at: Math.max(blocking.source.return, this.#blamed) };
+    const blocking = this.#transitions[this.#byReturn[this.#furthest] as number] as Transition;
+    return { kind: 'violation', at: Math.max(blocking.source.return, this.#latestPrunedReturn) };
   }
 
   #rewind(): void {
     this.#undo({ trail: 0, frontier: 0 });
     this.#failed.clear();
     this.#furthest = 0;
-    this.#blamed = Number.NEGATIVE_INFINITY;
+    this.#latestPrunedReturn = Number.NEGATIVE_INFINITY;
   }
 
   #undo(frame: Pick<Frame, 'trail' | 'frontier'>): void {
@@ -178,119 +178,130 @@ export class KeySearch {
         (this.#used[-1 - last] as number)--;
         continue;
       }
-      this.#placed[last] = 0;
-      this.#nextOf[this.#prevOf[last] as number] = last;
-      this.#prevOf[this.#nextOf[last] as number] = last;
+      this.#linearized[last] = 0;
+      this.#next[this.#prev[last] as number] = last;
+      this.#prev[this.#next[last] as number] = last;
     }
     this.#frontier = frame.frontier;
   }
 
   #unlink(index: number): void {
-    this.#placed[index] = 1;
-    const next = this.#nextOf[index] as number;
-    const prev = this.#prevOf[index] as number;
-    this.#nextOf[prev] = next;
-    this.#prevOf[next] = prev;
+    this.#linearized[index] = 1;
+    const next = this.#next[index] as number;
+    const prev = this.#prev[index] as number;
+    this.#next[prev] = next;
+    this.#prev[next] = prev;
     this.#trail.push(index);
   }
 
-  #place(choice: number, state: Known): Known {
+  #config(choice: number, state: SearchState): SearchState {
     if (choice >= 0) {
       this.#unlink(choice);
-      return after((this.#moves[choice] as Move).effect, state) as Known;
+      return applyEffect((this.#transitions[choice] as Transition).effect, state) as SearchState;
     }
     const at = -1 - choice;
     (this.#used[at] as number)++;
     this.#trail.push(choice);
-    return after((this.#classes[at] as OptionalClass).move.effect, state) as Known;
+    return applyEffect(
+      (this.#classes[at] as OptionalClass).transition.effect,
+      state,
+    ) as SearchState;
   }
 
   /** No operation called after this time may come next. */
   #firstReturn(): number {
     const byReturn = this.#byReturn;
-    while (this.#placed[byReturn[this.#frontier] as number] === 1) this.#frontier += 1;
+    while (this.#linearized[byReturn[this.#frontier] as number] === 1) this.#frontier += 1;
     if (this.#frontier > this.#furthest) this.#furthest = this.#frontier;
-    return (this.#moves[byReturn[this.#frontier] as number] as Move).source.return;
+    return (this.#transitions[byReturn[this.#frontier] as number] as Transition).source.return;
   }
 
   /** Linearizes the matching reads, then builds the frame of remaining choices. */
-  #enter(arrival: Omit<Place, 'candidates'>): Frame | 'done' | 'failed' {
-    const end = this.#moves.length;
+  #enter(arrival: Omit<Configuration, 'candidates'>): Frame | 'done' | 'failed' {
+    const end = this.#transitions.length;
     const { state, before } = arrival;
     let { last, chain } = arrival;
     let candidates: number[] = [];
     let bound = 0;
-    for (let again = true; again; ) {
-      again = false;
-      if (this.#nextOf[end] === end) return 'done';
+    for (let progressed = true; progressed; ) {
+      progressed = false;
+      if (this.#next[end] === end) return 'done';
       bound = this.#firstReturn();
       candidates = [];
-      for (let at = this.#nextOf[end] as number; at !== end; at = this.#nextOf[at] as number) {
-        const move = this.#moves[at] as Move;
-        if (move.source.call > bound) break;
-        if (move.readOnly && after(move.effect, state) === state) {
+      for (let at = this.#next[end] as number; at !== end; at = this.#next[at] as number) {
+        const transition = this.#transitions[at] as Transition;
+        if (transition.source.call > bound) break;
+        if (transition.readOnly && applyEffect(transition.effect, state) === state) {
           this.#unlink(at);
-          again = true;
+          progressed = true;
           last = NONE;
           chain = 0;
         } else candidates.push(at);
       }
     }
-    const at: Place = { state, candidates, last, before, chain };
-    if (this.#isLost(at) || this.#hasFailed(at)) return 'failed';
+    const at: Configuration = { state, candidates, last, before, chain };
+    if (this.#isDeadEnd(at) || this.#hasFailed(at)) return 'failed';
     const choices = this.#choices(at, bound);
     const trail = this.#trail.length;
     return { ...at, trail, frontier: this.#frontier, choices, next: 0 };
   }
 
   /** Whether some candidate needs a value that is no longer reachable. */
-  #isLost({ state, candidates }: Place): boolean {
+  #isDeadEnd({ state, candidates }: Configuration): boolean {
     if (state === ANY) return false;
-    const left = { required: this.#isLeft, optional: this.#isFree, tails: this.#tailsLeft };
+    const remaining = {
+      required: this.#isRequiredAvailable,
+      optional: this.#isOptionalAvailable,
+      tails: this.#remainingAppendBytes,
+    };
     for (const index of candidates) {
-      const { effect, source } = this.#moves[index] as Move;
-      if (this.#supply.canMeet(effect, state, { ...left, by: source.return })) continue;
-      this.#blamed = Math.max(this.#blamed, source.return);
+      const { effect, source } = this.#transitions[index] as Transition;
+      if (this.#reachability.canSatisfy(effect, state, { ...remaining, calledBy: source.return }))
+        continue;
+      this.#latestPrunedReturn = Math.max(this.#latestPrunedReturn, source.return);
       return true;
     }
     return false;
   }
 
-  readonly #isLeft = (at: number, by: number): boolean =>
-    this.#placed[at] === 0 && (this.#moves[at] as Move).source.call <= by;
+  readonly #isRequiredAvailable = (at: number, calledBy: number): boolean =>
+    this.#linearized[at] === 0 && (this.#transitions[at] as Transition).source.call <= calledBy;
 
-  readonly #isFree = (at: number, by: number): boolean => {
+  readonly #isOptionalAvailable = (at: number, calledBy: number): boolean => {
     const { calls } = this.#classes[at] as OptionalClass;
-    return (calls[this.#used[at] as number] ?? Number.POSITIVE_INFINITY) <= by;
+    return (calls[this.#used[at] as number] ?? Number.POSITIVE_INFINITY) <= calledBy;
   };
 
-  readonly #tailsLeft = (by: number): number => {
-    const end = this.#moves.length;
+  readonly #remainingAppendBytes = (calledBy: number): number => {
+    const end = this.#transitions.length;
     let bytes = 0;
-    for (let at = this.#nextOf[end] as number; at !== end; at = this.#nextOf[at] as number) {
-      const { effect, source } = this.#moves[at] as Move;
-      if (source.call > by) break;
+    for (let at = this.#next[end] as number; at !== end; at = this.#next[at] as number) {
+      const { effect, source } = this.#transitions[at] as Transition;
+      if (source.call > calledBy) break;
       if (effect.kind === 'append') bytes += effect.tail.length;
     }
-    this.#classes.forEach(({ move: { effect }, calls }, at) => {
+    this.#classes.forEach(({ transition: { effect }, calls }, at) => {
       if (effect.kind !== 'append') return;
-      for (let next = this.#used[at] as number; (calls[next] ?? Infinity) <= by; next += 1) {
+      for (let next = this.#used[at] as number; (calls[next] ?? Infinity) <= calledBy; next += 1) {
         bytes += effect.tail.length;
       }
     });
     return bytes;
   };
 
-  #choices({ state, candidates, last, before, chain }: Place, bound: number): readonly number[] {
+  #choices(
+    { state, candidates, last, before, chain }: Configuration,
+    bound: number,
+  ): readonly number[] {
     const choices = candidates.filter((index) => {
-      const { effect } = this.#moves[index] as Move;
-      const value = after(effect, state);
+      const { effect } = this.#transitions[index] as Transition;
+      const value = applyEffect(effect, state);
       if (value === undefined) return false;
       // Skip it if the preceding optional transition makes no difference (optimization 2).
-      return last === NONE || after(effect, before) !== value;
+      return last === NONE || applyEffect(effect, before) !== value;
     });
-    const needs = this.#needs;
-    choices.sort((a, b) => (needs[a] as number) - (needs[b] as number));
+    const priorities = this.#priorities;
+    choices.sort((a, b) => (priorities[a] as number) - (priorities[b] as number));
     if (this.#classes.length === 0) return choices;
     const optional = this.#available(bound);
     this.#steps += optional.length >> 4;
@@ -313,24 +324,31 @@ export class KeySearch {
   #usefulOptional(
     available: readonly number[],
     candidates: readonly number[],
-    { state, last, before }: Pick<Place, 'state' | 'last' | 'before'>,
+    { state, last, before }: Pick<Configuration, 'state' | 'last' | 'before'>,
   ): number[] {
-    const moveOf = (at: number): Move => (this.#classes[at] as OptionalClass).move;
-    const seers: Move[] = [];
+    const classTransition = (at: number): Transition =>
+      (this.#classes[at] as OptionalClass).transition;
+    const observers: Transition[] = [];
     for (const index of candidates) {
-      const move = this.#moves[index] as Move;
-      if (!move.blind) seers.push(move);
+      const transition = this.#transitions[index] as Transition;
+      if (!transition.blind) observers.push(transition);
     }
-    const onward = available.map(moveOf).filter(({ blind }) => !blind);
-    const ahead = this.#readsAhead(candidates);
+    const chainable = available.map(classTransition).filter(({ blind }) => !blind);
+    const upcomingReads = this.#readsAhead(candidates);
     const ranked: (readonly [choice: number, rank: number])[] = [];
     for (const at of available) {
-      const move = moveOf(at);
-      if (last !== NONE && at < last && commute(move, moveOf(last), before)) continue;
-      const value = after(move.effect, state);
+      const transition = classTransition(at);
+      if (last !== NONE && at < last && commute(transition, classTransition(last), before))
+        continue;
+      const value = applyEffect(transition.effect, state);
       if (value === undefined || value === state) continue;
-      if (last !== NONE && after(move.effect, before) === value) continue;
-      const rank = rankOf({ move, value, before: state }, seers, onward, ahead);
+      if (last !== NONE && applyEffect(transition.effect, before) === value) continue;
+      const rank = rankOptional(
+        { transition, value, before: state },
+        observers,
+        chainable,
+        upcomingReads,
+      );
       if (rank !== null) ranked.push([-1 - at, rank]);
     }
     ranked.sort(([, a], [, b]) => a - b);
@@ -340,34 +358,35 @@ export class KeySearch {
   /** Values returned by the next reads that are not yet candidates. */
   #readsAhead(candidates: readonly number[]): State[] {
     const values: State[] = [];
-    const end = this.#moves.length;
-    let at = candidates.length === 0 ? end : (this.#nextOf[candidates.at(-1) as number] as number);
-    for (let looked = 0; at !== end && looked < READS_AHEAD; looked += 1) {
-      const { effect } = this.#moves[at] as Move;
+    const end = this.#transitions.length;
+    let at = candidates.length === 0 ? end : (this.#next[candidates.at(-1) as number] as number);
+    for (let examined = 0; at !== end && examined < READS_AHEAD; examined += 1) {
+      const { effect } = this.#transitions[at] as Transition;
       if (effect.kind === 'get' && effect.value !== undefined) values.push(effect.value);
-      at = this.#nextOf[at] as number;
+      at = this.#next[at] as number;
     }
     return values;
   }
 
-  #name({ candidates, state, last, before, chain }: Place): string {
-    const place = `${this.#frontier}:${candidates.join()}${valueName(state)}`;
-    return last === NONE ? place : `${place}!${last}!${chain}${valueName(before)}`;
+  #memoKey({ candidates, state, last, before, chain }: Configuration): string {
+    const key = `${this.#frontier}:${candidates.join()}${encodeValue(state)}`;
+    return last === NONE ? key : `${key}!${last}!${chain}${encodeValue(before)}`;
   }
 
-  #hasFailed(place: Place): boolean {
+  #hasFailed(config: Configuration): boolean {
     if (this.#failed.size === 0) return false;
     const used = this.#used;
-    const before = this.#failed.get(this.#name(place));
+    const failures = this.#failed.get(this.#memoKey(config));
     return (
-      before?.some((less) => less.every((count, at) => count <= (used[at] as number))) ?? false
+      failures?.some((counts) => counts.every((count, at) => count <= (used[at] as number))) ??
+      false
     );
   }
 
-  #remember(place: Place): void {
-    const name = this.#name(place);
-    const before = this.#failed.get(name);
-    if (before === undefined) this.#failed.set(name, [this.#used.slice()]);
-    else before.push(this.#used.slice());
+  #memoizeFailure(config: Configuration): void {
+    const key = this.#memoKey(config);
+    const failures = this.#failed.get(key);
+    if (failures === undefined) this.#failed.set(key, [this.#used.slice()]);
+    else failures.push(this.#used.slice());
   }
 }

@@ -2,19 +2,19 @@
  * Decides whether a value can still be produced. Most values are written once, so after that write
  * has been linearized and overwritten, a branch that still needs the value can be pruned.
  */
-import type { Effect, Move, State } from './model.js';
+import type { Effect, State, Transition } from './model.js';
 
 /** Beyond these limits a value is assumed to be reachable. */
 const MAX_WRITERS = 16;
 const MAX_STEPS_BACK = 64;
 
 /** The transitions not yet linearized that were called by time `calledBy`. */
-export interface Left {
-  readonly required: (at: number, by: number) => boolean;
-  readonly optional: (at: number, by: number) => boolean;
-  readonly by: number;
+export interface Remaining {
+  readonly required: (index: number, calledBy: number) => boolean;
+  readonly optional: (index: number, calledBy: number) => boolean;
+  readonly calledBy: number;
   /** Total bytes of the remaining appends. */
-  readonly tails: (by: number) => number;
+  readonly appendBytes: (calledBy: number) => number;
 }
 
 /** Indexes into the required and optional transition lists. */
@@ -22,18 +22,19 @@ class Writers {
   readonly required: number[] = [];
   readonly optional: number[] = [];
 
-  get many(): boolean {
+  get exceedsLimit(): boolean {
     return this.required.length + this.optional.length > MAX_WRITERS;
   }
 
-  anyLeft({ required, optional, by }: Left): boolean {
+  anyRemaining({ required, optional, calledBy }: Remaining): boolean {
     return (
-      this.required.some((at) => required(at, by)) || this.optional.some((at) => optional(at, by))
+      this.required.some((index) => required(index, calledBy)) ||
+      this.optional.some((index) => optional(index, calledBy))
     );
   }
 }
 
-function writersOf<Key>(map: Map<Key, Writers>, key: Key): Writers {
+function getOrCreateWriters<Key>(map: Map<Key, Writers>, key: Key): Writers {
   let writers = map.get(key);
   if (writers === undefined) {
     writers = new Writers();
@@ -42,9 +43,9 @@ function writersOf<Key>(map: Map<Key, Writers>, key: Key): Writers {
   return writers;
 }
 
-export class Supply {
+export class Reachability {
   /** Transitions known to produce each exact value. */
-  readonly #whole = new Map<State, Writers>();
+  readonly #byValue = new Map<State, Writers>();
   readonly #byTail = new Map<string, Writers>();
   readonly #tailLengths: readonly number[];
   /** Increments with an unknown result, which may produce any number. */
@@ -52,29 +53,29 @@ export class Supply {
   /** Whether only appends can lengthen the value in this history. */
   #onlyAppends = true;
 
-  constructor(required: readonly Move[], optional: readonly Move[]) {
-    for (const [at, { effect }] of required.entries()) this.#note(effect, at, 'required');
-    for (const [at, { effect }] of optional.entries()) this.#note(effect, at, 'optional');
+  constructor(required: readonly Transition[], optional: readonly Transition[]) {
+    for (const [index, { effect }] of required.entries()) this.#register(effect, index, 'required');
+    for (const [index, { effect }] of optional.entries()) this.#register(effect, index, 'optional');
     this.#tailLengths = [...new Set([...this.#byTail.keys()].map(({ length }) => length))];
   }
 
-  #note(effect: Effect, at: number, kind: 'required' | 'optional'): void {
+  #register(effect: Effect, index: number, kind: 'required' | 'optional'): void {
     switch (effect.kind) {
       case 'set':
       case 'swap':
         this.#onlyAppends = false;
-        writersOf(this.#whole, effect.value)[kind].push(at);
+        getOrCreateWriters(this.#byValue, effect.value)[kind].push(index);
         return;
       case 'del':
-        writersOf(this.#whole, null)[kind].push(at);
+        getOrCreateWriters(this.#byValue, null)[kind].push(index);
         return;
       case 'incr':
         this.#onlyAppends = false;
-        if (effect.value === undefined) this.#anyNumber[kind].push(at);
-        else writersOf(this.#whole, effect.value)[kind].push(at);
+        if (effect.value === undefined) this.#anyNumber[kind].push(index);
+        else getOrCreateWriters(this.#byValue, effect.value)[kind].push(index);
         return;
       case 'append':
-        writersOf(this.#byTail, effect.tail)[kind].push(at);
+        getOrCreateWriters(this.#byTail, effect.tail)[kind].push(index);
         return;
       case 'get':
       case 'exists':
@@ -87,15 +88,15 @@ export class Supply {
    * Returns false only if no order of the remaining transitions produces the value that `effect`
    * needs.
    */
-  canMeet(effect: Effect, state: State, left: Left): boolean {
+  canSatisfy(effect: Effect, state: State, remaining: Remaining): boolean {
     if (effect.kind === 'get' && effect.value !== undefined) {
-      return this.#canBecome(effect.value, state, left);
+      return this.#canBecome(effect.value, state, remaining);
     }
     if (effect.kind === 'swap' && effect.applied === true) {
-      return this.#canBecome(effect.old, state, left);
+      return this.#canBecome(effect.old, state, remaining);
     }
     if (effect.kind === 'append' && effect.length !== undefined) {
-      return this.#canGrow(effect.length - effect.tail.length, state, left);
+      return this.#canGrow(effect.length - effect.tail.length, state, remaining);
     }
     return true;
   }
@@ -104,15 +105,16 @@ export class Supply {
    * Strips remaining appends off `target` until it equals the current value or one that can still
    * be written.
    */
-  #canBecome(wanted: State, state: State, left: Left): boolean {
-    let value = wanted;
+  #canBecome(target: State, state: State, remaining: Remaining): boolean {
+    let value = target;
     for (let steps = 0; steps < MAX_STEPS_BACK; steps += 1) {
       if (value === state) return true;
-      const whole = this.#whole.get(value);
-      if (whole !== undefined && (whole.many || whole.anyLeft(left))) return true;
+      const writers = this.#byValue.get(value);
+      if (writers !== undefined && (writers.exceedsLimit || writers.anyRemaining(remaining)))
+        return true;
       if (value === null) return false;
-      if (this.#anyNumber.many || this.#anyNumber.anyLeft(left)) return true;
-      const before = this.#beforeTail(value, left);
+      if (this.#anyNumber.exceedsLimit || this.#anyNumber.anyRemaining(remaining)) return true;
+      const before = this.#stripTail(value, remaining);
       if (before === 'several') return true;
       if (before === null) return false;
       // Appends treat empty and absent alike. Assume it is reachable without checking for a delete.
@@ -125,13 +127,13 @@ export class Supply {
   /**
    * Strips the only remaining append that matches the end of `value`. Returns null if none does.
    */
-  #beforeTail(value: string, left: Left): string | 'several' | null {
+  #stripTail(value: string, remaining: Remaining): string | 'several' | null {
     let found: string | null = null;
     for (const length of this.#tailLengths) {
       if (length > value.length) continue;
       const writers = this.#byTail.get(value.slice(value.length - length));
       if (writers === undefined) continue;
-      if (!writers.many && !writers.anyLeft(left)) continue;
+      if (!writers.exceedsLimit && !writers.anyRemaining(remaining)) continue;
       if (found !== null || length === 0) return 'several';
       found = value.slice(0, value.length - length);
     }
@@ -139,9 +141,11 @@ export class Supply {
   }
 
   /** Whether the remaining appends can reach this length. */
-  #canGrow(length: number, state: State, left: Left): boolean {
+  #canGrow(length: number, state: State, remaining: Remaining): boolean {
     if (!this.#onlyAppends) return true;
-    const now = state?.length ?? 0;
-    return now >= length || now + left.tails(left.by) >= length;
+    const currentLength = state?.length ?? 0;
+    return (
+      currentLength >= length || currentLength + remaining.appendBytes(remaining.calledBy) >= length
+    );
   }
 }

@@ -5,42 +5,43 @@ import type { Reply } from '../../../src/common/reply.js';
 import { Ledger } from '../../../src/tools/bench/ledger.js';
 import { historyLine } from '../../../src/tools/bench/record.js';
 import type { Operation } from '../../../src/tools/bench/types.js';
-import { idOf, newRunWord, valueMaker } from '../../../src/tools/bench/value.js';
+import { createValueGenerator, newRunId, parseWriteId } from '../../../src/tools/bench/value.js';
 
 const written: Reply = { kind: 'written', applied: true, revision: revision(1), previous: null };
-const value = valueMaker(32, 1, 'test');
+const value = createValueGenerator(32, 1, 'test');
 
 const write = (
   id: number,
   callUs: number,
   returnUs: number,
-  answer: Operation['answer'] = written,
-): Operation => ({ caller: 0, kind: 'set', key: 5, id, callUs, returnUs, answer });
+  reply: Operation['reply'] = written,
+): Operation => ({ client: 0, kind: 'set', key: 5, id, callUs, returnUs, reply });
 
 describe('values', () => {
   it('name their write', () => {
     expect(value(123)).toHaveLength(32);
-    expect(idOf(value(123), 'test')).toBe(123);
-    expect(idOf(Buffer.from('hello'), 'test')).toBeNull();
-    expect(idOf(Buffer.from('test:'), 'test')).toBeNull();
-    expect(idOf(new Uint8Array(0), 'test')).toBeNull();
+    expect(parseWriteId(value(123), 'test')).toBe(123);
+    expect(parseWriteId(Buffer.from('hello'), 'test')).toBeNull();
+    expect(parseWriteId(Buffer.from('test:'), 'test')).toBeNull();
+    expect(parseWriteId(new Uint8Array(0), 'test')).toBeNull();
   });
 
   it('of another run are none of this one', () => {
-    expect(idOf(valueMaker(32, 1, 'more')(123), 'test')).toBeNull();
-    expect(newRunWord()).toHaveLength(4);
-    expect(newRunWord()).not.toBe(newRunWord());
+    expect(parseWriteId(createValueGenerator(32, 1, 'more')(123), 'test')).toBeNull();
+    expect(newRunId()).toHaveLength(4);
+    expect(newRunId()).not.toBe(newRunId());
   });
 
   it('may be shorter than their names when nobody asks for these', () => {
-    for (const bytes of [1, 4, 5]) expect(valueMaker(bytes, 1, 'test')(123)).toHaveLength(bytes);
+    for (const bytes of [1, 4, 5])
+      expect(createValueGenerator(bytes, 1, 'test')(123)).toHaveLength(bytes);
   });
 });
 
 describe('Ledger', () => {
   const ledgerOf = (...operations: Operation[]): Ledger => {
     const ledger = new Ledger('test');
-    for (const operation of operations) ledger.note(operation);
+    for (const operation of operations) ledger.record(operation);
     return ledger;
   };
 
@@ -109,6 +110,6 @@ describe('historyLine', () => {
     const item: Reply = { kind: 'item', value: value(9), revision: revision(2), expiresAt: null };
     const read = { ...write(0, 0, 1, item), kind: 'get' as const };
     expect(line(read)).toMatchObject({ op: 'get', args: [], out: { value: '9' } });
-    expect(line({ ...read, answer: { kind: 'null' } })).toMatchObject({ out: { value: null } });
+    expect(line({ ...read, reply: { kind: 'null' } })).toMatchObject({ out: { value: null } });
   });
 });

@@ -19,7 +19,7 @@ const OPTIONS: LoadOptions = {
   distribution: 'uniform',
   seed: 3,
   lastId: 0,
-  word: 'test',
+  runId: 'test',
 };
 
 async function run(
@@ -39,7 +39,7 @@ describe('LoadRun', () => {
     expect(result.writes.count).toBeGreaterThan(0);
     expect(result.operations).toBe(result.writes.count);
     expect(operations.length).toBeGreaterThan(result.operations);
-    expect(new Set(operations.map(({ caller }) => caller))).toEqual(new Set([0, 1, 2, 3]));
+    expect(new Set(operations.map(({ client }) => client))).toEqual(new Set([0, 1, 2, 3]));
     expect(result.errors).toEqual({});
   });
 
@@ -128,9 +128,9 @@ describe('LoadRun', () => {
     const lagging = { rate: 20_000, callers: 4, inFlight: 1, keys: 20, durationMs: 300 };
     const { operations } = await run(lagging, target);
     const ended = new Map<number, number>();
-    for (const { caller, callUs, returnUs } of operations) {
-      expect(callUs).toBeGreaterThanOrEqual(ended.get(caller) ?? 0);
-      ended.set(caller, returnUs);
+    for (const { client, callUs, returnUs } of operations) {
+      expect(callUs).toBeGreaterThanOrEqual(ended.get(client) ?? 0);
+      ended.set(client, returnUs);
     }
     expect(ended.size).toBe(4);
   });
@@ -140,7 +140,7 @@ describe('LoadRun', () => {
     target.loseEvery = every;
     const { operations } = await run({}, target);
     const ledger = new Ledger('test');
-    for (const operation of operations) ledger.note(operation);
+    for (const operation of operations) ledger.record(operation);
     const losses = ledger
       .keys()
       .map((key) => ledger.check(key, target.data.get(keyName(key)) ?? null))

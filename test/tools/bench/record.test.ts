@@ -10,8 +10,8 @@ import type { Operation } from '../../../src/tools/bench/types.js';
 import { RECORDING_BEGIN, RECORDING_END } from '../../../src/tools/verify/history.js';
 
 const BASE = { caller: 3, key: 7, callUs: 10.7, returnUs: 20.2 } as const;
-const write = (answer: Operation['answer']): Operation => ({ ...BASE, kind: 'set', id: 5, answer });
-const read = (answer: Operation['answer']): Operation => ({ ...BASE, kind: 'get', id: 0, answer });
+const write = (reply: Operation['reply']): Operation => ({ ...BASE, kind: 'set', id: 5, reply });
+const read = (reply: Operation['reply']): Operation => ({ ...BASE, kind: 'get', id: 0, reply });
 
 const resultOf = (operation: Operation): string =>
   (JSON.parse(historyLine(operation, 'test')) as { result: string }).result;
@@ -47,8 +47,8 @@ describe('a recorded run', () => {
     const folder = await mkdtemp(join(tmpdir(), 'rkv-record-'));
     try {
       const recorder = await Recorder.open(join(folder, 'h'), 'test');
-      recorder.note(read({ kind: 'null' }));
-      recorder.note(write(new RkvError('FENCED', 'why')));
+      recorder.record(read({ kind: 'null' }));
+      recorder.record(write(new RkvError('FENCED', 'why')));
       expect(await recorder.end()).toBeNull();
       const lines = (await readFile(join(folder, 'h'), 'utf8')).trimEnd().split('\n');
       expect([lines[0], lines.at(-1)]).toEqual([RECORDING_BEGIN, RECORDING_END]);

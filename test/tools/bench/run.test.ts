@@ -7,7 +7,7 @@ import type { Client } from '../../../src/client/client.js';
 import { codeOf } from '../../../src/common/commands/catalog.js';
 import { RkvError } from '../../../src/common/errors.js';
 import type { ClusterStatus } from '../../../src/common/status.js';
-import { benchText } from '../../../src/tools/bench/report.js';
+import { formatBenchReport } from '../../../src/tools/bench/report.js';
 import { type BenchOptions, runBench } from '../../../src/tools/bench/run.js';
 import { RECORDING_END } from '../../../src/tools/verify/history.js';
 import { MemoryTarget } from './memory-target.js';
@@ -63,7 +63,7 @@ describe('runBench', () => {
     await expect(asked).rejects.toThrow('5 nodes instead of 3, sync is off');
     const report = await run({ any: true }, new MemoryTarget(), statusOf(5, false));
     expect(report.deviations).toHaveLength(2);
-    expect(benchText(OPTIONS, report)).toContain('not the default: sync is off');
+    expect(formatBenchReport(OPTIONS, report)).toContain('not the default: sync is off');
   });
 
   it('waits for the leaders of a cluster that has just come up', async () => {
@@ -133,12 +133,12 @@ describe('runBench', () => {
     const good = await run({ verify: true });
     expect(good.verified?.acknowledged).toBeGreaterThan(0);
     expect(good.losses).toEqual([]);
-    expect(benchText(OPTIONS, good)).toContain('all there');
+    expect(formatBenchReport(OPTIONS, good)).toContain('all there');
     const bad = new MemoryTarget();
     bad.loseEvery = 5;
     const report = await run({ verify: true }, bad);
     expect(report.losses.length).toBeGreaterThan(0);
-    expect(benchText(OPTIONS, report)).toContain('LOST');
+    expect(formatBenchReport(OPTIONS, report)).toContain('LOST');
   });
 
   /** Answers one kind of command with an error for good. */
@@ -175,7 +175,7 @@ describe('runBench', () => {
     expect(report).toMatchObject({ verified: null, losses: [], undeleted: null });
     expect(report.unverified).toMatch(/^nobody leads, after 0 of \d+ keys$/);
     expect(report.result.operations).toBeGreaterThan(0);
-    expect(benchText(OPTIONS, report)).toContain('not verified: nobody leads');
+    expect(formatBenchReport(OPTIONS, report)).toContain('not verified: nobody leads');
   });
 
   it('a signal ends it in order: all that began is in the history, and the keys go', async () => {
@@ -199,7 +199,7 @@ describe('runBench', () => {
       });
       expect(report).toMatchObject({ interrupted: true, verified: null, unrecorded: null });
       expect(report.result.elapsedMs).toBeLessThan(options.durationMs);
-      expect(benchText(options, report)).toContain('interrupted');
+      expect(formatBenchReport(options, report)).toContain('interrupted');
       expect(told[0]).toBeGreaterThan(0);
       expect(target.data.size).toBe(0);
       const lines = (await readFile(record, 'utf8')).trim().split('\n');

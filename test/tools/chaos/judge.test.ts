@@ -1,18 +1,23 @@
 /** When a run proves something, when it shows a bug, and when it proves nothing. */
 import { describe, expect, it } from 'vitest';
 import type { FaultKind } from '../../../src/launcher/fault-types.js';
-import { judge } from '../../../src/tools/chaos/judge.js';
-import { chaosDocument, chaosText } from '../../../src/tools/chaos/report.js';
-import type { ChaosReport, Findings, KindCounts, Proof } from '../../../src/tools/chaos/types.js';
+import { computeVerdict } from '../../../src/tools/chaos/judge.js';
+import { chaosReportToJson, formatChaosReport } from '../../../src/tools/chaos/report.js';
+import type {
+  ChaosReport,
+  FaultCounts,
+  Findings,
+  Verification,
+} from '../../../src/tools/chaos/types.js';
 import type { HistoryOp } from '../../../src/tools/verify/history.js';
 
-const counts = (effective: number): KindCounts => ({
+const counts = (effective: number): FaultCounts => ({
   injected: effective + 1,
   effective,
   hits: effective * 3,
   nodes: { 2: effective },
 });
-const faults = (effective: number): ReadonlyMap<FaultKind, KindCounts> =>
+const faults = (effective: number): ReadonlyMap<FaultKind, FaultCounts> =>
   new Map([
     ['kill', counts(1)],
     ['delay', counts(effective - 1)],
@@ -26,7 +31,7 @@ const GOOD: Findings = {
   notServing: null,
 };
 const VAIN = { done: 0, vain: 2 };
-const PROOF: Proof = {
+const PROOF: Verification = {
   history: { kind: 'linearizable', operations: 6_015, keys: 64 },
   replicas: { kind: 'equal', replicas: 15 },
 };
@@ -45,11 +50,11 @@ const GET: HistoryOp = {
   result: 'ok',
   out: { value: 'lost' },
 };
-const BROKEN: Proof['history'] = { kind: 'violation', parts: [{ key: 'k', part: [GET] }] };
+const BROKEN: Verification['history'] = { kind: 'violation', parts: [{ key: 'k', part: [GET] }] };
 
 describe('judge', () => {
   it('linearizable: busy, under fire, all back, history and replicas right', () => {
-    expect(judge(GOOD, PROOF)).toEqual({ kind: 'linearizable' });
+    expect(computeVerdict(GOOD, PROOF)).toEqual({ kind: 'linearizable' });
   });
 
   it.each<[string, Findings, string]>([
@@ -72,7 +77,7 @@ describe('judge', () => {
       'not every shard served 10 s after the last fault: shard 3 has no leader',
     ],
   ])('inconclusive: %s', (_, findings, words) => {
-    const verdict = judge(findings, PROOF);
+    const verdict = computeVerdict(findings, PROOF);
     expect(verdict.kind).toBe('inconclusive');
     expect(verdict.kind === 'inconclusive' && verdict.reasons).toEqual([
       expect.stringContaining(words),
@@ -81,16 +86,18 @@ describe('judge', () => {
 
   it('the bounds themselves are good enough', () => {
     const bound = operations({ ok: 6_000, refused: 0, unknown: 1_500 });
-    expect(judge(bound, PROOF)).toEqual({ kind: 'linearizable' });
-    expect(judge({ ...GOOD, durationMs: 59_999 }, PROOF)).toEqual({ kind: 'linearizable' });
+    expect(computeVerdict(bound, PROOF)).toEqual({ kind: 'linearizable' });
+    expect(computeVerdict({ ...GOOD, durationMs: 59_999 }, PROOF)).toEqual({
+      kind: 'linearizable',
+    });
   });
 
   it('inconclusive: a key that was not decided, replicas that were not compared', () => {
-    const proof: Proof = {
+    const proof: Verification = {
       history: { kind: 'undecided', keys: ['k'] },
       replicas: { kind: 'not-compared', why: 'no digest' },
     };
-    expect(judge(GOOD, proof)).toEqual({
+    expect(computeVerdict(GOOD, proof)).toEqual({
       kind: 'inconclusive',
       reasons: ['the history of key k could not be decided in time', 'no digest'],
     });
@@ -98,12 +105,12 @@ describe('judge', () => {
 
   it('violation: a history, replicas that differ; whatever else the run lacks', () => {
     const idle = operations({ ok: 0 });
-    expect(judge(idle, { ...PROOF, history: BROKEN })).toEqual({
+    expect(computeVerdict(idle, { ...PROOF, history: BROKEN })).toEqual({
       kind: 'violation',
       reasons: ['no order of its operations explains key k'],
     });
-    const differ: Proof['replicas'] = { kind: 'differ', what: ['shard 2 differs'] };
-    expect(judge(GOOD, { ...PROOF, replicas: differ })).toEqual({
+    const differ: Verification['replicas'] = { kind: 'differ', what: ['shard 2 differs'] };
+    expect(computeVerdict(GOOD, { ...PROOF, replicas: differ })).toEqual({
       kind: 'violation',
       reasons: ['shard 2 differs'],
     });
@@ -118,13 +125,13 @@ describe('the report', () => {
     seed: 7,
     interrupted: false,
     proof: PROOF,
-    verdict: judge(GOOD, PROOF),
+    verdict: computeVerdict(GOOD, PROOF),
     unrecorded: null,
     ...change,
   });
 
   it('ends with the verdict, and says what was done and seen', () => {
-    expect(chaosText(report())).toBe(
+    expect(formatChaosReport(report())).toBe(
       [
         'cluster     default, via grpc, seed 7, 60 s',
         'operations  6000 ok (100 a second), 10 refused, 5 unknown',
@@ -143,7 +150,9 @@ describe('the report', () => {
 
   it('shows the operations that no order explains', () => {
     const proof = { ...PROOF, history: BROKEN };
-    const lines = chaosText(report({ proof, verdict: judge(GOOD, proof) })).split('\n');
+    const lines = formatChaosReport(report({ proof, verdict: computeVerdict(GOOD, proof) })).split(
+      '\n',
+    );
     expect(lines.at(-1)).toBe('violation: no order of its operations explains key k');
     const shown = lines.find((line) => line.startsWith('  {')) ?? '';
     expect(JSON.parse(shown)).toEqual(GET);
@@ -151,9 +160,9 @@ describe('the report', () => {
 
   it('without --verify has no verdict; as a document it is JSON', () => {
     const plain = report({ proof: null, verdict: null, interrupted: true });
-    expect(chaosText(plain)).toContain('interrupted');
-    expect(chaosText(plain).endsWith('every shard serves')).toBe(true);
-    expect(JSON.parse(JSON.stringify(chaosDocument(plain)))).toMatchObject({
+    expect(formatChaosReport(plain)).toContain('interrupted');
+    expect(formatChaosReport(plain).endsWith('every shard serves')).toBe(true);
+    expect(JSON.parse(JSON.stringify(chaosReportToJson(plain)))).toMatchObject({
       seed: 7,
       operations: { ok: 6_000, perSecond: 100 },
       faults: { kill: { effective: 1, nodes: { 2: 1 } } },

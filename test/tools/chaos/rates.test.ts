@@ -2,27 +2,27 @@
 import { describe, expect, it } from 'vitest';
 import type { RkvError } from '../../../src/common/errors.js';
 import { FAULT_KINDS } from '../../../src/launcher/fault-types.js';
-import { parseRate, ratesFor } from '../../../src/tools/chaos/rates.js';
+import { parseRate, resolveRates } from '../../../src/tools/chaos/rates.js';
 
 const PROXIED = { proxied: true, nodes: 3, inMemory: false, cluster: 'c' };
 const PLAIN = { ...PROXIED, proxied: false };
 
 describe('ratesFor', () => {
   it('takes all that the cluster can do when nothing is asked for', () => {
-    expect([...ratesFor([], new Map(), PROXIED).keys()]).toEqual([...FAULT_KINDS]);
-    expect([...ratesFor([], new Map(), PLAIN).keys()]).toEqual(['kill', 'pause']);
-    const lone = ratesFor([], new Map(), { ...PROXIED, nodes: 1 });
+    expect([...resolveRates([], new Map(), PROXIED).keys()]).toEqual([...FAULT_KINDS]);
+    expect([...resolveRates([], new Map(), PLAIN).keys()]).toEqual(['kill', 'pause']);
+    const lone = resolveRates([], new Map(), { ...PROXIED, nodes: 1 });
     expect([...lone.keys()]).toEqual(['kill', 'pause', 'slow-disk', 'clock']);
   });
 
   it('shares 30 a minute, unless a rate is given', () => {
-    expect(ratesFor(['kill', 'clock'], new Map(), PROXIED)).toEqual(
+    expect(resolveRates(['kill', 'clock'], new Map(), PROXIED)).toEqual(
       new Map([
         ['kill', 15],
         ['clock', 15],
       ]),
     );
-    expect(ratesFor(['kill'], new Map([['pause', 4]]), PROXIED)).toEqual(
+    expect(resolveRates(['kill'], new Map([['pause', 4]]), PROXIED)).toEqual(
       new Map([
         ['kill', 15],
         ['pause', 4],
@@ -35,23 +35,23 @@ describe('ratesFor', () => {
     (kind) => {
       const sentence = { code: 'USAGE', message: `--${kind}: cluster 'c' is not proxied` };
       const expected = expect.objectContaining(sentence);
-      expect(() => ratesFor([kind], new Map(), PLAIN)).toThrow(expected);
-      expect(() => ratesFor([], new Map([[kind, 1]]), PLAIN)).toThrow(expected);
+      expect(() => resolveRates([kind], new Map(), PLAIN)).toThrow(expected);
+      expect(() => resolveRates([], new Map([[kind, 1]]), PLAIN)).toThrow(expected);
     },
   );
 
   it('what is in memory only is neither killed nor on a slow disk', () => {
     const ability = { ...PROXIED, inMemory: true };
-    const kinds = [...ratesFor([], new Map(), ability).keys()];
+    const kinds = [...resolveRates([], new Map(), ability).keys()];
     expect(kinds).toEqual(['pause', 'partition', 'delay', 'clock']);
     const sentence = "--kill: cluster 'c' is in memory only";
-    expect(() => ratesFor(['kill'], new Map(), ability)).toThrow(sentence);
+    expect(() => resolveRates(['kill'], new Map(), ability)).toThrow(sentence);
   });
 
   it('proxies are advised only where they would help', () => {
     const hintFor = (kind: 'kill' | 'clock'): unknown => {
       try {
-        return ratesFor([kind], new Map(), { ...PLAIN, inMemory: true });
+        return resolveRates([kind], new Map(), { ...PLAIN, inMemory: true });
       } catch (thrown) {
         return (thrown as RkvError).details.hint;
       }
@@ -61,7 +61,7 @@ describe('ratesFor', () => {
   });
 
   it('a node alone has no links', () => {
-    expect(() => ratesFor(['partition'], new Map(), { ...PROXIED, nodes: 1 })).toThrow(
+    expect(() => resolveRates(['partition'], new Map(), { ...PROXIED, nodes: 1 })).toThrow(
       "--partition: cluster 'c' has only one node",
     );
   });

@@ -4,10 +4,10 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { RkvError, toRkvError } from '../../../src/common/errors.js';
 import type { ClusterView } from '../../../src/launcher/view.js';
-import { callersOf } from '../../../src/tools/chaos/callers.js';
-import type { NextOperation } from '../../../src/tools/chaos/operations.js';
-import { RedisCaller } from '../../../src/tools/chaos/redis-caller.js';
-import type { Caller } from '../../../src/tools/chaos/via.js';
+import { createWorkloadClients } from '../../../src/tools/chaos/callers.js';
+import type { WorkloadOperation } from '../../../src/tools/chaos/operations.js';
+import { RedisWorkloadClient } from '../../../src/tools/chaos/redis-caller.js';
+import type { WorkloadClient } from '../../../src/tools/chaos/via.js';
 import { Workload } from '../../../src/tools/chaos/workload.js';
 import type { HistoryOp } from '../../../src/tools/verify/history.js';
 
@@ -62,23 +62,23 @@ class FakeDoor {
   }
 }
 
-async function callerOn(script: Script, timeoutMs = 2_000): Promise<[Caller, FakeDoor]> {
+async function callerOn(script: Script, timeoutMs = 2_000): Promise<[WorkloadClient, FakeDoor]> {
   const door = new FakeDoor(script);
   const address = await door.listen();
-  const caller = new RedisCaller([address], 0, timeoutMs);
+  const caller = new RedisWorkloadClient([address], 0, timeoutMs);
   ends.push(() => caller.close());
   return [caller, door];
 }
 
-const SET: NextOperation = { op: 'set', key: 'k', args: ['v'] };
-const CAS: NextOperation = { op: 'cas', key: 'k', args: ['old', 'new'] };
-const GET: NextOperation = { op: 'get', key: 'k', args: [], follower: false };
+const SET: WorkloadOperation = { op: 'set', key: 'k', args: ['v'] };
+const CAS: WorkloadOperation = { op: 'cas', key: 'k', args: ['old', 'new'] };
+const GET: WorkloadOperation = { op: 'get', key: 'k', args: [], follower: false };
 const FOUND = { WATCH: '+OK\r\n', GET: '$3\r\nold\r\n', MULTI: '+OK\r\n', SET: '+QUEUED\r\n' };
 
 /** `kind code` of what it rejects with, or what it answers. */
-async function outcome(caller: Caller, next: NextOperation): Promise<unknown> {
+async function outcome(caller: WorkloadClient, next: WorkloadOperation): Promise<unknown> {
   try {
-    return await caller.ask(next);
+    return await caller.execute(next);
   } catch (error) {
     const { kind, code } = toRkvError(error);
     return `${kind} ${code}`;
@@ -86,7 +86,7 @@ async function outcome(caller: Caller, next: NextOperation): Promise<unknown> {
 }
 
 describe('one command', () => {
-  it.each<[NextOperation, Script, unknown]>([
+  it.each<[WorkloadOperation, Script, unknown]>([
     [SET, { SET: '+OK\r\n' }, { applied: true }],
     [SET, { SET: '-CLUSTERDOWN no leader; nothing was changed\r\n' }, 'refused NO_LEADER'],
     [SET, { SET: '-TRYAGAIN later\r\n' }, 'refused NOT_READY'],
@@ -124,9 +124,9 @@ describe('one command', () => {
 });
 
 describe('every other compare-and-set watches', () => {
-  async function second(script: Script): Promise<[unknown, FakeDoor, Caller]> {
+  async function second(script: Script): Promise<[unknown, FakeDoor, WorkloadClient]> {
     const [caller, door] = await callerOn({ SET: '$-1\r\n' });
-    await caller.ask(CAS);
+    await caller.execute(CAS);
     expect(door.asked.at(-1)).toBe('SET k new IFEQ old');
     door.script = { ...GREETING, ...script };
     return [await outcome(caller, CAS), door, caller];
@@ -167,7 +167,7 @@ describe('connections', () => {
     const nodes = await Promise.all(doors.map((door) => door.listen()));
     const gone = await new FakeDoor({}).listen();
     for (const end of ends.splice(-1)) end();
-    const caller = new RedisCaller([nodes[0] ?? '', gone, nodes[1] ?? ''], 0, 2_000);
+    const caller = new RedisWorkloadClient([nodes[0] ?? '', gone, nodes[1] ?? ''], 0, 2_000);
     ends.push(() => caller.close());
     const [first, second] = doors as [FakeDoor, FakeDoor];
     first.script = { ...GREETING, SET: 'close' };
@@ -181,10 +181,10 @@ describe('connections', () => {
     const door = new FakeDoor({ GET: '$-1\r\n' });
     const nodes = [await door.listen()];
     for (const index of [0, 1]) {
-      const caller = new RedisCaller(nodes, index, 2_000);
+      const caller = new RedisWorkloadClient(nodes, index, 2_000);
       ends.push(() => caller.close());
-      await caller.ask(GET);
-      await caller.ask({ ...GET, follower: true });
+      await caller.execute(GET);
+      await caller.execute({ ...GET, follower: true });
     }
     expect(door.asked).toEqual(['HELLO 2', 'GET k', 'GET k', 'HELLO 3', 'GET k', 'GET k']);
   });
@@ -211,8 +211,10 @@ describe('callers of a cluster', () => {
   const settings = { connections: [], clients: 5, timeoutMs: 100 };
 
   it('are as many as asked for, or none where the door is off', () => {
-    expect(callersOf('redis', { ...settings, view: view('127.0.0.1:1') })).toHaveLength(5);
-    expect(() => callersOf('redis', { ...settings, view: view(null) })).toThrow(
+    expect(createWorkloadClients('redis', { ...settings, view: view('127.0.0.1:1') })).toHaveLength(
+      5,
+    );
+    expect(() => createWorkloadClients('redis', { ...settings, view: view(null) })).toThrow(
       expect.objectContaining({ code: 'USAGE' }),
     );
   });
@@ -223,14 +225,14 @@ describe('the workload', () => {
     const seen: HistoryOp[] = [];
     const kinds = ['OUTCOME_UNKNOWN', 'NO_LEADER', 'LIMIT'] as const;
     let asked = 0;
-    const caller: Caller = {
-      ask: async () => {
+    const caller: WorkloadClient = {
+      execute: async () => {
         throw new RkvError(kinds[asked++ % kinds.length] ?? 'LIMIT', 'no');
       },
       close: () => undefined,
     };
     const workload = new Workload({
-      callers: [caller],
+      workloadClients: [caller],
       opsPerSecond: 100_000,
       keys: 8,
       prefix: 'p:',

@@ -4,7 +4,7 @@ import { RkvError } from '../../../src/common/errors.js';
 import type { JobRequest, JobStatus } from '../../../src/common/jobs.js';
 import { createPrng } from '../../../src/common/prng.js';
 import type { ClusterStatus, ShardStatus } from '../../../src/common/status.js';
-import { drawReshard, RESHARD_KINDS } from '../../../src/tools/chaos/reshard-plan.js';
+import { chooseReshard, RESHARD_KINDS } from '../../../src/tools/chaos/reshard-plan.js';
 import { Resharder } from '../../../src/tools/chaos/resharder.js';
 
 type Slots = readonly [number, number];
@@ -30,7 +30,7 @@ const HALVES: readonly Slots[] = [
 const THREE = [1, 2, 3];
 const drawn = (status: ClusterStatus) => {
   const prng = createPrng(7);
-  return Array.from({ length: 300 }, () => drawReshard(prng, status));
+  return Array.from({ length: 300 }, () => chooseReshard(prng, status));
 };
 
 describe('the next change', () => {
@@ -68,7 +68,7 @@ describe('the next change', () => {
   });
 
   it('is nothing where one node has one bucket', () => {
-    expect(drawReshard(createPrng(1), cluster(1, [shard(1, [0, 63], [1])]))).toBeNull();
+    expect(chooseReshard(createPrng(1), cluster(1, [shard(1, [0, 63], [1])]))).toBeNull();
   });
 });
 

@@ -7,31 +7,31 @@ import { RkvError } from '../../../src/common/errors.js';
 import { createPrng } from '../../../src/common/prng.js';
 import type { ShardStatus, Topology } from '../../../src/common/status.js';
 import type { Fault, FaultOutcome } from '../../../src/launcher/fault-types.js';
-import { differences } from '../../../src/tools/chaos/aftermath.js';
+import { digestMismatches } from '../../../src/tools/chaos/aftermath.js';
 import { Injector } from '../../../src/tools/chaos/injector.js';
-import { OperationSource } from '../../../src/tools/chaos/operations.js';
+import { OperationGenerator } from '../../../src/tools/chaos/operations.js';
 import { Recorder } from '../../../src/tools/chaos/recorder.js';
 import type { PlannedFault } from '../../../src/tools/chaos/schedule.js';
-import { Tally } from '../../../src/tools/chaos/tally.js';
-import type { DoneFault } from '../../../src/tools/chaos/types.js';
-import type { Caller } from '../../../src/tools/chaos/via.js';
-import { LeaderWatch } from '../../../src/tools/chaos/watch.js';
+import { RunStats } from '../../../src/tools/chaos/tally.js';
+import type { CompletedFault } from '../../../src/tools/chaos/types.js';
+import type { WorkloadClient } from '../../../src/tools/chaos/via.js';
+import { LeaderMonitor } from '../../../src/tools/chaos/watch.js';
 import { Workload } from '../../../src/tools/chaos/workload.js';
 import type { HistoryOp } from '../../../src/tools/verify/history.js';
 
 const pause = (atMs: number, index: number): PlannedFault => ({
   atMs,
   forMs: 300,
-  aim: { kind: 'node', index },
-  other: 0,
-  wide: false,
-  plot: { kind: 'pause' },
+  target: { kind: 'node', index },
+  peerIndex: 0,
+  mayBreakQuorum: false,
+  spec: { kind: 'pause' },
 });
 
 /** A supervisor whose faults last until the test ends them. */
 class Stage {
   readonly asked: Fault[] = [];
-  readonly done: DoneFault[] = [];
+  readonly done: CompletedFault[] = [];
   healed = 0;
   #endings: (() => void)[] = [];
   #waiters: (() => void)[] = [];
@@ -45,7 +45,7 @@ class Stage {
     },
     nowUs: () => performance.now() * 1000,
     onDone: (done) => this.done.push(done),
-    say: () => undefined,
+    log: () => undefined,
   });
 
   inject(fault: Fault): Promise<FaultOutcome> {
@@ -78,7 +78,9 @@ describe('the injector', () => {
     expect(stage.done).toEqual([]);
     await stage.injector.stop();
     await running;
-    expect(stage.done.map(({ hits, what, nodes }) => ({ hits, what, nodes }))).toEqual([
+    expect(
+      stage.done.map(({ hits, description, nodes }) => ({ hits, what: description, nodes })),
+    ).toEqual([
       { hits: 5, what: 'node 1 paused for 300 ms', nodes: [1] },
       { hits: 5, what: 'node 1 paused for 300 ms', nodes: [1] },
     ]);
@@ -87,7 +89,7 @@ describe('the injector', () => {
 
   it('waits for a killed node to come back before it does anything to it', async () => {
     const stage = new Stage();
-    const kill: PlannedFault = { ...pause(0, 0), plot: { kind: 'kill' } };
+    const kill: PlannedFault = { ...pause(0, 0), spec: { kind: 'kill' } };
     const running = stage.injector.run([kill, pause(0, 0), pause(0, 2)]);
     await stage.until(1);
     await new Promise((resolve) => setTimeout(resolve, 20));
@@ -106,7 +108,7 @@ describe('the injector', () => {
 
   it('leaves out what a node that stays down would make wait for long', async () => {
     const stage = new Stage();
-    const kill: PlannedFault = { ...pause(0, 0), plot: { kind: 'kill' } };
+    const kill: PlannedFault = { ...pause(0, 0), spec: { kind: 'kill' } };
     const running = stage.injector.run([kill, pause(0, 0)]);
     await new Promise((resolve) => setTimeout(resolve, 600));
     stage.end();
@@ -134,7 +136,7 @@ describe('the injector', () => {
 
 describe('operations', () => {
   it('use every key and kind, values once, and fit the key they are for', () => {
-    const source = new OperationSource(createPrng(5), 'p:', 40);
+    const source = new OperationGenerator(createPrng(5), 'p:', 40);
     const seen = new Map<string, Set<string>>();
     const values = new Set<string>();
     const keys = new Set<string>();
@@ -158,8 +160,8 @@ describe('operations', () => {
   });
 
   it('a cas expects what was seen last', () => {
-    const source = new OperationSource(createPrng(5), 'p:', 1);
-    source.saw('p:register:0', 'here');
+    const source = new OperationGenerator(createPrng(5), 'p:', 1);
+    source.observe('p:register:0', 'here');
     const all = Array.from({ length: 200 }, () => source.next());
     const olds = all.flatMap((next) => (next.op === 'cas' ? [next.args[0]] : []));
     expect(new Set(olds)).toEqual(new Set(['here']));
@@ -170,12 +172,12 @@ describe('the workload', () => {
   const forgetful = (
     lost: string | null,
     refuses = 0,
-  ): Caller & { readonly data: Map<string, string> } => {
+  ): WorkloadClient & { readonly data: Map<string, string> } => {
     const data = new Map<string, string>();
     let refusals = refuses;
     return {
       data,
-      async ask({ op: name, key, args }) {
+      async execute({ op: name, key, args }) {
         if (name === 'get' && refusals > 0) {
           refusals -= 1;
           throw new RkvError('NO_LEADER', 'none');
@@ -187,10 +189,10 @@ describe('the workload', () => {
       close: () => undefined,
     };
   };
-  const readBack = async (caller: Caller): Promise<[string | null, HistoryOp[]]> => {
+  const readBack = async (caller: WorkloadClient): Promise<[string | null, HistoryOp[]]> => {
     const done: HistoryOp[] = [];
     const workload = new Workload({
-      callers: [caller, caller],
+      workloadClients: [caller, caller],
       opsPerSecond: 1_000,
       keys: 9,
       prefix: 'p:',
@@ -198,7 +200,7 @@ describe('the workload', () => {
       nowUs: () => performance.now() * 1000,
       onDone: (one) => done.push(one),
     });
-    await caller.ask({ op: 'set', key: 'p:register:0', args: ['v'] });
+    await caller.execute({ op: 'set', key: 'p:register:0', args: ['v'] });
     return [await workload.readBack(), done];
   };
 
@@ -230,9 +232,9 @@ const op = (change: Partial<HistoryOp>): HistoryOp => ({
   out: {},
   ...change,
 });
-const DONE: DoneFault = {
+const DONE: CompletedFault = {
   fault: { kind: 'kill', node: 2, forMs: 5 },
-  what: 'node 2 killed, down for 5 ms',
+  description: 'node 2 killed, down for 5 ms',
   nodes: [2],
   callUs: 10.7,
   returnUs: 20.2,
@@ -241,7 +243,7 @@ const DONE: DoneFault = {
 
 describe('the tally', () => {
   it('counts outcomes and finds the longest gap, to the very end', () => {
-    const tally = new Tally(0, ['kill']);
+    const tally = new RunStats(0, ['kill']);
     for (const at of [1_000_000, 1_500_000, 4_500_000]) tally.operation(op({ return: at }));
     tally.operation(op({ result: 'unknown', return: 3e6, out: { code: 'OUTCOME_UNKNOWN' } }));
     tally.operation(op({ result: 'refused', return: 3e6, out: { code: 'NO_LEADER' } }));
@@ -256,7 +258,7 @@ describe('the tally', () => {
   });
 
   it('counts faults with and without effect, and whom they met', () => {
-    const tally = new Tally(0, ['kill', 'delay']);
+    const tally = new RunStats(0, ['kill', 'delay']);
     tally.fault(DONE);
     tally.fault({ ...DONE, hits: 0 });
     expect(Object.fromEntries(tally.faults)).toEqual({
@@ -326,7 +328,7 @@ describe('the watch', () => {
         leader,
       })),
     });
-    const watch = new LeaderWatch(topology);
+    const watch = new LeaderMonitor(topology);
     for (const next of [
       [1, 2],
       [null, 2],
@@ -335,7 +337,7 @@ describe('the watch', () => {
       [2, 2],
     ]) {
       leaders = next;
-      watch.look();
+      watch.poll();
     }
     watch.stop();
     expect(watch.changes).toBe(3);
@@ -371,9 +373,9 @@ describe('digests', () => {
   });
 
   it('differ only where two of one index are unequal', () => {
-    expect(differences(shard([[5, 'a'], [5, 'a'], null]))).toEqual([]);
+    expect(digestMismatches(shard([[5, 'a'], [5, 'a'], null]))).toEqual([]);
     expect(
-      differences(
+      digestMismatches(
         shard([
           [5, 'a'],
           [6, 'b'],
@@ -382,7 +384,7 @@ describe('digests', () => {
       ),
     ).toEqual([]);
     expect(
-      differences(
+      digestMismatches(
         shard([
           [5, 'a'],
           [5, 'b'],

@@ -2,12 +2,12 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { FAULT_KINDS, type FaultKind } from '../../../src/launcher/fault-types.js';
-import { type Plot, planFaults } from '../../../src/tools/chaos/schedule.js';
+import { type FaultSpec, planFaults } from '../../../src/tools/chaos/schedule.js';
 
 const ALL: ReadonlyMap<FaultKind, number> = new Map(FAULT_KINDS.map((kind) => [kind, 5]));
 
 /** What of a fault is a choice among few. */
-function shapeOf(plot: Plot): string {
+function shapeOf(plot: FaultSpec): string {
   switch (plot.kind) {
     case 'partition':
       return `partition ${plot.shape} ${plot.clog}`;
@@ -51,10 +51,10 @@ describe('planFaults', () => {
     ]);
     const plan = planFaults(3, 60 * 60_000, rates);
     const count = (kind: FaultKind): number =>
-      plan.filter(({ plot }) => plot.kind === kind).length / 60;
+      plan.filter(({ spec }) => spec.kind === kind).length / 60;
     expect(count('kill')).toBeCloseTo(40, -1);
     expect(count('clock')).toBeCloseTo(20, -1);
-    expect(plan.every(({ plot }) => plot.kind === 'kill' || plot.kind === 'clock')).toBe(true);
+    expect(plan.every(({ spec }) => spec.kind === 'kill' || spec.kind === 'clock')).toBe(true);
   });
 
   it('has enough faults for a verdict in a short run too, whatever the seed', () => {
@@ -67,10 +67,11 @@ describe('planFaults', () => {
 
   it('draws every shape of every fault, aims at leaders and nodes', () => {
     const plan = planFaults(1, 60 * 60_000, ALL);
-    const shapes = new Set(plan.map(({ plot }) => shapeOf(plot)));
+    const shapes = new Set(plan.map(({ spec }) => shapeOf(spec)));
     expect(shapes.size).toBe(2 + 5 * 2 + 2 + 2 + 8);
-    expect(new Set(plan.map(({ aim }) => aim.kind)).size).toBe(2);
-    for (const { wide, forMs } of plan) if (wide) expect(forMs).toBeLessThanOrEqual(1_500);
+    expect(new Set(plan.map(({ target }) => target.kind)).size).toBe(2);
+    for (const { mayBreakQuorum, forMs } of plan)
+      if (mayBreakQuorum) expect(forMs).toBeLessThanOrEqual(1_500);
   });
 
   it('is empty when there is no time or no rate', () => {
