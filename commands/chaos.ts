@@ -7,7 +7,7 @@ import { ClusterCommand } from '../src/cli/cluster-command.js';
 import { endProcess } from '../src/cli/ending.js';
 import { runUntilSignal } from '../src/cli/until-signal.js';
 import { chaosReportToJson, formatChaosReport } from '../src/tools/chaos/report.js';
-import { VIA_HELP, VIAS, type Via } from '../src/tools/chaos/via.js';
+import { VIA_HELP, VIAS, type Via } from '../src/tools/chaos/workload-client.js';
 
 const kind = (what: string) => Flags.boolean({ description: what, helpGroup: 'FAULTS' });
 const MAX_SEED = 2 ** 32 - 1;

@@ -19,7 +19,7 @@ import {
 import { keyName } from './keys.js';
 import { Ledger, type Loss } from './ledger.js';
 import { LoadRun, microClock } from './load.js';
-import { Recorder } from './record.js';
+import { Recorder } from './recorder.js';
 import type { LoadOptions, LoadResult, Observer, Operation, Target } from './types.js';
 import { createValueGenerator, newRunId, VALUE_HEADER_BYTES } from './value.js';
 

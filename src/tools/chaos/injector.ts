@@ -4,6 +4,7 @@
  */
 import { type RkvError, toRkvError } from '../../common/errors.js';
 import type { Fault, FaultOutcome } from '../../launcher/fault-types.js';
+import type { PlannedFault } from './schedule.js';
 import {
   affectedNodes,
   type ClusterState,
@@ -11,8 +12,7 @@ import {
   describeFault,
   disablesNode,
   resolveFault,
-} from './aim.js';
-import type { PlannedFault } from './schedule.js';
+} from './targeting.js';
 import type { CompletedFault } from './types.js';
 
 /** How long a fault waits for its target node to restart. */

@@ -18,15 +18,15 @@ import { noCluster, readRecord } from '../../launcher/record.js';
 import type { ClusterView } from '../../launcher/view.js';
 import type { HistoryOp } from '../verify/history.js';
 import { HistoryChecker } from '../verify/linearizability.js';
-import { compareReplicas, waitForAvailability } from './aftermath.js';
-import { createWorkloadClients } from './callers.js';
+import { createWorkloadClients } from './create-clients.js';
+import { compareReplicas, waitForAvailability } from './final-checks.js';
 import { Injector } from './injector.js';
-import { computeVerdict, RECOVERY_MS } from './judge.js';
+import { LeaderMonitor, QuarantineMonitor } from './monitors.js';
 import { type ClusterCapabilities, resolveRates } from './rates.js';
 import { Recorder } from './recorder.js';
 import { Resharder } from './resharder.js';
 import { planFaults } from './schedule.js';
-import { RunStats } from './tally.js';
+import { RunStats } from './stats.js';
 import type {
   ChaosOptions,
   ChaosReport,
@@ -36,9 +36,9 @@ import type {
   RunObserver,
   Verification,
 } from './types.js';
-import type { WorkloadClient } from './via.js';
-import { LeaderMonitor, QuarantineMonitor } from './watch.js';
+import { computeVerdict, RECOVERY_MS } from './verdict.js';
 import { Workload } from './workload.js';
+import type { WorkloadClient } from './workload-client.js';
 
 /** How long to wait for the cluster to be ready before the first fault. */
 const READY_TIMEOUT_MS = 20_000;

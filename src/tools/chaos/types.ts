@@ -2,7 +2,7 @@
 import type { Fault, FaultKind } from '../../launcher/fault-types.js';
 import type { HistoryOp, HistoryResult } from '../verify/history.js';
 import type { Reshards } from './resharder.js';
-import type { Via } from './via.js';
+import type { Via } from './workload-client.js';
 
 export interface ChaosOptions {
   /** The API that the workload uses. */

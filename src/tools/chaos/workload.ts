@@ -7,7 +7,7 @@ import { toRkvError } from '../../common/errors.js';
 import { createPrng } from '../../common/prng.js';
 import type { HistoryOp, HistoryOut } from '../verify/history.js';
 import { OperationGenerator, type WorkloadOperation } from './operations.js';
-import type { WorkloadClient } from './via.js';
+import type { WorkloadClient } from './workload-client.js';
 
 export interface WorkloadOptions {
   readonly workloadClients: readonly WorkloadClient[];

@@ -26,7 +26,7 @@ import {
 } from './assess.js';
 import { withStorage } from './data-dir.js';
 import { forceSingleMember, toWalRecords } from './force.js';
-import { replayLogs } from './settle.js';
+import { replayLogs } from './replay-logs.js';
 import { inspectSurvivor, type SurvivingReplica, type Survivor } from './survivor.js';
 
 export async function inspectSurvivors(dirs: readonly string[]): Promise<readonly Survivor[]> {

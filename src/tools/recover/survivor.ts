@@ -5,8 +5,8 @@ import { logIndex, META_GROUP } from '../../common/ids.js';
 import type { BucketRange, Descriptor } from '../../common/shard/descriptor.js';
 import type { Identity, PeerBoot } from '../../server/node/identity-file.js';
 import type { RestoredGroup } from '../../storage/wal/log.js';
-import { replayMetadata } from './ahead.js';
 import { readPeerBoots, withStorage } from './data-dir.js';
+import { replayMetadata } from './replay-metadata.js';
 
 export interface Position {
   readonly index: number;

@@ -4,8 +4,6 @@
  * number and the reason. Strings are latin1, one character per byte.
  */
 
-import { parseCounter } from './model.js';
-
 export type HistoryResult = 'ok' | 'refused' | 'unknown';
 
 export const RESULTS: readonly HistoryResult[] = ['ok', 'refused', 'unknown'];
@@ -230,4 +228,16 @@ export function parseHistoryLine(line: string, number: number): HistoryLine {
 export function formatHistoryLine(op: HistoryOp): string {
   const { client, op: name, key, args, call, return: end, result, out } = op;
   return JSON.stringify({ client, op: name, key, args, call, return: end, result, out });
+}
+
+const INTEGER = /^(0|-?[1-9]\d{0,18})$/;
+const INT64_MIN = -(2n ** 63n);
+const INT64_MAX = 2n ** 63n - 1n;
+
+/** Parses a value as INCR does (absent is 0). Returns null if it is not a 64-bit integer. */
+export function parseCounter(text: string | null): bigint | null {
+  if (text === null) return 0n;
+  if (!INTEGER.test(text)) return null;
+  const value = BigInt(text);
+  return value < INT64_MIN || value > INT64_MAX ? null : value;
 }

@@ -7,7 +7,7 @@
  * are concurrent.
  */
 import type { HistoryOp } from './history.js';
-import { minimize, minimizeBudget } from './minimise.js';
+import { minimize, minimizeBudget } from './minimize.js';
 import { type Transition, toTransition } from './model.js';
 import { KeySearch } from './search.js';
 

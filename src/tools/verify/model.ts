@@ -3,6 +3,7 @@
  * search to evaluate. Transitions must match the semantics of rkv's string commands exactly.
  */
 import type { HistoryOp } from './history.js';
+import { INT64_MAX, INT64_MIN, parseCounter } from './history.js';
 
 /** The value of a key, or null if absent. */
 export type State = string | null;
@@ -46,18 +47,6 @@ export interface Transition {
   readonly readOnly: boolean;
   /** A blind write: neither effect nor reply depends on the previous value. */
   readonly blind: boolean;
-}
-
-const INTEGER = /^(0|-?[1-9]\d{0,18})$/;
-const INT64_MIN = -(2n ** 63n);
-const INT64_MAX = 2n ** 63n - 1n;
-
-/** Parses a value as INCR does (absent is 0). Returns null if it is not a 64-bit integer. */
-export function parseCounter(text: string | null): bigint | null {
-  if (text === null) return 0n;
-  if (!INTEGER.test(text)) return null;
-  const value = BigInt(text);
-  return value < INT64_MIN || value > INT64_MAX ? null : value;
 }
 
 function sum(state: State, by: bigint): string | null {

@@ -3,11 +3,12 @@
  * required transition observes its result, directly or through further non-blind optional
  * transitions. The others can be skipped safely.
  */
+
+import { parseCounter } from './history.js';
 import {
   ANY,
   applyEffect,
   equivalenceKey,
-  parseCounter,
   type SearchState,
   type State,
   type Transition,

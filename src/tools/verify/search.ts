@@ -19,7 +19,7 @@
 import { AssertionError } from '../../common/assert.js';
 import { ANY, applyEffect, type SearchState, type State, type Transition } from './model.js';
 import { commute, groupIntoClasses, type OptionalClass, rankOptional } from './optional.js';
-import { Reachability } from './supply.js';
+import { Reachability } from './reachability.js';
 import { maskUnobserved, searchPriorities } from './values.js';
 
 export type SearchResult =

@@ -3,7 +3,7 @@ import { RkvError } from '../../../src/common/errors.js';
 import { revision } from '../../../src/common/ids.js';
 import type { Reply } from '../../../src/common/reply.js';
 import { Ledger } from '../../../src/tools/bench/ledger.js';
-import { historyLine } from '../../../src/tools/bench/record.js';
+import { historyLine } from '../../../src/tools/bench/recorder.js';
 import type { Operation } from '../../../src/tools/bench/types.js';
 import { createValueGenerator, newRunId, parseWriteId } from '../../../src/tools/bench/value.js';
 

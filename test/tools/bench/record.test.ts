@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { ERRORS, type ErrorCode, RkvError } from '../../../src/common/errors.js';
 import { revision } from '../../../src/common/ids.js';
-import { historyLine, Recorder } from '../../../src/tools/bench/record.js';
+import { historyLine, Recorder } from '../../../src/tools/bench/recorder.js';
 import type { Operation } from '../../../src/tools/bench/types.js';
 import { RECORDING_BEGIN, RECORDING_END } from '../../../src/tools/verify/history.js';
 

@@ -1,12 +1,12 @@
 /** Whom a planned fault meets, and which links it takes. */
 import { describe, expect, it } from 'vitest';
+import type { FaultSpec, PlannedFault } from '../../../src/tools/chaos/schedule.js';
 import {
   affectedNodes,
   chooseVictim,
   describeFault,
   resolveFault,
-} from '../../../src/tools/chaos/aim.js';
-import type { FaultSpec, PlannedFault } from '../../../src/tools/chaos/schedule.js';
+} from '../../../src/tools/chaos/targeting.js';
 
 const NODES = [1, 2, 3];
 const planned = (spec: FaultSpec, change: Partial<PlannedFault> = {}): PlannedFault => ({

@@ -1,7 +1,6 @@
 /** When a run proves something, when it shows a bug, and when it proves nothing. */
 import { describe, expect, it } from 'vitest';
 import type { FaultKind } from '../../../src/launcher/fault-types.js';
-import { computeVerdict } from '../../../src/tools/chaos/judge.js';
 import { chaosReportToJson, formatChaosReport } from '../../../src/tools/chaos/report.js';
 import type {
   ChaosReport,
@@ -9,6 +8,7 @@ import type {
   Findings,
   Verification,
 } from '../../../src/tools/chaos/types.js';
+import { computeVerdict } from '../../../src/tools/chaos/verdict.js';
 import type { HistoryOp } from '../../../src/tools/verify/history.js';
 
 const counts = (effective: number): FaultCounts => ({

@@ -4,11 +4,11 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { RkvError, toRkvError } from '../../../src/common/errors.js';
 import type { ClusterView } from '../../../src/launcher/view.js';
-import { createWorkloadClients } from '../../../src/tools/chaos/callers.js';
+import { createWorkloadClients } from '../../../src/tools/chaos/create-clients.js';
 import type { WorkloadOperation } from '../../../src/tools/chaos/operations.js';
-import { RedisWorkloadClient } from '../../../src/tools/chaos/redis-caller.js';
-import type { WorkloadClient } from '../../../src/tools/chaos/via.js';
+import { RedisWorkloadClient } from '../../../src/tools/chaos/redis-client.js';
 import { Workload } from '../../../src/tools/chaos/workload.js';
+import type { WorkloadClient } from '../../../src/tools/chaos/workload-client.js';
 import type { HistoryOp } from '../../../src/tools/verify/history.js';
 
 /** By the first words of a command; `close`: the connection ends instead; `silence`: nothing. */

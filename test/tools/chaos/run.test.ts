@@ -7,16 +7,16 @@ import { RkvError } from '../../../src/common/errors.js';
 import { createPrng } from '../../../src/common/prng.js';
 import type { ShardStatus, Topology } from '../../../src/common/status.js';
 import type { Fault, FaultOutcome } from '../../../src/launcher/fault-types.js';
-import { digestMismatches } from '../../../src/tools/chaos/aftermath.js';
+import { digestMismatches } from '../../../src/tools/chaos/final-checks.js';
 import { Injector } from '../../../src/tools/chaos/injector.js';
+import { LeaderMonitor } from '../../../src/tools/chaos/monitors.js';
 import { OperationGenerator } from '../../../src/tools/chaos/operations.js';
 import { Recorder } from '../../../src/tools/chaos/recorder.js';
 import type { PlannedFault } from '../../../src/tools/chaos/schedule.js';
-import { RunStats } from '../../../src/tools/chaos/tally.js';
+import { RunStats } from '../../../src/tools/chaos/stats.js';
 import type { CompletedFault } from '../../../src/tools/chaos/types.js';
-import type { WorkloadClient } from '../../../src/tools/chaos/via.js';
-import { LeaderMonitor } from '../../../src/tools/chaos/watch.js';
 import { Workload } from '../../../src/tools/chaos/workload.js';
+import type { WorkloadClient } from '../../../src/tools/chaos/workload-client.js';
 import type { HistoryOp } from '../../../src/tools/verify/history.js';
 
 const pause = (atMs: number, index: number): PlannedFault => ({

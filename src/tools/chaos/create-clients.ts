@@ -2,9 +2,9 @@
 import type { Client } from '../../client/client.js';
 import { RkvError } from '../../common/errors.js';
 import type { ClusterView } from '../../launcher/view.js';
-import { GrpcWorkloadClient } from './grpc-caller.js';
-import { RedisWorkloadClient } from './redis-caller.js';
-import type { Via, WorkloadClient } from './via.js';
+import { GrpcWorkloadClient } from './grpc-client.js';
+import { RedisWorkloadClient } from './redis-client.js';
+import type { Via, WorkloadClient } from './workload-client.js';
 
 export interface WorkloadClientOptions {
   readonly view: ClusterView;

@@ -5,8 +5,8 @@
 import type { Client } from '../../client/client.js';
 import { toRkvError } from '../../common/errors.js';
 import type { ClusterStatus, ShardStatus } from '../../common/status.js';
+import { quarantinedReplicas } from './monitors.js';
 import type { ReplicaFinding } from './types.js';
-import { quarantinedReplicas } from './watch.js';
 
 const POLL_INTERVAL_MS = 100;
 const TIMEOUT_MS = 2_000;

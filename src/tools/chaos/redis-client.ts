@@ -10,7 +10,7 @@ import type { RespValue } from '../../server/resp/codec/resp-value.js';
 import type { HistoryOut } from '../verify/history.js';
 import type { WorkloadOperation } from './operations.js';
 import { type CommandArgs, RedisConnection } from './redis-connection.js';
-import type { WorkloadClient } from './via.js';
+import type { WorkloadClient } from './workload-client.js';
 
 /**
  * RESP error prefixes that guarantee the command was not applied. Any other error counts as an

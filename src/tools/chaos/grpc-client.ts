@@ -2,7 +2,7 @@
 import type { Client } from '../../client/client.js';
 import type { HistoryOut } from '../verify/history.js';
 import type { WorkloadOperation } from './operations.js';
-import type { WorkloadClient } from './via.js';
+import type { WorkloadClient } from './workload-client.js';
 
 export class GrpcWorkloadClient implements WorkloadClient {
   readonly #client: Client;
