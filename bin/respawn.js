@@ -1,6 +1,5 @@
-// Runs this very process again with more environment, and is nothing but its shadow from then on:
-// signals go down, the exit code comes up. The IPC channel tells the child when its shadow is
-// killed.
+// Re-executes this process with extra environment variables, forwarding signals to the child and
+// exiting with its code. The IPC channel lets the child detect that this wrapper was killed.
 import { spawn } from 'node:child_process';
 import { constants } from 'node:os';
 
@@ -11,7 +10,7 @@ export function respawn(environment) {
     env: { ...process.env, ...environment },
     stdio: ['inherit', 'inherit', 'inherit', 'ipc'],
   });
-  // Whoever started this process may wait for the node's word, and the node for its end.
+  // Relay the child's status messages to our parent, and the parent's disconnect to the child.
   if (process.send) {
     child.on('message', (message) => process.connected && process.send(message));
     process.on('disconnect', () => child.connected && child.disconnect());

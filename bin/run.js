@@ -1,8 +1,11 @@
 #!/usr/bin/env -S node --
-// The launcher of the built package. `serve` starts itself once more when UV_THREADPOOL_SIZE is not
-// in its environment: libuv reads it before the first module has run. So does glibc with the number
-// of its heaps: with one for each thread, what one thread of the pool frees serves no other.
-// What grpc-js would print comes back as an error too, and stderr is for our own lines.
+// Entry point of the built package.
+//
+// `serve` re-executes itself if UV_THREADPOOL_SIZE is unset, because libuv reads it before any
+// module runs. The same applies to MALLOC_ARENA_MAX: with one glibc arena per thread, memory freed
+// by one thread cannot be reused by another.
+//
+// grpc-js logging is disabled because it duplicates errors that rkv already reports.
 process.env.GRPC_VERBOSITY ??= 'NONE';
 if (process.argv[2] === 'serve' && !process.env.UV_THREADPOOL_SIZE) {
   const { respawn } = await import('./respawn.js');

@@ -3,8 +3,9 @@ import { bytesField } from '../src/cli/bytes.js';
 import { DataCommand } from '../src/cli/data-command.js';
 
 export default class Append extends DataCommand<typeof Append> {
-  static override summary = 'add bytes to the end of a value';
-  static override description = 'VALUE - reads stdin. Prints the new length in bytes.';
+  static override summary = 'Append to the value of a key';
+  static override description =
+    'Prints the new length in bytes. Pass - as VALUE to read it from stdin.';
   static override examples = ['<%= config.bin %> append log "one more line"'];
   static override args = {
     key: Args.string({ required: true, ignoreStdin: true }),

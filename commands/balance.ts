@@ -1,20 +1,19 @@
-/** `rkv balance`: what the cluster does by itself, shown, asked for at once, paused. */
 import { Args, Flags } from '@oclif/core';
 import { balanceTable } from '../src/cli/balance-view.js';
 import { ClientCommand } from '../src/cli/client-command.js';
 import type { Client } from '../src/client/client.js';
 
 const POLL_MS = 250;
-/** A replica that does not keep up is handed nothing: that is no reason to wait for ever. */
+/** Leadership never transfers to a lagging replica, so the wait needs a limit. */
 const LEADERS_MS = 30_000;
 
 type Status = Awaited<ReturnType<Client['admin']['balance']>>;
 
 export default class Balance extends ClientCommand<typeof Balance> {
-  static override summary = 'spread leaders and replicas over the nodes, now';
+  static override summary = 'Rebalance leaders and replicas across the nodes';
   static override description =
-    'The cluster does so by itself, a little at a time; this asks for it and waits until nothing ' +
-    'is left to do. "pause" stops what happens by itself until "resume".';
+    'The cluster rebalances gradually in the background. This command runs the balancer now ' +
+    'and waits for it to finish.';
 
   static override examples = [
     '<%= config.bin %> balance --dry-run',
@@ -26,25 +25,27 @@ export default class Balance extends ClientCommand<typeof Balance> {
     verb: Args.string({
       ignoreStdin: true,
       options: ['pause', 'resume'],
-      description: 'of what the cluster does by itself',
+      description: 'Pause or resume automatic balancing',
     }),
   };
 
   static override flags = {
-    'dry-run': Flags.boolean({ description: 'show each step and why, and do nothing' }),
-    'no-wait': Flags.boolean({ description: 'begin, and return' }),
+    'dry-run': Flags.boolean({
+      description: 'Show the planned steps and their reasons without running them',
+    }),
+    'no-wait': Flags.boolean({ description: 'Start balancing and return without waiting' }),
   };
 
   async run(): Promise<void> {
     const { verb } = this.args;
     const dryRun = this.flags['dry-run'];
     if (verb !== undefined && (dryRun || this.flags['no-wait'])) {
-      this.usage(`${verb} does nothing that could be shown or waited for`, `rkv balance ${verb}`);
+      this.usage(`${verb} cannot be combined with --dry-run or --no-wait`, `rkv balance ${verb}`);
     }
     if (verb === 'pause' || verb === 'resume') {
       const balance = await this.withClient((client) => client.admin.balance(verb));
       const text =
-        verb === 'pause' ? 'paused until: rkv balance resume' : 'the balancer is at work';
+        verb === 'pause' ? 'balancer paused; to resume it: rkv balance resume' : 'balancer resumed';
       await this.print({ balance }, { text: () => text });
       return;
     }
@@ -55,7 +56,7 @@ export default class Balance extends ClientCommand<typeof Balance> {
     await this.print({ balance }, { table: () => balanceTable(table, balance) });
   }
 
-  /** All that was begun meanwhile. */
+  /** Runs the balancer until it is idle, and returns all the steps it started. */
   async #balance(client: Client): Promise<Status> {
     const steps: Status['steps'][number][] = [];
     let giveUp = performance.now() + LEADERS_MS;

@@ -1,4 +1,3 @@
-/** `rkv bench`: load from many callers in this one process, and what came of it. */
 import { Flags } from '@oclif/core';
 import { ClientCommand, durationFlag } from '../src/cli/client-command.js';
 import { runUntilSignal } from '../src/cli/until-signal.js';
@@ -10,7 +9,7 @@ const READ_MODES = ['linearizable', 'follower', 'lease'] as const;
 const SHARE = /^(0(\.\d+)?|1(\.0+)?)$/;
 
 export default class Bench extends ClientCommand<typeof Bench> {
-  static override summary = 'measure the cluster, and check what it acknowledged';
+  static override summary = 'Measure the throughput and latency of a cluster';
   static override examples = [
     '<%= config.bin %> bench --clients 64 --duration 10s',
     '<%= config.bin %> bench --clients 64 --in-flight 16 --reads 0.9',
@@ -18,40 +17,76 @@ export default class Bench extends ClientCommand<typeof Bench> {
   ];
 
   static override flags = {
-    clients: Flags.integer({ default: 64, min: 1, max: 100_000, description: 'callers' }),
+    clients: Flags.integer({
+      default: 64,
+      min: 1,
+      max: 100_000,
+      description: 'Number of concurrent clients',
+    }),
     'in-flight': Flags.integer({
       default: 1,
       min: 1,
       max: 10_000,
-      description: 'requests on the way per caller',
+      description: 'Concurrent requests per client',
     }),
     rate: Flags.integer({
       min: 1,
-      description: 'requests a second whatever the answers do; latency from the intended start',
+      description:
+        'Send a fixed number of requests/s (open loop); latency counts from the scheduled start',
     }),
-    'value-bytes': Flags.integer({ default: 256, min: 1, description: 'size of a value' }),
-    reads: Flags.string({ default: '0', description: 'share of reads, 0 to 1' }),
-    read: Flags.option({ options: READ_MODES, default: 'linearizable', description: 'of reads' })(),
-    duration: durationFlag({ default: 10_000, defaultHelp: async () => '10s' }),
-    warmup: durationFlag({ default: 2_000, defaultHelp: async () => '2s', orNone: true }),
-    keys: Flags.integer({ default: 100_000, min: 1, max: 100_000_000, description: 'key space' }),
-    distribution: Flags.option({ options: DISTRIBUTIONS, default: 'uniform' as Distribution })(),
-    seed: Flags.integer({ default: 1, min: 0, description: 'same seed, same keys' }),
+    'value-bytes': Flags.integer({ default: 256, min: 1, description: 'Value size in bytes' }),
+    reads: Flags.string({
+      default: '0',
+      description: 'Fraction of requests that are reads, from 0 to 1',
+    }),
+    read: Flags.option({
+      options: READ_MODES,
+      default: 'linearizable',
+      description: 'Read consistency mode',
+    })(),
+    duration: durationFlag({
+      description: 'Length of the measurement',
+      default: 10_000,
+      defaultHelp: async () => '10s',
+    }),
+    warmup: durationFlag({
+      description: 'Warm-up time before measuring',
+      default: 2_000,
+      defaultHelp: async () => '2s',
+      orNone: true,
+    }),
+    keys: Flags.integer({
+      default: 100_000,
+      min: 1,
+      max: 100_000_000,
+      description: 'Number of distinct keys',
+    }),
+    distribution: Flags.option({
+      description: 'Key access distribution',
+      options: DISTRIBUTIONS,
+      default: 'uniform' as Distribution,
+    })(),
+    seed: Flags.integer({ default: 1, min: 0, description: 'Random seed for key selection' }),
     any: Flags.boolean({
       default: false,
-      description: 'also on another configuration than `cluster up -n 3`',
+      description: 'Allow a cluster configured differently from `cluster up -n 3`',
     }),
     verify: Flags.boolean({
       default: false,
-      description: 'read back every acknowledged key; a loss exits 8, a failure to read 5',
+      description:
+        'Read back every acknowledged write; exit with 8 on data loss, 5 if reading fails',
     }),
-    record: Flags.string({ description: 'write the history of the run', helpValue: 'FILE' }),
-    keep: Flags.boolean({ default: false, description: 'leave the keys of the run' }),
+    record: Flags.string({
+      description: 'Write the operation history to a file, for `rkv verify`',
+      helpValue: 'FILE',
+    }),
+    keep: Flags.boolean({ default: false, description: 'Keep the benchmark keys after the run' }),
   };
 
   async run(): Promise<void> {
     const { flags } = this;
-    if (!SHARE.test(flags.reads)) this.error(`--reads: '${flags.reads}' is no share, 0 to 1`);
+    if (!SHARE.test(flags.reads))
+      this.error(`--reads must be between 0 and 1, got '${flags.reads}'`);
     const { runBench } = await import('../src/tools/bench/run.js');
     const options = {
       callers: flags.clients,
@@ -79,9 +114,9 @@ export default class Bench extends ClientCommand<typeof Bench> {
     );
     const { losses, result, unrecorded, unverified, undeleted } = report;
     if (unrecorded !== null) {
-      this.note(`the history in ${flags.record} is not whole: ${unrecorded}`);
+      this.note(`the history in ${flags.record} is incomplete: ${unrecorded}`);
     }
-    if (undeleted !== null) this.note(`keys of the run may be left: ${undeleted}`);
+    if (undeleted !== null) this.note(`could not delete all benchmark keys: ${undeleted}`);
     if (losses.length > 0) this.exitWith(8);
     else if (code !== null) this.exitWith(code);
     else if (result.operations === 0 || (unrecorded ?? unverified) !== null) this.exitWith(5);

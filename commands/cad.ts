@@ -3,8 +3,8 @@ import { DataCommand } from '../src/cli/data-command.js';
 import { writtenShape } from '../src/cli/shapes.js';
 
 export default class Cad extends DataCommand<typeof Cad> {
-  static override summary = 'delete a key if its value is exactly the old one';
-  static override description = 'Exit 1: it is not, nothing changed.';
+  static override summary = 'Delete a key if it has the expected value (compare-and-delete)';
+  static override description = 'Exits with 1 and changes nothing if the value is not OLD.';
   static override examples = ['<%= config.bin %> cad lock me'];
   static override args = {
     key: Args.string({ required: true, ignoreStdin: true }),
@@ -17,7 +17,7 @@ export default class Cad extends DataCommand<typeof Cad> {
     const result = await this.withClient((client) => client.cad(key, old));
     if (!result.applied) {
       this.exitWith(1);
-      this.note('not deleted: the value is another');
+      this.note('not deleted: the current value does not match');
     }
     await this.print(writtenShape(key, result), { text: () => (result.applied ? 'OK' : '') });
   }

@@ -3,8 +3,8 @@ import { DataCommand } from '../src/cli/data-command.js';
 import { writtenShape } from '../src/cli/shapes.js';
 
 export default class Cas extends DataCommand<typeof Cas> {
-  static override summary = 'replace a value if it is exactly the old one';
-  static override description = 'Exit 1: it is not, nothing changed.';
+  static override summary = 'Set a key if it has the expected value (compare-and-swap)';
+  static override description = 'Exits with 1 and changes nothing if the value is not OLD.';
   static override examples = ['<%= config.bin %> cas k old new'];
   static override args = {
     key: Args.string({ required: true, ignoreStdin: true }),
@@ -18,7 +18,7 @@ export default class Cas extends DataCommand<typeof Cas> {
     const result = await this.withClient((client) => client.cas(key, old, next));
     if (!result.applied) {
       this.exitWith(1);
-      this.note('not set: the value is another');
+      this.note('not set: the current value does not match');
     }
     await this.print(writtenShape(key, result), { text: () => (result.applied ? 'OK' : '') });
   }

@@ -1,4 +1,3 @@
-/** `rkv chaos`: faults on a local cluster under load, and the proof of what came of it. */
 import { randomInt } from 'node:crypto';
 import { Flags } from '@oclif/core';
 import { VERDICT_EXIT_CODES } from '../src/cli/chaos.js';
@@ -13,11 +12,12 @@ const kind = (what: string) => Flags.boolean({ description: what, helpGroup: 'FA
 const MAX_SEED = 2 ** 32 - 1;
 
 export default class Chaos extends ClusterCommand<typeof Chaos> {
-  static override summary = 'faults on a local cluster under load, and whether it stood them';
+  static override summary = 'Inject faults into a local cluster under load';
   static override description =
-    'Without a kind of fault: all that the cluster can do. Partition, delay, slow disk and clock ' +
-    'need a cluster that was started with "cluster up --proxied". All faults are over when this ' +
-    'ends, however it ends. With --verify: exit 0 linearizable, 8 violation, 5 inconclusive.';
+    'Injects every supported fault type unless you select some. Partition, delay, slow-disk ' +
+    'and clock faults require "cluster up --proxied". All faults are cleared on exit. With ' +
+    '--verify, exits with 0 if the history is linearizable, 8 on a violation and 5 if ' +
+    'inconclusive.';
   static override examples = [
     '<%= config.bin %> cluster up -n 3 -d --proxied && <%= config.bin %> chaos --duration 60s --verify',
     '<%= config.bin %> chaos --kill --pause --seed 7 --record history.jsonl',
@@ -26,42 +26,59 @@ export default class Chaos extends ClusterCommand<typeof Chaos> {
   ];
 
   static override flags = {
-    kill: kind('kill nodes; they come back'),
-    pause: kind('stop nodes for a while (SIGSTOP)'),
-    partition: kind('cut or clog links, both ways or one'),
-    delay: kind('delay what nodes send to each other'),
-    'slow-disk': kind('make writes and syncs slow, or hang'),
-    clock: kind('put wall clocks wrong'),
+    kill: kind('Kill and restart nodes'),
+    pause: kind('Pause nodes temporarily (SIGSTOP)'),
+    partition: kind('Cut or stall network links in one or both directions'),
+    delay: kind('Add latency between nodes'),
+    'slow-disk': kind('Slow down or hang disk writes and syncs'),
+    clock: kind('Skew wall clocks'),
     rate: Flags.string({
       multiple: true,
-      description: 'faults of this kind a minute; the kind takes part',
+      description: 'Enable a fault type at this many faults per minute',
       helpValue: 'kill=10',
       helpGroup: 'FAULTS',
     }),
-    reshard: kind('split, merge, move and lead shards elsewhere meanwhile'),
+    reshard: kind('Split, merge and move shards and transfer leaders during the run'),
     via: Flags.option({
       options: VIAS,
       default: 'grpc' as Via,
-      description: `the door that callers go through: ${VIAS.map((one) => `${one}, ${VIA_HELP[one]}`).join('; ')}`,
+      description: `API used by the clients: ${VIAS.map((one) => `${one}, ${VIA_HELP[one]}`).join('; ')}`,
     })(),
-    duration: durationFlag({ default: 60_000, defaultHelp: async () => '60s' }),
-    seed: Flags.string({ description: 'same seed, same plan of faults [default: random]' }),
-    verify: Flags.boolean({ description: 'check the history, and that all replicas are equal' }),
-    record: Flags.string({ description: 'write the history of the run', helpValue: 'FILE' }),
-    clients: Flags.integer({ default: 48, min: 1, max: 1000, description: 'callers' }),
+    duration: durationFlag({
+      description: 'Length of the run',
+      default: 60_000,
+      defaultHelp: async () => '60s',
+    }),
+    seed: Flags.string({ description: 'Random seed for the fault schedule [default: random]' }),
+    verify: Flags.boolean({ description: 'Check linearizability and replica consistency' }),
+    record: Flags.string({
+      description: 'Write the operation history to a file, for `rkv verify`',
+      helpValue: 'FILE',
+    }),
+    clients: Flags.integer({
+      default: 48,
+      min: 1,
+      max: 1000,
+      description: 'Number of concurrent clients',
+    }),
     ops: Flags.integer({
       default: 800,
       min: 1,
       max: 100_000,
-      description: 'operations a second of all callers together',
+      description: 'Total operations per second across all clients',
     }),
-    keys: Flags.integer({ default: 64, min: 1, max: 100_000, description: 'keys they share' }),
+    keys: Flags.integer({
+      default: 64,
+      min: 1,
+      max: 100_000,
+      description: 'Number of keys shared by the clients',
+    }),
     timeout: durationFlag({
-      description: 'how long a caller waits for an answer',
+      description: 'Request timeout',
       default: 5000,
       defaultHelp: async () => '5s',
     }),
-    keep: Flags.boolean({ description: 'leave the keys of the run' }),
+    keep: Flags.boolean({ description: 'Keep the test keys after the run' }),
   };
 
   async run(): Promise<void> {
@@ -89,13 +106,13 @@ export default class Chaos extends ClusterCommand<typeof Chaos> {
       say: process.stderr.isTTY ? (line: string) => this.note(line) : () => undefined,
     };
     const { result, code } = await runUntilSignal((signal) => runChaos({ ...request, signal }));
-    // lines also for a script: the last one is the verdict
+    // Print text even when piped: scripts read the verdict from the last line.
     await this.print(chaosReportToJson(result), { text: () => formatChaosReport(result) });
     if (code !== null) await endProcess(code);
     const { verdict, unrecorded } = result;
     if (verdict !== null) this.exitWith(VERDICT_EXIT_CODES[verdict.kind]);
     if (unrecorded === null) return;
-    this.note(`the history in ${flags.record} is not whole: ${unrecorded}`);
+    this.note(`the history in ${flags.record} is incomplete: ${unrecorded}`);
     if (verdict?.kind !== 'violation') this.exitWith(5);
   }
 
@@ -103,6 +120,6 @@ export default class Chaos extends ClusterCommand<typeof Chaos> {
     const { seed } = this.flags;
     if (seed === undefined) return randomInt(1_000_000);
     if (/^\d{1,10}$/.test(seed) && Number(seed) <= MAX_SEED) return Number(seed);
-    this.usage(`--seed: '${seed}' is no whole number from 0 to ${MAX_SEED}`);
+    this.usage(`--seed: '${seed}' must be an integer from 0 to ${MAX_SEED}`);
   }
 }

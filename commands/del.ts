@@ -2,15 +2,15 @@ import { Args, Flags } from '@oclif/core';
 import { DataCommand } from '../src/cli/data-command.js';
 
 export default class Del extends DataCommand<typeof Del> {
-  static override summary = 'delete keys';
-  static override description = 'Prints how many were there.';
+  static override summary = 'Delete one or more keys';
+  static override description = 'Prints the number of keys deleted.';
   static override examples = ['<%= config.bin %> del k', '<%= config.bin %> del a b c'];
   static override args = {
     keys: Args.string({ required: true, multiple: true, ignoreStdin: true }),
   };
 
   static override flags = {
-    'must-exist': Flags.boolean({ description: 'exit 1 unless every key was there' }),
+    'must-exist': Flags.boolean({ description: 'Exit with 1 if any key did not exist' }),
   };
 
   async run(): Promise<void> {

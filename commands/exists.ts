@@ -2,9 +2,9 @@ import { Args } from '@oclif/core';
 import { DataCommand } from '../src/cli/data-command.js';
 
 export default class Exists extends DataCommand<typeof Exists> {
-  static override summary = 'say how many of the keys are there';
+  static override summary = 'Count how many of the given keys exist';
   static override description =
-    'A key named twice counts twice. Exit 1: at least one of them is not there.';
+    'A key listed twice counts twice. Exits with 1 if any key does not exist.';
   static override examples = ['<%= config.bin %> exists k && echo yes'];
   static override args = {
     keys: Args.string({ required: true, multiple: true, ignoreStdin: true }),

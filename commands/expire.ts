@@ -4,12 +4,16 @@ import { timeArg } from '../src/cli/client-command.js';
 import { DataCommand } from '../src/cli/data-command.js';
 
 export default class Expire extends DataCommand<typeof Expire> {
-  static override summary = 'give a key a time to expire';
-  static override description = 'Exit 1: there is no such key.';
+  static override summary = 'Set the time to live of a key';
+  static override description = 'Exits with 1 if the key does not exist.';
   static override examples = ['<%= config.bin %> expire k 10s'];
   static override args = {
     key: Args.string({ required: true, ignoreStdin: true }),
-    ttl: timeArg({ required: true, ignoreStdin: true, description: 'like 500ms, 10s or 2m' }),
+    ttl: timeArg({
+      required: true,
+      ignoreStdin: true,
+      description: 'Time to live, such as 500ms, 10s or 2m',
+    }),
   };
 
   async run(): Promise<void> {

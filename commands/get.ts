@@ -4,9 +4,10 @@ import { DataCommand } from '../src/cli/data-command.js';
 import { absentShape, foundShape } from '../src/cli/shapes.js';
 
 export default class Get extends DataCommand<typeof Get> {
-  static override summary = 'print the value of a key';
+  static override summary = 'Get the value of a key';
   static override description =
-    'The value and a newline; with -o raw the bytes alone. Exit 1: there is no such key.';
+    'Prints the value and a newline; use -o raw for the exact bytes. Exits with 1 if the key ' +
+    'does not exist.';
   static override examples = ['<%= config.bin %> get k', '<%= config.bin %> get k -o json'];
   static override args = { key: Args.string({ required: true, ignoreStdin: true }) };
 

@@ -2,9 +2,10 @@ import { ClientCommand } from '../src/cli/client-command.js';
 import { notServing, troubleOf, whyUnserved, withFullDisks } from '../src/cli/status-view.js';
 
 export default class Health extends ClientCommand<typeof Health> {
-  static override summary = 'say whether every shard takes writes and answers reads';
+  static override summary = 'Check that every shard serves reads and writes';
   static override description =
-    'Sends a linearizable write and read through every shard. Exit 5: one does not serve.';
+    'Sends a linearizable write and read to every shard. Exits with 5 if any shard is ' +
+    'unavailable.';
   static override examples = ['<%= config.bin %> health || <%= config.bin %> status'];
 
   async run(): Promise<void> {

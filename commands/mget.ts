@@ -4,10 +4,11 @@ import { recordsOf } from '../src/cli/scan-output.js';
 import { absentShape, foundShape } from '../src/cli/shapes.js';
 
 export default class Mget extends DataCommand<typeof Mget> {
-  static override summary = 'print the values of several keys';
+  static override summary = 'Get the values of multiple keys';
   static override description =
-    'One line of key TAB value for each that is there, in the order asked for. Exit 1: at least ' +
-    'one is not there. Each value is linearizable, the whole is no snapshot.';
+    'Prints a tab-separated key and value for each existing key, in argument order. Each ' +
+    'read is linearizable, but the result is not a snapshot. Exits with 1 if any key does ' +
+    'not exist.';
   static override examples = ['<%= config.bin %> mget a b c -o json'];
   static override args = {
     keys: Args.string({ required: true, multiple: true, ignoreStdin: true }),

@@ -3,8 +3,8 @@ import { bytesField } from '../src/cli/bytes.js';
 import { DataCommand } from '../src/cli/data-command.js';
 
 export default class Persist extends DataCommand<typeof Persist> {
-  static override summary = 'take the expiry from a key';
-  static override description = 'Exit 1: there was none to take, or there is no such key.';
+  static override summary = 'Remove the expiry from a key';
+  static override description = 'Exits with 1 if the key does not exist or has no expiry.';
   static override examples = ['<%= config.bin %> persist k'];
   static override args = { key: Args.string({ required: true, ignoreStdin: true }) };
 

@@ -5,36 +5,39 @@ import { limited, printJson, printRecords } from '../src/cli/scan-output.js';
 import { decodeCursor, encodeCursor, itemShape } from '../src/cli/shapes.js';
 import type { ScanOptions } from '../src/client/types.js';
 
-/** Each page of a scan in byte order looks into all buckets first. Nodes bound its bytes. */
+/** Large, because each page of an ordered scan seeks in every bucket. The server caps its bytes. */
 const MAX_PAGE = 10_000;
 
 const NO_STRINGS =
-  'Some keys are no strings: their type stands for the value, which Redis clients can read.';
+  'Some keys are not strings, so their type is shown. Use a Redis client to read them.';
 
 export default class Scan extends DataCommand<typeof Scan> {
-  static override summary = 'print keys and values of a range, in byte order';
+  static override summary = 'List keys and values in byte order';
   static override description =
-    'Without --limit everything, page by page; with it the cursor of the next page goes to ' +
-    'stderr. Each page is linearizable per shard, the whole is no snapshot. What is no string, ' +
-    'such as a hash, has its type in place of a value.';
+    'Streams the whole range. With --limit, prints the cursor for the next page to stderr. ' +
+    'Each page is linearizable per shard, but the scan is not a snapshot. For hashes and ' +
+    'other collections, prints the type instead of the value.';
   static override examples = [
     '<%= config.bin %> scan --prefix user: --limit 10',
     '<%= config.bin %> scan --hex --prefix 746d703a --keys-only | xargs -r <%= config.bin %> del --hex',
   ];
 
   static override flags = {
-    prefix: Flags.string({ description: 'only keys that begin with this' }),
-    from: Flags.string({ description: 'first key, included' }),
-    to: Flags.string({ description: 'end of the range, not included' }),
-    reverse: Flags.boolean({ description: 'from the end to the beginning' }),
-    limit: Flags.integer({ description: 'at most so many keys', min: 1 }),
-    cursor: Flags.string({ description: 'where an earlier scan with the same flags stopped' }),
-    'keys-only': Flags.boolean({ description: 'keys without values' }),
-    'count-only': Flags.boolean({ description: 'how many keys', exclusive: ['limit'] }),
-    unordered: Flags.boolean({ description: 'in any order, which is cheaper for many keys' }),
+    prefix: Flags.string({ description: 'Only include keys with this prefix' }),
+    from: Flags.string({ description: 'Start of the range (inclusive)' }),
+    to: Flags.string({ description: 'End of the range (exclusive)' }),
+    reverse: Flags.boolean({ description: 'Scan in descending order' }),
+    limit: Flags.integer({ description: 'Maximum number of keys to return', min: 1 }),
+    cursor: Flags.string({ description: 'Resume a previous scan that used the same flags' }),
+    'keys-only': Flags.boolean({ description: 'Print only the keys' }),
+    'count-only': Flags.boolean({
+      description: 'Print only the number of keys',
+      exclusive: ['limit'],
+    }),
+    unordered: Flags.boolean({ description: 'Return keys in any order (faster for large scans)' }),
     print0: Flags.boolean({
       char: '0' as 'z',
-      description: 'end each record with NUL instead of a newline',
+      description: 'End each record with NUL instead of a newline',
     }),
   };
 
@@ -57,7 +60,7 @@ export default class Scan extends DataCommand<typeof Scan> {
       else {
         const view = { keysOnly, hex: this.hex, end: print0 ? '\0' : '\n' };
         const { cursor, lacksValues } = await printRecords(pages, view);
-        // With --limit stderr is the cursor's alone: scripts take it from there.
+        // With --limit, scripts read the cursor from stderr, so print nothing else there.
         if (limit !== undefined) {
           if (cursor !== null) this.note(cursor);
         } else if (lacksValues) this.note(NO_STRINGS);
@@ -82,7 +85,8 @@ export default class Scan extends DataCommand<typeof Scan> {
       return word === undefined ? {} : { [name]: bytesOfWord(word, this.hex, `--${name}`) };
     };
     const cursor = flags.cursor === undefined ? undefined : decodeCursor(flags.cursor);
-    if (cursor === null) this.usage(`--cursor: '${flags.cursor}' is no cursor of a scan`);
+    if (cursor === null)
+      this.usage(`--cursor: invalid cursor '${flags.cursor}'; use one printed by scan --limit`);
     return {
       ...bytes('prefix'),
       ...bytes('from'),

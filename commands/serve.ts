@@ -1,4 +1,3 @@
-/** `rkv serve`: one node, from flags, environment and file, until it is told to stop. */
 import { Flags } from '@oclif/core';
 import { BaseCommand } from '../src/cli/base-command.js';
 import { durationFlag } from '../src/cli/client-command.js';
@@ -9,10 +8,10 @@ import { OPTION_NAMES } from '../src/config/rows.js';
 const REASON_MS = 1000;
 
 export default class Serve extends BaseCommand<typeof Serve> {
-  static override summary = 'run one node';
+  static override summary = 'Run a node';
   static override description =
-    'A new data directory without --bootstrap or --join is a cluster of one. ' +
-    'The HTTP door is not in this version; its address is null in status.';
+    'With a new data directory and neither --bootstrap nor --join, creates a single-node ' +
+    'cluster. Flags override environment variables, which override the configuration file.';
   static override examples = [
     '<%= config.bin %> serve --data-dir ./data',
     '<%= config.bin %> serve --config configs/server.yaml',
@@ -21,36 +20,43 @@ export default class Serve extends BaseCommand<typeof Serve> {
   ];
 
   static override flags = {
-    config: Flags.string({ description: 'file of options (configs/server.yaml)', helpValue: 'F' }),
+    config: Flags.string({
+      description: 'Configuration file (see configs/server.yaml)',
+      helpValue: 'FILE',
+    }),
     bootstrap: Flags.string({
-      description: 'first start of a cluster of several: each node and its peer door, same on all',
+      description:
+        'Create a cluster from these node IDs and peer addresses; use the same list on every ' +
+        'node',
       helpValue: '1=host:7413,…',
     }),
     join: Flags.string({
-      description: 'enter a running cluster: peer doors of its nodes, or a name that has several',
+      description:
+        'Join a running cluster through these peer addresses; a DNS name may resolve to several',
       helpValue: 'host:port,…',
     }),
     'join-timeout': durationFlag({
-      description: 'how long to ask for that',
+      description: 'Maximum time to keep trying to join',
       default: 30_000,
       defaultHelp: async () => '30s',
     }),
     'port-timeout': durationFlag({
       hidden: true,
-      description: 'how long to wait for ports that are taken (a node that the launcher restarts)',
+      description:
+        'Maximum time to wait for ports that are in use (set by the launcher on restart)',
     }),
     label: Flags.string({
-      description: 'where this node stands',
+      description: 'Placement label, such as zone=a',
       helpValue: 'k=v',
       multiple: true,
     }),
     'inject-faults': Flags.boolean({
       hidden: true,
-      description: 'take faults of disk and clock from the launcher (cluster up --proxied)',
+      description: 'Accept disk and clock faults from the launcher (cluster up --proxied)',
     }),
     'dial-peers': Flags.string({
       hidden: true,
-      description: 'where to dial peers instead of where they say',
+      description: 'Dial peers at these addresses instead of their advertised ones',
       helpValue: '2=host:port,…',
     }),
     ...optionFlags(OPTION_NAMES),
@@ -75,8 +81,8 @@ export default class Serve extends BaseCommand<typeof Serve> {
   }
 
   /**
-   * A node that started half-way may hold the event loop open; a reader of stderr that stalls may
-   * miss the reason, but never hold up the end.
+   * Exits explicitly, because a partial startup can leave open handles. The timer keeps a stalled
+   * stderr reader from blocking the exit.
    */
   protected override async catch(error: Error): Promise<void> {
     await super.catch(error);

@@ -8,9 +8,10 @@ const condition = ['if-absent', 'if-present', 'if-revision'];
 const excluding = (name: string) => condition.filter((other) => other !== name);
 
 export default class SetCommand extends DataCommand<typeof SetCommand> {
-  static override summary = 'give a key a value';
+  static override summary = 'Set the value of a key';
   static override description =
-    'VALUE - reads stdin. Without --ttl the key never expires. Exit 1: the condition is false.';
+    'Pass - as VALUE to read it from stdin. Without --ttl, the key never expires. Exits with ' +
+    '1 if an --if-* condition is not met.';
   static override examples = [
     '<%= config.bin %> set k v --ttl 10s',
     '<%= config.bin %> set k - < file',
@@ -23,21 +24,21 @@ export default class SetCommand extends DataCommand<typeof SetCommand> {
   };
 
   static override flags = {
-    ttl: durationFlag({ description: 'expires after this time' }),
+    ttl: durationFlag({ description: 'Time to live, such as 500ms, 10s or 2m' }),
     'if-absent': Flags.boolean({
-      description: 'only if the key is not there',
+      description: 'Only set the key if it does not exist',
       exclusive: excluding('if-absent'),
     }),
     'if-present': Flags.boolean({
-      description: 'only if the key is there',
+      description: 'Only set the key if it exists',
       exclusive: excluding('if-present'),
     }),
     'if-revision': Flags.integer({
-      description: 'only if the key has this revision; 0: only if it is not there',
+      description: 'Only set the key if it has this revision (0: if it does not exist)',
       min: 0,
       exclusive: excluding('if-revision'),
     }),
-    'get-old': Flags.boolean({ description: 'print the value it had before' }),
+    'get-old': Flags.boolean({ description: 'Print the previous value' }),
   };
 
   async run(): Promise<void> {
@@ -55,7 +56,7 @@ export default class SetCommand extends DataCommand<typeof SetCommand> {
     );
     if (!result.applied) {
       this.exitWith(1);
-      this.note('not set: the condition is false');
+      this.note('not set: the condition was not met');
     }
     const { previous } = result;
     await this.print(writtenShape(key, result), {

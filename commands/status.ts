@@ -2,8 +2,8 @@ import { ClientCommand } from '../src/cli/client-command.js';
 import { notServing, statusTable } from '../src/cli/status-view.js';
 
 export default class Status extends ClientCommand<typeof Status> {
-  static override summary = 'show nodes, shards, leaders and how far each has come';
-  static override description = 'Exit 5: a shard does not serve.';
+  static override summary = 'Show cluster health, nodes, shards and replication progress';
+  static override description = 'Exits with 5 if any shard is unavailable.';
   static override examples = ['<%= config.bin %> status', '<%= config.bin %> status -o json'];
 
   async run(): Promise<void> {

@@ -4,8 +4,9 @@ import { DataCommand } from '../src/cli/data-command.js';
 import { absentShape } from '../src/cli/shapes.js';
 
 export default class Ttl extends DataCommand<typeof Ttl> {
-  static override summary = 'print the milliseconds until a key expires';
-  static override description = 'Or `none`. Exit 1: there is no such key.';
+  static override summary = 'Get the remaining time to live of a key, in milliseconds';
+  static override description =
+    'Prints "none" if the key has no expiry. Exits with 1 if the key does not exist.';
   static override examples = ['<%= config.bin %> ttl k'];
   static override args = { key: Args.string({ required: true, ignoreStdin: true }) };
 

@@ -1,21 +1,23 @@
-/** `rkv verify FILE`: could a store that is right have answered so? */
 import { Args } from '@oclif/core';
 import { BaseCommand } from '../src/cli/base-command.js';
 
 export default class Verify extends BaseCommand<typeof Verify> {
-  static override summary = 'check a recorded history for linearizability';
+  static override summary = 'Check a recorded history for linearizability';
   static override description =
-    'Exit 0: every key is linearizable. Exit 8: a violation; the smallest part of the history ' +
-    'that no order explains is printed. Exit 5: undecided, a key took more than 10 s or the ' +
-    'recording was cut off. The file is what bench --record or chaos wrote; keys are taken to be ' +
-    'absent at its beginning.';
+    'Reads a file from "bench --record" or "chaos --record", assuming that no key exists ' +
+    'initially. Exits with 0 if the history is linearizable, 8 on a violation (printing a ' +
+    'minimal counterexample), or 5 if undecided because a key took over 10s to check or the ' +
+    'recording is truncated.';
   static override examples = [
     '<%= config.bin %> bench --reads 0.5 --record history.jsonl',
     '<%= config.bin %> verify history.jsonl',
   ];
 
   static override args = {
-    file: Args.string({ description: 'the history, one operation per line', required: true }),
+    file: Args.string({
+      description: 'History file, with one JSON operation per line',
+      required: true,
+    }),
   };
 
   async run(): Promise<void> {

@@ -1,14 +1,14 @@
-/** `rkv cluster down`: stops a local cluster in order; its data stays unless wiped. */
 import { Flags } from '@oclif/core';
 import { ClusterCommand } from '../../src/cli/cluster-command.js';
 
 export default class ClusterDown extends ClusterCommand<typeof ClusterDown> {
-  static override summary = 'stop a local cluster';
+  static override summary = 'Stop a local cluster';
   static override description =
-    'Returns when all its processes have ended. One that is stopped already is fine (exit 0).';
+    'Waits for all processes to exit. Succeeds if the cluster is already stopped. Data is ' +
+    'kept unless you pass --wipe.';
 
   static override flags = {
-    wipe: Flags.boolean({ description: 'remove its data, logs and record too' }),
+    wipe: Flags.boolean({ description: "Also delete the cluster's data, logs and configuration" }),
   };
 
   async run(): Promise<void> {

@@ -1,8 +1,7 @@
-/** `rkv cluster env`: what a shell needs to reach a running local cluster. */
 import { ClusterCommand } from '../../src/cli/cluster-command.js';
 
 export default class ClusterEnv extends ClusterCommand<typeof ClusterEnv> {
-  static override summary = 'print the environment of a running local cluster';
+  static override summary = 'Print shell exports for connecting to a running local cluster';
   static override examples = ['eval "$(<%= config.bin %> cluster env --name five)"'];
 
   async run(): Promise<void> {

@@ -1,18 +1,19 @@
-/** `rkv cluster kill NODE`: ends a node process the hard way, to see what happens. */
 import { Args, Flags } from '@oclif/core';
 import { ClusterCommand } from '../../src/cli/cluster-command.js';
 
 export default class ClusterKill extends ClusterCommand<typeof ClusterKill> {
-  static override summary = 'send a signal to a node of a local cluster';
+  static override summary = 'Send a signal to a node of a local cluster';
   static override description =
-    'The node stays down until "cluster restart NODE", unless --respawn lets supervision restart it.';
+    'A killed node stays down until "cluster restart NODE", unless you pass --respawn.';
 
   static override args = {
-    node: Args.string({ description: 'number of the node', required: true }),
+    node: Args.string({ description: 'Node ID', required: true }),
   };
   static override flags = {
-    signal: Flags.string({ description: 'which signal', default: 'KILL' }),
-    respawn: Flags.boolean({ description: 'as if it had been killed from outside' }),
+    signal: Flags.string({ description: 'Signal to send', default: 'KILL' }),
+    respawn: Flags.boolean({
+      description: 'Let the supervisor restart the node, as after a crash',
+    }),
   };
 
   async run(): Promise<void> {

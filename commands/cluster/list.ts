@@ -1,9 +1,8 @@
-/** `rkv cluster list`: all local clusters of this user, running or not. */
 import { BaseCommand } from '../../src/cli/base-command.js';
 import { rkvHome } from '../../src/launcher/home.js';
 
 export default class ClusterList extends BaseCommand<typeof ClusterList> {
-  static override summary = 'list the local clusters';
+  static override summary = 'List local clusters';
 
   async run(): Promise<void> {
     const { listAll } = await import('../../src/launcher/local.js');

@@ -1,17 +1,17 @@
-/** `rkv cluster prune`: removes the local clusters that nobody runs, with their data. */
 import { Flags } from '@oclif/core';
 import { ask, canAsk } from '../../src/cli/ask.js';
 import { BaseCommand } from '../../src/cli/base-command.js';
 import { rkvHome } from '../../src/launcher/home.js';
 
 export default class ClusterPrune extends BaseCommand<typeof ClusterPrune> {
-  static override summary = 'remove local clusters that do not run, with their data';
+  static override summary = 'Delete all stopped local clusters and their data';
   static override description =
-    'Also ends node processes that outlived a killed supervisor. Asks first on a terminal.';
+    'Also kills node processes orphaned by a killed supervisor. Asks for confirmation on a ' +
+    'terminal.';
 
   static override flags = {
-    'dry-run': Flags.boolean({ description: 'only say which' }),
-    force: Flags.boolean({ char: 'f', description: 'do not ask' }),
+    'dry-run': Flags.boolean({ description: 'List the clusters without deleting them' }),
+    force: Flags.boolean({ char: 'f', description: 'Skip the confirmation prompt' }),
   };
 
   async run(): Promise<void> {
@@ -19,7 +19,7 @@ export default class ClusterPrune extends BaseCommand<typeof ClusterPrune> {
     const home = rkvHome();
     const found = leftClusters(home);
     const agreed = !this.flags['dry-run'] && (found.length === 0 || (await this.agreed(found)));
-    // what has stopped since the question was not asked about
+    // Delete only the confirmed clusters, even if others have stopped since the prompt.
     const { removed, refusal } = agreed ? await prune(home, found) : { removed: [], refusal: null };
     const fate = (name: string): string => {
       if (!agreed) return 'would remove';
@@ -32,10 +32,14 @@ export default class ClusterPrune extends BaseCommand<typeof ClusterPrune> {
     if (refusal !== null) throw refusal;
   }
 
-  /** Scripts mean what they say; a person is asked, whatever the output is for. */
+  /** Prompts if stdin is a terminal, regardless of the output format. */
   private async agreed(names: readonly string[]): Promise<boolean> {
     if (this.flags.force || process.stdin.isTTY !== true) return true;
-    if (!canAsk()) this.usage('nobody would see the question', '--force, or --dry-run');
-    return /^y(es)?$/i.test(await ask(`remove ${names.join(', ')} with all data? [y/N] `));
+    if (!canAsk())
+      this.usage(
+        'cannot ask for confirmation because stderr is not a terminal',
+        '--force or --dry-run',
+      );
+    return /^y(es)?$/i.test(await ask(`Delete ${names.join(', ')}, including all data? [y/N]\x20`));
   }
 }

@@ -1,17 +1,16 @@
-/** `rkv cluster restart [node]`: one node, or all of them in turn. */
 import { durationFlag } from '../../src/cli/client-command.js';
 import { ClusterCommand, nodeArg } from '../../src/cli/cluster-command.js';
 
 export default class ClusterRestart extends ClusterCommand<typeof ClusterRestart> {
-  static override summary = 'restart one node of a local cluster, or all in turn';
+  static override summary = 'Restart one node or all nodes of a local cluster';
   static override description =
-    'Returns when every shard has served a write and a read again. Begins with the nodes that are ' +
-    'down, such as those that were killed with "cluster kill".';
+    'Without NODE, performs a rolling restart, beginning with the nodes that are down. Waits ' +
+    'until every shard serves reads and writes again.';
 
   static override args = { node: nodeArg };
   static override flags = {
     timeout: durationFlag({
-      description: 'for all of it',
+      description: 'Timeout for the entire restart',
       default: 30_000,
       defaultHelp: async () => '30s',
     }),

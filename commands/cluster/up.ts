@@ -1,4 +1,3 @@
-/** `rkv cluster up`: a local cluster of N node processes, ready when it returns. */
 import { Flags } from '@oclif/core';
 import { durationFlag } from '../../src/cli/client-command.js';
 import { ClusterCommand } from '../../src/cli/cluster-command.js';
@@ -8,10 +7,11 @@ import { endProcess } from '../../src/cli/ending.js';
 const PRINT_MS = 1000;
 
 export default class ClusterUp extends ClusterCommand<typeof ClusterUp> {
-  static override summary = 'start a local cluster, or the recorded one again';
+  static override summary = 'Create or start a local cluster';
   static override description =
-    'Returns (or with -d detaches) only when a linearizable write and read have gone through every ' +
-    'shard. In the foreground Ctrl-C stops all nodes in order; data stays, and the next up finds it.';
+    'Waits until every shard has served a linearizable write and read. Runs in the ' +
+    'foreground unless you pass -d; Ctrl-C stops the nodes gracefully. Data is kept between ' +
+    'runs.';
   static override examples = [
     '<%= config.bin %> cluster up -n 3',
     '<%= config.bin %> cluster up -n 5 -d --name five',
@@ -19,32 +19,44 @@ export default class ClusterUp extends ClusterCommand<typeof ClusterUp> {
   ];
 
   static override flags = {
-    nodes: Flags.integer({ char: 'n', description: 'number of nodes [default: 3]' }),
-    shards: Flags.integer({ description: 'shards of a new cluster [default: 4]' }),
-    replicas: Flags.integer({ description: 'replicas per shard, odd [default: 3]' }),
-    engine: Flags.string({ description: 'level or memory [default: level]' }),
-    file: Flags.string({ char: 'f', description: 'cluster file (configs/cluster.yaml)' }),
-    detach: Flags.boolean({ char: 'd', description: 'leave it running in the background' }),
-    proxied: Flags.boolean({
-      description: 'nodes talk through proxies and take faults: rkv chaos',
+    nodes: Flags.integer({ char: 'n', description: 'Number of nodes [default: 3]' }),
+    shards: Flags.integer({ description: 'Initial number of shards [default: 4]' }),
+    replicas: Flags.integer({ description: 'Replicas per shard; must be odd [default: 3]' }),
+    engine: Flags.string({ description: 'Storage engine: level or memory [default: level]' }),
+    file: Flags.string({
+      char: 'f',
+      description: 'Cluster configuration file (see configs/cluster.yaml)',
     }),
-    ports: Flags.string({ description: "'auto': the system chooses", helpValue: 'auto' }),
-    'base-port': Flags.integer({ description: 'node i listens on base + 10 i [default: 7400]' }),
-    'data-dir': Flags.string({ description: 'folder of the data directories' }),
+    detach: Flags.boolean({ char: 'd', description: 'Run in the background' }),
+    proxied: Flags.boolean({
+      description: 'Route peer traffic through proxies and enable fault injection, for `rkv chaos`',
+    }),
+    ports: Flags.string({
+      description: 'Let the operating system choose free ports',
+      helpValue: 'auto',
+    }),
+    'base-port': Flags.integer({
+      description: 'Node N uses five ports starting at this port + 10*N [default: 7400]',
+    }),
+    'data-dir': Flags.string({ description: "Parent directory for the nodes' data directories" }),
     'wait-timeout': durationFlag({
-      description: 'how long to wait until every shard serves',
+      description: 'Maximum time to wait for the cluster to become ready',
       default: 30_000,
       defaultHelp: async () => '30s',
     }),
-    'ready-file': Flags.string({ description: 'written when ready, removed when stopped' }),
-    'env-file': Flags.string({ description: 'RKV_CLUSTER and RKV_ENDPOINTS as NAME=value lines' }),
+    'ready-file': Flags.string({
+      description: 'File to create when the cluster is ready and remove when it stops',
+    }),
+    'env-file': Flags.string({
+      description: 'File to write RKV_CLUSTER and RKV_ENDPOINTS to, as NAME=value lines',
+    }),
   };
 
   async run(): Promise<void> {
-    // the progress is drawn on stdout, so it must be a terminal, and one that knows its width
+    // The progress renderer needs stdout to be a terminal with a known width.
     const drawn = process.stdout.isTTY === true && process.stdout.columns > 0 && !this.structured;
     const result = await clusterUp(this.flags, drawn);
-    // A reader that stalls may miss what is printed, but never hold up the end.
+    // A stalled stdout reader must not prevent the process from exiting.
     void result.ended?.then((code) => setTimeout(() => process.exit(code), PRINT_MS));
     for (const note of result.notes) this.note(note);
     await this.noteFullDisks(result.view);
@@ -53,7 +65,7 @@ export default class ClusterUp extends ClusterCommand<typeof ClusterUp> {
     if (result.ended !== null) await endProcess(await result.ended);
   }
 
-  /** A start that failed half-way may hold the event loop open. */
+  /** Exits explicitly, because a partial startup can leave open handles. */
   protected override async catch(error: Error): Promise<void> {
     await super.catch(error);
     await endProcess();

@@ -2,11 +2,13 @@ import { numberArg } from '../../src/cli/client-command.js';
 import { JobCommand } from '../../src/cli/job-command.js';
 
 export default class JobCancel extends JobCommand<typeof JobCancel> {
-  static override summary = 'cancel a job: what it has begun is taken back, what is done stays';
-  static override description = 'Exit 1: no such job. 7: it is over, or too far to be taken back.';
+  static override summary = 'Cancel a job';
+  static override description =
+    'Rolls back the step in progress and keeps completed steps. Exits with 1 if the job does ' +
+    'not exist, or 7 if it has finished or can no longer be cancelled.';
   static override examples = ['<%= config.bin %> job cancel 12'];
   static override args = {
-    id: numberArg({ required: true, description: 'job' }),
+    id: numberArg({ required: true, description: 'Job ID' }),
   };
 
   async run(): Promise<void> {

@@ -2,8 +2,7 @@ import { ClientCommand } from '../../src/cli/client-command.js';
 import { jobsTable } from '../../src/cli/job-view.js';
 
 export default class JobList extends ClientCommand<typeof JobList> {
-  static override summary =
-    'list the jobs: splits, moves and the like, open ones and the last ended';
+  static override summary = 'List active and recently finished jobs';
   static override examples = ['<%= config.bin %> job list'];
 
   async run(): Promise<void> {

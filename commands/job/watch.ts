@@ -2,11 +2,12 @@ import { numberArg } from '../../src/cli/client-command.js';
 import { JobCommand } from '../../src/cli/job-command.js';
 
 export default class JobWatch extends JobCommand<typeof JobWatch> {
-  static override summary = 'wait for the end of a job, with its progress on a terminal';
-  static override description = 'Exit 1: no such job. 7: it failed or was cancelled.';
+  static override summary = 'Wait for a job to finish and show its progress';
+  static override description =
+    'Exits with 1 if the job does not exist, or 7 if it failed or was cancelled.';
   static override examples = ['<%= config.bin %> job watch 12'];
   static override args = {
-    id: numberArg({ required: true, description: 'job' }),
+    id: numberArg({ required: true, description: 'Job ID' }),
   };
 
   async run(): Promise<void> {

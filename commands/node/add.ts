@@ -1,13 +1,12 @@
-/** `rkv node add`: a running local cluster grows by one process. */
 import { Flags } from '@oclif/core';
 import { durationFlag } from '../../src/cli/client-command.js';
 import { ClusterCommand } from '../../src/cli/cluster-command.js';
 
 export default class NodeAdd extends ClusterCommand<typeof NodeAdd> {
-  static override summary = 'add a node to a running local cluster';
+  static override summary = 'Add a node to a running local cluster';
   static override description =
-    'Returns when every shard serves through it. On another machine a node comes by itself: ' +
-    'serve --join.';
+    'Waits until the new node can serve requests for every shard. To add a node on another ' +
+    'machine, run "rkv serve --join" there.';
 
   static override examples = [
     '<%= config.bin %> node add',
@@ -16,12 +15,12 @@ export default class NodeAdd extends ClusterCommand<typeof NodeAdd> {
 
   static override flags = {
     label: Flags.string({
-      description: 'where the node stands',
+      description: 'Placement label, such as zone=b',
       helpValue: 'k=v',
       multiple: true,
     }),
     'wait-timeout': durationFlag({
-      description: 'until it serves',
+      description: 'Maximum time to wait for the node to become ready',
       default: 30_000,
       defaultHelp: async () => '30s',
     }),

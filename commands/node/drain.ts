@@ -3,10 +3,10 @@ import { numberArg } from '../../src/cli/client-command.js';
 import { dryRunFlag, JobCommand, noWaitFlag } from '../../src/cli/job-command.js';
 
 export default class NodeDrain extends JobCommand<typeof NodeDrain> {
-  static override summary = 'move all replicas away from a node, which gets no new ones';
+  static override summary = 'Move all replicas off a node and stop assigning it new ones';
   static override description =
-    'Every shard serves all the while. Exit 1: no such node. 7: no other node can take a replica. ' +
-    'With --undo it is given replicas again, whether they have left it yet or not.';
+    'Shards stay available throughout. Exits with 1 if the node does not exist, or 7 if no ' +
+    'other node can take one of its replicas.';
 
   static override examples = [
     '<%= config.bin %> node drain 2',
@@ -14,22 +14,28 @@ export default class NodeDrain extends JobCommand<typeof NodeDrain> {
   ];
 
   static override args = {
-    node: numberArg({ required: true, description: 'node' }),
+    node: numberArg({ required: true, description: 'Node ID' }),
   };
 
   static override flags = {
     ...noWaitFlag,
     ...dryRunFlag,
-    undo: Flags.boolean({ description: 'take it back', exclusive: ['no-wait', 'dry-run'] }),
+    undo: Flags.boolean({
+      description: 'Let a draining or drained node receive replicas again',
+      exclusive: ['no-wait', 'dry-run'],
+    }),
   };
 
   async run(): Promise<void> {
     const { node } = this.args;
     if (this.flags.undo) {
       await this.withClient((client) => client.admin.serveNode(node));
-      await this.print({ node, serves: true }, { text: () => `node ${node} serves` });
+      await this.print(
+        { node, serves: true },
+        { text: () => `node ${node} accepts replicas again` },
+      );
       return;
     }
-    await this.runJob({ kind: 'drain', node }, () => `node ${node} holds no shard any more`);
+    await this.runJob({ kind: 'drain', node }, () => `node ${node} is drained`);
   }
 }

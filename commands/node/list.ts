@@ -2,7 +2,7 @@ import { ClientCommand } from '../../src/cli/client-command.js';
 import { nearlyFullOf, nodesTable } from '../../src/cli/status-view.js';
 
 export default class NodeList extends ClientCommand<typeof NodeList> {
-  static override summary = 'list the nodes: state, addresses, leaders, replicas';
+  static override summary = 'List nodes with their state, addresses and replica counts';
   static override examples = ['<%= config.bin %> node list'];
 
   async run(): Promise<void> {

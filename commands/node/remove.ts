@@ -1,18 +1,18 @@
-/** `rkv node remove`: drained first if it is not, then out of the cluster for good. */
 import { numberArg } from '../../src/cli/client-command.js';
 import { JobCommand, noWaitFlag, unlessAbsent } from '../../src/cli/job-command.js';
 import type { Client } from '../../src/client/client.js';
 
 export default class NodeRemove extends JobCommand<typeof NodeRemove> {
-  static override summary = 'take a node out of the cluster for good: its id never comes back';
+  static override summary = 'Permanently remove a node from the cluster';
   static override description =
-    'Its replicas move away first, also when it is down. A node of a local cluster is stopped and ' +
-    'its directory deleted. Exit 1: no such node. 7: no other node can take a replica. ' +
-    'With --no-wait only the move begins; the same command takes the node out when it is over.';
+    'Drains the node first, even if it is down. Its ID cannot be reused. In a local cluster, ' +
+    'also stops the process and deletes its data directory. --no-wait only starts the drain; ' +
+    'run the command again to finish. Exits with 1 if the node does not exist, or 7 if no ' +
+    'other node can take one of its replicas.';
 
   static override examples = ['<%= config.bin %> node remove 2'];
   static override args = {
-    node: numberArg({ required: true, description: 'node' }),
+    node: numberArg({ required: true, description: 'Node ID' }),
   };
 
   static override flags = { ...noWaitFlag };
@@ -26,13 +26,14 @@ export default class NodeRemove extends JobCommand<typeof NodeRemove> {
     }
     const { clusterId, absent } = await this.withClient((client) => this.#remove(client, node));
     const { forgetRemoved } = await import('../../src/launcher/local.js');
-    // Who took it out before may have left its process and directory here.
+    // Clean up even if the node is no longer a member: an earlier removal may have left its process
+    // and directory behind.
     const wasHere = await forgetRemoved(clusterId, node);
     if (absent !== null && !wasHere) throw absent;
     await this.print({ node, removed: true }, { text: () => `node ${node} is removed` });
   }
 
-  /** `absent`: the cluster has no such node. */
+  /** Drains and removes the node. Sets `notFound` if it is not a member. */
   async #remove(client: Client, node: number): Promise<Removal> {
     const drain = await client.admin.startJob({ kind: 'drain', node }).catch(unlessAbsent);
     if (drain instanceof Error) {
@@ -41,7 +42,7 @@ export default class NodeRemove extends JobCommand<typeof NodeRemove> {
     }
     await this.follow(client, drain, `rkv node remove ${node}`);
     const { cluster, nodes } = await client.admin.status();
-    // Not by the node itself: it ends when it hears of it.
+    // Send the request to another node, because the removed node exits before it can reply.
     const other = nodes.find(({ id, state }) => id !== node && state === 'up');
     await client.admin.removeNode(node, other === undefined ? {} : { node: other.id });
     return { clusterId: cluster.id, absent: null };

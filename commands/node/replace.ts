@@ -1,18 +1,17 @@
-/** `rkv node replace`: a node whose disk is lost comes again under its number. */
 import { numberArg } from '../../src/cli/client-command.js';
 import { dryRunFlag, JobCommand, noWaitFlag } from '../../src/cli/job-command.js';
 import type { Client } from '../../src/client/client.js';
 
 export default class NodeReplace extends JobCommand<typeof NodeReplace> {
-  static override summary = 'give a node whose disk is lost its replicas again, on an empty one';
+  static override summary = 'Rebuild a node that has lost its data';
   static override description =
-    'What the lost disk held is copied from the other nodes. A node of a local cluster is started ' +
-    'with a new directory; elsewhere start it yourself when asked to. Exit 1: no such node. 7: it ' +
-    'is up, or had the only replica of a shard.';
+    "Copies the node's replicas from the other nodes. In a local cluster, restarts the node " +
+    'with an empty data directory; otherwise prints the command to start it. Exits with 1 if ' +
+    'the node does not exist, or 7 if it is up or held the only replica of a shard.';
 
   static override examples = ['<%= config.bin %> node replace 3'];
   static override args = {
-    node: numberArg({ required: true, description: 'node' }),
+    node: numberArg({ required: true, description: 'Node ID' }),
   };
 
   static override flags = { ...noWaitFlag, ...dryRunFlag };
@@ -26,7 +25,7 @@ export default class NodeReplace extends JobCommand<typeof NodeReplace> {
     );
   }
 
-  /** The cluster has agreed: from now on a new disk is let in. */
+  /** Called once the job exists, at which point the cluster admits the node with an empty disk. */
   async #bring(client: Client, node: number, job: number): Promise<void> {
     const { cluster, nodes } = await client.admin.status();
     if (nodes.find(({ id }) => id === node)?.state === 'up') return;

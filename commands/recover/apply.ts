@@ -1,19 +1,20 @@
-/** `rkv recover apply`: the surviving directories become the cluster. */
 import { Args, Flags } from '@oclif/core';
 import { ask, canAsk } from '../../src/cli/ask.js';
 import { BaseCommand } from '../../src/cli/base-command.js';
 
 export default class RecoverApply extends BaseCommand<typeof RecoverApply> {
-  static override summary = 'let a cluster go on from what a plan has found of it';
+  static override summary = 'Recover a cluster that has lost quorum';
   static override description =
-    'What the lost nodes alone had is given up, and they never take part again. May be run again ' +
-    'when it was interrupted. Exit 7: a node lives that the plan takes for lost, or the cluster has ' +
-    'gone on since the plan was made.';
+    'Applies a plan from "recover plan". Data held only by the lost nodes is discarded, and ' +
+    'those nodes can never rejoin. Safe to rerun if interrupted. Exits with 7 if a lost node ' +
+    'is reachable or the cluster has changed since the plan was made.';
 
   static override examples = ['<%= config.bin %> recover apply plan.json --yes'];
-  static override args = { plan: Args.string({ description: 'file of the plan', required: true }) };
+  static override args = {
+    plan: Args.string({ description: 'Plan file written by "recover plan"', required: true }),
+  };
 
-  static override flags = { yes: Flags.boolean({ description: 'do it without asking' }) };
+  static override flags = { yes: Flags.boolean({ description: 'Skip the confirmation prompt' }) };
 
   async run(): Promise<void> {
     const [{ readPlan }, { mustBeLost, planTable }, { applyPlan }] = await Promise.all([
@@ -38,9 +39,12 @@ export default class RecoverApply extends BaseCommand<typeof RecoverApply> {
 
   async #ask(plan: string, name: string): Promise<void> {
     if (!canAsk()) {
-      this.usage('what only the lost nodes had is given up for good', 'confirm it with --yes');
+      this.usage(
+        'recovery permanently discards data held only by the lost nodes',
+        'confirm it with --yes',
+      );
     }
-    const answer = await ask(`${plan}type the name of the cluster to go on: `);
+    const answer = await ask(`${plan}Type the cluster name to continue:\x20`);
     if (answer !== name) this.usage('not confirmed: nothing was changed');
   }
 }

@@ -1,18 +1,17 @@
-/** `rkv recover plan`: what is left of a cluster that has lost a majority for good. */
 import { Args, Flags } from '@oclif/core';
 import { BaseCommand } from '../../src/cli/base-command.js';
 
 export default class RecoverPlan extends BaseCommand<typeof RecoverPlan> {
-  static override summary =
-    'say what can be saved of a cluster that has lost its majority for good';
+  static override summary = 'Plan the recovery of a cluster that has permanently lost quorum';
   static override description =
-    'Give the data directories of all nodes that are left, none of them running. Writes a plan for ' +
-    'recover apply, and changes nothing else. Exit 7: a majority lives, or a directory is in use.';
+    'Stop all surviving nodes and pass their data directories. Reports what can be recovered ' +
+    'and writes a plan for "recover apply", without changing any data. Exits with 7 if a ' +
+    'quorum survives or a directory is in use.';
 
   static override examples = ['<%= config.bin %> recover plan ./node-1 --out plan.json'];
   static override args = {
     dirs: Args.string({
-      description: 'data directories',
+      description: 'Data directories of all surviving nodes',
       required: true,
       multiple: true,
       ignoreStdin: true,
@@ -21,7 +20,7 @@ export default class RecoverPlan extends BaseCommand<typeof RecoverPlan> {
 
   static override flags = {
     out: Flags.string({
-      description: 'file to write the plan to',
+      description: 'File to write the plan to',
       default: 'recovery.json',
       helpValue: 'FILE',
     }),
@@ -37,7 +36,7 @@ export default class RecoverPlan extends BaseCommand<typeof RecoverPlan> {
     await mustBeLost(plan);
     await writePlan(out, plan);
     const table = await this.table();
-    const next = `copy the directories first, then: rkv recover apply ${out}\n`;
+    const next = `Back up the data directories, then run: rkv recover apply ${out}\n`;
     await this.print(plan, { table: () => planTable(table, plan) + next });
   }
 }

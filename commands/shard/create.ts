@@ -3,10 +3,11 @@ import { dryRunFlag, JobCommand, noWaitFlag } from '../../src/cli/job-command.js
 import { parseSlots } from '../../src/cli/slots.js';
 
 export default class ShardCreate extends JobCommand<typeof ShardCreate> {
-  static override summary = 'make a shard of these slots: cut out of the one that has them';
+  static override summary = 'Create a shard by splitting a slot range out of an existing one';
   static override description =
-    'Prints its id. Exit 2: slots on no border. 7: they are in several shards, or one already; ' +
-    'fewer nodes than shards have replicas.';
+    'Prints the ID of the new shard. Exits with 2 if the range is not aligned to 64 slots, ' +
+    'or 7 if it spans several shards, is already a shard, or --nodes lists fewer nodes than ' +
+    'the replication factor.';
 
   static override examples = ['<%= config.bin %> shard create --slots 12288-13311 --nodes 1,2,3'];
 
@@ -14,11 +15,11 @@ export default class ShardCreate extends JobCommand<typeof ShardCreate> {
     slots: Flags.string({
       required: true,
       helpValue: 'A-B',
-      description: 'first and last; it begins and ends at a multiple of 64',
+      description: 'Inclusive slot range, aligned to multiples of 64',
     }),
     nodes: Flags.string({
       helpValue: 'NODE,…',
-      description: 'where its replicas shall live, an odd number (default: where they are)',
+      description: 'Nodes to place the replicas on; an odd number (default: the current nodes)',
     }),
     ...noWaitFlag,
     ...dryRunFlag,
@@ -38,9 +39,10 @@ export default class ShardCreate extends JobCommand<typeof ShardCreate> {
     const text = this.flags.nodes;
     if (text === undefined) return null;
     const nodes = text.split(',').map((word) => (/^[1-9]\d*$/.test(word) ? Number(word) : 0));
-    if (nodes.includes(0)) this.usage(`--nodes: '${text}' is no list of nodes`, '--nodes 1,2,3');
-    if (new Set(nodes).size < nodes.length) this.usage('--nodes: a node stands there twice');
-    if (nodes.length % 2 === 0) this.usage('--nodes: replicas vote, so their number is odd');
+    if (nodes.includes(0))
+      this.usage(`--nodes: expected comma-separated node IDs, got '${text}'`, '--nodes 1,2,3');
+    if (new Set(nodes).size < nodes.length) this.usage('--nodes: a node is listed twice');
+    if (nodes.length % 2 === 0) this.usage('--nodes: the number of nodes must be odd');
     return nodes;
   }
 }

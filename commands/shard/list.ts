@@ -6,10 +6,10 @@ type Load = { readonly readsPerSecond: number; readonly writesPerSecond: number 
 const loadOf = (shard: Load): number => shard.readsPerSecond + shard.writesPerSecond;
 
 export default class ShardList extends ClientCommand<typeof ShardList> {
-  static override summary = 'list the shards: slots, leader, progress, size, load';
+  static override summary = 'List shards with their slots, leader, size and load';
   static override examples = ['<%= config.bin %> shard list --hot'];
   static override flags = {
-    hot: Flags.boolean({ description: 'the busiest first, with their hottest keys' }),
+    hot: Flags.boolean({ description: 'Sort by load and show the hottest keys' }),
   };
 
   async run(): Promise<void> {

@@ -2,15 +2,16 @@ import { numberArg } from '../../src/cli/client-command.js';
 import { dryRunFlag, JobCommand, noWaitFlag } from '../../src/cli/job-command.js';
 
 export default class ShardMerge extends JobCommand<typeof ShardMerge> {
-  static override summary = 'make one shard of two neighbours';
+  static override summary = 'Merge two adjacent shards';
   static override description =
-    'INTO keeps its number and gets all slots of FROM, which is no more. The replicas of FROM ' +
-    'move to the nodes of INTO first. Exit 1: no such shard. 7: no neighbours, or not possible.';
+    'Moves the replicas of FROM to the nodes of INTO, then gives INTO all of its slots. ' +
+    'Exits with 1 if a shard does not exist, or 7 if the shards are not adjacent or cannot ' +
+    'be merged now.';
 
   static override examples = ['<%= config.bin %> shard merge 4 5'];
   static override args = {
-    into: numberArg({ required: true, description: 'shard' }),
-    from: numberArg({ required: true, description: 'its neighbour' }),
+    into: numberArg({ required: true, description: 'ID of the shard to keep' }),
+    from: numberArg({ required: true, description: 'ID of the adjacent shard to merge into it' }),
   };
 
   static override flags = { ...noWaitFlag, ...dryRunFlag };
@@ -20,7 +21,7 @@ export default class ShardMerge extends JobCommand<typeof ShardMerge> {
     if (target === source) this.usage('a shard cannot be merged with itself');
     await this.runJob(
       { kind: 'merge', target, source },
-      () => `shard ${source} is part of shard ${target}`,
+      () => `shard ${source} merged into shard ${target}`,
     );
   }
 }

@@ -3,18 +3,29 @@ import { numberArg } from '../../src/cli/client-command.js';
 import { dryRunFlag, JobCommand, noWaitFlag } from '../../src/cli/job-command.js';
 
 export default class ShardMove extends JobCommand<typeof ShardMove> {
-  static override summary = 'move a replica of a shard from one node to another';
+  static override summary = 'Move a shard replica to another node';
   static override description =
-    'The shard serves all the while. Exit 1: no such shard or node. 7: forbidden as things are.';
+    'The shard stays available throughout. Exits with 1 if the shard or a node does not ' +
+    "exist, or 7 if the cluster's current state does not allow the move.";
 
   static override examples = ['<%= config.bin %> shard move 2 --from 1 --to 4'];
   static override args = {
-    id: numberArg({ required: true, description: 'shard' }),
+    id: numberArg({ required: true, description: 'Shard ID' }),
   };
 
   static override flags = {
-    from: Flags.integer({ required: true, min: 1, helpValue: 'NODE', description: 'that has one' }),
-    to: Flags.integer({ required: true, min: 1, helpValue: 'NODE', description: 'that has none' }),
+    from: Flags.integer({
+      required: true,
+      min: 1,
+      helpValue: 'NODE',
+      description: 'Node that holds the replica',
+    }),
+    to: Flags.integer({
+      required: true,
+      min: 1,
+      helpValue: 'NODE',
+      description: 'Node to move the replica to',
+    }),
     ...noWaitFlag,
     ...dryRunFlag,
   };

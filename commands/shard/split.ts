@@ -4,9 +4,11 @@ import { dryRunFlag, JobCommand, noWaitFlag } from '../../src/cli/job-command.js
 import { isBorder, nearestBorder } from '../../src/cli/slots.js';
 
 export default class ShardSplit extends JobCommand<typeof ShardSplit> {
-  static override summary = 'split a shard into two or more; no data move';
+  static override summary = 'Split a shard into two or more shards';
   static override description =
-    'Prints the ids of all parts. Exit 1: no such shard. 2: a slot on no border. 7: not splittable.';
+    'Prints the IDs of the resulting shards. No data is copied. Exits with 1 if the shard ' +
+    'does not exist, 2 if the slot is not a multiple of 64, or 7 if the shard cannot be ' +
+    'split.';
 
   static override examples = [
     '<%= config.bin %> shard split 4',
@@ -15,7 +17,7 @@ export default class ShardSplit extends JobCommand<typeof ShardSplit> {
   ];
 
   static override args = {
-    id: numberArg({ required: true, description: 'shard' }),
+    id: numberArg({ required: true, description: 'Shard ID' }),
   };
 
   static override flags = {
@@ -23,11 +25,19 @@ export default class ShardSplit extends JobCommand<typeof ShardSplit> {
       min: 0,
       max: 16_383,
       helpValue: 'SLOT',
-      description: 'first slot of the new shard, a multiple of 64 (default: the middle)',
+      description: 'First slot of the new shard, a multiple of 64 (default: the midpoint)',
       exclusive: ['into'],
     }),
-    into: Flags.integer({ min: 2, max: 256, helpValue: 'N', description: 'so many equal parts' }),
-    round: Flags.boolean({ description: 'take the nearest multiple of 64', dependsOn: ['at'] }),
+    into: Flags.integer({
+      min: 2,
+      max: 256,
+      helpValue: 'N',
+      description: 'Split into this many equal slot ranges',
+    }),
+    round: Flags.boolean({
+      description: 'Round --at to the nearest multiple of 64',
+      dependsOn: ['at'],
+    }),
     ...noWaitFlag,
     ...dryRunFlag,
   };
@@ -38,7 +48,7 @@ export default class ShardSplit extends JobCommand<typeof ShardSplit> {
     if (at !== null && !isBorder(at)) {
       const nearest = nearestBorder(at);
       if (!round) {
-        this.usage(`slot ${at} is on no border`, `--at ${nearest}, or --round to take the nearest`);
+        this.usage(`slot ${at} is not a multiple of 64`, `--at ${nearest} or --round`);
       }
       at = nearest;
     }

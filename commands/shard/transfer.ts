@@ -2,15 +2,22 @@ import { Flags } from '@oclif/core';
 import { ClientCommand, numberArg } from '../../src/cli/client-command.js';
 
 export default class ShardTransfer extends ClientCommand<typeof ShardTransfer> {
-  static override summary = 'hand the leadership of a shard to another of its nodes';
-  static override description = 'Returns when that node leads. Exit 1: no such shard or node.';
+  static override summary = 'Transfer the leadership of a shard to another replica';
+  static override description =
+    'Waits until the target node is the leader. Exits with 1 if the shard or node does not ' +
+    'exist.';
   static override examples = ['<%= config.bin %> shard transfer 4 --to 2'];
   static override args = {
-    id: numberArg({ required: true, min: 0, description: 'shard' }),
+    id: numberArg({ required: true, min: 0, description: 'Shard ID' }),
   };
 
   static override flags = {
-    to: Flags.integer({ required: true, min: 1, description: 'node', helpValue: 'NODE' }),
+    to: Flags.integer({
+      required: true,
+      min: 1,
+      description: 'Node that should become the leader',
+      helpValue: 'NODE',
+    }),
   };
 
   async run(): Promise<void> {

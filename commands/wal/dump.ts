@@ -1,17 +1,16 @@
-/** `rkv wal dump DIR`: every record of a log, in the order in which it was written. */
 import { Args } from '@oclif/core';
 import { BaseCommand } from '../../src/cli/base-command.js';
 import { writeStdout } from '../../src/cli/output.js';
 
 export default class WalDump extends BaseCommand<typeof WalDump> {
-  static override summary = "print the records of a stopped node's log";
+  static override summary = 'Print the write-ahead log of a stopped node';
   static override description =
-    'One line per record; with -o json one JSON object per line. Values appear as sizes only. Where ' +
-    'the log is corrupt the dump ends with exit 8.';
+    'Prints one record per line, as JSON with -o json. Shows the sizes of values, not their ' +
+    'contents. Stops and exits with 8 at the first corruption.';
   static override examples = ['<%= config.bin %> wal dump ./data | grep "hard-state"'];
 
   static override args = {
-    dir: Args.string({ description: 'data directory, or the wal folder in it', required: true }),
+    dir: Args.string({ description: 'Data directory or its wal subdirectory', required: true }),
   };
 
   async run(): Promise<void> {

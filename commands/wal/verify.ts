@@ -1,16 +1,15 @@
-/** `rkv wal verify DIR`: would a node start on this log? */
 import { Args } from '@oclif/core';
 import { BaseCommand } from '../../src/cli/base-command.js';
 
 export default class WalVerify extends BaseCommand<typeof WalVerify> {
-  static override summary = "check a stopped node's log from end to end";
+  static override summary = 'Check the write-ahead log of a stopped node for corruption';
   static override description =
-    'Reads only. Exit 8, with file and offset, when a node would refuse to start on it. A torn tail ' +
-    'is no fault: nothing of it was acknowledged.';
+    'Does not modify the log. Exits with 8 and reports the file and offset if the node would ' +
+    'refuse to start. A torn tail is not an error, because it holds no acknowledged writes.';
   static override examples = ['<%= config.bin %> wal verify ./data'];
 
   static override args = {
-    dir: Args.string({ description: 'data directory, or the wal folder in it', required: true }),
+    dir: Args.string({ description: 'Data directory or its wal subdirectory', required: true }),
   };
 
   async run(): Promise<void> {
@@ -35,7 +34,10 @@ export default class WalVerify extends BaseCommand<typeof WalVerify> {
           group.last,
           group.bytes,
         ]);
-        const torn = report.tornTail === null ? '' : ', a torn tail that the next start cuts';
+        const torn =
+          report.tornTail === null
+            ? ''
+            : ', with a torn tail that will be truncated at the next start';
         return `ok: ${report.frames} frames in ${report.segments.length} segments${torn}\n${table(head, rows)}\n`;
       },
     });

@@ -1,12 +1,12 @@
-/** One question to the person at the terminal, on stderr: stdout is for results. */
+/** Interactive prompts. They are written to stderr, because stdout is reserved for results. */
 import { createInterface } from 'node:readline';
 
 const EXIT_INTERRUPTED = 130;
 
-/** False: there is nobody to ask, or nobody who would see the question. */
+/** True if both stdin and stderr are terminals. */
 export const canAsk = (): boolean => process.stdin.isTTY === true && process.stderr.isTTY === true;
 
-/** Ctrl-D is the empty answer; Ctrl-C ends the process as it does everywhere. */
+/** Reads one line from the terminal. Ctrl-D returns an empty string; Ctrl-C exits with code 130. */
 export function ask(question: string): Promise<string> {
   return new Promise((resolve) => {
     const terminal = createInterface({ input: process.stdin, output: process.stderr });

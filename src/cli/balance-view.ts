@@ -1,4 +1,4 @@
-/** The balancer's steps for eyes. */
+/** Formats the balancer's steps as a table. */
 import type { BalanceStatus, BalanceStep } from '../common/balance.js';
 import type { Cell, Table } from './table.js';
 
@@ -13,9 +13,9 @@ function rowOf(step: BalanceStep): readonly Cell[] {
 }
 
 export function balanceTable(table: Table, { paused, steps }: BalanceStatus): string {
-  const state = paused ? 'the balancer is paused: rkv balance resume' : null;
+  const state = paused ? 'The balancer is paused. Run "rkv balance resume" to resume it.' : null;
   if (steps.length === 0) return [state, 'nothing to balance'].filter(Boolean).join('\n');
-  return [state, table(['SHARD', 'WHAT', 'FROM', 'TO', 'WHY'], steps.map(rowOf))]
+  return [state, table(['SHARD', 'ACTION', 'FROM', 'TO', 'REASON'], steps.map(rowOf))]
     .filter(Boolean)
     .join('\n');
 }

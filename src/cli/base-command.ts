@@ -1,7 +1,7 @@
 /**
- * What every command of rkv is: output flags, `print`, one way to fail. Commands that talk to a
- * cluster extend ClientCommand instead; this one loads nothing but oclif, because the start of the
- * command line is what scripts wait for.
+ * Base class of all commands: output flags, printing and error reporting. Commands that connect to
+ * a cluster extend `ClientCommand`. Keep the imports here light: they add to every command's
+ * startup time.
  */
 import { Command, Flags, type Interfaces } from '@oclif/core';
 import { RkvError } from '../common/errors.js';
@@ -16,8 +16,8 @@ export type FlagsOf<T extends typeof Command> = Interfaces.InferredFlags<
 export type ArgsOf<T extends typeof Command> = Interfaces.InferredArgs<T['args']>;
 
 /**
- * oclif reads an argument that is missing from stdin: a `while read` loop around the command would
- * lose its lines. Only `-` means stdin here.
+ * By default oclif reads a missing argument from stdin, which would consume the input of an
+ * enclosing `while read` loop. rkv reads stdin only for an explicit `-`.
  */
 const fromWordsAlone = <Args extends Interfaces.ArgInput>(args: Args): Args =>
   Object.fromEntries(
@@ -29,12 +29,10 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
     output: Flags.option({
       char: 'o',
       options: OUTPUT_FORMATS,
-      description:
-        'how to print the result and errors. Tables are for terminals: in a pipe you get JSON. ' +
-        '"-o table" gives tables everywhere.',
+      description: 'Output format. Tables become JSON when piped, unless you pass "-o table".',
       helpGroup: 'OUTPUT',
     })(),
-    json: Flags.boolean({ description: 'the same as -o json', helpGroup: 'OUTPUT' }),
+    json: Flags.boolean({ description: 'Shorthand for -o json', helpGroup: 'OUTPUT' }),
   };
 
   protected flags!: FlagsOf<T>;
@@ -65,42 +63,40 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
     return flags.json ? 'json' : flags.output;
   }
 
-  /** True when a program reads the result: `json` and `yaml`. */
+  /** True if machine-readable output (JSON or YAML) was requested. */
   protected get structured(): boolean {
     return this.format === 'json' || this.format === 'yaml';
   }
 
-  /** Prints one result. `value` is the JSON document of the CLI contract. */
+  /** Prints a result: `value` for JSON and YAML, one of `views` for the other formats. */
   protected async print(value: unknown, views: Views = {}): Promise<void> {
     await writeStdout(await render(value, views, this.format, process.stdout.isTTY === true));
   }
 
-  /**
-   * A plain table; load it with `await this.table()` before `print`, whose views are synchronous.
-   */
+  /** Loads the table renderer. Call this before `print`, whose views are synchronous. */
   protected table(): Promise<
     (head: readonly string[], rows: readonly (readonly Cell[])[]) => string
   > {
     return tableMaker();
   }
 
-  /** A sentence for people on stderr; silent when a program reads. */
+  /** Prints an informational message to stderr, unless the output is machine-readable. */
   protected note(sentence: string): void {
     if (!this.structured) process.stderr.write(`${sentence}\n`);
   }
 
-  /** Wrong by the words alone: exit 2. */
+  /** Throws a `USAGE` error (exit code 2). */
   protected usage(message: string, hint?: string): never {
     throw new RkvError('USAGE', message, hint === undefined ? {} : { hint });
   }
 
-  /** The exit code of a command that did its work and found the answer to be no. */
+  /** Sets the exit code for a negative result that is not an error, such as a missing key. */
   protected exitWith(code: number): void {
     process.exitCode = code;
   }
 
   protected override async catch(error: Error): Promise<void> {
-    // What could not be parsed has been told; oclif would add that nobody parsed it.
+    // Suppress oclif's "did not parse its arguments" warning after a parse error.
     this.parsed = true;
     const code = reportError(error, wantsJson(this.argv), this.config.commandIDs);
     process.exitCode = code;

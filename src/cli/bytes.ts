@@ -1,6 +1,6 @@
 /**
- * Keys and values between the shell and the wire: UTF-8 text as it is, anything else as hex going
- * in (`--hex`) and as base64 fields coming out (CLI contract, "Output").
+ * Encodes keys and values for the shell. UTF-8 passes through unchanged; binary data is hex on
+ * input (`--hex`) and base64 in JSON output.
  */
 import { isUtf8 } from 'node:buffer';
 import { asBuffer } from '../common/bytes.js';
@@ -18,24 +18,29 @@ export function bytesField<Name extends string>(
   return field as Record<Name | `${Name}Base64`, string>;
 }
 
-/** A word of the command line as bytes; `hex` says how it is written. Throws USAGE. */
+/** Decodes a command-line argument as UTF-8 or hex. Throws `USAGE` if it is malformed. */
 export function bytesOfWord(word: string, hex: boolean, what: string): Buffer {
   if (!hex) {
-    // Node has made one and the same character of every byte that is not UTF-8.
+    // Node replaces invalid UTF-8 in argv with U+FFFD, so the original bytes are lost.
     if (!word.includes('\ufffd')) return Buffer.from(word, 'utf8');
-    throw new RkvError('USAGE', `${what} '${word}' is not UTF-8, or holds U+FFFD`, {
+    throw new RkvError('USAGE', `${what} '${word}' is not valid UTF-8 or contains U+FFFD`, {
       hint: '--hex',
     });
   }
   if (word.length % 2 !== 0 || !/^[0-9a-fA-F]*$/.test(word)) {
-    throw new RkvError('USAGE', `${what} '${word}' is not hex: pairs of 0-9 and a-f`);
+    throw new RkvError(
+      'USAGE',
+      `${what} '${word}' is not valid hex: expected pairs of 0-9 and a-f`,
+    );
   }
   return Buffer.from(word, 'hex');
 }
 
-/** What a line of plain output shows of a key or value. */
+/** Encodes a key or value for plain-text output. */
 export const printable = (bytes: Uint8Array, hex: boolean): Buffer =>
   hex ? Buffer.from(asBuffer(bytes).toString('hex'), 'latin1') : asBuffer(bytes);
 
-/** Text that may hold foreign bytes, safe for one line of a terminal or log. */
+/**
+ * Collapses control characters and whitespace, so that untrusted text is safe to print on one line.
+ */
 export const oneLine = (text: string): string => text.replace(/[\p{Cc}\s]+/gu, ' ').trim();

@@ -1,4 +1,3 @@
-/** Exit codes of what `rkv chaos --verify` finds. */
 import type { Verdict } from '../tools/chaos/types.js';
 
 export const VERDICT_EXIT_CODES: Readonly<Record<Verdict['kind'], number>> = {

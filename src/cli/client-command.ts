@@ -1,6 +1,6 @@
 /**
- * A command that talks to a cluster: finds its endpoints, connects, and closes again whatever
- * happens. The client and gRPC load inside `withClient` only.
+ * Base class of commands that connect to a cluster. The client and gRPC are loaded lazily, in
+ * `withClient`, to keep startup fast.
  */
 import { Args, type Command, Flags } from '@oclif/core';
 import type { Client } from '../client/client.js';
@@ -10,11 +10,11 @@ import { mustMs } from '../config/units.js';
 import { type EndpointFlags, namedBy, resolveEndpoints } from '../launcher/endpoints.js';
 import { BaseCommand } from './base-command.js';
 
-/** A time of at least 1 ms, or none at all: `5s`, `200ms`; a bare number is seconds. */
+/** Parses a duration such as `5s` or `200ms` into milliseconds. A bare number means seconds. */
 function parseTime(name: string, text: string, orNone = false): number {
   const ms = mustMs(name, text, 's');
   if (ms >= 1 || (orNone && ms === 0)) return ms;
-  throw new RkvError('USAGE', `${name}: '${text}' is no time above zero`);
+  throw new RkvError('USAGE', `${name}: the duration must be at least 1ms, got '${text}'`);
 }
 
 export const durationFlag = Flags.custom<number, { readonly orNone?: boolean }>({
@@ -27,26 +27,27 @@ export const timeArg = Args.custom<number>({
   parse: async (text, _context, options) => parseTime(options.name ?? 'time', text),
 });
 
-/** The number of a shard, node or job; `min`: 0 where the meta group is one of them. */
+/** A shard, node or job ID. Pass `min: 0` to accept the metadata group. */
 export const numberArg = Args.custom<number, { readonly min?: number }>({
   parse: async (text, _context, { name, min = 1 }) => {
     const number = /^\d+$/.test(text) ? Number(text) : Number.NaN;
     if (Number.isSafeInteger(number) && number >= min) return number;
-    throw new RkvError('USAGE', `${name}: '${text}' is no whole number from ${min} on`);
+    throw new RkvError('USAGE', `${name}: '${text}' must be an integer of at least ${min}`);
   },
 });
 
 export const clusterFlags = {
   endpoints: Flags.string({
-    description: 'host:port,… of any nodes [env: RKV_ENDPOINTS]',
+    description:
+      'Comma-separated gRPC addresses (host:port) of one or more nodes [env: RKV_ENDPOINTS]',
     helpGroup: 'CLUSTER',
   }),
   cluster: Flags.string({
-    description: 'name of a local cluster [env: RKV_CLUSTER]',
+    description: 'Name of a local cluster [env: RKV_CLUSTER]',
     helpGroup: 'CLUSTER',
   }),
   timeout: durationFlag({
-    description: 'how long to wait for an answer',
+    description: 'Request timeout',
     default: 5000,
     defaultHelp: async () => '5s',
     helpGroup: 'CLUSTER',
@@ -60,12 +61,12 @@ export abstract class ClientCommand<T extends typeof Command> extends BaseComman
     return (this.flags as { readonly timeout: number }).timeout;
   }
 
-  /** The addresses these flags lead to. */
+  /** Resolves the gRPC endpoints from the flags and the environment. */
   protected endpoints(): Promise<string[]> {
     return resolveEndpoints(this.flags as EndpointFlags);
   }
 
-  /** What this kind of command wants of its connection. */
+  /** Override to pass additional options to `connect`. */
   protected connectOptions(): Partial<ConnectOptions> {
     return {};
   }
@@ -87,13 +88,15 @@ export abstract class ClientCommand<T extends typeof Command> extends BaseComman
     }
   }
 
-  /** Where somebody has named the nodes, a new cluster is no help. */
+  /**
+   * Replaces the default "rkv cluster up" hint, which does not help if the endpoints were explicit.
+   */
   #notThere(thrown: unknown): never {
     const given = namedBy(this.flags as EndpointFlags);
     if (given === null || !(thrown instanceof RkvError) || thrown.code !== 'UNREACHABLE') {
       throw thrown;
     }
-    const hint = `other nodes of the cluster in ${given.source}`;
+    const hint = `check the addresses in ${given.source}, or add other nodes`;
     throw new RkvError(thrown.code, thrown.message, { ...thrown.details, hint });
   }
 }

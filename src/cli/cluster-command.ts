@@ -1,4 +1,4 @@
-/** What the `cluster` commands share: which cluster they mean, and how one is shown. */
+/** Base class of the `cluster` commands: selects the local cluster and prints its status. */
 import { join } from 'node:path';
 import { Args, type Command, Flags } from '@oclif/core';
 import { RkvError } from '../common/errors.js';
@@ -10,14 +10,14 @@ import type { Views } from './output.js';
 import { DOORS, doorsOf, nearlyFullOf } from './status-view.js';
 
 export const nameFlag = Flags.string({
-  description: 'name of the local cluster [env: RKV_CLUSTER]',
+  description: 'Name of the local cluster [env: RKV_CLUSTER]',
   aliases: ['cluster'],
   helpGroup: 'CLUSTER',
 });
 
-export const nodeArg = Args.string({ description: 'number of the node' });
+export const nodeArg = Args.string({ description: 'Node ID' });
 
-/** For a word beside the result. */
+/** Short, because the status request only feeds an optional warning. */
 const STATUS_MS = 2000;
 
 export abstract class ClusterCommand<T extends typeof Command> extends BaseCommand<T> {
@@ -29,21 +29,18 @@ export abstract class ClusterCommand<T extends typeof Command> extends BaseComma
     return { home: rkvHome(), name: mustBeClusterName(wanted) };
   }
 
-  /** '2' or 'node-2' as a number. Throws USAGE. */
+  /** Parses '2' or 'node-2'. Throws `USAGE` otherwise. */
   protected nodeOf(word: string): number {
     const digits = /^(?:node-)?(\d{1,5})$/.exec(word)?.[1];
     if (digits !== undefined) return Number(digits);
-    throw new RkvError('USAGE', `'${word}' is no node: a number is expected`);
+    throw new RkvError('USAGE', `invalid node ID '${word}': expected a number`);
   }
 
   protected async printView(view: ClusterView): Promise<void> {
     await this.print(view, await this.viewsOf(view));
   }
 
-  /**
-   * A cluster on nearly full disks starts and serves, so that something can be deleted; but whoever
-   * has started it should know.
-   */
+  /** A cluster with nearly full disks still starts, so that data can be deleted. Warn the user. */
   protected async noteFullDisks({ nodes }: ClusterView): Promise<void> {
     if (this.structured) return;
     const endpoints = nodes.flatMap(({ state, addresses: { grpc } }) =>
@@ -54,9 +51,10 @@ export abstract class ClusterCommand<T extends typeof Command> extends BaseComma
       const client = await connect({ endpoints, timeoutMs: STATUS_MS });
       const status = await client.admin.status().finally(() => client.close());
       const full = nearlyFullOf(status.nodes);
-      if (full !== null) this.note(`${full}; what makes data grow is refused`);
+      if (full !== null)
+        this.note(`${full}; writes that add data are rejected until space is freed`);
     } catch {
-      // It has served a moment ago, and `rkv status` says what is wrong since.
+      // Best effort: the cluster has just passed its readiness check.
     }
   }
 
@@ -78,7 +76,7 @@ export abstract class ClusterCommand<T extends typeof Command> extends BaseComma
           table(['NODE', 'STATE', 'PID', ...DOORS, 'RESTARTS'], rows),
           ...view.nodes.flatMap(lastEndOf),
           `folder  ${view.dir}`,
-          // As a shell and logrotate take it.
+          // A glob, usable in a shell or a logrotate configuration.
           `logs    ${join(view.dir, 'node-*.log')}`,
         ].join('\n');
       },
@@ -89,5 +87,5 @@ export abstract class ClusterCommand<T extends typeof Command> extends BaseComma
 function lastEndOf({ id, reason, lastExit: exit }: ClusterView['nodes'][number]): string[] {
   if (reason !== undefined) return [`node ${id}: ${reason}`];
   if (exit === null) return [];
-  return [`node ${id} last ended with ${exit.signal ?? `code ${exit.code}`} at ${exit.at}`];
+  return [`node ${id} last exited with ${exit.signal ?? `code ${exit.code}`} at ${exit.at}`];
 }

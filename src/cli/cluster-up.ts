@@ -1,4 +1,6 @@
-/** `cluster up` between its flags and the launcher: spec, progress, notes. */
+/**
+ * Implements `cluster up`: builds the spec from the flags, runs the launcher and shows progress.
+ */
 import { thisProgram } from '../launcher/child.js';
 import { rkvHome } from '../launcher/home.js';
 import { loadClusterSpec } from '../launcher/spec.js';
@@ -27,13 +29,13 @@ export interface UpFlags {
 export interface UpOutcome {
   readonly view: ClusterView;
   readonly notes: readonly string[];
-  /** What a person may do next. */
+  /** A suggested next command. */
   readonly hint: string | null;
-  /** The exit code of a cluster that runs in this process. */
+  /** Resolves with the exit code when a foreground cluster stops. Null for a background cluster. */
   readonly ended: Promise<number> | null;
 }
 
-/** Rejects as `up` does; `showProgress` draws on stdout. */
+/** Starts the cluster and rejects with the errors of `up`. Progress is drawn on stdout. */
 export async function clusterUp(flags: UpFlags, showProgress: boolean): Promise<UpOutcome> {
   const spec = await loadClusterSpec({
     file: flags.file,
@@ -58,7 +60,7 @@ export async function clusterUp(flags: UpFlags, showProgress: boolean): Promise<
   const common = { view: result.view, notes: [...spec.notes, ...failed] };
   switch (result.kind) {
     case 'was-running': {
-      const notes = [`'${spec.name}' was running already`, ...failed];
+      const notes = [`cluster '${spec.name}' is already running`, ...failed];
       return { ...common, notes, hint: null, ended: null };
     }
     case 'detached':
@@ -73,18 +75,17 @@ export async function clusterUp(flags: UpFlags, showProgress: boolean): Promise<
   }
 }
 
-/** A sentence for each node that could not start while every shard serves through the others. */
+/** Returns a warning for each node that failed to start in an otherwise available cluster. */
 export const failureNotes = ({ name, nodes }: ClusterView): string[] =>
   nodes.flatMap(({ id, reason }) =>
     reason === undefined
       ? []
-      : `${reason}; every shard serves without it ` +
-        `(with an empty disk it comes back: rkv node replace ${id}${at(name)})`,
+      : `${reason}; all shards are available without this node (to rebuild it from the other ` +
+        `replicas: rkv node replace ${id}${at(name)})`,
   );
 
 const at = (cluster: string): string => (cluster === 'default' ? '' : ` --cluster ${cluster}`);
 
-/** What a newcomer may type next. */
 export const firstCommand = (cluster: string): string => `rkv set k v${at(cluster)}`;
 
 async function withProgress<T>(
@@ -100,7 +101,7 @@ async function withProgress<T>(
         result = await start((progress) => {
           task.output = describeProgress(progress);
         });
-        task.title = `cluster '${name}' serves`;
+        task.title = `cluster '${name}' is ready`;
       },
     },
     { registerSignalListeners: false, rendererOptions: { showErrorMessage: false } },
@@ -116,8 +117,8 @@ function describeProgress(progress: Progress): string {
     case 'node-up':
       return `node ${progress.node} is up (${progress.up} of ${progress.of})`;
     case 'probing':
-      return `writing and reading through ${progress.shards} shards`;
+      return `checking reads and writes on ${progress.shards} shards`;
     case 'ports-lost':
-      return `${progress.message}; trying the next ports`;
+      return `${progress.message}; trying the next port range`;
   }
 }

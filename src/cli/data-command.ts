@@ -1,4 +1,4 @@
-/** Commands on keys and values: how words become bytes, how reads are served, what `-` reads. */
+/** Base class of the key-value commands: argument decoding, read modes and values from stdin. */
 import { fstatSync } from 'node:fs';
 import { type Command, Flags } from '@oclif/core';
 import type { ConnectOptions } from '../client/types.js';
@@ -13,16 +13,16 @@ const READ_MODES = ['linearizable', 'follower', 'lease', 'stale'] as const;
 export const dataFlags = {
   read: Flags.option({
     options: READ_MODES,
-    description: 'where and how exactly to read',
+    description: 'Read consistency mode [default: linearizable]',
     helpGroup: 'DATA',
   })(),
   'max-staleness': durationFlag({
-    description: 'how old a stale read may be',
+    description: 'Maximum age of the data returned by --read stale',
     helpGroup: 'DATA',
   }),
-  hex: Flags.boolean({ description: 'keys and values are hex, in and out', helpGroup: 'DATA' }),
+  hex: Flags.boolean({ description: 'Read and print keys and values as hex', helpGroup: 'DATA' }),
   'allow-empty-key': Flags.boolean({
-    description: 'an empty key is meant and no unset variable',
+    description: 'Accept an empty key (rejected by default to catch unset shell variables)',
     helpGroup: 'DATA',
   }),
 };
@@ -53,17 +53,17 @@ export abstract class DataCommand<T extends typeof Command> extends ClientComman
   #readMode(): ReadMode | null {
     const { read, 'max-staleness': maxStalenessMs } = this.#data;
     if (read === 'stale') {
-      if (maxStalenessMs === undefined) this.usage('--read stale wants --max-staleness');
+      if (maxStalenessMs === undefined) this.usage('--read stale requires --max-staleness');
       return { kind: 'stale', maxStalenessMs };
     }
-    if (maxStalenessMs !== undefined) this.usage('--max-staleness is for --read stale');
+    if (maxStalenessMs !== undefined) this.usage('--max-staleness requires --read stale');
     return read === undefined ? null : { kind: read };
   }
 
-  /** An empty key from the shell is mostly an unset variable. */
+  /** Decodes a key. An empty key is rejected by default: it is usually an unset shell variable. */
   protected key(word: string): Buffer {
     if (word === '' && this.#data['allow-empty-key'] !== true) {
-      this.usage('the key is empty: is a variable unset?', '--allow-empty-key if it is meant');
+      this.usage('the key is empty: is a variable unset?', '--allow-empty-key if this is intended');
     }
     return bytesOfWord(word, this.hex, 'key');
   }
@@ -72,24 +72,27 @@ export abstract class DataCommand<T extends typeof Command> extends ClientComman
     return bytesOfWord(word, this.hex, 'value');
   }
 
-  /** A value whose word may be `-`: then stdin's bytes as they are, whatever --hex says. */
+  /** Decodes a value. `-` reads raw bytes from stdin, regardless of --hex. */
   protected async valueOrStdin(word: string): Promise<Buffer> {
     return word === '-' ? readStdin() : this.value(word);
   }
 }
 
 /**
- * All of stdin; throws LIMIT as soon as it is more than a value may have. Node reads a folder as an
- * empty file: `< "$DIR/$FILE"` with an unset variable would empty the key.
+ * Reads all of stdin, throwing `LIMIT` as soon as it exceeds the maximum value size. Rejects a
+ * directory, which Node reads as empty: `< "$DIR/$FILE"` with FILE unset would erase the value.
  */
 async function readStdin(): Promise<Buffer> {
-  if (fstatSync(0).isDirectory()) throw new RkvError('USAGE', 'stdin is a folder, not a file');
+  if (fstatSync(0).isDirectory()) throw new RkvError('USAGE', 'stdin is a directory, not a file');
   const chunks: Buffer[] = [];
   let bytes = 0;
   for await (const chunk of process.stdin) {
     bytes += (chunk as Buffer).length;
     if (bytes > MAX_VALUE_BYTES) {
-      throw new RkvError('LIMIT', `stdin has more than ${MAX_VALUE_BYTES} bytes`);
+      throw new RkvError(
+        'LIMIT',
+        `stdin exceeds the maximum value size of ${MAX_VALUE_BYTES} bytes`,
+      );
     }
     chunks.push(chunk as Buffer);
   }

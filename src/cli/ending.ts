@@ -1,14 +1,13 @@
 /**
- * How a process of the command line ends: not before all that it printed has left it, and with a
- * code of the contract when that is not possible. A pipe takes 64 KiB, what is more waits in this
- * process for its reader, and process.exit would throw it away.
+ * Exits the CLI without losing output. A pipe holds 64 KiB; anything more is buffered in this
+ * process and would be discarded by `process.exit`. Output errors map to documented exit codes.
  */
 import { fstatSync, writeSync } from 'node:fs';
 import { getSystemErrorMap } from 'node:util';
 import { RkvError } from '../common/errors.js';
 import { reportError } from './report-error.js';
 
-/** 128 + SIGPIPE: what a program dies of whose reader has gone (`rkv scan | head`). */
+/** 128 + SIGPIPE, the conventional code when the reader closes the pipe (`rkv scan | head`). */
 const EXIT_BROKEN_PIPE = 141;
 const NO_ROOM = new Set(['ENOSPC', 'EDQUOT', 'EFBIG']);
 
@@ -19,21 +18,21 @@ function flushed(stream: NodeJS.WriteStream): Promise<void> {
   });
 }
 
-/** Resolves when all that was printed has left this process. */
+/** Resolves when stdout and stderr have been flushed. */
 export async function outputFlushed(): Promise<void> {
   await flushed(process.stdout);
   await flushed(process.stderr);
 }
 
-/** Ends the process once its output has left it; without a code with that of the command. */
+/** Flushes the output, then exits with `code` or, by default, `process.exitCode`. */
 export async function endProcess(code?: number): Promise<never> {
   await outputFlushed();
   process.exit(code ?? process.exitCode);
 }
 
 /**
- * Node writes to a file once and takes a part for the whole: on a disk that is nearly full the end
- * of the output would be missing, and nobody would know.
+ * Node ignores short writes when stdout is a file, which would silently truncate the output on a
+ * nearly full disk.
  */
 function writeWhole(stream: typeof process.stdout): void {
   if (!fstatSync(stream.fd).isFile()) return;
@@ -51,7 +50,10 @@ function writeWhole(stream: typeof process.stdout): void {
 function lostOutput(error: NodeJS.ErrnoException): RkvError {
   const reason = getSystemErrorMap().get(error.errno ?? 0)?.[1] ?? error.message;
   const code = NO_ROOM.has(error.code ?? '') ? 'OUTPUT_LOST' : 'STORAGE_FAILED';
-  return new RkvError(code, `the output cannot be written: ${reason}; what was done stays done`);
+  return new RkvError(
+    code,
+    `cannot write output: ${reason}; completed operations were not rolled back`,
+  );
 }
 
 type OnError = (error: NodeJS.ErrnoException) => void;
@@ -60,16 +62,17 @@ let onLostStderr: OnError | null = null;
 let stopFirst: (() => Promise<void>) | null = null;
 let isEnding = false;
 
-/** Without anything to stop it does not return. */
+/** Exits synchronously, unless there is a shutdown hook to run first. */
 function endNow(code: number): void {
   if (stopFirst === null) process.exit(code);
   void stopFirst().finally(() => process.exit(code));
 }
 
 /**
- * Ends the process as soon as stdout takes nothing more. `json`: how the error is told. oclif has
- * listeners that throw, and 1 would be the exit code; so ours comes first and ends it in this turn,
- * which is time enough for one line on stderr.
+ * Exits as soon as a write to stdout fails. oclif's own error listeners throw, giving exit code 1,
+ * so ours is prepended and exits synchronously.
+ *
+ * @param json - Report the error as JSON.
  */
 export function endWithOutput(json: boolean): void {
   writeWhole(process.stdout);
@@ -81,7 +84,7 @@ export function endWithOutput(json: boolean): void {
   onLostStdout = (error) =>
     end(() => (error.code === 'EPIPE' ? EXIT_BROKEN_PIPE : reportError(lostOutput(error), json)));
   onLostStderr = (error) => {
-    // Nobody can be told of anything else; the exit code still says what came of the command.
+    // Other stderr errors cannot be reported anywhere, so keep the command's own exit code.
     if (error.code === 'EPIPE') end(() => EXIT_BROKEN_PIPE);
   };
   process.stdout.prependListener('error', onLostStdout);
@@ -89,8 +92,8 @@ export function endWithOutput(json: boolean): void {
 }
 
 /**
- * For a process that is more than a command: `stop` comes before its end when its output is lost.
- * That takes longer than a turn, so the listeners that would throw meanwhile go.
+ * Registers `stop` to run before exiting on an output error. Because it is asynchronous, this also
+ * removes oclif's listeners, which would throw in the meantime.
  */
 export function stopBeforeEnding(stop: () => Promise<void>): void {
   if (onLostStdout === null || onLostStderr === null) return;

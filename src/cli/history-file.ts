@@ -1,4 +1,4 @@
-/** Reads a recorded history line by line into the checker, and watches the time of each key. */
+/** Streams a history file into the linearizability checker, with a time budget per key. */
 import { createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { RkvError } from '../common/errors.js';
@@ -12,10 +12,10 @@ import {
 } from '../tools/verify/history.js';
 import { HistoryChecker, type ShouldStop, type Verdict } from '../tools/verify/linearizability.js';
 
-/** A key that takes longer is undecided. */
+/** A key that takes longer than this to check is reported as undecided. */
 export const KEY_BUDGET_MS = 10_000;
 
-const FORMAT_HINT = 'one JSON object per line, as rkv bench --record writes them';
+const FORMAT_HINT = 'one JSON object per line, as written by rkv bench --record';
 
 function perKeyBudget(budgetMs: number): ShouldStop {
   let beganAt = 0;
@@ -27,19 +27,19 @@ function perKeyBudget(budgetMs: number): ShouldStop {
 
 export interface CheckedFile {
   readonly verdict: Verdict;
-  /** rkv recorded it and did not come to the end: what was on its way is missing. */
+  /** The recording has no end marker, so operations that were in flight are missing. */
   readonly cutOff: boolean;
-  /** Lines that tell of faults. */
+  /** Number of fault events in the history. */
   readonly faults: number;
   readonly elapsedMs: number;
 }
 
-/** Reads line after line, and knows at the end whether a recording of rkv was cut off. */
+/** Parses history lines and detects a truncated recording. */
 class HistoryLines {
   #number = 0;
-  #recording: 'none' | 'open' | 'cut' = 'none';
+  #recording: 'none' | 'open' | 'truncated' = 'none';
   /**
-   * What is no JSON may be where the recorder ended in the midst of a line: then it is the last.
+   * Invalid JSON is tolerated only on the last line, where the recorder may have died mid-write.
    */
   #torn: HistoryError | null = null;
 
@@ -47,7 +47,7 @@ class HistoryLines {
     return this.#recording !== 'none';
   }
 
-  /** Null: nothing stands there. Throws HistoryError. */
+  /** Returns null for a blank or torn line. Throws `HistoryError` for a malformed one. */
   parse(line: string): HistoryLine | null {
     this.#number += 1;
     if (line.trim() === '') return null;
@@ -63,14 +63,14 @@ class HistoryLines {
     }
   }
 
-  /** Files may have been put together: one that was cut off leaves the whole without its end. */
+  /** Recordings can be concatenated. If any of them is truncated, so is the whole history. */
   #onMark(mark: RecordingLine['recording']): void {
-    if (mark === 'begin') this.#recording = this.#recording === 'none' ? 'open' : 'cut';
+    if (mark === 'begin') this.#recording = this.#recording === 'none' ? 'open' : 'truncated';
     else if (this.#recording === 'open') this.#recording = 'none';
   }
 }
 
-/** What no order explains may be explained by an operation that is missing. */
+/** In a truncated history, a missing operation could explain an apparent violation. */
 function withoutItsEnd(verdict: Verdict): Verdict {
   if (verdict.kind !== 'violation') return verdict;
   const { operations, keys, violations, undecided } = verdict;
@@ -78,7 +78,7 @@ function withoutItsEnd(verdict: Verdict): Verdict {
   return { kind: 'undecided', operations, keys, undecided: open };
 }
 
-/** Rejects with USAGE when the file is missing, no history or empty. */
+/** Checks a history file. Rejects with `USAGE` if it is missing, malformed or empty. */
 export async function checkHistoryFile(
   path: string,
   budgetMs: number = KEY_BUDGET_MS,
@@ -111,7 +111,7 @@ export async function checkHistoryFile(
     input.destroy();
   }
   if (operations === 0) {
-    throw new RkvError('USAGE', `${path} holds no operation`, { hint: FORMAT_HINT });
+    throw new RkvError('USAGE', `${path} contains no operations`, { hint: FORMAT_HINT });
   }
   const { cutOff } = history;
   const found = checker.check({
@@ -124,7 +124,7 @@ export async function checkHistoryFile(
 
 function notAHistory(path: string, error: unknown): Error {
   if (error instanceof HistoryError) {
-    return new RkvError('USAGE', `${path} is not a history: ${error.message}`, {
+    return new RkvError('USAGE', `${path} is not a valid history: ${error.message}`, {
       hint: FORMAT_HINT,
     });
   }

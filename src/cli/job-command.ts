@@ -1,7 +1,6 @@
 /**
- * Commands that follow a job (CLI contract, "These wait for the end of their job"): progress on a
- * terminal, the result at the end. The job lives in the cluster: neither Ctrl-C nor a node that
- * dies while it is asked changes anything for it.
+ * Base class of commands that start a job and wait for it. Jobs run in the cluster, so they survive
+ * both Ctrl-C and the failure of the node being polled.
  */
 
 import { type Command, Flags } from '@oclif/core';
@@ -13,20 +12,20 @@ import { ClientCommand } from './client-command.js';
 import { jobsTable, progressLine } from './job-view.js';
 
 export const noWaitFlag = {
-  'no-wait': Flags.boolean({ description: 'print the job and return; it goes on by itself' }),
+  'no-wait': Flags.boolean({ description: 'Start the job and return without waiting for it' }),
 };
 
 export const dryRunFlag = {
-  'dry-run': Flags.boolean({ description: 'print the job as it would begin, and begin nothing' }),
+  'dry-run': Flags.boolean({ description: 'Show the planned job without starting it' }),
 };
 
-/** A person sees progress move; a script only waits for the end. */
+/** Long-poll timeouts. The one for terminals is short to keep the progress line moving. */
 const TERMINAL_WAIT_MS = 250;
 const SCRIPT_WAIT_MS = 2_000;
 const RETRY_MS = 100;
 
 export abstract class JobCommand<T extends typeof Command> extends ClientCommand<T> {
-  /** Starts the job and sees it through, unless `--no-wait` says to leave it there. */
+  /** Starts a job, waits for it and prints the result. Honors `--dry-run` and `--no-wait`. */
   protected async runJob(
     request: JobRequest,
     result: (job: JobStatus, client: Client) => Promise<string> | string,
@@ -57,8 +56,9 @@ export abstract class JobCommand<T extends typeof Command> extends ClientCommand
   }
 
   /**
-   * Resolves when the job is done; rejects CONFLICT when it failed or was cancelled. `then`: the
-   * command that does the rest, when the job is not all of it.
+   * Waits for a job to finish. Rejects with `CONFLICT` if it fails or is cancelled.
+   *
+   * @param nextCommand - The command that completes the operation if the wait is interrupted.
    */
   protected async follow(
     client: Client,
@@ -79,19 +79,23 @@ export abstract class JobCommand<T extends typeof Command> extends ClientCommand
       if (!(thrown instanceof RkvError) || !thrown.retryable) throw thrown;
       const watch = `rkv job watch ${started.id}`;
       const hint = then === null ? watch : `${watch} && ${then}`;
-      throw new RkvError(thrown.code, `job ${started.id} goes on, but ${thrown.message}`, { hint });
+      throw new RkvError(
+        thrown.code,
+        `stopped watching job ${started.id}, which is still running: ${thrown.message}`,
+        { hint },
+      );
     } finally {
       if (shows) rewrite('');
       stopListening();
     }
   }
 
-  /** The job as it stands, to follow it from there. */
+  /** Fetches the current status of a job. */
   protected find(client: Client, id: number): Promise<JobStatus> {
     return this.#patiently(() => client.admin.watchJob(id, 1));
   }
 
-  /** Nodes may die and come back meanwhile: only a silence of the whole time-out ends the wait. */
+  /** Retries retryable errors for up to `--timeout`, to ride out node restarts. */
   async #patiently(look: () => Promise<JobStatus>): Promise<JobStatus> {
     const giveUp = performance.now() + this.timeoutMs;
     for (;;) {
@@ -106,7 +110,7 @@ export abstract class JobCommand<T extends typeof Command> extends ClientCommand
   }
 }
 
-/** For `catch`: that something is not there is returned, all else goes on being thrown. */
+/** A `catch` handler that returns a `NOT_FOUND` error and rethrows any other. */
 export function unlessAbsent(thrown: unknown): RkvError {
   if (thrown instanceof RkvError && thrown.code === 'NOT_FOUND') return thrown;
   throw thrown;
@@ -118,19 +122,22 @@ function mustBeDone(job: JobStatus): JobStatus {
   throw new RkvError('CONFLICT', `job ${job.id} ${why}`);
 }
 
-/** One line that is written over itself. */
+/** Overwrites the current line of the terminal. */
 function rewrite(line: string): void {
   const columns = process.stderr.columns ?? 80;
   process.stderr.write(`\r\u001b[K${line.slice(0, columns - 1)}`);
 }
 
-/** Who stops waiting is told that the job does not. Returns how to stop listening. */
+/**
+ * On a signal, explains that the job continues, then exits. Returns a function that removes the
+ * handlers.
+ */
 function onSignal(id: number, then: string | null, shows: boolean): () => void {
   const handlers = Object.entries(TERMINATION_SIGNALS).map(([signal, code]) => {
     const handler = (): void => {
       if (shows) rewrite('');
       const rest = then === null ? '' : `; then run again: ${then}`;
-      const line = `job ${id} goes on; to watch it: rkv job watch ${id}${rest}`;
+      const line = `job ${id} is still running; to watch it: rkv job watch ${id}${rest}`;
       process.stderr.write(`${line}\n`, () => process.exit(code));
     };
     process.once(signal, handler);

@@ -1,4 +1,4 @@
-/** Jobs for eyes: a table, and the line that shows how far one has come. */
+/** Formats jobs as a table or a progress line. */
 import type { JobStatus } from '../common/jobs.js';
 import { durationOf, sizeOf } from './status-view.js';
 import type { Table } from './table.js';
@@ -23,8 +23,7 @@ export function jobsTable(table: Table, jobs: readonly JobStatus[]): string {
 export function progressLine(job: JobStatus): string {
   const copied =
     job.bytesTotal === 0 ? '' : `, ${sizeOf(job.bytesDone)} of ${sizeOf(job.bytesTotal)}`;
-  const pace =
-    job.maxBytesPerSecond === null ? '' : ` at up to ${sizeOf(job.maxBytesPerSecond)} a second`;
+  const pace = job.maxBytesPerSecond === null ? '' : ` at up to ${sizeOf(job.maxBytesPerSecond)}/s`;
   const left = job.etaMs === null ? '' : `, ${durationOf(job.etaMs)} left`;
   return `job ${job.id}: ${percent(job)}${copied}${pace}${left}, ${job.step}`;
 }

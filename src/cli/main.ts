@@ -1,24 +1,22 @@
-/**
- * The start of every `rkv …`: hands the words to oclif and turns whatever comes back, unknown
- * commands included, into one line and an exit code.
- */
+/** CLI entry point. Runs oclif and turns any error into one line on stderr and an exit code. */
 import { Config, run, settings } from '@oclif/core';
 import { endWithOutput, outputFlushed } from './ending.js';
 import { reportError, wantsJson } from './report-error.js';
 
 /**
- * A connection that never spoke HTTP/2 outlives its channel in grpc-js; nobody shall wait for that.
+ * Delay before a forced exit: grpc-js keeps a socket open if its HTTP/2 handshake never finished.
  */
 const LINGER_MS = 50;
 
-/** `root` is the file URL of the launcher in bin/, beside the package's package.json. */
+/**
+ * Runs the CLI. `root` is the file URL of the script in bin/, from which oclif finds package.json.
+ */
 export async function main(root: string, options: { development: boolean }): Promise<void> {
   const words = process.argv.slice(2);
-  // `rkv help get`, as kubectl and etcdctl have it
+  // Support `rkv help get`, like kubectl and etcdctl.
   const argv = words[0] === 'help' ? [...words.slice(1), '--help'] : words;
   endWithOutput(wantsJson(argv));
-  // Without this a NODE_ENV of "test" in the caller's shell makes oclif look for TypeScript
-  // sources.
+  // Otherwise NODE_ENV=test in the user's shell makes oclif look for TypeScript sources.
   settings.enableAutoTranspile = options.development;
   settings.debug = options.development;
   try {

@@ -1,4 +1,4 @@
-/** Flags of the command line from rows of the option table. */
+/** Generates command-line flags from the option specs. */
 import { Flags } from '@oclif/core';
 import { parseOption } from '../config/parse.js';
 import { envOf, flagOf, type OptionRow, type OptionValue } from '../config/row.js';
@@ -40,12 +40,12 @@ function flagFor(name: OptionName) {
 
 type OptionFlag = ReturnType<typeof flagFor>;
 
-/** Flags by their names on the command line (node-id …), for these options. */
+/** Returns oclif flag definitions for the options, keyed by flag name (`node-id`). */
 export function optionFlags(names: readonly OptionName[]): Record<string, OptionFlag> {
   return Object.fromEntries(names.map((name) => [flagOf(name), flagFor(name)]));
 }
 
-/** What was given, by option name. */
+/** Returns the values of the flags that were passed, keyed by option name (`nodeId`). */
 export function optionsGiven(
   flags: Readonly<Record<string, unknown>>,
 ): Partial<Record<OptionName, OptionValue>> {

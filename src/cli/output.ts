@@ -1,20 +1,18 @@
-/**
- * Which of a result's views is printed, and where (CLI contract, "Output"): JSON on one line unless
- * a person is looking, tables for eyes only, raw bytes when asked for.
- */
+/** The values of `--output`. */
 export const OUTPUT_FORMATS = ['table', 'json', 'yaml', 'raw'] as const;
 export type OutputFormat = (typeof OUTPUT_FORMATS)[number];
 
+/** Renderings of a result other than JSON and YAML. Only the selected one is called. */
 export interface Views {
-  /** For eyes. Called only when it is printed. */
+  /** Human-readable output; the default on a terminal. */
   readonly table?: () => string;
-  /** Plain lines for shells; where it exists it is the default, terminal or not. */
+  /** Plain lines for shell scripts. If defined, this is the default everywhere. */
   readonly text?: () => string | Uint8Array;
-  /** The bytes alone, nothing added. */
+  /** The exact bytes, with no trailing newline. */
   readonly raw?: () => string | Uint8Array;
 }
 
-/** Most readers speak YAML 1.1, where a bare `no` is false and a bare 1:30 is ninety. */
+/** Quotes for YAML 1.1, which most parsers implement: there a bare `no` is false and 1:30 is 90. */
 async function toYaml(value: unknown): Promise<string> {
   const { stringify } = await import('yaml');
   return stringify(value, { compat: 'yaml-1.1' });
@@ -26,7 +24,7 @@ const toJson = (value: unknown, terminal: boolean): string =>
 const withNewline = (view: string | Uint8Array): string | Uint8Array =>
   typeof view === 'string' && view !== '' && !view.endsWith('\n') ? `${view}\n` : view;
 
-/** What to write to stdout for this value. */
+/** Renders a result in the requested format, falling back to JSON. */
 export async function render(
   value: unknown,
   views: Views,
@@ -52,8 +50,8 @@ export async function render(
 }
 
 /**
- * Resolves when the chunk has left this process, so that a long scan holds one page in memory. When
- * it cannot leave, the process ends instead (ending.ts).
+ * Resolves once the chunk is flushed, which gives long scans back-pressure. On a write error it
+ * never settles: the process exits instead (see exit.ts).
  */
 export async function writeStdout(chunk: string | Uint8Array): Promise<void> {
   if (chunk.length === 0) return;

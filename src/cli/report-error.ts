@@ -1,13 +1,10 @@
-/**
- * The last stop of every failure of the command line: one line on stderr, or the error object with
- * `-o json`, and the exit code of the error's row (CLI contract, "Exit codes").
- */
+/** Reports CLI errors: one line on stderr (a JSON object with `-o json`) and an exit code. */
 
 import { type ErrorCode, RkvError, toRkvError } from '../common/errors.js';
 import { nearestName } from '../config/nearest.js';
 import { oneLine } from './bytes.js';
 
-/** What oclif throws for words it cannot parse, as far as it is looked at here. */
+/** The fields of oclif's errors that this module uses. */
 interface ParseProblem {
   readonly oclif?: { readonly exit?: number };
   readonly code?: string;
@@ -21,7 +18,7 @@ const HINTS: Partial<Record<ErrorCode, string>> = {
   NO_CLUSTER: 'rkv cluster list',
   NO_LEADER: 'rkv status',
   NOT_READY: 'rkv status',
-  OUTCOME_UNKNOWN: 'read the key before you write again',
+  OUTCOME_UNKNOWN: 'read the key to check whether the write was applied',
 };
 
 export interface ErrorObject {
@@ -67,8 +64,8 @@ function nearestFlag(problem: ParseProblem): string | undefined {
 }
 
 /**
- * oclif takes every leading word for part of the name, arguments of a command that has none too;
- * the first that leads nowhere is the wrong one.
+ * Converts oclif's "command not found" into a usage error with a suggestion. oclif treats all
+ * leading arguments as the command name, so report only up to the first one that is not a topic.
  */
 function nearestCommand(message: string, commands: readonly string[]): RkvError | null {
   const match = /^[Cc]ommand (.+) not found/.exec(message);
@@ -86,12 +83,12 @@ function nearestCommand(message: string, commands: readonly string[]): RkvError 
   }
   const names = commands.map((id) => id.split(':').slice(0, count).join(' '));
   const found = nearestName(wrong, names);
-  return new RkvError('USAGE', `there is no command '${wrong}'`, {
+  return new RkvError('USAGE', `unknown command '${wrong}'`, {
     hint: found === null ? 'rkv --help' : `rkv ${found}`,
   });
 }
 
-/** oclif wraps what a flag's parser throws in more lines; the sentence itself is in their midst. */
+/** Strips the lines that oclif adds around an error thrown by a flag parser. */
 function sentenceOf(message: string): string {
   const lines = message
     .split('\n')
@@ -102,7 +99,9 @@ function sentenceOf(message: string): string {
   return lines.join(' ');
 }
 
-/** Any thrown value as an RkvError: what oclif refuses is wrong by the words alone, exit 2. */
+/**
+ * Converts any thrown value to an `RkvError`. oclif's parse errors become `USAGE` (exit code 2).
+ */
 export function fromThrown(thrown: unknown, commands: readonly string[] = []): RkvError {
   if (thrown instanceof RkvError) {
     if (thrown.kind === 'usage') thrown.message = sentenceOf(thrown.message);
@@ -118,15 +117,16 @@ export function fromThrown(thrown: unknown, commands: readonly string[] = []): R
   );
 }
 
-/** oclif ends `--help` and `this.exit(n)` by throwing; its code, or null for a real error. */
+/**
+ * oclif implements `--help` and `this.exit(n)` by throwing. Returns that code, or null for a real
+ * error.
+ */
 export function plainExit(thrown: unknown): number | null {
   const problem = thrown as Partial<ParseProblem> | null;
   return problem?.code === 'EEXIT' ? (problem.oclif?.exit ?? 0) : null;
 }
 
-/**
- * True when the words themselves ask for JSON: flags may not have been parsed when this is asked.
- */
+/** Detects `-o json` or `-o yaml` in raw argv, because errors can occur before flags are parsed. */
 export function wantsJson(argv: readonly string[]): boolean {
   for (let i = 0; i < argv.length; i++) {
     const word = argv[i] as string;
@@ -139,10 +139,7 @@ export function wantsJson(argv: readonly string[]): boolean {
   return false;
 }
 
-/**
- * Writes the error and gives the exit code back. JSON is YAML too, so both formats get the object
- * on one line.
- */
+/** Prints the error and returns its exit code. JSON is valid YAML, so it serves both formats. */
 export function reportError(thrown: unknown, json: boolean, commands?: readonly string[]): number {
   const code = plainExit(thrown);
   if (code !== null) return code;

@@ -1,4 +1,4 @@
-/** A scan as it is printed: page by page, so that a long one needs the memory of one page. */
+/** Streams scan results, holding one page in memory at a time. */
 import type { KeyValue, Page } from '../client/types.js';
 import { printable } from './bytes.js';
 import { writeStdout } from './output.js';
@@ -7,7 +7,7 @@ import { encodeCursor, itemShape } from './shapes.js';
 export interface ScanView {
   readonly keysOnly: boolean;
   readonly hex: boolean;
-  /** Ends each record: newline, or NUL for `-0`. */
+  /** Record terminator: newline, or NUL for `-0`. */
   readonly end: string;
 }
 
@@ -27,7 +27,7 @@ export function recordsOf(items: readonly KeyValue[], view: ScanView): Buffer {
   return Buffer.concat(parts);
 }
 
-/** At most `limit` items of the pages, and where to go on behind them: `cursorBehind` a key. */
+/** Yields at most `limit` items in total. `cursorAfter` computes the cursor of a truncated page. */
 export async function* limited(
   pages: AsyncIterable<Page>,
   limit: number | null,
@@ -45,9 +45,9 @@ export async function* limited(
 }
 
 export interface Printed {
-  /** Where the next page goes on; null at the end. */
+  /** Cursor of the next page, or null if the scan is complete. */
   readonly cursor: string | null;
-  /** Some keys are no strings, and have their type where a value would be. */
+  /** Some keys were collections, so their type was printed instead of a value. */
   readonly lacksValues: boolean;
 }
 
@@ -63,8 +63,8 @@ export async function printRecords(pages: AsyncIterable<Page>, view: ScanView): 
 }
 
 /**
- * Prints `{"items":[…],"cursor":…}` as the pages come. An error in their midst leaves the document
- * open, so that no reader takes a part for the whole.
+ * Streams `{"items":[…],"cursor":…}`. An error leaves the JSON unterminated, so that a partial
+ * result cannot be mistaken for a complete one.
  */
 export async function printJson(pages: AsyncIterable<Page>, keysOnly: boolean): Promise<void> {
   let cursor: string | null = null;

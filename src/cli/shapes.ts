@@ -1,8 +1,8 @@
-/** JSON documents of the data commands, as the CLI contract writes them: never rename a field. */
+/** JSON output of the key-value commands. Scripts depend on it: never rename or remove a field. */
 import type { KeyValue, Value, WriteResult } from '../client/types.js';
 import { bytesField } from './bytes.js';
 
-/** RFC 3339, UTC; a date no calendar has stays a number of milliseconds. */
+/** Formats as RFC 3339 in UTC. A time outside the range of `Date` stays in epoch milliseconds. */
 export function timeOf(epochMs: number | null): string | null {
   if (epochMs === null) return null;
   const date = new Date(epochMs);
@@ -21,7 +21,7 @@ export const absentShape = (key: Uint8Array): Record<string, unknown> => ({
   found: false,
 });
 
-/** `revision` is the key's own, null when it is not there. */
+/** `revision` is the key's revision, or null if the key does not exist. */
 export const writtenShape = (key: Uint8Array, result: WriteResult): Record<string, unknown> => ({
   ...bytesField('key', key),
   revision: result.revision === 0 ? null : result.revision,
@@ -29,7 +29,7 @@ export const writtenShape = (key: Uint8Array, result: WriteResult): Record<strin
   ...(result.previous === null ? { previous: null } : bytesField('previous', result.previous)),
 });
 
-/** What is no string has its type, and null for a value: nobody takes it for an empty one. */
+/** A collection has a `type` and a null `value`, which distinguishes it from an empty string. */
 export function itemShape(item: KeyValue, keysOnly: boolean): Record<string, unknown> {
   const { type } = item;
   if (type === 'string' && !keysOnly) return foundShape(item.key, item);
@@ -43,8 +43,8 @@ export function itemShape(item: KeyValue, keysOnly: boolean): Record<string, unk
 }
 
 /**
- * Cursors are opaque to users: the last key, so that they hold nothing of shards. Before what would
- * be no word or a flag stands a dot.
+ * Encodes a scan cursor (the last key, so it survives resharding) as base64url. Prefixes a dot if
+ * the result would be empty or look like a flag.
  */
 export function encodeCursor(cursor: Uint8Array): string {
   const text = Buffer.from(cursor).toString('base64url');

@@ -1,4 +1,4 @@
-/** Slots as people write them: shards begin at multiples of 64. */
+/** Parses slot arguments. Shards start at bucket boundaries, which are multiples of 64. */
 import { RkvError } from '../common/errors.js';
 
 export const SLOTS = 16_384;
@@ -6,20 +6,20 @@ const STEP = 64;
 
 export const isBorder = (slot: number): boolean => slot % STEP === 0;
 
-/** The nearest border inside the slots, never the first. */
+/** Rounds to the nearest valid split point, which excludes both ends of the slot space. */
 export const nearestBorder = (slot: number): number =>
   Math.min(SLOTS - STEP, Math.max(STEP, Math.round(slot / STEP) * STEP));
 
-/** `A-B`, both included. Throws USAGE. */
+/** Parses an inclusive range `A-B`. Throws `USAGE` if it is malformed or not bucket-aligned. */
 export function parseSlots(text: string): readonly [number, number] {
   const match = /^(\d{1,5})-(\d{1,5})$/.exec(text);
   const [first, last] = [Number(match?.[1]), Number(match?.[2])];
   if (match === null || first > last || last >= SLOTS) {
-    throw new RkvError('USAGE', `--slots: '${text}' is no range within 0-${SLOTS - 1}`);
+    throw new RkvError('USAGE', `--slots: '${text}' is not a range within 0-${SLOTS - 1}`);
   }
   if (isBorder(first) && isBorder(last + 1)) return [first, last];
   const from = Math.floor(first / STEP) * STEP;
   const to = Math.ceil((last + 1) / STEP) * STEP - 1;
-  const message = `--slots: shards begin at multiples of ${STEP}`;
+  const message = `--slots: shard boundaries must be multiples of ${STEP}`;
   throw new RkvError('USAGE', message, { hint: `--slots ${from}-${to}` });
 }

@@ -1,4 +1,4 @@
-/** Status for eyes: tables of nodes and shards, and the sentence that says what is wrong. */
+/** Formats cluster status: node and shard tables and a one-line health summary. */
 import { toRkvError } from '../common/errors.js';
 import type { Addresses, ClusterStatus, NodeStatus, ShardStatus } from '../common/status.js';
 import { oneLine } from './bytes.js';
@@ -25,13 +25,13 @@ export function durationOf(ms: number | null): string {
   return `${Math.floor(seconds / 3600)}h${Math.floor((seconds % 3600) / 60)}m`;
 }
 
-/** Every shard, the meta group too, that does not answer right now. */
+/** Returns the shards without a leader, including the metadata group. */
 export const notServing = (status: ClusterStatus): ShardStatus[] =>
   [status.meta, ...status.shards].filter((shard) => shard.state === 'no-leader');
 
 const nameOf = (shard: ShardStatus): string => (shard.id === 0 ? 'meta' : `shard ${shard.id}`);
 
-/** The nodes that take no more data, and what their disks have left; null: there is none. */
+/** Lists the nodes that reject writes for lack of disk space. Returns null if there are none. */
 export function nearlyFullOf(nodes: readonly NodeStatus[]): string | null {
   const full = nodes.flatMap(({ id, nearlyFull }) =>
     nearlyFull === undefined ? [] : `node ${id} (${sizeOf(nearlyFull.freeBytes)} free)`,
@@ -39,13 +39,13 @@ export function nearlyFullOf(nodes: readonly NodeStatus[]): string | null {
   return full.length === 0 ? null : `disk nearly full: ${full.join(', ')}`;
 }
 
-/** A full disk may well be the reason of other trouble: it is named beside it. */
+/** Low disk space can be the cause of another problem, so both are reported. */
 export function withFullDisks(trouble: string | null, { nodes }: ClusterStatus): string | null {
   const full = nearlyFullOf(nodes);
   return trouble === null || full === null ? (trouble ?? full) : `${trouble}; ${full}`;
 }
 
-/** What is wrong, in one sentence; null: nothing. */
+/** Describes the most severe problem in one line. Returns null if the cluster is healthy. */
 export const troubleOf = (status: ClusterStatus): string | null =>
   withFullDisks(otherTroubleOf(status), status);
 
@@ -60,20 +60,20 @@ function otherTroubleOf(status: ClusterStatus): string | null {
       .map(nameOf)
       .join(', ');
   const fenced = having((member) => member.fenced === true);
-  if (fenced !== '') return `a fenced replica: ${fenced}`;
+  if (fenced !== '') return `replica quarantined: ${fenced}`;
   const behind = having((member) => member.state !== 'replicate');
-  return behind === '' ? null : `a replica catches up: ${behind}`;
+  return behind === '' ? null : `replica catching up: ${behind}`;
 }
 
 /**
- * What a shard that does not serve the probe says. Nobody else reads what a probe has written: that
- * its outcome is unknown is no news of its own. Throws what tells nothing of a shard.
+ * Describes a failed health probe. Probe keys are never read by clients, so an unknown write
+ * outcome counts as plain unavailability. Rethrows errors that are not about availability.
  */
 export function whyUnserved(thrown: unknown): string {
   const error = toRkvError(thrown);
   const { shard } = error.details;
   if (error.kind === 'unknown') {
-    return `${shard === undefined ? 'a shard' : `shard ${shard}`} left a write unanswered`;
+    return `${shard === undefined ? 'a shard' : `shard ${shard}`} did not acknowledge a write`;
   }
   if (error.exitCode !== 5) throw error;
   return error.message;
@@ -82,8 +82,8 @@ export function whyUnserved(thrown: unknown): string {
 export const DOORS = ['HOST', 'GRPC', 'REDIS', 'PEER'] as const;
 
 /**
- * The cells below `DOORS`: the host once, then ports, so that a row fits 80 columns. A door at
- * another host keeps its whole address.
+ * Returns the cells for `ADDRESS_COLUMNS`: the host once, then only ports, to fit 80 columns. A
+ * listener on a different host keeps its full address.
  */
 export function doorsOf({ grpc, redis, peer }: Addresses): Cell[] {
   const known = grpc ?? redis ?? peer;
@@ -112,7 +112,7 @@ export function nodesTable(table: Table, nodes: readonly NodeStatus[]): string {
 const lagOf = (shard: ShardStatus): number =>
   shard.members.reduce((lag, member) => Math.max(lag, member.lag), 0);
 
-/** Nodes in order; a learner's in brackets. */
+/** Lists node IDs in order, with learners in parentheses. */
 const membersOf = (shard: ShardStatus): string =>
   [...shard.members]
     .sort((a, b) => a.node - b.node)
@@ -154,7 +154,7 @@ export function shardsTable(table: Table, shards: readonly ShardStatus[]): strin
   );
 }
 
-/** Keys that stand out, shard by shard; null: none does. */
+/** Lists the hot keys of each shard. Returns null if there are none. */
 export function hotKeysTable(table: Table, shards: readonly ShardStatus[]): string | null {
   const rows = shards.flatMap(({ id, hottest = [] }) =>
     hottest.map((hot) => {
@@ -165,13 +165,16 @@ export function hotKeysTable(table: Table, shards: readonly ShardStatus[]): stri
   return rows.length === 0 ? null : table(['SHARD', 'HOT KEY', 'DATABASE', 'REQUESTS/S'], rows);
 }
 
-/** No fault, nothing of it was acknowledged; but a disk that tears often is worth knowing. */
+/** A torn tail loses no acknowledged data, but frequent ones can indicate a bad disk. */
 const tornTailOf = ({ id, tornTail }: NodeStatus): string[] =>
   tornTail === undefined
     ? []
-    : [`node ${id} cut a torn tail at its start: ${tornTail.segment} at byte ${tornTail.offset}`];
+    : [
+        `node ${id} truncated a torn WAL tail at startup: ${tornTail.segment} at byte ` +
+          `${tornTail.offset}`,
+      ];
 
-/** Nobody should run on such a node without knowing. */
+/** Makes fault injection visible, so that it is not left enabled by accident. */
 function faultsOf({ id, faults }: NodeStatus): string[] {
   if (faults === undefined) return [];
   const { disk, clockOffsetMs } = faults;
@@ -180,8 +183,8 @@ function faultsOf({ id, faults }: NodeStatus): string[] {
     ...(disk.kind === 'none' ? [] : [`disk ${disk.kind}${slow}`]),
     ...(clockOffsetMs === 0 ? [] : [`clock off by ${clockOffsetMs} ms`]),
   ];
-  const sentence = `node ${id} takes injected faults (serve --inject-faults)`;
-  return [now.length === 0 ? sentence : `${sentence}, now: ${now.join(', ')}`];
+  const sentence = `node ${id} has fault injection enabled (serve --inject-faults)`;
+  return [now.length === 0 ? sentence : `${sentence}, active: ${now.join(', ')}`];
 }
 
 export function statusTable(table: Table, status: ClusterStatus): string {

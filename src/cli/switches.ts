@@ -1,14 +1,14 @@
 /**
- * `--json=true` and `--json=false`, as etcdctl and kubectl take them. oclif would make an argument
- * of what stands behind the sign: one more key to delete, say.
+ * Supports `--flag=true` and `--flag=false`, like etcdctl and kubectl. oclif would treat the value
+ * as a positional argument, which for `del` means one more key to delete.
  */
 import type { Interfaces } from '@oclif/core';
 import { RkvError } from '../common/errors.js';
 
 export interface Switches {
-  /** The words as oclif understands them. */
+  /** The arguments to pass to oclif. */
   readonly argv: string[];
-  /** Flags that were said to be false. */
+  /** Names of the flags that were explicitly set to false. */
   readonly off: string[];
 }
 
@@ -26,11 +26,11 @@ export function plainSwitches(words: readonly string[], flags: Interfaces.FlagIn
     const [, name = '', value = ''] = /^--([^=]+)=(.*)$/s.exec(word) ?? [];
     if (flags[name]?.type !== 'boolean') {
       argv.push(word);
-      // what belongs to a flag may look like one
+      // Pass the flag's value through unchanged, even if it looks like a flag.
       if (takesNext(word)) argv.push(...words.slice(++i, i + 1));
     } else if (value === 'true') argv.push(`--${name}`);
     else if (value === 'false') off.push(name);
-    else throw new RkvError('USAGE', `--${name} is true or false, not '${value}'`);
+    else throw new RkvError('USAGE', `--${name} must be true or false, not '${value}'`);
   }
   return { argv, off };
 }

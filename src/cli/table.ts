@@ -1,4 +1,4 @@
-/** Tables for eyes: no borders, two spaces between columns, colours only where they are wanted. */
+/** Renders borderless tables with two spaces between columns. */
 
 export const coloursWanted = (): boolean =>
   process.stdout.isTTY === true && !process.env.NO_COLOR && process.env.TERM !== 'dumb';
@@ -22,10 +22,9 @@ const PLAIN = {
 };
 
 export type Cell = string | number | bigint | boolean | null | undefined;
-/** The text of a table. */
 export type Table = (head: readonly string[], rows: readonly (readonly Cell[])[]) => string;
 
-/** The library loads in 10 ms, so only commands that print a table pay for it. */
+/** Loads cli-table3 lazily (about 10 ms), so that only commands that print a table pay for it. */
 export async function tableMaker(): Promise<Table> {
   const { default: CliTable } = await import('cli-table3');
   return (head, rows) => {

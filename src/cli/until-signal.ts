@@ -1,9 +1,10 @@
-/** Long work that the first signal ends in order, with what it has by then. */
 import { TERMINATION_SIGNALS } from '../common/signals.js';
 
 /**
- * Runs `work`; the first signal aborts it, and it still ends in order. `code` is then the exit code
- * of the process. A second signal, of whichever kind, ends the process as it would any other.
+ * Runs `work` and aborts it gracefully on the first termination signal. A second signal kills the
+ * process.
+ *
+ * @returns The result, and the exit code for the signal (null if there was none).
  */
 export async function runUntilSignal<T>(
   work: (signal: AbortSignal) => Promise<T>,

@@ -1,9 +1,8 @@
-/** A verdict for eyes and for programs. */
+/** Formats the result of `rkv verify` as text or JSON. */
 import { formatHistoryLine, type HistoryOp } from '../tools/verify/history.js';
 import type { Violation } from '../tools/verify/linearizability.js';
 import type { CheckedFile } from './history-file.js';
 
-/** Undecided keys that are named; the rest is counted. */
 const NAMED_KEYS = 5;
 
 export const EXIT_OF = { linearizable: 0, violation: 8, undecided: 5 } as const;
@@ -19,7 +18,7 @@ function answerOf({ result, out }: HistoryOp): string {
   return parts.length === 0 ? 'ok' : fitted(parts.join(', '));
 }
 
-/** One operation as a person would tell it, times in µs. */
+/** Formats one operation on one line, with times in µs. */
 function sentence(op: HistoryOp): string {
   const words = [op.op, ...op.args.map((arg) => JSON.stringify(arg))];
   const when = `${op.call} to ${op.return}`;
@@ -27,8 +26,8 @@ function sentence(op: HistoryOp): string {
 }
 
 function violationText({ key, part, at }: Violation): string {
-  if (part.length === 0) return `key ${JSON.stringify(key)}: no order explains it either`;
-  const head = `key ${JSON.stringify(key)}: no order explains these ${part.length} operations`;
+  if (part.length === 0) return `key ${JSON.stringify(key)}: also not linearizable`;
+  const head = `key ${JSON.stringify(key)}: these ${part.length} operations are not linearizable`;
   return [`${head} (by ${at} µs)`, ...part.map(sentence)].join('\n');
 }
 
@@ -38,11 +37,11 @@ function keyList(keys: readonly string[]): string {
   return `${named.join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
 }
 
-const CUT_OFF = 'the recording was cut off, and lacks what was on its way';
+const CUT_OFF = 'the recording is truncated, so in-flight operations are missing';
 
 export function verdictText({ verdict, cutOff, faults, elapsedMs }: CheckedFile): string {
   const { operations, keys } = verdict;
-  const around = faults === 0 ? '' : `, ${faults} faults meanwhile`;
+  const around = faults === 0 ? '' : `, ${faults} faults injected`;
   const counted = `${operations} operations on ${keys} keys${around}, ${elapsedMs / 1000} s`;
   switch (verdict.kind) {
     case 'linearizable':
@@ -50,17 +49,17 @@ export function verdictText({ verdict, cutOff, faults, elapsedMs }: CheckedFile)
     case 'undecided':
       return cutOff
         ? `undecided: ${keyList(verdict.undecided)}: ${CUT_OFF}; ${counted}`
-        : `undecided: the time for ${keyList(verdict.undecided)} ran out; ${counted}`;
+        : `undecided: timed out checking ${keyList(verdict.undecided)}; ${counted}`;
     case 'violation': {
       const told = verdict.violations.map(violationText);
       const open = verdict.undecided;
-      if (open.length > 0) told.push(`undecided beside that: ${keyList(open)}`);
+      if (open.length > 0) told.push(`also undecided: ${keyList(open)}`);
       return [`violation: ${counted}`, ...told].join('\n');
     }
   }
 }
 
-/** The document of `-o json`. The part's operations are lines of a history again. */
+/** Builds the JSON output. The operations in `part` use the history file format. */
 export function verdictObject({ verdict, cutOff, faults, elapsedMs }: CheckedFile): object {
   const { kind, operations, keys } = verdict;
   const parts = verdict.kind === 'violation' ? verdict.violations : [];

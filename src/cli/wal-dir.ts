@@ -1,4 +1,4 @@
-/** The directory that the `wal` commands read: a log's own, or a data directory that holds one. */
+/** Helpers shared by the `wal` commands. */
 import { readdir } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { RkvError } from '../common/errors.js';
@@ -10,7 +10,11 @@ const namesIn = (dir: string): Promise<string[]> =>
     throw new RkvError('USAGE', `cannot read the directory ${dir}: ${error.code}`);
   });
 
-/** Rejects with USAGE (no such directory, no log in it), IN_USE (its node runs and writes). */
+/**
+ * Resolves a data directory or WAL directory to the WAL directory.
+ *
+ * @throws {RkvError} `USAGE` if there is no WAL, `IN_USE` if the node is running.
+ */
 export async function mustWalDir(word: string): Promise<string> {
   const dir = resolve(word);
   const names = await namesIn(dir);
@@ -18,11 +22,14 @@ export async function mustWalDir(word: string): Promise<string> {
   const wal = inside ? join(dir, 'wal') : dir;
   const files = inside ? await namesIn(wal) : names;
   if (!containsWal(files)) {
-    throw new RkvError('USAGE', `there is no log in ${word}`, {
-      hint: "a node's data directory, or the wal folder in it",
+    throw new RkvError('USAGE', `no WAL found in ${word}`, {
+      hint: "a node's data directory or its wal subdirectory",
     });
   }
   const holder = await lockHolder(join(inside ? dir : dirname(dir), 'LOCK'));
   if (holder === null) return wal;
-  throw new RkvError('IN_USE', `the node of ${word} is running as process ${holder.pid}`);
+  throw new RkvError(
+    'IN_USE',
+    `${word} is in use by a node running as process ${holder.pid}; stop the node first`,
+  );
 }

@@ -1,4 +1,3 @@
-/** What the `wal` commands say of a log that no node would start on. */
 import { RkvError } from '../common/errors.js';
 
 export function corruptLog(problems: readonly string[], dir: string): RkvError {
@@ -9,7 +8,7 @@ export function corruptLog(problems: readonly string[], dir: string): RkvError {
   });
 }
 
-/** Why a log could not be read to its end, with the code that a node would end with. */
+/** Maps a WAL read failure to the error code that a node would exit with. */
 export function unreadableLog(thrown: unknown, dir: string): unknown {
   if (!(thrown instanceof Error)) return thrown;
   const { message: why } = thrown;
@@ -17,5 +16,5 @@ export function unreadableLog(thrown: unknown, dir: string): unknown {
   if (thrown.name === 'LogCorruption') return new RkvError('CORRUPT', why, details);
   if (thrown.name === 'LogMismatch') return new RkvError('WRONG_IDENTITY', why, details);
   if (!('syscall' in thrown)) return thrown;
-  return new RkvError('STORAGE_FAILED', `cannot read the log in ${dir}: ${why}`, details);
+  return new RkvError('STORAGE_FAILED', `cannot read the WAL in ${dir}: ${why}`, details);
 }

@@ -1,20 +1,20 @@
 /**
- * What a node process and the launcher above it say to each other, over the IPC channel of the
- * child: how it stands goes up; orders go down, to a node that takes faults (`--inject-faults`)
- * and to no other. The channel's end means that the launcher is gone.
+ * IPC messages between the launcher and a node process. The node reports its state; the launcher
+ * sends requests, but only to nodes started with `--inject-faults`. A closed channel means that the
+ * launcher has exited.
  */
 import type { ErrorCode } from '../common/errors.js';
 import type { Addresses } from '../common/status.js';
 
 export type ChildReport =
-  /** All doors are bound and the log is replayed; groups may still be without a leader. */
+  /** All listeners are bound and the WAL is replayed. Raft groups may not have leaders yet. */
   | { readonly kind: 'ready'; readonly nodeId: number; readonly addresses: Addresses }
   /** The process is about to exit with the code of this error. */
   | { readonly kind: 'failed'; readonly code: ErrorCode; readonly message: string }
-  /** The order of this number is carried out; what faults have met so far. */
-  | { readonly kind: 'obeyed'; readonly order: number; readonly hits: FaultHits };
+  /** Acknowledges a request and reports the current fault counters. */
+  | { readonly kind: 'ack'; readonly order: number; readonly hits: FaultHits };
 
-/** Faults of one node's disk and clock; each order replaces all of the one before. */
+/** Faults injected into a node's disk and clock. Each request replaces the previous settings. */
 export interface NodeFaults {
   readonly disk: DiskFault;
   /** Added to the wall clock. */
@@ -23,18 +23,18 @@ export interface NodeFaults {
 
 export type DiskFault =
   | { readonly kind: 'none' }
-  /** Every write and sync takes so much longer. */
+  /** Delays every write and sync. */
   | { readonly kind: 'slow'; readonly delayMs: number }
-  /** None finishes while it lasts. */
+  /** Blocks writes and syncs until the fault is cleared. */
   | { readonly kind: 'hang' }
-  /** The next one fails. */
+  /** Fails the next write or sync. */
   | { readonly kind: 'error' };
 
-/** How often the faults of a process have met something, since its start. */
+/** Number of operations affected by injected faults since the process started. */
 export interface FaultHits {
   /** Writes and syncs delayed, held or failed. */
   readonly disk: number;
-  /** Looks at a wall clock that was wrong. */
+  /** Reads of a skewed wall clock. */
   readonly clock: number;
 }
 
@@ -42,6 +42,6 @@ export const NO_FAULTS: NodeFaults = { disk: { kind: 'none' }, clockOffsetMs: 0 
 
 export type ChildOrder = { readonly order: number } & (
   | { readonly kind: 'faults'; readonly faults: NodeFaults }
-  /** Where to dial a peer that is about to join, in words of `--dial-peers`. */
+  /** Overrides the address of a peer that is about to join, in `--dial-peers` syntax. */
   | { readonly kind: 'dial-peers'; readonly list: string }
 );

@@ -1,6 +1,6 @@
 /**
- * Limits asserted against each other: a queue that is smaller than the message it must carry is
- * found at start, with its reason, and not on the day it is full.
+ * Cross-option validation. Catches inconsistent settings, such as a queue smaller than the largest
+ * message, at startup instead of under load.
  */
 import { isLoopback, isWildcard, splitAddress } from '../common/address.js';
 import { RkvError } from '../common/errors.js';
@@ -17,25 +17,26 @@ import { flagOf, OFF } from './row.js';
 
 const MIB = 1024 * 1024;
 
-/** Room for what wraps a request on the wire and in the log: headers, stamps, lengths. */
+/** Allowance for a request's wire and WAL overhead: headers, request IDs and length prefixes. */
 export const FRAMING_BYTES = 64 * 1024;
-/** Node with gRPC and LevelDB before the first request; measured, rounded up. */
+/** Measured memory use of an idle process with gRPC and LevelDB loaded, rounded up. */
 export const BASELINE_BYTES = 66 * MIB;
-/**
- * Threads of the pool that scans and gets never take: one for the log's sync, one for the flush.
- */
+/** libuv threads that reads never use: one for WAL syncs and one for store flushes. */
 export const RESERVED_THREADS = 2;
-/** The store keeps the numbers of its last batches of so many bytes in all. */
+/**
+ * The store retains the sequence numbers of its most recent write batches, up to this total batch
+ * size.
+ */
 export const NUMBERED_BATCH_BYTES = 64 * MIB;
 
 export interface Limit {
   readonly name: string;
   readonly holds: boolean;
-  /** What goes wrong when it does not hold. */
+  /** Why the constraint is needed. Shown to the user when it is violated. */
   readonly reason: string;
 }
 
-/** What the caches, buffers and the runtime of a node take together at most, in bytes. */
+/** Returns the maximum combined size of a node's caches, buffers and runtime, in bytes. */
 export function plannedMemoryBytes(options: Options): number {
   return (
     BASELINE_BYTES +
@@ -55,40 +56,44 @@ export function checkLimits(o: Options): readonly Limit[] {
     limit(
       'MAX_KEY_BYTES + MAX_VALUE_BYTES + framing <= MAX_REQUEST_BYTES',
       MAX_KEY_BYTES + MAX_VALUE_BYTES + FRAMING_BYTES <= MAX_REQUEST_BYTES,
-      'the largest key with the largest value is one request',
+      'the largest key and value must fit in one request',
     ),
     limit(
       'MAX_KEPT_LIST_BYTES <= MAX_VALUE_BYTES',
       MAX_CACHED_LIST_REPLY_BYTES <= MAX_VALUE_BYTES,
-      'a kept reply is a part of a value at most',
+      'a cached reply must not exceed the largest value',
     ),
     limit(
       'MAX_KEY_BYTES + MAX_VALUE_BYTES <= MAX_REPLY_BYTES <= MAX_FORWARDED_REPLY_BYTES',
       MAX_KEY_BYTES + MAX_VALUE_BYTES <= MAX_REPLY_BYTES &&
         MAX_REPLY_BYTES <= MAX_FORWARDED_REPLY_BYTES,
-      'a page has room for one key at least, and what one reply may have gets to any node',
+      'a page must fit at least one key and value, and every reply must be forwardable',
     ),
-    limit('replicas is odd', o.replicas % 2 === 1, 'an even number adds a disk and no safety'),
+    limit(
+      'replicas is odd',
+      o.replicas % 2 === 1,
+      'an even count adds a replica without adding fault tolerance',
+    ),
     ...timingLimits(o),
     limit(
       'maxBatchBytes <= maxAppendBytes',
       o.maxBatchBytes <= o.maxAppendBytes,
-      'one entry of several commands fits one append message',
+      'a batched entry must fit in one append message',
     ),
     limit(
       'maxAppendBytes <= maxInflightBytes',
       o.maxAppendBytes <= o.maxInflightBytes,
-      "one append message fits the peer's window",
+      'an append message must fit in the in-flight window',
     ),
     limit(
       'maxInflightBytes <= peerQueueBytes',
       o.maxInflightBytes <= o.peerQueueBytes,
-      'what the window lets out fits the queue, or the queue drops what flow control allowed',
+      'the peer queue would drop messages that flow control allowed',
     ),
     limit(
       'largest request <= peerQueueBytes',
       largestEntry <= o.peerQueueBytes,
-      'the largest entry goes alone, and must fit the queue when it does',
+      'the largest entry must fit in the peer queue',
     ),
     limit(
       'largest request <= maxUncommittedBytes',
@@ -98,12 +103,12 @@ export function checkLimits(o: Options): readonly Limit[] {
     limit(
       'largest request <= grpcMessageBytes',
       largestEntry <= o.grpcMessageBytes,
-      'gRPC would refuse what rkv accepted',
+      'gRPC would reject requests that rkv allows',
     ),
     limit(
       'maxAppendBytes <= grpcWindowBytes',
       o.maxAppendBytes <= o.grpcWindowBytes,
-      'an append would wait for a window update in its middle',
+      'an append would stall waiting for an HTTP/2 window update',
     ),
     ...storageLimits(o),
     ...redisLimits(o),
@@ -115,27 +120,27 @@ function redisLimits(o: Options): readonly Limit[] {
     {
       name: 'largest request <= redisPipelineBytes',
       holds: MAX_REQUEST_BYTES <= o.redisPipelineBytes,
-      reason: 'a client with one request of the largest size would never be read again',
+      reason: 'a maximum-size request would stall its connection forever',
     },
     {
       name: 'largest value <= redisUnsentBytes',
       holds: MAX_VALUE_BYTES <= o.redisUnsentBytes,
-      reason: 'one answer of the largest size must not stop the reading of its client',
+      reason: 'a single maximum-size reply must not trigger back-pressure',
     },
     {
       name: '2 redisUnsentBytes <= redisOutputBytes',
       holds: 2 * o.redisUnsentBytes <= o.redisOutputBytes,
-      reason: 'a client is first not read from, and cut off only when that was not enough',
+      reason: 'back-pressure must apply before a slow client is disconnected',
     },
     {
       name: '16 largest values <= redisOutputBytes',
       holds: 16 * MAX_VALUE_BYTES <= o.redisOutputBytes,
-      reason: 'so many answers may be asked for before their size is known',
+      reason: 'up to 16 replies can be pending before their sizes are known',
     },
     {
       name: 'redisPipelineRequests <= maxWaitingRequests',
       holds: o.redisPipelineRequests <= o.maxWaitingRequests,
-      reason: 'one pipeline alone would be refused as overload',
+      reason: 'a single pipeline would overload a shard',
     },
   ];
 }
@@ -155,22 +160,22 @@ function timingLimits(o: Options): readonly Limit[] {
     {
       name: '5 heartbeats <= electionMs',
       holds: 5 * o.heartbeatMs <= o.electionMs,
-      reason: 'a few lost heartbeats must not cost an election',
+      reason: 'a few lost heartbeats must not trigger an election',
     },
     {
       name: '2 elections <= quiesceMs',
       holds: 2 * o.electionMs <= o.quiesceMs,
-      reason: 'a group that rests must first have been stable',
+      reason: 'a group must be stable before it quiesces',
     },
     {
       name: '2 elections <= requestTimeoutMs',
       holds: 2 * o.electionMs <= o.requestTimeoutMs,
-      reason: 'a request should outlive one change of leader',
+      reason: 'a request should survive one leader change',
     },
     {
       name: 'electionMs <= digestEveryMs',
       holds: o.electionMs <= o.digestEveryMs,
-      reason: 'digests of an unstable group say little',
+      reason: 'digests are only useful once a group is stable',
     },
   ];
 }
@@ -180,12 +185,12 @@ function storageLimits(o: Options): readonly Limit[] {
     {
       name: '2 frames <= segmentBytes',
       holds: 2 * o.frameBytes <= o.segmentBytes,
-      reason: 'a segment of a single frame costs more syncs than frames',
+      reason: 'single-frame segments would need more than one sync per frame',
     },
     {
       name: 'maxBatchBytes <= frameBytes',
       holds: o.maxBatchBytes <= o.frameBytes,
-      reason: 'one entry of several commands fits one frame',
+      reason: 'a batched entry must fit in one WAL frame',
     },
     {
       name: 'flushBytes <= saturateBytes',
@@ -195,57 +200,59 @@ function storageLimits(o: Options): readonly Limit[] {
     {
       name: '2 (levelWriteBufferBytes + saturateBytes) <= numbered batches',
       holds: 2 * (o.levelWriteBufferBytes + o.saturateBytes) <= NUMBERED_BATCH_BYTES,
-      reason: "LevelDB's own two logs, each over by one batch, could lose one that has no number",
+      reason: "a batch lost from LevelDB's two log files could go undetected",
     },
     {
       name: 'saturateBytes <= logBytesPerGroup',
       holds: o.saturateBytes <= o.logBytesPerGroup,
-      reason: 'what is not flushed must still be in the log without calling followers slow',
+      reason:
+        'unflushed entries must fit in the retained log, or followers would be treated as slow',
     },
     {
       name: 'logBytesPerGroup <= snapshotLogBytes',
       holds: o.logBytesPerGroup <= o.snapshotLogBytes,
-      reason: 'a snapshot on its way keeps more log than a slow follower',
+      reason: 'an in-flight snapshot must retain at least as much log as a slow follower',
     },
     {
       name: '2 ballasts <= diskReserveBytes',
       holds: 2 * o.ballastBytes <= o.diskReserveBytes,
-      reason: 'the ballast is part of the reserve; the rest must carry clean-up',
+      reason: 'the ballast counts toward the reserve, and cleanup needs the remainder',
     },
     {
       name: 'reserved threads + 2 <= threadPoolSize',
       holds: RESERVED_THREADS + 2 <= o.threadPoolSize,
-      reason: 'scans and gets would take the threads of sync and flush',
+      reason: 'reads would starve WAL syncs and store flushes of threads',
     },
     {
       name: 'planned memory <= memoryGoalBytes',
       holds: plannedMemoryBytes(o) <= o.memoryGoalBytes,
-      reason: `caches, buffers and runtime take ${plannedMemoryBytes(o)} bytes together`,
+      reason: `caches, buffers and the runtime need ${plannedMemoryBytes(o)} bytes in total`,
     },
   ];
 }
 
-/** Throws USAGE with the first limit that does not hold. */
+/** Throws `USAGE` for the first violated constraint. */
 export function mustHoldLimits(options: Options): void {
   const broken = checkLimits(options).find((limit) => !limit.holds);
   if (broken === undefined) return;
-  throw new RkvError('USAGE', `options contradict each other: ${broken.name} (${broken.reason})`);
+  throw new RkvError('USAGE', `invalid configuration: expected ${broken.name} (${broken.reason})`);
 }
 
-/** Throws USAGE when a door would listen beyond loopback and nobody said that this is wanted. */
+/** Throws `USAGE` if a listener binds a non-loopback address without `insecureListen`. */
 export function mustListenSafely(options: Options): void {
   const exposed = options.insecureListen ? null : exposedDoor(options);
   if (exposed === null) return;
   throw new RkvError(
     'USAGE',
-    `${exposed} is not loopback, and there is no TLS yet: others could read and write`,
+    `${exposed} is not loopback: rkv has no TLS yet, so anyone on the network could read and ` +
+      'write',
     { hint: '--insecure-listen if the network is trusted' },
   );
 }
 
 /**
- * Throws USAGE when the others would be told an address that stands for all of a machine's own
- * (0.0.0.0): each of them would dial itself. Redis clients are told the host they came in by.
+ * Throws `USAGE` if a wildcard address (0.0.0.0) would be advertised, which makes peers dial
+ * themselves. Redis listeners are exempt: they advertise the host that the client connected to.
  */
 export function mustBeReachable(options: Options): void {
   const doors = [
@@ -256,30 +263,34 @@ export function mustBeReachable(options: Options): void {
     const name = options[advertise] === null ? listen : advertise;
     const told = String(options[name]);
     if (!isWildcard(splitAddress(told).host)) continue;
-    throw new RkvError('USAGE', `${name} ${told}: at that address nobody else finds this node`, {
-      hint: `--${flagOf(advertise)} host:port, as the others reach it`,
-    });
+    throw new RkvError(
+      'USAGE',
+      `${name} ${told} is a wildcard address, which clients and peers cannot connect to`,
+      {
+        hint: `--${flagOf(advertise)} host:port with a reachable address`,
+      },
+    );
   }
 }
 
-/** Throws USAGE: who sets a password believes that it guards the data. */
+/** Throws `USAGE` if a password is set. Ignoring it would give a false sense of security. */
 export function mustHaveNoPassword({ requirepass }: Options): void {
   if (requirepass === null) return;
   throw new RkvError(
     'USAGE',
-    'requirepass: a password on one door of four would protect nothing; users come later',
-    { hint: 'doors listen on loopback only; keep them behind your own network until then' },
+    'requirepass is not supported yet: it would leave the gRPC and peer listeners unprotected',
+    { hint: 'remove requirepass, and listen only on loopback or a trusted network' },
   );
 }
 
-/** Throws USAGE when a door of a node that can be made to fail is open to other machines. */
+/** Throws `USAGE` if the test-only `flag` is combined with a non-loopback listener. */
 export function mustStayOnLoopback(options: Options, flag: string): void {
   const exposed = exposedDoor(options);
   if (exposed === null) return;
-  throw new RkvError('USAGE', `${flag} is for loopback only: ${exposed} is not`);
+  throw new RkvError('USAGE', `${flag} requires loopback listeners, but found ${exposed}`);
 }
 
-/** Name and address of a door that others than this machine may reach. */
+/** Returns the option name and address of the first non-loopback listener, or null. */
 function exposedDoor(options: Options): string | null {
   const doors = ['listenGrpc', 'listenRedis', 'listenHttp', 'listenPeer', 'listenRedisCluster'];
   for (const door of doors as (keyof Options)[]) {

@@ -1,6 +1,6 @@
 /**
- * Options as people give them: file < environment < flag, each checked by its row, then all of them
- * against each other. The way in of `serve`, of the launcher and of programs that embed a node.
+ * Loads and validates options for `serve`, the launcher and embedded nodes. Flags override the
+ * environment, which overrides the configuration file.
  */
 import { resolve } from 'node:path';
 import { RkvError } from '../common/errors.js';
@@ -17,20 +17,20 @@ export type Origin = 'default' | 'file' | 'environment' | 'flag' | 'program';
 export interface LoadedOptions {
   readonly options: Options;
   readonly origins: Readonly<Record<OptionName, Origin>>;
-  /** Keys of the file that are no options but were allowed by `extraKeys`. */
+  /** Entries of the file whose keys are listed in `extraKeys`. */
   readonly extras: YamlMap;
 }
 
 export interface OptionSources {
-  /** A YAML file of `name: value` lines. */
+  /** Path of a YAML configuration file. */
   readonly file?: string | undefined;
   readonly extraKeys?: readonly string[];
   readonly env?: Readonly<Record<string, string | undefined>>;
-  /** By option name, as the flag gave it. */
+  /** Raw flag values, keyed by option name. */
   readonly flags?: Partial<Record<OptionName, OptionValue | undefined>>;
 }
 
-/** Rejects with USAGE that names the file and line, the variable or the flag. */
+/** Merges all sources. Rejects with a `USAGE` error naming the offending line, variable or flag. */
 export async function loadOptions(sources: OptionSources): Promise<LoadedOptions> {
   const draft = new OptionsDraft();
   const extras = new Map();
@@ -48,8 +48,8 @@ export async function loadOptions(sources: OptionSources): Promise<LoadedOptions
 }
 
 /**
- * What a program gives `startNode`, by name; undefined counts as not given. The data directory is
- * made absolute: the program may go to another folder at any time. Throws USAGE.
+ * Validates the options passed to `startNode`, ignoring undefined values. Makes `dataDir` absolute,
+ * because the host program may change its working directory. Throws `USAGE`.
  */
 export function programOptions(given: Readonly<Record<string, unknown>>): Options {
   const draft = new OptionsDraft();
@@ -65,7 +65,7 @@ export function programOptions(given: Readonly<Record<string, unknown>>): Option
   return { ...options, dataDir: resolve(options.dataDir) };
 }
 
-/** Values on their way to become `Options`; the later `put` wins. */
+/** Accumulates option values on top of the defaults. Later values override earlier ones. */
 export class OptionsDraft {
   readonly origins: Record<OptionName, Origin>;
   readonly #values: Record<string, OptionValue> = {};
@@ -119,7 +119,7 @@ export class OptionsDraft {
   }
 }
 
-/** All values as text for `--name value` flags of a child, leaving out what is at its default. */
+/** Converts the non-default options to command-line flags for a child process. */
 export function toFlags(options: Options): string[] {
   const flags: string[] = [];
   for (const name of OPTION_NAMES) {

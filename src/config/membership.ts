@@ -1,4 +1,4 @@
-/** What `serve` takes besides options: founders, members to join, this node's labels. */
+/** Parses the membership settings of `serve`: bootstrap nodes, join addresses and labels. */
 
 import { RkvError } from '../common/errors.js';
 import { type NodeId, nodeId } from '../common/ids.js';
@@ -6,10 +6,10 @@ import { isAddress } from './parse.js';
 import { isList, isMap, type YamlNode } from './yaml.js';
 
 const MAX_LABEL_CHARS = 63;
-/** Keys and values of labels: what fits a table, a URL and a metric. */
+/** Label keys and values must be safe to use in tables, URLs and metrics. */
 const LABEL = /^[A-Za-z0-9]([A-Za-z0-9._/-]*[A-Za-z0-9])?$/;
 
-/** '1=host:7413,2=host:7423' as node → peer address. Throws USAGE. */
+/** Parses '1=host:7413,2=host:7423' into a map from node ID to peer address. Throws `USAGE`. */
 export function parseBootstrap(text: string, flag = '--bootstrap'): Map<NodeId, string> {
   return founders(
     text.split(',').map((part) => splitPair(part.trim(), flag)),
@@ -17,7 +17,7 @@ export function parseBootstrap(text: string, flag = '--bootstrap'): Map<NodeId, 
   );
 }
 
-/** The same as a YAML map: `1: host:7413`. */
+/** Parses the bootstrap nodes from a YAML map of `1: host:7413` entries. */
 export function bootstrapOfYaml(node: YamlNode, path: string): Map<NodeId, string> {
   return founders(pairsOfYaml(node, path), `${path}:${node.line}`);
 }
@@ -34,18 +34,18 @@ function founders(
   };
   for (const [id, address] of pairs) {
     if (!/^\d{1,5}$/.test(id) || Number(id) < 1 || Number(id) > 65_535) {
-      fail(`'${id}' is no node id`);
+      fail(`invalid node ID '${id}': expected 1 to 65535`);
     }
-    if (!isAddress(address)) fail(`'${address}' is no address like host:7413`);
+    if (!isAddress(address)) fail(`invalid address '${address}': expected host:port`);
     const node = nodeId(Number(id));
-    if (list.has(node)) fail(`node ${node} stands twice in the list`);
-    if ([...list.values()].includes(address)) fail(`${address} stands twice in the list`);
+    if (list.has(node)) fail(`node ${node} is listed twice`);
+    if ([...list.values()].includes(address)) fail(`${address} is listed twice`);
     list.set(node, address);
   }
   return list;
 }
 
-/** 'host:7413,host:7423': peer doors of running nodes. Throws USAGE. */
+/** Parses a list of peer addresses such as 'host:7413,host:7423'. Throws `USAGE`. */
 export function parseJoin(text: string, where = '--join'): readonly string[] {
   const list = text
     .split(',')
@@ -53,17 +53,18 @@ export function parseJoin(text: string, where = '--join'): readonly string[] {
     .filter((part) => part !== '');
   const wrong = list.find((part) => !isAddress(part));
   if (wrong === undefined && list.length > 0) return [...new Set(list)];
-  const what = wrong === undefined ? 'no address is given' : `'${wrong}' is no address`;
+  const what =
+    wrong === undefined ? 'at least one address is required' : `invalid address '${wrong}'`;
   throw new RkvError('USAGE', `${where}: ${what}`, { hint: '--join host:7413,host:7423' });
 }
 
-/** The same as a YAML text or list. */
+/** Parses the join addresses from a YAML string or list. */
 export function joinOfYaml({ line, value }: YamlNode, path: string): readonly string[] {
   const words = isList(value) ? value.map((entry) => String(entry.value)) : [String(value)];
   return parseJoin(words.join(','), `${path}:${line}`);
 }
 
-/** 'zone=a' words as labels. Throws USAGE. */
+/** Parses `--label` values such as 'zone=a'. Throws `USAGE`. */
 export function parseLabels(words: readonly string[]): Record<string, string> {
   return labels(
     words.map((word) => splitPair(word, '--label')),
@@ -85,11 +86,11 @@ function labels(
       if (part.length <= MAX_LABEL_CHARS && LABEL.test(part)) continue;
       throw new RkvError(
         'USAGE',
-        `${where}: '${part}' is no label: letters, digits and . _ - / only`,
+        `${where}: invalid label '${part}': use up to 63 letters, digits and . _ - /`,
       );
     }
     if (Object.hasOwn(result, name))
-      throw new RkvError('USAGE', `${where}: '${name}' stands twice`);
+      throw new RkvError('USAGE', `${where}: '${name}' is listed twice`);
     result[name] = value;
   }
   return result;
@@ -97,7 +98,7 @@ function labels(
 
 function splitPair(word: string, where: string): readonly [string, string] {
   const at = word.indexOf('=');
-  if (at < 1) throw new RkvError('USAGE', `${where}: '${word}' is not written name=value`);
+  if (at < 1) throw new RkvError('USAGE', `${where}: expected name=value, got '${word}'`);
   return [word.slice(0, at), word.slice(at + 1)];
 }
 

@@ -1,10 +1,10 @@
-/** To go behind the refusal of an unknown name; empty when no known one is near. */
+/** Returns a "did you mean" suffix for an error message, or '' if no known name is similar. */
 export function didYouMean(text: string, known: readonly string[]): string {
   const near = nearestName(text, known);
   return near === null ? '' : `; did you mean '${near}'?`;
 }
 
-/** The known name nearest to a mistyped one, for error messages; null when none is near. */
+/** Returns the known name with the smallest edit distance to `text`, or null if none is close. */
 export function nearestName(text: string, known: readonly string[]): string | null {
   let best: string | null = null;
   let bestDistance = Math.max(2, Math.floor(text.length / 3)) + 1;

@@ -1,15 +1,15 @@
-/** The resolved options of a node: one value per row. */
+/** The resolved options of a node. */
 import type { OptionValue, ValueOf } from './row.js';
 import { OPTION_NAMES, type OptionName, type ROWS, rowOf } from './rows.js';
 
 export type Options = { readonly [Name in OptionName]: ValueOf<(typeof ROWS)[Name]> };
 
-/** Slots per bucket and buckets are no options: stored keys would have to be rewritten. */
+/** Not configurable: changing these would require rewriting every stored key. */
 const FIXED = { slots: 16_384, buckets: 256, keyFormat: 1 } as const;
 
 export type HardOptions = Readonly<Record<string, OptionValue>>;
 
-/** Every default, with `changes` over it that were checked before, as by `loadOptions`. */
+/** Returns the defaults with `overrides` applied. Does not validate them. */
 export function defaultOptions(changes: Partial<Options> = {}): Options {
   const values: Record<string, OptionValue> = {};
   for (const name of OPTION_NAMES) values[name] = rowOf(name).default;
@@ -17,8 +17,9 @@ export function defaultOptions(changes: Partial<Options> = {}): Options {
 }
 
 /**
- * What is fixed when a data directory is born. With lease reads on, the election timeout is part of
- * it: a lease is only as safe as the shortest timeout among the voters.
+ * Returns the options that are fixed when a data directory is created. With lease reads this
+ * includes the election timeout, because a lease is only as safe as the shortest timeout among the
+ * voters.
  */
 export function hardOptions(options: Options): HardOptions {
   const hard: Record<string, OptionValue> = { ...FIXED };
@@ -30,8 +31,8 @@ export function hardOptions(options: Options): HardOptions {
 }
 
 /**
- * For a directory that was born already: what nobody named now is as it was then, so that
- * `serve --data-dir d` is enough to start it again.
+ * Takes the node ID and immutable options from an existing data directory unless they are set
+ * explicitly, so that `serve --data-dir DIR` is enough to restart a node.
  */
 export function adoptRecorded(
   options: Options,

@@ -1,11 +1,15 @@
-/** The one gate through which a value from a file, the environment or a flag becomes an option. */
+/** Parses and validates individual option values. */
 import { parseAddress } from '../common/address.js';
 import { RkvError } from '../common/errors.js';
 import { type IntRow, OFF, type OptionRow, type OptionValue } from './row.js';
 import { type OptionName, rowOf } from './rows.js';
 import { describeBytes, parseBytes, parseMs } from './units.js';
 
-/** `where` names the source: 'server.yaml:3', 'RKV_SHARDS' or '--shards'. */
+/**
+ * Parses a raw value or throws `USAGE`.
+ *
+ * @param source - Prefix for error messages: 'server.yaml:3', 'RKV_SHARDS' or '--shards'.
+ */
 export function parseOption(name: OptionName, raw: OptionValue, where: string): OptionValue {
   const row = rowOf(name);
   const fail = (expected: string): never => {
@@ -25,11 +29,11 @@ export function parseOption(name: OptionName, raw: OptionValue, where: string): 
     case 'text':
     case 'path':
       if (raw === null && row.default === null) return null;
-      return raw !== null && String(raw) !== '' ? String(raw) : fail('a text that is not empty');
+      return raw !== null && String(raw) !== '' ? String(raw) : fail('a non-empty string');
     case 'address':
       if (raw === null && row.default === null) return null;
       if (raw === OFF && row.mayBeOff === true) return OFF;
-      // YAML reads a bare off as false
+      // YAML 1.1 parses a bare `off` as false.
       if (raw === false && row.mayBeOff === true) return OFF;
       if (typeof raw === 'string' && isAddress(raw)) return raw;
       return fail(`an address like 127.0.0.1:7410${row.mayBeOff === true ? ', or off' : ''}`);
@@ -49,17 +53,17 @@ function parseInt10(row: IntRow, raw: OptionValue): number | null {
   return value >= row.min && value <= row.max ? value : null;
 }
 
-/** 'a whole number from 1 to 256', 'a size from 64 KiB to 1 GiB'. */
+/** Returns, for example, 'an integer from 1 to 256' or 'a size from 64 KiB to 1 GiB'. */
 export function describeRange(row: IntRow): string {
   switch (row.unit) {
     case 'bytes':
     case 'bytes/s':
       return `a size from ${describeBytes(row.min)} to ${describeBytes(row.max)}`;
     case 'ms':
-      return `a time from ${row.min}ms to ${row.max}ms`;
+      return `a duration from ${row.min}ms to ${row.max}ms`;
     case 'MiB':
     case 'count':
-      return `a whole number from ${row.min} to ${row.max}`;
+      return `an integer from ${row.min} to ${row.max}`;
   }
 }
 
@@ -68,7 +72,7 @@ export function isAddress(text: string): boolean {
   return parseAddress(text) !== null;
 }
 
-/** For tables: what a row accepts, in a few words. */
+/** Summarizes the values an option accepts, for the reference file. */
 export function describeRow(row: OptionRow): string {
   switch (row.type) {
     case 'int':

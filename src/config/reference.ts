@@ -1,6 +1,4 @@
-/**
- * configs/reference.yaml as text: every option with its bounds, names and reason, from the rows.
- */
+/** Generates configs/reference.yaml from the option specs. */
 import { describeRow } from './parse.js';
 import { envOf, flagOf, type OptionRow, type OptionValue } from './row.js';
 import { OPTION_NAMES, rowOf } from './rows.js';
@@ -18,7 +16,7 @@ export function renderReference(): string {
   for (const name of OPTION_NAMES) {
     const row = rowOf(name);
     if (row.hidden === true) continue;
-    const hard = row.hard === true ? ' · hard' : '';
+    const hard = row.hard === true ? ' · immutable' : '';
     parts.push(
       `\n# ${row.help}\n# ${describeRow(row)}${hard} · --${flagOf(name)} · ${envOf(name)}\n` +
         `${name}: ${renderValue(row, row.default)}\n`,
@@ -33,7 +31,7 @@ function renderValue(row: OptionRow, value: OptionValue): string {
     if (row.unit === 'bytes/s') return `${describeBytes(value)}/s`;
     if (row.unit === 'ms') return `${value}ms`;
   }
-  // host:port would be a nested map to some readers of YAML
+  // Quoted, because some YAML parsers read host:port as a map.
   if (row.type === 'address' && value !== null) return `'${value}'`;
   return String(value);
 }

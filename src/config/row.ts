@@ -1,14 +1,16 @@
 /**
- * What an option is: a row of data. Flags, environment names, YAML keys, help, the reference file
- * and the `Options` type all derive from it, so an option exists in one place only.
+ * An option spec is the single definition of an option. Its flag, environment variable, YAML key,
+ * help text, reference entry and type are all derived from it.
  */
 
 interface RowBase {
-  /** One sentence for help and reference; says why one would change it. */
+  /** Shown in `--help` and in the reference file. */
   readonly help: string;
-  /** Fixed when the data directory is born and fingerprinted there; a mismatch refuses to start. */
+  /**
+   * Stored when the data directory is created. The node refuses to start with a different value.
+   */
   readonly hard?: true;
-  /** Not in help, not in the reference file. */
+  /** Omitted from `--help` and the reference file. */
   readonly hidden?: true;
 }
 
@@ -33,7 +35,7 @@ export interface EnumRow extends RowBase {
   readonly default: string;
 }
 
-/** `null` as default means "not given"; the help says what then happens. */
+/** A null default means unset; the help text must explain the resulting behavior. */
 export interface TextRow extends RowBase {
   readonly type: 'text' | 'path';
   readonly default: string | null;
@@ -43,11 +45,11 @@ export interface TextRow extends RowBase {
 export interface AddressRow extends RowBase {
   readonly type: 'address';
   readonly default: string | null;
-  /** `off` is a value too: nobody listens. */
+  /** Accepts `off` to disable the listener. */
   readonly mayBeOff?: true;
 }
 
-/** The value of an address that nobody listens on. */
+/** The address value that disables a listener. */
 export const OFF = 'off';
 
 export type OptionRow = IntRow | BoolRow | EnumRow | TextRow | AddressRow;

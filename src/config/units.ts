@@ -1,4 +1,4 @@
-/** Sizes and times as people write them: 64MiB, 4 MB, 512; 200ms, 10s, 5m. */
+/** Parses and formats sizes (64MiB, 4 MB, 512) and durations (200ms, 10s, 5m). */
 import { RkvError } from '../common/errors.js';
 
 const BYTES: Readonly<Record<string, number>> = {
@@ -30,21 +30,24 @@ function parse(text: string, factors: Readonly<Record<string, number>>): number 
   return Number.isSafeInteger(Math.round(value)) ? Math.round(value) : null;
 }
 
-/** Bytes of '16MiB', '4 MB' or '512'; null when it is no size. */
+/** Parses '16MiB', '4 MB' or '512' into bytes. Returns null if the text is invalid. */
 export const parseBytes = (text: string): number | null => parse(text, BYTES);
 
-/** Milliseconds of '200ms', '10s', '1.5m'; a bare number counts in `bare`. Null: no time. */
+/** Parses '200ms', '10s' or '1.5m' into milliseconds. Returns null if the text is invalid. */
 export const parseMs = (text: string, bare: 'ms' | 's' = 'ms'): number | null =>
   parse(text, { ...TIMES, '': bare === 'ms' ? 1 : 1000 });
 
-/** The value of a flag that takes a time; USAGE when it is none. */
+/** Like `parseMs`, but throws a `USAGE` error that names the flag. */
 export function mustMs(flag: string, text: string, bare: 'ms' | 's' = 'ms'): number {
   const value = parseMs(text, bare);
   if (value !== null) return value;
-  throw new RkvError('USAGE', `${flag}: '${text}' is no time; write it like 500ms, 10s or 2m`);
+  throw new RkvError(
+    'USAGE',
+    `${flag}: invalid duration '${text}'; use a value like 500ms, 10s or 2m`,
+  );
 }
 
-/** 16777216 → '16 MiB'; what has no round unit stays a number. */
+/** Formats 16777216 as '16 MiB'. A size that no unit divides evenly stays a plain number. */
 export function describeBytes(value: number): string {
   const units: readonly (readonly [string, number])[] = [
     ['GiB', 1024 ** 3],

@@ -1,6 +1,6 @@
 /**
- * YAML files as trees that know their lines, so that every complaint can name file and line. The
- * parser is loaded here, when a file is read, and not before: it costs 50 ms.
+ * Parses YAML into a tree with line numbers for error messages. The parser is imported lazily
+ * because it takes 50 ms to load.
  */
 import { readFile } from 'node:fs/promises';
 import type { Node as YamlAst } from 'yaml';
@@ -8,7 +8,7 @@ import { RkvError } from '../common/errors.js';
 import { didYouMean } from './nearest.js';
 import type { OptionValue } from './row.js';
 
-/** A YAML file is written by hand; a larger one is a mistake (or an attack of aliases). */
+/** Configuration files are handwritten, so anything larger is a mistake or an attack. */
 const MAX_FILE_BYTES = 1024 * 1024;
 
 export type YamlValue = OptionValue | readonly YamlNode[] | YamlMap;
@@ -22,7 +22,7 @@ export interface YamlNode {
 export const isMap = (value: YamlValue): value is YamlMap => value instanceof Map;
 export const isList = (value: YamlValue): value is readonly YamlNode[] => Array.isArray(value);
 
-/** The file's top-level map. Rejects with USAGE: not readable, not YAML, no map. */
+/** Reads a file's top-level map. Rejects with `USAGE` if it is unreadable or not a YAML map. */
 export async function readYaml(path: string): Promise<YamlMap> {
   const text = await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
     throw new RkvError('USAGE', `cannot read ${path}: ${error.code ?? error.message}`);
@@ -65,7 +65,7 @@ export async function parseYaml(text: string, path: string): Promise<YamlMap> {
     const line = lineOf(node as YamlAst);
     throw new RkvError(
       'USAGE',
-      `${path}:${line}: only text, numbers, lists and maps are known here`,
+      `${path}:${line}: only strings, numbers, booleans, lists and maps are supported`,
     );
   };
 
@@ -75,7 +75,7 @@ export async function parseYaml(text: string, path: string): Promise<YamlMap> {
   throw new RkvError('USAGE', `${path}: expected 'name: value' lines`);
 }
 
-/** USAGE at the first key that is not known, with its line and the nearest known name. */
+/** Throws `USAGE` for the first unknown key, with its line number and a suggestion. */
 export function mustKnowKeys(map: YamlMap, known: readonly string[], path: string): void {
   for (const [key, node] of map) {
     if (known.includes(key)) continue;

@@ -1,4 +1,4 @@
-/** Rows of the balancer: where leaders and replicas go without anybody asking. */
+/** Options for automatic balancing, splitting and merging. */
 import type { OptionRow } from '../row.js';
 
 const GIB = 1024 ** 3;
@@ -10,12 +10,12 @@ export const BALANCE_ROWS = {
     min: 0,
     max: 3_600_000,
     default: 5_000,
-    help: 'How often the balancer looks at the cluster; 0: only when `rkv balance` asks it to.',
+    help: 'Interval between balancer runs. 0 balances only on `rkv balance`.',
   },
   leaderZone: {
     type: 'text',
     default: null,
-    help: 'Zone (label `zone`) in which shards are led if they can be; same on all nodes. null: any.',
+    help: 'Preferred zone (the `zone` label) for shard leaders. Must be the same on all nodes.',
   },
   splitBytes: {
     type: 'int',
@@ -23,7 +23,7 @@ export const BALANCE_ROWS = {
     min: 0,
     max: 1024 * GIB,
     default: GIB,
-    help: 'The balancer splits a shard with more data, so that it can still be moved; 0: none.',
+    help: 'Split shards larger than this, to keep them quick to move. 0 disables it.',
   },
   splitLoad: {
     type: 'int',
@@ -31,7 +31,7 @@ export const BALANCE_ROWS = {
     min: 0,
     max: 1_000_000_000,
     default: 10_000,
-    help: 'It splits one with more requests a second that has more than a node should; 0: none.',
+    help: "Split shards that exceed this many requests/s and a node's fair share. 0 disables it.",
   },
   mergeAfterMs: {
     type: 'int',
@@ -39,6 +39,6 @@ export const BALANCE_ROWS = {
     min: 0,
     max: 86_400_000,
     default: 600_000,
-    help: 'Neighbours that it has split merge when they have been small for so long; 0: never.',
+    help: 'Merge automatically split shards after they stay small this long. 0 disables it.',
   },
 } as const satisfies Record<string, OptionRow>;

@@ -1,4 +1,4 @@
-/** Rows of the shards, their Raft groups and the peer streams. */
+/** Options for shards, Raft and the peer transport. */
 import type { OptionRow } from '../row.js';
 
 const KIB = 1024;
@@ -12,7 +12,7 @@ export const CONSENSUS_ROWS = {
     max: 256,
     default: 4,
     hard: true,
-    help: 'Shards a new cluster is born with; later `rkv shard split` and `merge` change the number.',
+    help: 'Initial number of shards. Use `rkv shard split` and `merge` to change it later.',
   },
   replicas: {
     type: 'int',
@@ -20,13 +20,13 @@ export const CONSENSUS_ROWS = {
     min: 1,
     max: 7,
     default: 3,
-    help: 'Replicas per shard of a new cluster, odd; with fewer nodes the largest odd number there is.',
+    help: 'Replicas per shard in a new cluster. Must be odd; reduced if there are too few nodes.',
   },
   leaseReads: {
     type: 'bool',
     default: false,
     hard: true,
-    help: 'Lets `lease` reads skip the round to the peers; rests on bounded drift of monotonic clocks.',
+    help: 'Serve `lease` reads without a quorum round trip. Assumes bounded monotonic clock drift.',
   },
   tickMs: {
     type: 'int',
@@ -34,7 +34,7 @@ export const CONSENSUS_ROWS = {
     min: 5,
     max: 1000,
     default: 50,
-    help: 'Step of logical time; heartbeat and election are whole numbers of it.',
+    help: 'Raft tick interval. The heartbeat interval and election timeout must be multiples of it.',
   },
   heartbeatMs: {
     type: 'int',
@@ -42,7 +42,7 @@ export const CONSENSUS_ROWS = {
     min: 5,
     max: 5000,
     default: 100,
-    help: 'Time between heartbeats of a leader; above the round trip between the nodes.',
+    help: 'Raft heartbeat interval. Should exceed the round-trip time between nodes.',
   },
   electionMs: {
     type: 'int',
@@ -50,7 +50,7 @@ export const CONSENSUS_ROWS = {
     min: 50,
     max: 60_000,
     default: 1000,
-    help: 'Shortest silence after which a follower campaigns; drawn up to twice this. Same on all nodes.',
+    help: 'Election timeout, randomized up to twice this value. Must be the same on all nodes.',
   },
   quiesceMs: {
     type: 'int',
@@ -58,7 +58,7 @@ export const CONSENSUS_ROWS = {
     min: 100,
     max: 3_600_000,
     default: 5000,
-    help: 'A group without work for this long rests on the heartbeat between nodes.',
+    help: 'Idle time after which a Raft group quiesces and relies on node heartbeats.',
   },
   maxBatchCommands: {
     type: 'int',
@@ -66,7 +66,7 @@ export const CONSENSUS_ROWS = {
     min: 1,
     max: 65_536,
     default: 256,
-    help: 'Most commands in one entry.',
+    help: 'Maximum number of commands batched into one Raft entry.',
   },
   maxBatchBytes: {
     type: 'int',
@@ -74,7 +74,7 @@ export const CONSENSUS_ROWS = {
     min: 4 * KIB,
     max: 16 * MIB,
     default: 256 * KIB,
-    help: 'Most bytes in one entry of several commands; a larger command goes alone.',
+    help: 'Maximum size of a batched Raft entry. A larger command gets its own entry.',
   },
   maxAppendBytes: {
     type: 'int',
@@ -82,7 +82,7 @@ export const CONSENSUS_ROWS = {
     min: 4 * KIB,
     max: 16 * MIB,
     default: MIB,
-    help: 'Most entry bytes in one append message; one larger entry goes alone.',
+    help: 'Maximum size of the entries in one append message. A larger entry is sent alone.',
   },
   maxInflightMessages: {
     type: 'int',
@@ -90,7 +90,7 @@ export const CONSENSUS_ROWS = {
     min: 1,
     max: 65_536,
     default: 256,
-    help: 'Append messages per follower that may wait for their answer; then the leader waits.',
+    help: 'Maximum number of unacknowledged append messages per follower.',
   },
   maxInflightBytes: {
     type: 'int',
@@ -98,7 +98,7 @@ export const CONSENSUS_ROWS = {
     min: MIB,
     max: 1024 * MIB,
     default: 8 * MIB,
-    help: "A peer's window: unacknowledged bytes; then the leader waits.",
+    help: 'Maximum unacknowledged bytes per peer.',
   },
   maxUncommittedBytes: {
     type: 'int',
@@ -106,7 +106,7 @@ export const CONSENSUS_ROWS = {
     min: MIB,
     max: 4096 * MIB,
     default: 64 * MIB,
-    help: 'Proposed but uncommitted bytes per group; above it proposals are refused as overloaded.',
+    help: 'Maximum uncommitted bytes per Raft group. Further writes are rejected as overloaded.',
   },
   peerQueueBytes: {
     type: 'int',
@@ -114,7 +114,7 @@ export const CONSENSUS_ROWS = {
     min: 64 * KIB,
     max: 1024 * MIB,
     default: 32 * MIB,
-    help: 'Queue per peer; when full the newest append is dropped and its progress probes again.',
+    help: 'Size of the send queue per peer. When it is full, new appends are dropped and retried.',
   },
   snapshotBytesPerSecond: {
     type: 'int',
@@ -122,7 +122,7 @@ export const CONSENSUS_ROWS = {
     min: 64 * KIB,
     max: 10_240 * MIB,
     default: 64 * MIB,
-    help: 'Rate of one outgoing snapshot; bounds what catching up takes from serving.',
+    help: 'Rate limit for each outgoing snapshot.',
   },
   jobBytesPerSecond: {
     type: 'int',
@@ -130,7 +130,7 @@ export const CONSENSUS_ROWS = {
     min: 64 * KIB,
     max: 10_240 * MIB,
     default: 20 * MIB,
-    help: 'Rate at which a node copies shards to new replicas; those that only lag are not held back.',
+    help: 'Per-node rate limit for copying shards to new replicas. Lagging replicas are exempt.',
   },
   grpcMessageBytes: {
     type: 'int',
@@ -138,7 +138,7 @@ export const CONSENSUS_ROWS = {
     min: MIB,
     max: 256 * MIB,
     default: 17 * MIB,
-    help: 'Largest message of the client door; above the largest request with its frame.',
+    help: 'Maximum client gRPC message size. Must fit the largest request plus framing.',
   },
   grpcWindowBytes: {
     type: 'int',
@@ -146,7 +146,7 @@ export const CONSENSUS_ROWS = {
     min: 2 * MIB,
     max: 256 * MIB,
     default: 8 * MIB,
-    help: 'HTTP/2 flow-control window between nodes; the protocol has 64 KiB, which stalls appends.',
+    help: 'HTTP/2 flow-control window between nodes.',
   },
   keepaliveMs: {
     type: 'int',
@@ -154,6 +154,6 @@ export const CONSENSUS_ROWS = {
     min: 100,
     max: 3_600_000,
     default: 3000,
-    help: 'Ping on idle connections between nodes; an answer must come within the same time again.',
+    help: 'Keepalive ping interval and timeout for idle connections between nodes.',
   },
 } as const satisfies Record<string, OptionRow>;

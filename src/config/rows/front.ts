@@ -1,4 +1,4 @@
-/** Rows of the doors: how much may come in, how long it may wait. */
+/** Limits on client connections and requests. */
 import type { OptionRow } from '../row.js';
 
 export const FRONT_ROWS = {
@@ -8,7 +8,7 @@ export const FRONT_ROWS = {
     min: 1,
     max: 1_000_000,
     default: 10_000,
-    help: 'Client connections of a door; one more is refused. Fewer where open files are scarce.',
+    help: 'Maximum client connections per listener. Reduced if the open-file limit is too low.',
   },
   maxWaitingRequests: {
     type: 'int',
@@ -16,7 +16,7 @@ export const FRONT_ROWS = {
     min: 16,
     max: 10_000_000,
     default: 65_536,
-    help: 'Requests that may wait in one shard; one more is refused as overloaded.',
+    help: 'Maximum queued requests per shard. Further requests are rejected as overloaded.',
   },
   requestTimeoutMs: {
     type: 'int',
@@ -24,6 +24,6 @@ export const FRONT_ROWS = {
     min: 10,
     max: 3_600_000,
     default: 5000,
-    help: 'Deadline of a request that names none.',
+    help: 'Timeout for requests that do not specify one.',
   },
 } as const satisfies Record<string, OptionRow>;

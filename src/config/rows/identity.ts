@@ -1,8 +1,8 @@
-/** Rows that say who a node is and where it lives and listens. */
+/** Options for a node's identity, data directory, addresses and logging. */
 import type { OptionRow } from '../row.js';
 
-const NOT_YET = 'This door is not in this version: the address is checked, status shows null.';
-const ADVERTISED = 'Address told to others; null: what is bound.';
+const NOT_YET = 'Reserved: the HTTP API is not implemented yet.';
+const ADVERTISED = 'Defaults to the listen address.';
 
 export const IDENTITY_ROWS = {
   nodeId: {
@@ -11,72 +11,82 @@ export const IDENTITY_ROWS = {
     min: 1,
     max: 65_535,
     default: 1,
-    help: 'Number of this node; never reused for another disk.',
+    help: 'Unique ID of this node. Do not reuse it with a different data directory.',
   },
   clusterName: {
     type: 'text',
     default: 'default',
-    help: 'Name shown by status; has no meaning for safety (the cluster id has).',
+    help: 'Display name of the cluster. Membership checks use the cluster ID instead.',
   },
   clusterId: {
     type: 'text',
     default: null,
-    help: 'Id of the cluster this node belongs to; null: what the data directory says, else a new one.',
+    help: 'Cluster ID. Defaults to the one in the data directory, or a new one.',
   },
-  dataDir: { type: 'path', default: './data', help: 'Data directory of the node, mode 0700.' },
+  dataDir: { type: 'path', default: './data', help: 'Data directory, created with mode 0700.' },
   engine: {
     type: 'enum',
     values: ['level', 'memory'],
     default: 'level',
-    help: 'memory keeps log and state in memory: a restarted node must rejoin as a new member.',
+    help:
+      'Storage engine. With `memory`, a restarted node is empty and must rejoin as a new ' +
+      'member.',
   },
   listenGrpc: {
     type: 'address',
     default: '127.0.0.1:7410',
-    help: 'Where clients come in (command line, TypeScript client); port 0: the system chooses.',
+    help: 'Listen address for gRPC (the CLI and the TypeScript client). Port 0 picks a free port.',
   },
   listenRedis: {
     type: 'address',
     default: '127.0.0.1:7411',
     mayBeOff: true,
-    help: 'Redis clients: every node serves every key, nothing is redirected; off: no such door.',
+    help: 'Listen address for Redis clients, or `off`. Serves every key without redirects.',
   },
-  listenHttp: { type: 'address', default: '127.0.0.1:7412', help: `HTTP. ${NOT_YET}` },
+  listenHttp: {
+    type: 'address',
+    default: '127.0.0.1:7412',
+    help: `Listen address for HTTP. ${NOT_YET}`,
+  },
   listenPeer: {
     type: 'address',
     default: '127.0.0.1:7413',
-    help: 'Where the other nodes come in; the addresses of --bootstrap and --join.',
+    help: 'Listen address for other nodes, as used in --bootstrap and --join.',
   },
   listenRedisCluster: {
     type: 'address',
     default: '127.0.0.1:7414',
     mayBeOff: true,
-    help: 'Redis cluster clients: a key led elsewhere is answered with MOVED; off: no such door.',
+    help: 'Listen address for Redis Cluster clients, or `off`. Redirects to the leader with MOVED.',
   },
-  advertiseGrpc: { type: 'address', default: null, help: `Client door. ${ADVERTISED}` },
-  advertiseRedis: { type: 'address', default: null, help: `Redis door. ${ADVERTISED}` },
-  advertiseHttp: { type: 'address', default: null, help: `HTTP door. ${ADVERTISED}` },
-  advertisePeer: { type: 'address', default: null, help: `Peer door. ${ADVERTISED}` },
+  advertiseGrpc: { type: 'address', default: null, help: `Advertised gRPC address. ${ADVERTISED}` },
+  advertiseRedis: {
+    type: 'address',
+    default: null,
+    help: `Advertised Redis address. ${ADVERTISED}`,
+  },
+  advertiseHttp: { type: 'address', default: null, help: `Advertised HTTP address. ${ADVERTISED}` },
+  advertisePeer: { type: 'address', default: null, help: `Advertised peer address. ${ADVERTISED}` },
   advertiseRedisCluster: {
     type: 'address',
     default: null,
-    help: `Redis cluster door. ${ADVERTISED}`,
+    help: `Advertised Redis Cluster address. ${ADVERTISED}`,
   },
   insecureListen: {
     type: 'bool',
     default: false,
-    help: 'Allows listening on addresses other than loopback although there is no TLS yet.',
+    help: 'Allow non-loopback listen addresses. Traffic is neither encrypted nor authenticated.',
   },
   logLevel: {
     type: 'enum',
     values: ['trace', 'debug', 'info', 'warn', 'error', 'silent'],
     default: 'info',
-    help: 'Lines below this level are not written.',
+    help: 'Minimum log level.',
   },
   logFormat: {
     type: 'enum',
     values: ['auto', 'json', 'pretty'],
     default: 'auto',
-    help: 'auto: pretty on a terminal, one JSON object a line elsewhere.',
+    help: 'Log format. `auto` is pretty on a terminal and JSON lines otherwise.',
   },
 } as const satisfies Record<string, OptionRow>;

@@ -1,4 +1,4 @@
-/** Rows of the Redis door. */
+/** Options for the Redis protocol server. */
 import type { OptionRow } from '../row.js';
 
 const KIB = 1024;
@@ -12,7 +12,7 @@ export const REDIS_ROWS = {
     min: 1,
     max: 1_000_000,
     default: 4096,
-    help: 'Commands of one connection without an answer; above it the connection is not read.',
+    help: 'Pause reading from a Redis connection that has this many pending commands.',
   },
   redisPipelineBytes: {
     type: 'int',
@@ -20,7 +20,7 @@ export const REDIS_ROWS = {
     min: MIB,
     max: GIB,
     default: 32 * MIB,
-    help: 'The same in bytes of the commands.',
+    help: 'Pause reading from a Redis connection that has this many bytes of pending commands.',
   },
   redisUnsentBytes: {
     type: 'int',
@@ -28,7 +28,7 @@ export const REDIS_ROWS = {
     min: 64 * KIB,
     max: GIB,
     default: 8 * MIB,
-    help: 'Answers a Redis client has not taken; above it the connection is not read.',
+    help: 'Pause reading from a Redis connection whose output buffer exceeds this size.',
   },
   redisOutputBytes: {
     type: 'int',
@@ -36,7 +36,7 @@ export const REDIS_ROWS = {
     min: MIB,
     max: 16 * GIB,
     default: 256 * MIB,
-    help: 'Answers a Redis client has not taken; above it the connection is closed.',
+    help: 'Close a Redis connection whose output buffer exceeds this size.',
   },
   redisStaleReadMs: {
     type: 'int',
@@ -44,17 +44,17 @@ export const REDIS_ROWS = {
     min: 0,
     max: 3_600_000,
     default: 1000,
-    help: 'How old what a connection reads after READONLY may be.',
+    help: 'Maximum staleness of reads on a Redis connection in READONLY mode.',
   },
   enableDebugCommand: {
     type: 'bool',
     default: false,
-    help: 'Lets Redis clients run DEBUG (SLEEP, OBJECT …): for test suites only.',
+    help: 'Enable the Redis DEBUG command. For testing only.',
   },
   requirepass: {
     type: 'text',
     default: null,
     hidden: true,
-    help: 'Refused at start until there are users: a password on one door of four protects nothing.',
+    help: 'Not supported yet. The node refuses to start if this is set.',
   },
 } as const satisfies Record<string, OptionRow>;

@@ -1,4 +1,4 @@
-/** Rows of log, store and memory. */
+/** Options for the WAL, the store and memory use. */
 import type { OptionRow } from '../row.js';
 
 const KIB = 1024;
@@ -11,7 +11,7 @@ export const STORAGE_ROWS = {
     min: MIB,
     max: 1024 * MIB,
     default: 16 * MIB,
-    help: 'Size of a log segment; it is filled with zeros ahead of use.',
+    help: 'Size of a WAL segment. Segments are preallocated.',
   },
   frameBytes: {
     type: 'int',
@@ -19,7 +19,7 @@ export const STORAGE_ROWS = {
     min: 64 * KIB,
     max: 16 * MIB,
     default: MIB,
-    help: "Most bytes in one frame of the log: one shard's bulk delays another's vote by one frame.",
+    help: "Maximum size of a WAL frame. Bounds how long one shard's writes can delay another's.",
   },
   logBytesPerGroup: {
     type: 'int',
@@ -27,7 +27,7 @@ export const STORAGE_ROWS = {
     min: MIB,
     max: 4096 * MIB,
     default: 16 * MIB,
-    help: 'Log kept for slow followers; beyond it they get a snapshot.',
+    help: 'Raft log retained per group. Followers that lag further receive a snapshot.',
   },
   snapshotLogBytes: {
     type: 'int',
@@ -35,7 +35,7 @@ export const STORAGE_ROWS = {
     min: 16 * MIB,
     max: 65_536 * MIB,
     default: 1024 * MIB,
-    help: 'Log a node keeps in all above the index of snapshots on their way.',
+    help: 'Maximum Raft log retained per node for followers that are receiving a snapshot.',
   },
   flushBytes: {
     type: 'int',
@@ -43,7 +43,7 @@ export const STORAGE_ROWS = {
     min: 64 * KIB,
     max: 256 * MIB,
     default: 4 * MIB,
-    help: 'Applied changes gathered in memory before they are flushed to the store.',
+    help: 'Flush applied changes to the store when they reach this size.',
   },
   flushAgeMs: {
     type: 'int',
@@ -51,7 +51,7 @@ export const STORAGE_ROWS = {
     min: 10,
     max: 60_000,
     default: 1000,
-    help: 'Oldest change a flush waits for.',
+    help: 'Flush applied changes to the store when the oldest reaches this age.',
   },
   saturateBytes: {
     type: 'int',
@@ -59,7 +59,7 @@ export const STORAGE_ROWS = {
     min: 64 * KIB,
     max: 1024 * MIB,
     default: 16 * MIB,
-    help: 'At this size, while a flush still runs, apply pauses and proposals wait.',
+    help: 'Stall writes when this many bytes of changes accumulate during a flush.',
   },
   headerCacheBytes: {
     type: 'int',
@@ -67,7 +67,7 @@ export const STORAGE_ROWS = {
     min: MIB,
     max: 4096 * MIB,
     default: 16 * MIB,
-    help: 'Headers of keys lately used, so that overwriting a hot key reads nothing.',
+    help: 'Size of the key metadata cache, which saves a read when overwriting a hot key.',
   },
   levelBlockCacheBytes: {
     type: 'int',
@@ -75,7 +75,7 @@ export const STORAGE_ROWS = {
     min: MIB,
     max: 16_384 * MIB,
     default: 2 * MIB,
-    help: "LevelDB's cache of blocks; those of its first 1,000 tables are mapped files instead.",
+    help: 'LevelDB block cache size. The first 1,000 table files are memory-mapped instead.',
   },
   levelWriteBufferBytes: {
     type: 'int',
@@ -83,7 +83,7 @@ export const STORAGE_ROWS = {
     min: MIB,
     max: 31 * MIB,
     default: 8 * MIB,
-    help: "LevelDB's memtable; two of them live while one is written out.",
+    help: 'LevelDB memtable size. Up to two memtables exist at a time.',
   },
   semiSpaceMb: {
     type: 'int',
@@ -91,7 +91,7 @@ export const STORAGE_ROWS = {
     min: 1,
     max: 256,
     default: 16,
-    help: "V8's semi-space of the node process (the launcher sets it); larger: fewer young collections.",
+    help: 'V8 semi-space size, applied by the launcher. Larger values mean fewer minor GCs.',
   },
   threadPoolSize: {
     type: 'int',
@@ -99,7 +99,7 @@ export const STORAGE_ROWS = {
     min: 4,
     max: 128,
     default: 8,
-    help: 'UV_THREADPOOL_SIZE of the node process; scans and gets use at most four fewer.',
+    help: 'UV_THREADPOOL_SIZE of the node process. Reads leave at least four threads free.',
   },
   memoryGoalBytes: {
     type: 'int',
@@ -107,7 +107,7 @@ export const STORAGE_ROWS = {
     min: 96 * MIB,
     max: 1_048_576 * MIB,
     default: 180_000_000,
-    help: 'What caches, buffers and the runtime may take together; the sum is checked at start.',
+    help: 'Memory budget for caches, buffers and the runtime, checked at startup.',
   },
   diskReserveBytes: {
     type: 'int',
@@ -115,7 +115,7 @@ export const STORAGE_ROWS = {
     min: 0,
     max: 1_048_576 * MIB,
     default: 256 * MIB,
-    help: 'Free space below which what makes data grow is refused (code FULL).',
+    help: 'Reject writes that add data (error FULL) when free disk space is below this.',
   },
   ballastBytes: {
     type: 'int',
@@ -123,7 +123,7 @@ export const STORAGE_ROWS = {
     min: 0,
     max: 65_536 * MIB,
     default: 32 * MIB,
-    help: 'Part of the reserve held as a file, given back when the store ran out of space.',
+    help: 'Size of the ballast file, a part of the reserve that is released when the disk fills up.',
   },
   digestEveryMs: {
     type: 'int',
@@ -131,7 +131,7 @@ export const STORAGE_ROWS = {
     min: 100,
     max: 3_600_000,
     default: 10_000,
-    help: 'How often the replicas of a changed shard compare their digests.',
+    help: 'Interval between replica consistency checks of a modified shard.',
   },
   scrubBytesPerSecond: {
     type: 'int',
@@ -139,6 +139,6 @@ export const STORAGE_ROWS = {
     min: 64 * KIB,
     max: 10_240 * MIB,
     default: 5 * MIB,
-    help: 'Rate at which stored rows are checked against the digests (256 MB within 60 s).',
+    help: 'Rate limit for the scrubber, which verifies stored records against their digests.',
   },
 } as const satisfies Record<string, OptionRow>;
