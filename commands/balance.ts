@@ -5,7 +5,7 @@ import type { Client } from '../src/client/client.js';
 
 const POLL_MS = 250;
 /** Leadership never transfers to a lagging replica, so the wait needs a limit. */
-const LEADERS_MS = 30_000;
+const LEADER_TRANSFER_TIMEOUT_MS = 30_000;
 
 type Status = Awaited<ReturnType<Client['admin']['balance']>>;
 
@@ -40,7 +40,10 @@ export default class Balance extends ClientCommand<typeof Balance> {
     const { verb } = this.args;
     const dryRun = this.flags['dry-run'];
     if (verb !== undefined && (dryRun || this.flags['no-wait'])) {
-      this.usage(`${verb} cannot be combined with --dry-run or --no-wait`, `rkv balance ${verb}`);
+      this.usageError(
+        `${verb} cannot be combined with --dry-run or --no-wait`,
+        `rkv balance ${verb}`,
+      );
     }
     if (verb === 'pause' || verb === 'resume') {
       const balance = await this.withClient((client) => client.admin.balance(verb));
@@ -59,14 +62,14 @@ export default class Balance extends ClientCommand<typeof Balance> {
   /** Runs the balancer until it is idle, and returns all the steps it started. */
   async #balance(client: Client): Promise<Status> {
     const steps: Status['steps'][number][] = [];
-    let giveUp = performance.now() + LEADERS_MS;
+    let deadline = performance.now() + LEADER_TRANSFER_TIMEOUT_MS;
     for (;;) {
-      const now = await client.admin.balance('run');
-      steps.push(...now.steps);
-      const works = now.steps.length + now.jobs.length > 0;
-      if (works) giveUp = performance.now() + LEADERS_MS;
-      const isOver = !works && (now.leaving.length === 0 || performance.now() > giveUp);
-      if (this.flags['no-wait'] || isOver) return { ...now, steps };
+      const status = await client.admin.balance('run');
+      steps.push(...status.steps);
+      const isBusy = status.steps.length + status.jobs.length > 0;
+      if (isBusy) deadline = performance.now() + LEADER_TRANSFER_TIMEOUT_MS;
+      const isDone = !isBusy && (status.leaving.length === 0 || performance.now() > deadline);
+      if (this.flags['no-wait'] || isDone) return { ...status, steps };
       await new Promise((resolve) => setTimeout(resolve, POLL_MS));
     }
   }

@@ -6,7 +6,7 @@ import { formatBenchReport } from '../src/tools/bench/report.js';
 import type { BenchReport } from '../src/tools/bench/run.js';
 
 const READ_MODES = ['linearizable', 'follower', 'lease'] as const;
-const SHARE = /^(0(\.\d+)?|1(\.0+)?)$/;
+const FRACTION_PATTERN = /^(0(\.\d+)?|1(\.0+)?)$/;
 
 export default class Bench extends ClientCommand<typeof Bench> {
   static override summary = 'Measure the throughput and latency of a cluster';
@@ -53,7 +53,7 @@ export default class Bench extends ClientCommand<typeof Bench> {
       description: 'Warm-up time before measuring',
       default: 2_000,
       defaultHelp: async () => '2s',
-      orNone: true,
+      allowZero: true,
     }),
     keys: Flags.integer({
       default: 100_000,
@@ -85,7 +85,7 @@ export default class Bench extends ClientCommand<typeof Bench> {
 
   async run(): Promise<void> {
     const { flags } = this;
-    if (!SHARE.test(flags.reads))
+    if (!FRACTION_PATTERN.test(flags.reads))
       this.error(`--reads must be between 0 and 1, got '${flags.reads}'`);
     const { runBench } = await import('../src/tools/bench/run.js');
     const options = {
@@ -117,8 +117,8 @@ export default class Bench extends ClientCommand<typeof Bench> {
       this.note(`the history in ${flags.record} is incomplete: ${unrecorded}`);
     }
     if (undeleted !== null) this.note(`could not delete all benchmark keys: ${undeleted}`);
-    if (losses.length > 0) this.exitWith(8);
-    else if (code !== null) this.exitWith(code);
-    else if (result.operations === 0 || (unrecorded ?? unverified) !== null) this.exitWith(5);
+    if (losses.length > 0) this.setExitCode(8);
+    else if (code !== null) this.setExitCode(code);
+    else if (result.operations === 0 || (unrecorded ?? unverified) !== null) this.setExitCode(5);
   }
 }

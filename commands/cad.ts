@@ -1,6 +1,6 @@
 import { Args } from '@oclif/core';
 import { DataCommand } from '../src/cli/data-command.js';
-import { writtenShape } from '../src/cli/shapes.js';
+import { writeResultJson } from '../src/cli/shapes.js';
 
 export default class Cad extends DataCommand<typeof Cad> {
   static override summary = 'Delete a key if it has the expected value (compare-and-delete)';
@@ -16,9 +16,9 @@ export default class Cad extends DataCommand<typeof Cad> {
     const old = this.value(this.args.old);
     const result = await this.withClient((client) => client.cad(key, old));
     if (!result.applied) {
-      this.exitWith(1);
+      this.setExitCode(1);
       this.note('not deleted: the current value does not match');
     }
-    await this.print(writtenShape(key, result), { text: () => (result.applied ? 'OK' : '') });
+    await this.print(writeResultJson(key, result), { text: () => (result.applied ? 'OK' : '') });
   }
 }

@@ -1,6 +1,6 @@
 import { Args } from '@oclif/core';
 import { DataCommand } from '../src/cli/data-command.js';
-import { writtenShape } from '../src/cli/shapes.js';
+import { writeResultJson } from '../src/cli/shapes.js';
 
 export default class Cas extends DataCommand<typeof Cas> {
   static override summary = 'Set a key if it has the expected value (compare-and-swap)';
@@ -17,9 +17,9 @@ export default class Cas extends DataCommand<typeof Cas> {
     const [old, next] = [this.value(this.args.old), this.value(this.args.new)];
     const result = await this.withClient((client) => client.cas(key, old, next));
     if (!result.applied) {
-      this.exitWith(1);
+      this.setExitCode(1);
       this.note('not set: the current value does not match');
     }
-    await this.print(writtenShape(key, result), { text: () => (result.applied ? 'OK' : '') });
+    await this.print(writeResultJson(key, result), { text: () => (result.applied ? 'OK' : '') });
   }
 }

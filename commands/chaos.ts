@@ -3,12 +3,12 @@ import { Flags } from '@oclif/core';
 import { VERDICT_EXIT_CODES } from '../src/cli/chaos.js';
 import { durationFlag } from '../src/cli/client-command.js';
 import { ClusterCommand } from '../src/cli/cluster-command.js';
-import { endProcess } from '../src/cli/ending.js';
+import { flushAndExit } from '../src/cli/ending.js';
 import { runUntilSignal } from '../src/cli/until-signal.js';
 import { chaosReportToJson, formatChaosReport } from '../src/tools/chaos/report.js';
 import { VIA_HELP, VIAS, type Via } from '../src/tools/chaos/workload-client.js';
 
-const kind = (what: string) => Flags.boolean({ description: what, helpGroup: 'FAULTS' });
+const faultFlag = (description: string) => Flags.boolean({ description, helpGroup: 'FAULTS' });
 const MAX_SEED = 2 ** 32 - 1;
 
 export default class Chaos extends ClusterCommand<typeof Chaos> {
@@ -26,23 +26,23 @@ export default class Chaos extends ClusterCommand<typeof Chaos> {
   ];
 
   static override flags = {
-    kill: kind('Kill and restart nodes'),
-    pause: kind('Pause nodes temporarily (SIGSTOP)'),
-    partition: kind('Cut or stall network links in one or both directions'),
-    delay: kind('Add latency between nodes'),
-    'slow-disk': kind('Slow down or hang disk writes and syncs'),
-    clock: kind('Skew wall clocks'),
+    kill: faultFlag('Kill and restart nodes'),
+    pause: faultFlag('Pause nodes temporarily (SIGSTOP)'),
+    partition: faultFlag('Cut or stall network links in one or both directions'),
+    delay: faultFlag('Add latency between nodes'),
+    'slow-disk': faultFlag('Slow down or hang disk writes and syncs'),
+    clock: faultFlag('Skew wall clocks'),
     rate: Flags.string({
       multiple: true,
       description: 'Enable a fault type at this many faults per minute',
       helpValue: 'kill=10',
       helpGroup: 'FAULTS',
     }),
-    reshard: kind('Split, merge and move shards and transfer leaders during the run'),
+    reshard: faultFlag('Split, merge and move shards and transfer leaders during the run'),
     via: Flags.option({
       options: VIAS,
       default: 'grpc' as Via,
-      description: `API used by the clients: ${VIAS.map((one) => `${one}, ${VIA_HELP[one]}`).join('; ')}`,
+      description: `API used by the clients: ${VIAS.map((name) => `${name}, ${VIA_HELP[name]}`).join('; ')}`,
     })(),
     duration: durationFlag({
       description: 'Length of the run',
@@ -90,7 +90,7 @@ export default class Chaos extends ClusterCommand<typeof Chaos> {
     ]);
     const request = {
       cluster: this.cluster,
-      asked: FAULT_KINDS.filter((one) => flags[one] === true),
+      asked: FAULT_KINDS.filter((name) => flags[name] === true),
       rates: new Map((flags.rate ?? []).map(parseRate)),
       reshard: flags.reshard,
       via: flags.via,
@@ -108,18 +108,18 @@ export default class Chaos extends ClusterCommand<typeof Chaos> {
     const { result, code } = await runUntilSignal((signal) => runChaos({ ...request, signal }));
     // Print text even when piped: scripts read the verdict from the last line.
     await this.print(chaosReportToJson(result), { text: () => formatChaosReport(result) });
-    if (code !== null) await endProcess(code);
+    if (code !== null) await flushAndExit(code);
     const { verdict, unrecorded } = result;
-    if (verdict !== null) this.exitWith(VERDICT_EXIT_CODES[verdict.kind]);
+    if (verdict !== null) this.setExitCode(VERDICT_EXIT_CODES[verdict.kind]);
     if (unrecorded === null) return;
     this.note(`the history in ${flags.record} is incomplete: ${unrecorded}`);
-    if (verdict?.kind !== 'violation') this.exitWith(5);
+    if (verdict?.kind !== 'violation') this.setExitCode(5);
   }
 
   private seed(): number {
     const { seed } = this.flags;
     if (seed === undefined) return randomInt(1_000_000);
     if (/^\d{1,10}$/.test(seed) && Number(seed) <= MAX_SEED) return Number(seed);
-    this.usage(`--seed: '${seed}' must be an integer from 0 to ${MAX_SEED}`);
+    this.usageError(`--seed: '${seed}' must be an integer from 0 to ${MAX_SEED}`);
   }
 }

@@ -14,13 +14,13 @@ export default class Del extends DataCommand<typeof Del> {
   };
 
   async run(): Promise<void> {
-    const keys = this.args.keys.map((word) => this.key(word));
+    const keys = this.args.keys.map((arg) => this.key(arg));
     const deleted = await this.withClient(async (client) => {
       const [only] = keys;
       if (keys.length === 1 && only !== undefined) return (await client.del(only)) ? 1 : 0;
       return client.mdel(keys);
     });
-    if (this.flags['must-exist'] && deleted < keys.length) this.exitWith(1);
+    if (this.flags['must-exist'] && deleted < keys.length) this.setExitCode(1);
     await this.print({ deleted }, { text: () => `${deleted}` });
   }
 }

@@ -11,9 +11,9 @@ export default class Exists extends DataCommand<typeof Exists> {
   };
 
   async run(): Promise<void> {
-    const keys = this.args.keys.map((word) => this.key(word));
+    const keys = this.args.keys.map((arg) => this.key(arg));
     const count = await this.withClient((client) => client.exists(keys));
-    if (count < keys.length) this.exitWith(1);
+    if (count < keys.length) this.setExitCode(1);
     await this.print({ count }, { text: () => `${count}` });
   }
 }

@@ -1,6 +1,6 @@
 import { Args } from '@oclif/core';
 import { bytesField } from '../src/cli/bytes.js';
-import { timeArg } from '../src/cli/client-command.js';
+import { durationArg } from '../src/cli/client-command.js';
 import { DataCommand } from '../src/cli/data-command.js';
 
 export default class Expire extends DataCommand<typeof Expire> {
@@ -9,7 +9,7 @@ export default class Expire extends DataCommand<typeof Expire> {
   static override examples = ['<%= config.bin %> expire k 10s'];
   static override args = {
     key: Args.string({ required: true, ignoreStdin: true }),
-    ttl: timeArg({
+    ttl: durationArg({
       required: true,
       ignoreStdin: true,
       description: 'Time to live, such as 500ms, 10s or 2m',
@@ -21,7 +21,7 @@ export default class Expire extends DataCommand<typeof Expire> {
     const { ttl } = this.args;
     const applied = await this.withClient((client) => client.expire(key, ttl));
     if (!applied) {
-      this.exitWith(1);
+      this.setExitCode(1);
       this.note('not found');
     }
     await this.print({ ...bytesField('key', key), applied }, { text: () => (applied ? 'OK' : '') });

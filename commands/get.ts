@@ -1,7 +1,7 @@
 import { Args } from '@oclif/core';
 import { printable } from '../src/cli/bytes.js';
 import { DataCommand } from '../src/cli/data-command.js';
-import { absentShape, foundShape } from '../src/cli/shapes.js';
+import { notFoundJson, valueJson } from '../src/cli/shapes.js';
 
 export default class Get extends DataCommand<typeof Get> {
   static override summary = 'Get the value of a key';
@@ -16,14 +16,14 @@ export default class Get extends DataCommand<typeof Get> {
     await this.withClient(async (client) => {
       const found = await client.get(key);
       if (found === null) {
-        this.exitWith(1);
-        if (this.structured) await this.print(absentShape(key));
+        this.setExitCode(1);
+        if (this.structured) await this.print(notFoundJson(key));
         else this.note('not found');
         return;
       }
       const value = printable(found.value, this.hex);
       await this.print(
-        { ...foundShape(key, found), shard: client.shardOf(key) },
+        { ...valueJson(key, found), shard: client.shardOf(key) },
         { text: () => Buffer.concat([value, Buffer.from('\n')]), raw: () => value },
       );
     });

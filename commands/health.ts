@@ -1,5 +1,10 @@
 import { ClientCommand } from '../src/cli/client-command.js';
-import { notServing, troubleOf, whyUnserved, withFullDisks } from '../src/cli/status-view.js';
+import {
+  appendLowDiskWarning,
+  describeHealthProblem,
+  describeProbeFailure,
+  leaderlessShards,
+} from '../src/cli/status-view.js';
 
 export default class Health extends ClientCommand<typeof Health> {
   static override summary = 'Check that every shard serves reads and writes';
@@ -11,18 +16,18 @@ export default class Health extends ClientCommand<typeof Health> {
   async run(): Promise<void> {
     const { health, reason, serving } = await this.withClient(async (client) => {
       const status = await client.admin.status();
-      const trouble = troubleOf(status);
-      if (notServing(status).length > 0) {
-        return { health: 'unavailable', reason: trouble, serving: false };
+      const problem = describeHealthProblem(status);
+      if (leaderlessShards(status).length > 0) {
+        return { health: 'unavailable', reason: problem, serving: false };
       }
-      const refusal = await client.admin.probe().then(() => null, whyUnserved);
-      if (refusal !== null) {
-        const reason = withFullDisks(refusal, status);
+      const probeFailure = await client.admin.probe().then(() => null, describeProbeFailure);
+      if (probeFailure !== null) {
+        const reason = appendLowDiskWarning(probeFailure, status);
         return { health: 'unavailable', reason, serving: false };
       }
-      return { health: status.cluster.health, reason: trouble, serving: true };
+      return { health: status.cluster.health, reason: problem, serving: true };
     });
-    if (!serving) this.exitWith(5);
+    if (!serving) this.setExitCode(5);
     await this.print(
       { health, reason },
       { text: () => (reason === null ? health : `${health}: ${reason}`) },

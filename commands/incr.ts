@@ -20,7 +20,7 @@ export default class Incr extends DataCommand<typeof Incr> {
   async run(): Promise<void> {
     const key = this.key(this.args.key);
     const { by } = this.flags;
-    if (!/^-?\d{1,19}$/.test(by)) this.usage(`--by: '${by}' is not a 64-bit integer`);
+    if (!/^-?\d{1,19}$/.test(by)) this.usageError(`--by: '${by}' is not a 64-bit integer`);
     const value = await this.withClient((client) => client.incr(key, BigInt(by)));
     await this.print(
       { ...bytesField('key', key), value: value.toString() },

@@ -1,7 +1,7 @@
 import { Args } from '@oclif/core';
 import { DataCommand } from '../src/cli/data-command.js';
-import { recordsOf } from '../src/cli/scan-output.js';
-import { absentShape, foundShape } from '../src/cli/shapes.js';
+import { formatRecords } from '../src/cli/scan-output.js';
+import { notFoundJson, valueJson } from '../src/cli/shapes.js';
 
 export default class Mget extends DataCommand<typeof Mget> {
   static override summary = 'Get the values of multiple keys';
@@ -15,20 +15,20 @@ export default class Mget extends DataCommand<typeof Mget> {
   };
 
   async run(): Promise<void> {
-    const keys = this.args.keys.map((word) => this.key(word));
+    const keys = this.args.keys.map((arg) => this.key(arg));
     const values = await this.withClient((client) => client.mget(keys));
     const found = values.flatMap((value, i) =>
       value === null ? [] : [{ key: keys[i] as Buffer, type: 'string', ...value }],
     );
-    if (found.length < keys.length) this.exitWith(1);
+    if (found.length < keys.length) this.setExitCode(1);
     await this.print(
       {
         items: keys.map((key, i) => {
           const value = values[i] ?? null;
-          return value === null ? absentShape(key) : foundShape(key, value);
+          return value === null ? notFoundJson(key) : valueJson(key, value);
         }),
       },
-      { text: () => recordsOf(found, { keysOnly: false, hex: this.hex, end: '\n' }) },
+      { text: () => formatRecords(found, { keysOnly: false, hex: this.hex, end: '\n' }) },
     );
   }
 }

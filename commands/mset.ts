@@ -15,11 +15,12 @@ export default class Mset extends DataCommand<typeof Mset> {
   };
 
   async run(): Promise<void> {
-    const words = this.args.pairs;
-    if (words.length % 2 !== 0) this.usage('the last key has no value; expected KEY VALUE pairs');
+    const args = this.args.pairs;
+    if (args.length % 2 !== 0)
+      this.usageError('the last key has no value; expected KEY VALUE pairs');
     const pairs: [Buffer, Buffer][] = [];
-    for (let i = 0; i < words.length; i += 2) {
-      pairs.push([this.key(words[i] as string), this.value(words[i + 1] as string)]);
+    for (let i = 0; i < args.length; i += 2) {
+      pairs.push([this.key(args[i] as string), this.value(args[i + 1] as string)]);
     }
     const written = await this.withClient((client) => client.mset(pairs));
     await this.print({ written }, { text: () => 'OK' });

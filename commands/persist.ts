@@ -12,7 +12,7 @@ export default class Persist extends DataCommand<typeof Persist> {
     const key = this.key(this.args.key);
     const applied = await this.withClient((client) => client.persist(key));
     if (!applied) {
-      this.exitWith(1);
+      this.setExitCode(1);
       this.note('no such key, or it has no expiry');
     }
     await this.print({ ...bytesField('key', key), applied }, { text: () => (applied ? 'OK' : '') });

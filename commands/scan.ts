@@ -1,14 +1,14 @@
 import { Flags } from '@oclif/core';
-import { bytesOfWord } from '../src/cli/bytes.js';
+import { parseBytesArg } from '../src/cli/bytes.js';
 import { DataCommand } from '../src/cli/data-command.js';
-import { limited, printJson, printRecords } from '../src/cli/scan-output.js';
-import { decodeCursor, encodeCursor, itemShape } from '../src/cli/shapes.js';
+import { limitPages, printJson, printRecords } from '../src/cli/scan-output.js';
+import { decodeCursor, encodeCursor, scanItemJson } from '../src/cli/shapes.js';
 import type { ScanOptions } from '../src/client/types.js';
 
 /** Large, because each page of an ordered scan seeks in every bucket. The server caps its bytes. */
-const MAX_PAGE = 10_000;
+const MAX_PAGE_KEYS = 10_000;
 
-const NO_STRINGS =
+const NON_STRING_NOTE =
   'Some keys are not strings, so their type is shown. Use a Redis client to read them.';
 
 export default class Scan extends DataCommand<typeof Scan> {
@@ -50,29 +50,29 @@ export default class Scan extends DataCommand<typeof Scan> {
         await this.print({ count }, { text: () => `${count}` });
         return;
       }
-      const behind = options.unordered
+      const nextCursor = options.unordered
         ? (await import('../src/client/unordered-scan.js')).cursorAfter
         : undefined;
-      const pages = limited(client.scan(options), limit ?? null, behind);
+      const pages = limitPages(client.scan(options), limit ?? null, nextCursor);
       const keysOnly = this.flags['keys-only'];
       if (this.format === 'json') await printJson(pages, keysOnly);
       else if (this.format === 'yaml') await this.#printYaml(pages, keysOnly);
       else {
         const view = { keysOnly, hex: this.hex, end: print0 ? '\0' : '\n' };
-        const { cursor, lacksValues } = await printRecords(pages, view);
+        const { cursor, hasNonStringKeys } = await printRecords(pages, view);
         // With --limit, scripts read the cursor from stderr, so print nothing else there.
         if (limit !== undefined) {
           if (cursor !== null) this.note(cursor);
-        } else if (lacksValues) this.note(NO_STRINGS);
+        } else if (hasNonStringKeys) this.note(NON_STRING_NOTE);
       }
     });
   }
 
-  async #printYaml(pages: ReturnType<typeof limited>, keysOnly: boolean): Promise<void> {
+  async #printYaml(pages: ReturnType<typeof limitPages>, keysOnly: boolean): Promise<void> {
     const items: unknown[] = [];
     let cursor: Uint8Array | null = null;
     for await (const page of pages) {
-      items.push(...page.items.map((item) => itemShape(item, keysOnly)));
+      items.push(...page.items.map((item) => scanItemJson(item, keysOnly)));
       cursor = page.cursor;
     }
     await this.print({ items, cursor: cursor === null ? null : encodeCursor(cursor) });
@@ -81,12 +81,14 @@ export default class Scan extends DataCommand<typeof Scan> {
   #options(): ScanOptions {
     const { flags } = this;
     const bytes = (name: 'prefix' | 'from' | 'to') => {
-      const word = flags[name];
-      return word === undefined ? {} : { [name]: bytesOfWord(word, this.hex, `--${name}`) };
+      const arg = flags[name];
+      return arg === undefined ? {} : { [name]: parseBytesArg(arg, this.hex, `--${name}`) };
     };
     const cursor = flags.cursor === undefined ? undefined : decodeCursor(flags.cursor);
     if (cursor === null)
-      this.usage(`--cursor: invalid cursor '${flags.cursor}'; use one printed by scan --limit`);
+      this.usageError(
+        `--cursor: invalid cursor '${flags.cursor}'; use one printed by scan --limit`,
+      );
     return {
       ...bytes('prefix'),
       ...bytes('from'),
@@ -94,7 +96,7 @@ export default class Scan extends DataCommand<typeof Scan> {
       reverse: flags.reverse,
       unordered: flags.unordered && !flags.reverse,
       keysOnly: flags['keys-only'],
-      pageSize: Math.min(flags.limit ?? MAX_PAGE, MAX_PAGE),
+      pageSize: Math.min(flags.limit ?? MAX_PAGE_KEYS, MAX_PAGE_KEYS),
       ...(cursor === undefined ? {} : { cursor }),
     };
   }

@@ -1,11 +1,11 @@
 import { Flags } from '@oclif/core';
 import { BaseCommand } from '../src/cli/base-command.js';
 import { durationFlag } from '../src/cli/client-command.js';
-import { endProcess } from '../src/cli/ending.js';
-import { optionFlags, optionsGiven } from '../src/cli/option-flags.js';
+import { flushAndExit } from '../src/cli/ending.js';
+import { optionFlags, optionsFromFlags } from '../src/cli/option-flags.js';
 import { OPTION_NAMES } from '../src/config/rows.js';
 
-const REASON_MS = 1000;
+const FLUSH_TIMEOUT_MS = 1000;
 
 export default class Serve extends BaseCommand<typeof Serve> {
   static override summary = 'Run a node';
@@ -67,7 +67,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
     const { config, bootstrap, join, label } = this.flags;
     const code = await serve({
       file: config,
-      flags: optionsGiven(this.flags),
+      flags: optionsFromFlags(this.flags),
       env: process.env,
       bootstrap,
       join,
@@ -86,7 +86,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
    */
   protected override async catch(error: Error): Promise<void> {
     await super.catch(error);
-    setTimeout(() => process.exit(), REASON_MS);
-    await endProcess();
+    setTimeout(() => process.exit(), FLUSH_TIMEOUT_MS);
+    await flushAndExit();
   }
 }

@@ -2,10 +2,10 @@ import { Args, Flags } from '@oclif/core';
 import { printable } from '../src/cli/bytes.js';
 import { durationFlag } from '../src/cli/client-command.js';
 import { DataCommand } from '../src/cli/data-command.js';
-import { writtenShape } from '../src/cli/shapes.js';
+import { writeResultJson } from '../src/cli/shapes.js';
 
-const condition = ['if-absent', 'if-present', 'if-revision'];
-const excluding = (name: string) => condition.filter((other) => other !== name);
+const CONDITION_FLAGS = ['if-absent', 'if-present', 'if-revision'];
+const otherConditions = (name: string) => CONDITION_FLAGS.filter((other) => other !== name);
 
 export default class SetCommand extends DataCommand<typeof SetCommand> {
   static override summary = 'Set the value of a key';
@@ -27,16 +27,16 @@ export default class SetCommand extends DataCommand<typeof SetCommand> {
     ttl: durationFlag({ description: 'Time to live, such as 500ms, 10s or 2m' }),
     'if-absent': Flags.boolean({
       description: 'Only set the key if it does not exist',
-      exclusive: excluding('if-absent'),
+      exclusive: otherConditions('if-absent'),
     }),
     'if-present': Flags.boolean({
       description: 'Only set the key if it exists',
-      exclusive: excluding('if-present'),
+      exclusive: otherConditions('if-present'),
     }),
     'if-revision': Flags.integer({
       description: 'Only set the key if it has this revision (0: if it does not exist)',
       min: 0,
-      exclusive: excluding('if-revision'),
+      exclusive: otherConditions('if-revision'),
     }),
     'get-old': Flags.boolean({ description: 'Print the previous value' }),
   };
@@ -55,11 +55,11 @@ export default class SetCommand extends DataCommand<typeof SetCommand> {
       }),
     );
     if (!result.applied) {
-      this.exitWith(1);
+      this.setExitCode(1);
       this.note('not set: the condition was not met');
     }
     const { previous } = result;
-    await this.print(writtenShape(key, result), {
+    await this.print(writeResultJson(key, result), {
       text: () => {
         if (!flags['get-old']) return result.applied ? 'OK' : '';
         if (previous === null) return '';

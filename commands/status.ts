@@ -1,5 +1,5 @@
 import { ClientCommand } from '../src/cli/client-command.js';
-import { notServing, statusTable } from '../src/cli/status-view.js';
+import { leaderlessShards, statusTable } from '../src/cli/status-view.js';
 
 export default class Status extends ClientCommand<typeof Status> {
   static override summary = 'Show cluster health, nodes, shards and replication progress';
@@ -10,6 +10,6 @@ export default class Status extends ClientCommand<typeof Status> {
     const status = await this.withClient((client) => client.admin.status());
     const table = await this.table();
     await this.print(status, { table: () => statusTable(table, status) });
-    if (notServing(status).length > 0) this.exitWith(5);
+    if (leaderlessShards(status).length > 0) this.setExitCode(5);
   }
 }

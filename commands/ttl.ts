@@ -1,7 +1,7 @@
 import { Args } from '@oclif/core';
 import { bytesField } from '../src/cli/bytes.js';
 import { DataCommand } from '../src/cli/data-command.js';
-import { absentShape } from '../src/cli/shapes.js';
+import { notFoundJson } from '../src/cli/shapes.js';
 
 export default class Ttl extends DataCommand<typeof Ttl> {
   static override summary = 'Get the remaining time to live of a key, in milliseconds';
@@ -14,8 +14,8 @@ export default class Ttl extends DataCommand<typeof Ttl> {
     const key = this.key(this.args.key);
     const ttl = await this.withClient((client) => client.ttl(key));
     if (ttl === 'absent') {
-      this.exitWith(1);
-      if (this.structured) await this.print(absentShape(key));
+      this.setExitCode(1);
+      if (this.structured) await this.print(notFoundJson(key));
       else this.note('not found');
       return;
     }

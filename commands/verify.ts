@@ -22,12 +22,14 @@ export default class Verify extends BaseCommand<typeof Verify> {
 
   async run(): Promise<void> {
     const { checkHistoryFile } = await import('../src/cli/history-file.js');
-    const { EXIT_OF, verdictObject, verdictText } = await import('../src/cli/verdict-view.js');
+    const { VERDICT_EXIT_CODES, verdictObject, verdictText } = await import(
+      '../src/cli/verdict-view.js'
+    );
     const checked = await checkHistoryFile(this.args.file);
     await this.print(verdictObject(checked), {
       table: () => verdictText(checked),
       raw: () => `${checked.verdict.kind}\n`,
     });
-    this.exitWith(EXIT_OF[checked.verdict.kind]);
+    this.setExitCode(VERDICT_EXIT_CODES[checked.verdict.kind]);
   }
 }

@@ -3,7 +3,7 @@
  * server is imported lazily so that client-only users do not load it.
  */
 import type { NodeId } from './common/ids.js';
-import { programOptions } from './config/load.js';
+import { resolveEmbeddedOptions } from './config/load.js';
 import type { Options } from './config/options.js';
 import type { RunningNode } from './server/node/types.js';
 
@@ -25,7 +25,7 @@ export interface EmbeddedOptions {
  *   `IN_USE` or `WRONG_IDENTITY` if a port or the data directory cannot be used.
  */
 export async function startNode(embedded: EmbeddedOptions = {}): Promise<RunningNode> {
-  const options = programOptions(embedded.options ?? {});
+  const options = resolveEmbeddedOptions(embedded.options ?? {});
   const node = await import('./server/node/node.js');
   return node.startNode({
     options,

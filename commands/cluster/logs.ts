@@ -15,9 +15,9 @@ export default class ClusterLogs extends ClusterCommand<typeof ClusterLogs> {
     const { followLogs, logSources, printLogs } = await import('../../src/launcher/logs.js');
     const sources = logSources(await statusOf(this.cluster), this.args.node);
     // A label would make the line invalid JSON, and JSON lines already identify their node.
-    const alone = sources.length === 1 || this.structured;
+    const omitLabel = sources.length === 1 || this.structured;
     const write = (label: string, line: string): Promise<void> =>
-      writeStdout(alone ? `${line}\n` : `${label} | ${line}\n`);
+      writeStdout(omitLabel ? `${line}\n` : `${label} | ${line}\n`);
     if (!this.flags.follow) return printLogs(sources, write);
     await followLogs(sources, write, new AbortController().signal);
   }

@@ -1,5 +1,5 @@
 import { Flags } from '@oclif/core';
-import { ask, canAsk } from '../../src/cli/ask.js';
+import { canPrompt, prompt } from '../../src/cli/ask.js';
 import { BaseCommand } from '../../src/cli/base-command.js';
 import { rkvHome } from '../../src/launcher/home.js';
 
@@ -18,28 +18,32 @@ export default class ClusterPrune extends BaseCommand<typeof ClusterPrune> {
     const { leftClusters, prune } = await import('../../src/launcher/local.js');
     const home = rkvHome();
     const found = leftClusters(home);
-    const agreed = !this.flags['dry-run'] && (found.length === 0 || (await this.agreed(found)));
+    const confirmed = !this.flags['dry-run'] && (found.length === 0 || (await this.confirm(found)));
     // Delete only the confirmed clusters, even if others have stopped since the prompt.
-    const { removed, refusal } = agreed ? await prune(home, found) : { removed: [], refusal: null };
-    const fate = (name: string): string => {
-      if (!agreed) return 'would remove';
+    const { removed, refusal } = confirmed
+      ? await prune(home, found)
+      : { removed: [], refusal: null };
+    const outcome = (name: string): string => {
+      if (!confirmed) return 'would remove';
       return removed.includes(name) ? 'removed' : 'in use:';
     };
     await this.print(
       { removed, found },
-      { text: () => found.map((name) => `${fate(name)} ${name}\n`).join('') },
+      { text: () => found.map((name) => `${outcome(name)} ${name}\n`).join('') },
     );
     if (refusal !== null) throw refusal;
   }
 
   /** Prompts if stdin is a terminal, regardless of the output format. */
-  private async agreed(names: readonly string[]): Promise<boolean> {
+  private async confirm(names: readonly string[]): Promise<boolean> {
     if (this.flags.force || process.stdin.isTTY !== true) return true;
-    if (!canAsk())
-      this.usage(
+    if (!canPrompt())
+      this.usageError(
         'cannot ask for confirmation because stderr is not a terminal',
         '--force or --dry-run',
       );
-    return /^y(es)?$/i.test(await ask(`Delete ${names.join(', ')}, including all data? [y/N]\x20`));
+    return /^y(es)?$/i.test(
+      await prompt(`Delete ${names.join(', ')}, including all data? [y/N]\x20`),
+    );
   }
 }

@@ -19,9 +19,9 @@ export default class ClusterRestart extends ClusterCommand<typeof ClusterRestart
   async run(): Promise<void> {
     const { restart } = await import('../../src/launcher/local.js');
     const { node } = this.args;
-    const id = node === undefined ? null : this.nodeOf(node);
+    const id = node === undefined ? null : this.parseNodeId(node);
     const view = await restart(this.cluster, id, this.flags.timeout);
-    await this.noteFullDisks(view);
+    await this.warnIfDiskLow(view);
     await this.printView(view);
   }
 }

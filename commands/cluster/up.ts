@@ -2,9 +2,9 @@ import { Flags } from '@oclif/core';
 import { durationFlag } from '../../src/cli/client-command.js';
 import { ClusterCommand } from '../../src/cli/cluster-command.js';
 import { clusterUp } from '../../src/cli/cluster-up.js';
-import { endProcess } from '../../src/cli/ending.js';
+import { flushAndExit } from '../../src/cli/ending.js';
 
-const PRINT_MS = 1000;
+const FLUSH_TIMEOUT_MS = 1000;
 
 export default class ClusterUp extends ClusterCommand<typeof ClusterUp> {
   static override summary = 'Create or start a local cluster';
@@ -54,20 +54,21 @@ export default class ClusterUp extends ClusterCommand<typeof ClusterUp> {
 
   async run(): Promise<void> {
     // The progress renderer needs stdout to be a terminal with a known width.
-    const drawn = process.stdout.isTTY === true && process.stdout.columns > 0 && !this.structured;
-    const result = await clusterUp(this.flags, drawn);
+    const showProgress =
+      process.stdout.isTTY === true && process.stdout.columns > 0 && !this.structured;
+    const result = await clusterUp(this.flags, showProgress);
     // A stalled stdout reader must not prevent the process from exiting.
-    void result.ended?.then((code) => setTimeout(() => process.exit(code), PRINT_MS));
+    void result.exited?.then((code) => setTimeout(() => process.exit(code), FLUSH_TIMEOUT_MS));
     for (const note of result.notes) this.note(note);
-    await this.noteFullDisks(result.view);
+    await this.warnIfDiskLow(result.view);
     await this.printView(result.view);
     if (result.hint !== null && process.stdout.isTTY) this.note(result.hint);
-    if (result.ended !== null) await endProcess(await result.ended);
+    if (result.exited !== null) await flushAndExit(await result.exited);
   }
 
   /** Exits explicitly, because a partial startup can leave open handles. */
   protected override async catch(error: Error): Promise<void> {
     await super.catch(error);
-    await endProcess();
+    await flushAndExit();
   }
 }

@@ -16,7 +16,7 @@ export default class ClusterWait extends ClusterCommand<typeof ClusterWait> {
   async run(): Promise<void> {
     const { waitFor } = await import('../../src/launcher/local.js');
     const view = await waitFor(this.cluster, this.flags.timeout);
-    await this.noteFullDisks(view);
+    await this.warnIfDiskLow(view);
     await this.printView(view);
   }
 }

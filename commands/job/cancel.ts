@@ -1,4 +1,4 @@
-import { numberArg } from '../../src/cli/client-command.js';
+import { idArg } from '../../src/cli/client-command.js';
 import { JobCommand } from '../../src/cli/job-command.js';
 
 export default class JobCancel extends JobCommand<typeof JobCancel> {
@@ -8,7 +8,7 @@ export default class JobCancel extends JobCommand<typeof JobCancel> {
     'not exist, or 7 if it has finished or can no longer be cancelled.';
   static override examples = ['<%= config.bin %> job cancel 12'];
   static override args = {
-    id: numberArg({ required: true, description: 'Job ID' }),
+    id: idArg({ required: true, description: 'Job ID' }),
   };
 
   async run(): Promise<void> {

@@ -1,5 +1,5 @@
 import { Flags } from '@oclif/core';
-import { numberArg } from '../../src/cli/client-command.js';
+import { idArg } from '../../src/cli/client-command.js';
 import { dryRunFlag, JobCommand, noWaitFlag } from '../../src/cli/job-command.js';
 
 export default class NodeDrain extends JobCommand<typeof NodeDrain> {
@@ -14,7 +14,7 @@ export default class NodeDrain extends JobCommand<typeof NodeDrain> {
   ];
 
   static override args = {
-    node: numberArg({ required: true, description: 'Node ID' }),
+    node: idArg({ required: true, description: 'Node ID' }),
   };
 
   static override flags = {

@@ -1,5 +1,5 @@
 import { ClientCommand } from '../../src/cli/client-command.js';
-import { nearlyFullOf, nodesTable } from '../../src/cli/status-view.js';
+import { lowDiskWarning, nodesTable } from '../../src/cli/status-view.js';
 
 export default class NodeList extends ClientCommand<typeof NodeList> {
   static override summary = 'List nodes with their state, addresses and replica counts';
@@ -11,7 +11,7 @@ export default class NodeList extends ClientCommand<typeof NodeList> {
     await this.print(
       { nodes },
       {
-        table: () => [nodesTable(table, nodes), nearlyFullOf(nodes) ?? []].flat().join('\n'),
+        table: () => [nodesTable(table, nodes), lowDiskWarning(nodes) ?? []].flat().join('\n'),
       },
     );
   }

@@ -1,5 +1,5 @@
-import { numberArg } from '../../src/cli/client-command.js';
-import { JobCommand, noWaitFlag, unlessAbsent } from '../../src/cli/job-command.js';
+import { idArg } from '../../src/cli/client-command.js';
+import { catchNotFound, JobCommand, noWaitFlag } from '../../src/cli/job-command.js';
 import type { Client } from '../../src/client/client.js';
 
 export default class NodeRemove extends JobCommand<typeof NodeRemove> {
@@ -12,7 +12,7 @@ export default class NodeRemove extends JobCommand<typeof NodeRemove> {
 
   static override examples = ['<%= config.bin %> node remove 2'];
   static override args = {
-    node: numberArg({ required: true, description: 'Node ID' }),
+    node: idArg({ required: true, description: 'Node ID' }),
   };
 
   static override flags = { ...noWaitFlag };
@@ -24,32 +24,32 @@ export default class NodeRemove extends JobCommand<typeof NodeRemove> {
       this.note(`node ${node} is still a member; when the job is done: rkv node remove ${node}`);
       return;
     }
-    const { clusterId, absent } = await this.withClient((client) => this.#remove(client, node));
+    const { clusterId, notFound } = await this.withClient((client) => this.#remove(client, node));
     const { forgetRemoved } = await import('../../src/launcher/local.js');
     // Clean up even if the node is no longer a member: an earlier removal may have left its process
     // and directory behind.
-    const wasHere = await forgetRemoved(clusterId, node);
-    if (absent !== null && !wasHere) throw absent;
+    const wasLocal = await forgetRemoved(clusterId, node);
+    if (notFound !== null && !wasLocal) throw notFound;
     await this.print({ node, removed: true }, { text: () => `node ${node} is removed` });
   }
 
   /** Drains and removes the node. Sets `notFound` if it is not a member. */
   async #remove(client: Client, node: number): Promise<Removal> {
-    const drain = await client.admin.startJob({ kind: 'drain', node }).catch(unlessAbsent);
+    const drain = await client.admin.startJob({ kind: 'drain', node }).catch(catchNotFound);
     if (drain instanceof Error) {
       const { cluster } = await client.admin.status();
-      return { clusterId: cluster.id, absent: drain };
+      return { clusterId: cluster.id, notFound: drain };
     }
-    await this.follow(client, drain, `rkv node remove ${node}`);
+    await this.waitForJob(client, drain, `rkv node remove ${node}`);
     const { cluster, nodes } = await client.admin.status();
     // Send the request to another node, because the removed node exits before it can reply.
     const other = nodes.find(({ id, state }) => id !== node && state === 'up');
     await client.admin.removeNode(node, other === undefined ? {} : { node: other.id });
-    return { clusterId: cluster.id, absent: null };
+    return { clusterId: cluster.id, notFound: null };
   }
 }
 
 interface Removal {
   readonly clusterId: string;
-  readonly absent: Error | null;
+  readonly notFound: Error | null;
 }

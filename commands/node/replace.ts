@@ -1,4 +1,4 @@
-import { numberArg } from '../../src/cli/client-command.js';
+import { idArg } from '../../src/cli/client-command.js';
 import { dryRunFlag, JobCommand, noWaitFlag } from '../../src/cli/job-command.js';
 import type { Client } from '../../src/client/client.js';
 
@@ -11,7 +11,7 @@ export default class NodeReplace extends JobCommand<typeof NodeReplace> {
 
   static override examples = ['<%= config.bin %> node replace 3'];
   static override args = {
-    node: numberArg({ required: true, description: 'Node ID' }),
+    node: idArg({ required: true, description: 'Node ID' }),
   };
 
   static override flags = { ...noWaitFlag, ...dryRunFlag };
@@ -21,22 +21,22 @@ export default class NodeReplace extends JobCommand<typeof NodeReplace> {
     await this.runJob(
       { kind: 'replace', node },
       () => `node ${node} is back with all its replicas`,
-      (client, job) => this.#bring(client, node, job.id),
+      (client, job) => this.#startReplacement(client, node, job.id),
     );
   }
 
   /** Called once the job exists, at which point the cluster admits the node with an empty disk. */
-  async #bring(client: Client, node: number, job: number): Promise<void> {
+  async #startReplacement(client: Client, node: number, job: number): Promise<void> {
     const { cluster, nodes } = await client.admin.status();
     if (nodes.find(({ id }) => id === node)?.state === 'up') return;
     const { renewLost } = await import('../../src/launcher/local.js');
     if (await renewLost(cluster.id, node, job)) return;
-    const doors = nodes.flatMap(({ id, addresses }) =>
+    const peerAddresses = nodes.flatMap(({ id, addresses }) =>
       id === node || addresses.peer === null ? [] : [addresses.peer],
     );
     this.note(
       `start node ${node} on an empty data directory: ` +
-        `rkv serve --node-id ${node} --join ${doors.join(',')} …`,
+        `rkv serve --node-id ${node} --join ${peerAddresses.join(',')} …`,
     );
   }
 }

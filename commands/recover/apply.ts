@@ -1,5 +1,5 @@
 import { Args, Flags } from '@oclif/core';
-import { ask, canAsk } from '../../src/cli/ask.js';
+import { canPrompt, prompt } from '../../src/cli/ask.js';
 import { BaseCommand } from '../../src/cli/base-command.js';
 
 export default class RecoverApply extends BaseCommand<typeof RecoverApply> {
@@ -17,15 +17,16 @@ export default class RecoverApply extends BaseCommand<typeof RecoverApply> {
   static override flags = { yes: Flags.boolean({ description: 'Skip the confirmation prompt' }) };
 
   async run(): Promise<void> {
-    const [{ readPlan }, { mustBeLost, planTable }, { applyPlan }] = await Promise.all([
-      import('../../src/tools/recover/plan.js'),
-      import('../../src/cli/recover.js'),
-      import('../../src/tools/recover/apply-plan.js'),
-    ]);
+    const [{ readPlan }, { checkLostNodesUnreachable, planTable }, { applyPlan }] =
+      await Promise.all([
+        import('../../src/tools/recover/plan.js'),
+        import('../../src/cli/recover.js'),
+        import('../../src/tools/recover/apply-plan.js'),
+      ]);
     const plan = await readPlan(this.args.plan);
-    await mustBeLost(plan);
+    await checkLostNodesUnreachable(plan);
     const table = await this.table();
-    if (!this.flags.yes) await this.#ask(planTable(table, plan), plan.cluster.name);
+    if (!this.flags.yes) await this.#confirm(planTable(table, plan), plan.cluster.name);
     await applyPlan(plan);
     const { forgetLost } = await import('../../src/launcher/local.js');
     await forgetLost(plan);
@@ -37,14 +38,14 @@ export default class RecoverApply extends BaseCommand<typeof RecoverApply> {
     );
   }
 
-  async #ask(plan: string, name: string): Promise<void> {
-    if (!canAsk()) {
-      this.usage(
+  async #confirm(plan: string, name: string): Promise<void> {
+    if (!canPrompt()) {
+      this.usageError(
         'recovery permanently discards data held only by the lost nodes',
         'confirm it with --yes',
       );
     }
-    const answer = await ask(`${plan}Type the cluster name to continue:\x20`);
-    if (answer !== name) this.usage('not confirmed: nothing was changed');
+    const input = await prompt(`${plan}Type the cluster name to continue:\x20`);
+    if (input !== name) this.usageError('not confirmed: nothing was changed');
   }
 }

@@ -28,12 +28,13 @@ export default class RecoverPlan extends BaseCommand<typeof RecoverPlan> {
 
   async run(): Promise<void> {
     const { out } = this.flags;
-    const [{ planRecovery, writePlan }, { mustBeLost, planTable }] = await Promise.all([
-      import('../../src/tools/recover/plan.js'),
-      import('../../src/cli/recover.js'),
-    ]);
+    const [{ planRecovery, writePlan }, { checkLostNodesUnreachable, planTable }] =
+      await Promise.all([
+        import('../../src/tools/recover/plan.js'),
+        import('../../src/cli/recover.js'),
+      ]);
     const plan = await planRecovery(this.args.dirs);
-    await mustBeLost(plan);
+    await checkLostNodesUnreachable(plan);
     await writePlan(out, plan);
     const table = await this.table();
     const next = `Back up the data directories, then run: rkv recover apply ${out}\n`;

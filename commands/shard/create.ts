@@ -27,22 +27,22 @@ export default class ShardCreate extends JobCommand<typeof ShardCreate> {
 
   async run(): Promise<void> {
     const slots = parseSlots(this.flags.slots);
-    const nodes = this.#nodes();
+    const nodes = this.#parseNodes();
     await this.runJob({ kind: 'create', slots, nodes }, async (_job, client) => {
       const { shards } = await client.admin.status();
-      const made = shards.find((shard) => shard.slots.join() === slots.join());
-      return `${made?.id ?? ''}`;
+      const created = shards.find((shard) => shard.slots.join() === slots.join());
+      return `${created?.id ?? ''}`;
     });
   }
 
-  #nodes(): readonly number[] | null {
+  #parseNodes(): readonly number[] | null {
     const text = this.flags.nodes;
     if (text === undefined) return null;
-    const nodes = text.split(',').map((word) => (/^[1-9]\d*$/.test(word) ? Number(word) : 0));
+    const nodes = text.split(',').map((arg) => (/^[1-9]\d*$/.test(arg) ? Number(arg) : 0));
     if (nodes.includes(0))
-      this.usage(`--nodes: expected comma-separated node IDs, got '${text}'`, '--nodes 1,2,3');
-    if (new Set(nodes).size < nodes.length) this.usage('--nodes: a node is listed twice');
-    if (nodes.length % 2 === 0) this.usage('--nodes: the number of nodes must be odd');
+      this.usageError(`--nodes: expected comma-separated node IDs, got '${text}'`, '--nodes 1,2,3');
+    if (new Set(nodes).size < nodes.length) this.usageError('--nodes: a node is listed twice');
+    if (nodes.length % 2 === 0) this.usageError('--nodes: the number of nodes must be odd');
     return nodes;
   }
 }

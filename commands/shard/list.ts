@@ -3,7 +3,7 @@ import { ClientCommand } from '../../src/cli/client-command.js';
 import { hotKeysTable, shardsTable } from '../../src/cli/status-view.js';
 
 type Load = { readonly readsPerSecond: number; readonly writesPerSecond: number };
-const loadOf = (shard: Load): number => shard.readsPerSecond + shard.writesPerSecond;
+const requestRate = (shard: Load): number => shard.readsPerSecond + shard.writesPerSecond;
 
 export default class ShardList extends ClientCommand<typeof ShardList> {
   static override summary = 'List shards with their slots, leader, size and load';
@@ -15,7 +15,7 @@ export default class ShardList extends ClientCommand<typeof ShardList> {
   async run(): Promise<void> {
     const status = await this.withClient((client) => client.admin.status());
     const shards = [...status.shards];
-    if (this.flags.hot) shards.sort((a, b) => loadOf(b) - loadOf(a));
+    if (this.flags.hot) shards.sort((a, b) => requestRate(b) - requestRate(a));
     const table = await this.table();
     const keys = this.flags.hot ? hotKeysTable(table, shards) : null;
     const view = (): string =>

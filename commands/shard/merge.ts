@@ -1,4 +1,4 @@
-import { numberArg } from '../../src/cli/client-command.js';
+import { idArg } from '../../src/cli/client-command.js';
 import { dryRunFlag, JobCommand, noWaitFlag } from '../../src/cli/job-command.js';
 
 export default class ShardMerge extends JobCommand<typeof ShardMerge> {
@@ -10,15 +10,15 @@ export default class ShardMerge extends JobCommand<typeof ShardMerge> {
 
   static override examples = ['<%= config.bin %> shard merge 4 5'];
   static override args = {
-    into: numberArg({ required: true, description: 'ID of the shard to keep' }),
-    from: numberArg({ required: true, description: 'ID of the adjacent shard to merge into it' }),
+    into: idArg({ required: true, description: 'ID of the shard to keep' }),
+    from: idArg({ required: true, description: 'ID of the adjacent shard to merge into it' }),
   };
 
   static override flags = { ...noWaitFlag, ...dryRunFlag };
 
   async run(): Promise<void> {
     const { into: target, from: source } = this.args;
-    if (target === source) this.usage('a shard cannot be merged with itself');
+    if (target === source) this.usageError('a shard cannot be merged with itself');
     await this.runJob(
       { kind: 'merge', target, source },
       () => `shard ${source} merged into shard ${target}`,

@@ -1,5 +1,5 @@
 import { Flags } from '@oclif/core';
-import { numberArg } from '../../src/cli/client-command.js';
+import { idArg } from '../../src/cli/client-command.js';
 import { dryRunFlag, JobCommand, noWaitFlag } from '../../src/cli/job-command.js';
 
 export default class ShardMove extends JobCommand<typeof ShardMove> {
@@ -10,7 +10,7 @@ export default class ShardMove extends JobCommand<typeof ShardMove> {
 
   static override examples = ['<%= config.bin %> shard move 2 --from 1 --to 4'];
   static override args = {
-    id: numberArg({ required: true, description: 'Shard ID' }),
+    id: idArg({ required: true, description: 'Shard ID' }),
   };
 
   static override flags = {
@@ -33,7 +33,7 @@ export default class ShardMove extends JobCommand<typeof ShardMove> {
   async run(): Promise<void> {
     const { id: shard } = this.args;
     const { from, to } = this.flags;
-    if (from === to) this.usage('--from and --to are the same node');
+    if (from === to) this.usageError('--from and --to are the same node');
     await this.runJob(
       { kind: 'move', shard, from, to },
       () => `shard ${shard} moved from node ${from} to node ${to}`,

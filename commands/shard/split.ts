@@ -1,7 +1,7 @@
 import { Flags } from '@oclif/core';
-import { numberArg } from '../../src/cli/client-command.js';
+import { idArg } from '../../src/cli/client-command.js';
 import { dryRunFlag, JobCommand, noWaitFlag } from '../../src/cli/job-command.js';
-import { isBorder, nearestBorder } from '../../src/cli/slots.js';
+import { isBucketBoundary, nearestBucketBoundary } from '../../src/cli/slots.js';
 
 export default class ShardSplit extends JobCommand<typeof ShardSplit> {
   static override summary = 'Split a shard into two or more shards';
@@ -17,7 +17,7 @@ export default class ShardSplit extends JobCommand<typeof ShardSplit> {
   ];
 
   static override args = {
-    id: numberArg({ required: true, description: 'Shard ID' }),
+    id: idArg({ required: true, description: 'Shard ID' }),
   };
 
   static override flags = {
@@ -45,10 +45,10 @@ export default class ShardSplit extends JobCommand<typeof ShardSplit> {
   async run(): Promise<void> {
     const { into = 2, round } = this.flags;
     let at = this.flags.at ?? null;
-    if (at !== null && !isBorder(at)) {
-      const nearest = nearestBorder(at);
+    if (at !== null && !isBucketBoundary(at)) {
+      const nearest = nearestBucketBoundary(at);
       if (!round) {
-        this.usage(`slot ${at} is not a multiple of 64`, `--at ${nearest} or --round`);
+        this.usageError(`slot ${at} is not a multiple of 64`, `--at ${nearest} or --round`);
       }
       at = nearest;
     }

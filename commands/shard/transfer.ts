@@ -1,5 +1,5 @@
 import { Flags } from '@oclif/core';
-import { ClientCommand, numberArg } from '../../src/cli/client-command.js';
+import { ClientCommand, idArg } from '../../src/cli/client-command.js';
 
 export default class ShardTransfer extends ClientCommand<typeof ShardTransfer> {
   static override summary = 'Transfer the leadership of a shard to another replica';
@@ -8,7 +8,7 @@ export default class ShardTransfer extends ClientCommand<typeof ShardTransfer> {
     'exist.';
   static override examples = ['<%= config.bin %> shard transfer 4 --to 2'];
   static override args = {
-    id: numberArg({ required: true, min: 0, description: 'Shard ID' }),
+    id: idArg({ required: true, min: 0, description: 'Shard ID' }),
   };
 
   static override flags = {

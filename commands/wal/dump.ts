@@ -14,19 +14,19 @@ export default class WalDump extends BaseCommand<typeof WalDump> {
   };
 
   async run(): Promise<void> {
-    const { mustWalDir } = await import('../../src/cli/wal-dir.js');
+    const { resolveWalDir } = await import('../../src/cli/wal-dir.js');
     const { dumpWal } = await import('../../src/tools/wal-dump.js');
-    const { unreadableLog } = await import('../../src/cli/wal-report.js');
-    const dir = await mustWalDir(this.args.dir);
+    const { walReadError } = await import('../../src/cli/wal-report.js');
+    const dir = await resolveWalDir(this.args.dir);
     try {
       for await (const line of dumpWal(dir)) {
         const { segment, offset, sequence, kind, group, replica, text } = line;
-        const whose = group === null ? '' : `group ${group} replica ${replica} `;
-        const plain = `${segment}:${offset} #${sequence} ${kind} ${whose}${text}`.trimEnd();
+        const owner = group === null ? '' : `group ${group} replica ${replica} `;
+        const plain = `${segment}:${offset} #${sequence} ${kind} ${owner}${text}`.trimEnd();
         await writeStdout(`${this.structured ? JSON.stringify(line) : plain}\n`);
       }
     } catch (error) {
-      throw unreadableLog(error, this.args.dir);
+      throw walReadError(error, this.args.dir);
     }
   }
 }

@@ -13,14 +13,14 @@ export default class WalVerify extends BaseCommand<typeof WalVerify> {
   };
 
   async run(): Promise<void> {
-    const { mustWalDir } = await import('../../src/cli/wal-dir.js');
+    const { resolveWalDir } = await import('../../src/cli/wal-dir.js');
     const { verifyWal } = await import('../../src/tools/wal-verify.js');
-    const { corruptLog, unreadableLog } = await import('../../src/cli/wal-report.js');
-    const dir = await mustWalDir(this.args.dir);
+    const { corruptWalError, walReadError } = await import('../../src/cli/wal-report.js');
+    const dir = await resolveWalDir(this.args.dir);
     const report = await verifyWal(dir).catch((error) => {
-      throw unreadableLog(error, this.args.dir);
+      throw walReadError(error, this.args.dir);
     });
-    if (report.problems.length > 0) throw corruptLog(report.problems, this.args.dir);
+    if (report.problems.length > 0) throw corruptWalError(report.problems, this.args.dir);
     const table = await this.table();
     await this.print(report, {
       table: () => {

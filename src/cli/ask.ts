@@ -4,25 +4,26 @@ import { createInterface } from 'node:readline';
 const EXIT_INTERRUPTED = 130;
 
 /** True if both stdin and stderr are terminals. */
-export const canAsk = (): boolean => process.stdin.isTTY === true && process.stderr.isTTY === true;
+export const canPrompt = (): boolean =>
+  process.stdin.isTTY === true && process.stderr.isTTY === true;
 
 /** Reads one line from the terminal. Ctrl-D returns an empty string; Ctrl-C exits with code 130. */
-export function ask(question: string): Promise<string> {
+export function prompt(question: string): Promise<string> {
   return new Promise((resolve) => {
     const terminal = createInterface({ input: process.stdin, output: process.stderr });
-    const unanswered = (): void => {
+    const onClose = (): void => {
       process.stderr.write('\n');
       resolve('');
     };
-    terminal.once('close', unanswered);
+    terminal.once('close', onClose);
     terminal.once('SIGINT', () => {
       process.stderr.write('\n');
       process.exit(EXIT_INTERRUPTED);
     });
-    terminal.question(question, (answer) => {
-      terminal.off('close', unanswered);
+    terminal.question(question, (input) => {
+      terminal.off('close', onClose);
       terminal.close();
-      resolve(answer.trim());
+      resolve(input.trim());
     });
   });
 }

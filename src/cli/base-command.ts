@@ -7,19 +7,19 @@ import { Command, Flags, type Interfaces } from '@oclif/core';
 import { RkvError } from '../common/errors.js';
 import { OUTPUT_FORMATS, type OutputFormat, render, type Views, writeStdout } from './output.js';
 import { reportError, wantsJson } from './report-error.js';
-import { plainSwitches } from './switches.js';
-import { type Cell, tableMaker } from './table.js';
+import { normalizeBooleanFlags } from './switches.js';
+import { type Cell, loadTableRenderer } from './table.js';
 
-export type FlagsOf<T extends typeof Command> = Interfaces.InferredFlags<
+export type ParsedFlags<T extends typeof Command> = Interfaces.InferredFlags<
   T['baseFlags'] & T['flags']
 >;
-export type ArgsOf<T extends typeof Command> = Interfaces.InferredArgs<T['args']>;
+export type ParsedArgs<T extends typeof Command> = Interfaces.InferredArgs<T['args']>;
 
 /**
  * By default oclif reads a missing argument from stdin, which would consume the input of an
  * enclosing `while read` loop. rkv reads stdin only for an explicit `-`.
  */
-const fromWordsAlone = <Args extends Interfaces.ArgInput>(args: Args): Args =>
+const ignoreStdin = <Args extends Interfaces.ArgInput>(args: Args): Args =>
   Object.fromEntries(
     Object.entries(args).map(([name, arg]) => [name, { ...arg, ignoreStdin: true }]),
   ) as Args;
@@ -35,27 +35,30 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
     json: Flags.boolean({ description: 'Shorthand for -o json', helpGroup: 'OUTPUT' }),
   };
 
-  protected flags!: FlagsOf<T>;
-  protected args!: ArgsOf<T>;
+  protected flags!: ParsedFlags<T>;
+  protected args!: ParsedArgs<T>;
 
   override async init(): Promise<void> {
     await super.init();
     const ctor = this.ctor as unknown as T;
-    const { argv, off } = plainSwitches(this.argv, { ...ctor.baseFlags, ...ctor.flags });
+    const { argv, falseFlags } = normalizeBooleanFlags(this.argv, {
+      ...ctor.baseFlags,
+      ...ctor.flags,
+    });
     const { args, flags } = await this.parse(
       {
         flags: ctor.flags,
         baseFlags: ctor.baseFlags,
-        args: fromWordsAlone(ctor.args),
+        args: ignoreStdin(ctor.args),
         strict: ctor.strict,
       },
       argv,
     );
     this.flags = {
       ...flags,
-      ...Object.fromEntries(off.map((name) => [name, false])),
-    } as FlagsOf<T>;
-    this.args = args as ArgsOf<T>;
+      ...Object.fromEntries(falseFlags.map((name) => [name, false])),
+    } as ParsedFlags<T>;
+    this.args = args as ParsedArgs<T>;
   }
 
   protected get format(): OutputFormat | undefined {
@@ -77,21 +80,21 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
   protected table(): Promise<
     (head: readonly string[], rows: readonly (readonly Cell[])[]) => string
   > {
-    return tableMaker();
+    return loadTableRenderer();
   }
 
   /** Prints an informational message to stderr, unless the output is machine-readable. */
-  protected note(sentence: string): void {
-    if (!this.structured) process.stderr.write(`${sentence}\n`);
+  protected note(message: string): void {
+    if (!this.structured) process.stderr.write(`${message}\n`);
   }
 
   /** Throws a `USAGE` error (exit code 2). */
-  protected usage(message: string, hint?: string): never {
+  protected usageError(message: string, hint?: string): never {
     throw new RkvError('USAGE', message, hint === undefined ? {} : { hint });
   }
 
   /** Sets the exit code for a negative result that is not an error, such as a missing key. */
-  protected exitWith(code: number): void {
+  protected setExitCode(code: number): void {
     process.exitCode = code;
   }
 

@@ -19,21 +19,21 @@ export function bytesField<Name extends string>(
 }
 
 /** Decodes a command-line argument as UTF-8 or hex. Throws `USAGE` if it is malformed. */
-export function bytesOfWord(word: string, hex: boolean, what: string): Buffer {
+export function parseBytesArg(arg: string, hex: boolean, label: string): Buffer {
   if (!hex) {
     // Node replaces invalid UTF-8 in argv with U+FFFD, so the original bytes are lost.
-    if (!word.includes('\ufffd')) return Buffer.from(word, 'utf8');
-    throw new RkvError('USAGE', `${what} '${word}' is not valid UTF-8 or contains U+FFFD`, {
+    if (!arg.includes('\ufffd')) return Buffer.from(arg, 'utf8');
+    throw new RkvError('USAGE', `${label} '${arg}' is not valid UTF-8 or contains U+FFFD`, {
       hint: '--hex',
     });
   }
-  if (word.length % 2 !== 0 || !/^[0-9a-fA-F]*$/.test(word)) {
+  if (arg.length % 2 !== 0 || !/^[0-9a-fA-F]*$/.test(arg)) {
     throw new RkvError(
       'USAGE',
-      `${what} '${word}' is not valid hex: expected pairs of 0-9 and a-f`,
+      `${label} '${arg}' is not valid hex: expected pairs of 0-9 and a-f`,
     );
   }
-  return Buffer.from(word, 'hex');
+  return Buffer.from(arg, 'hex');
 }
 
 /** Encodes a key or value for plain-text output. */

@@ -6,29 +6,29 @@ import { Args, type Command, Flags } from '@oclif/core';
 import type { Client } from '../client/client.js';
 import type { ConnectOptions } from '../client/types.js';
 import { RkvError } from '../common/errors.js';
-import { mustMs } from '../config/units.js';
+import { parseDurationFlag } from '../config/units.js';
 import { type EndpointFlags, namedBy, resolveEndpoints } from '../launcher/endpoints.js';
 import { BaseCommand } from './base-command.js';
 
 /** Parses a duration such as `5s` or `200ms` into milliseconds. A bare number means seconds. */
-function parseTime(name: string, text: string, orNone = false): number {
-  const ms = mustMs(name, text, 's');
-  if (ms >= 1 || (orNone && ms === 0)) return ms;
+function parseDuration(name: string, text: string, allowZero = false): number {
+  const ms = parseDurationFlag(name, text, 's');
+  if (ms >= 1 || (allowZero && ms === 0)) return ms;
   throw new RkvError('USAGE', `${name}: the duration must be at least 1ms, got '${text}'`);
 }
 
-export const durationFlag = Flags.custom<number, { readonly orNone?: boolean }>({
+export const durationFlag = Flags.custom<number, { readonly allowZero?: boolean }>({
   helpValue: '<time>',
   parse: async (text, _context, options) =>
-    parseTime(`--${options.name}`, text, options.orNone === true),
+    parseDuration(`--${options.name}`, text, options.allowZero === true),
 });
 
-export const timeArg = Args.custom<number>({
-  parse: async (text, _context, options) => parseTime(options.name ?? 'time', text),
+export const durationArg = Args.custom<number>({
+  parse: async (text, _context, options) => parseDuration(options.name ?? 'time', text),
 });
 
 /** A shard, node or job ID. Pass `min: 0` to accept the metadata group. */
-export const numberArg = Args.custom<number, { readonly min?: number }>({
+export const idArg = Args.custom<number, { readonly min?: number }>({
   parse: async (text, _context, { name, min = 1 }) => {
     const number = /^\d+$/.test(text) ? Number(text) : Number.NaN;
     if (Number.isSafeInteger(number) && number >= min) return number;
@@ -80,7 +80,7 @@ export abstract class ClientCommand<T extends typeof Command> extends BaseComman
       endpoints,
       timeoutMs: this.timeoutMs,
       ...this.connectOptions(),
-    }).catch((thrown) => this.#notThere(thrown));
+    }).catch((thrown) => this.#rethrowConnectError(thrown));
     try {
       return await use(client);
     } finally {
@@ -91,12 +91,12 @@ export abstract class ClientCommand<T extends typeof Command> extends BaseComman
   /**
    * Replaces the default "rkv cluster up" hint, which does not help if the endpoints were explicit.
    */
-  #notThere(thrown: unknown): never {
-    const given = namedBy(this.flags as EndpointFlags);
-    if (given === null || !(thrown instanceof RkvError) || thrown.code !== 'UNREACHABLE') {
+  #rethrowConnectError(thrown: unknown): never {
+    const explicit = namedBy(this.flags as EndpointFlags);
+    if (explicit === null || !(thrown instanceof RkvError) || thrown.code !== 'UNREACHABLE') {
       throw thrown;
     }
-    const hint = `check the addresses in ${given.source}, or add other nodes`;
+    const hint = `check the addresses in ${explicit.source}, or add other nodes`;
     throw new RkvError(thrown.code, thrown.message, { ...thrown.details, hint });
   }
 }

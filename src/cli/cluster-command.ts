@@ -7,7 +7,7 @@ import type { ClusterName } from '../launcher/local.js';
 import type { ClusterView } from '../launcher/view.js';
 import { BaseCommand } from './base-command.js';
 import type { Views } from './output.js';
-import { DOORS, doorsOf, nearlyFullOf } from './status-view.js';
+import { ADDRESS_COLUMNS, addressCells, lowDiskWarning } from './status-view.js';
 
 export const nameFlag = Flags.string({
   description: 'Name of the local cluster [env: RKV_CLUSTER]',
@@ -18,47 +18,47 @@ export const nameFlag = Flags.string({
 export const nodeArg = Args.string({ description: 'Node ID' });
 
 /** Short, because the status request only feeds an optional warning. */
-const STATUS_MS = 2000;
+const STATUS_TIMEOUT_MS = 2000;
 
 export abstract class ClusterCommand<T extends typeof Command> extends BaseCommand<T> {
   static override baseFlags = { ...BaseCommand.baseFlags, name: nameFlag };
 
   protected get cluster(): ClusterName {
     const { name } = this.flags as { readonly name?: string };
-    const wanted = name ?? (process.env.RKV_CLUSTER || DEFAULT_CLUSTER);
-    return { home: rkvHome(), name: mustBeClusterName(wanted) };
+    const selected = name ?? (process.env.RKV_CLUSTER || DEFAULT_CLUSTER);
+    return { home: rkvHome(), name: mustBeClusterName(selected) };
   }
 
   /** Parses '2' or 'node-2'. Throws `USAGE` otherwise. */
-  protected nodeOf(word: string): number {
-    const digits = /^(?:node-)?(\d{1,5})$/.exec(word)?.[1];
+  protected parseNodeId(arg: string): number {
+    const digits = /^(?:node-)?(\d{1,5})$/.exec(arg)?.[1];
     if (digits !== undefined) return Number(digits);
-    throw new RkvError('USAGE', `invalid node ID '${word}': expected a number`);
+    throw new RkvError('USAGE', `invalid node ID '${arg}': expected a number`);
   }
 
   protected async printView(view: ClusterView): Promise<void> {
-    await this.print(view, await this.viewsOf(view));
+    await this.print(view, await this.clusterViews(view));
   }
 
   /** A cluster with nearly full disks still starts, so that data can be deleted. Warn the user. */
-  protected async noteFullDisks({ nodes }: ClusterView): Promise<void> {
+  protected async warnIfDiskLow({ nodes }: ClusterView): Promise<void> {
     if (this.structured) return;
     const endpoints = nodes.flatMap(({ state, addresses: { grpc } }) =>
       state === 'up' && grpc !== null ? [grpc] : [],
     );
     const { connect } = await import('../client/connect.js');
     try {
-      const client = await connect({ endpoints, timeoutMs: STATUS_MS });
+      const client = await connect({ endpoints, timeoutMs: STATUS_TIMEOUT_MS });
       const status = await client.admin.status().finally(() => client.close());
-      const full = nearlyFullOf(status.nodes);
-      if (full !== null)
-        this.note(`${full}; writes that add data are rejected until space is freed`);
+      const warning = lowDiskWarning(status.nodes);
+      if (warning !== null)
+        this.note(`${warning}; writes that add data are rejected until space is freed`);
     } catch {
       // Best effort: the cluster has just passed its readiness check.
     }
   }
 
-  protected async viewsOf(view: ClusterView): Promise<Views> {
+  protected async clusterViews(view: ClusterView): Promise<Views> {
     if (process.stdout.isTTY !== true && this.format !== 'table') return {};
     const table = await this.table();
     return {
@@ -68,13 +68,13 @@ export abstract class ClusterCommand<T extends typeof Command> extends BaseComma
           node.id,
           node.state,
           node.pid,
-          ...doorsOf(node.addresses),
+          ...addressCells(node.addresses),
           node.restarts,
         ]);
         return [
           `${view.name}  ${view.state}${supervisor}`,
-          table(['NODE', 'STATE', 'PID', ...DOORS, 'RESTARTS'], rows),
-          ...view.nodes.flatMap(lastEndOf),
+          table(['NODE', 'STATE', 'PID', ...ADDRESS_COLUMNS, 'RESTARTS'], rows),
+          ...view.nodes.flatMap(describeLastExit),
           `folder  ${view.dir}`,
           // A glob, usable in a shell or a logrotate configuration.
           `logs    ${join(view.dir, 'node-*.log')}`,
@@ -84,7 +84,7 @@ export abstract class ClusterCommand<T extends typeof Command> extends BaseComma
   }
 }
 
-function lastEndOf({ id, reason, lastExit: exit }: ClusterView['nodes'][number]): string[] {
+function describeLastExit({ id, reason, lastExit: exit }: ClusterView['nodes'][number]): string[] {
   if (reason !== undefined) return [`node ${id}: ${reason}`];
   if (exit === null) return [];
   return [`node ${id} last exited with ${exit.signal ?? `code ${exit.code}`} at ${exit.at}`];

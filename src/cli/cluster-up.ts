@@ -7,7 +7,7 @@ import { loadClusterSpec } from '../launcher/spec.js';
 import type { Progress } from '../launcher/supervisor-settings.js';
 import { up } from '../launcher/up.js';
 import type { ClusterView } from '../launcher/view.js';
-import { stopBeforeEnding } from './ending.js';
+import { setShutdownHook } from './ending.js';
 
 export interface UpFlags {
   readonly name?: string | undefined;
@@ -32,7 +32,7 @@ export interface UpOutcome {
   /** A suggested next command. */
   readonly hint: string | null;
   /** Resolves with the exit code when a foreground cluster stops. Null for a background cluster. */
-  readonly ended: Promise<number> | null;
+  readonly exited: Promise<number> | null;
 }
 
 /** Starts the cluster and rejects with the errors of `up`. Progress is drawn on stdout. */
@@ -55,22 +55,22 @@ export async function clusterUp(flags: UpFlags, showProgress: boolean): Promise<
       proxied: flags.proxied,
     });
   const result = showProgress ? await withProgress(spec.name, start) : await start(() => undefined);
-  const first = firstCommand(spec.name);
+  const example = exampleCommand(spec.name);
   const failed = failureNotes(result.view);
   const common = { view: result.view, notes: [...spec.notes, ...failed] };
   switch (result.kind) {
     case 'was-running': {
       const notes = [`cluster '${spec.name}' is already running`, ...failed];
-      return { ...common, notes, hint: null, ended: null };
+      return { ...common, notes, hint: null, exited: null };
     }
     case 'detached':
-      return { ...common, hint: `try: ${first}`, ended: null };
+      return { ...common, hint: `try: ${example}`, exited: null };
     case 'foreground':
-      stopBeforeEnding(result.stop);
+      setShutdownHook(result.stop);
       return {
         ...common,
-        hint: `try in another terminal: ${first}; Ctrl-C stops the cluster`,
-        ended: result.ended,
+        hint: `try in another terminal: ${example}; Ctrl-C stops the cluster`,
+        exited: result.ended,
       };
   }
 }
@@ -81,12 +81,13 @@ export const failureNotes = ({ name, nodes }: ClusterView): string[] =>
     reason === undefined
       ? []
       : `${reason}; all shards are available without this node (to rebuild it from the other ` +
-        `replicas: rkv node replace ${id}${at(name)})`,
+        `replicas: rkv node replace ${id}${clusterFlag(name)})`,
   );
 
-const at = (cluster: string): string => (cluster === 'default' ? '' : ` --cluster ${cluster}`);
+const clusterFlag = (cluster: string): string =>
+  cluster === 'default' ? '' : ` --cluster ${cluster}`;
 
-export const firstCommand = (cluster: string): string => `rkv set k v${at(cluster)}`;
+export const exampleCommand = (cluster: string): string => `rkv set k v${clusterFlag(cluster)}`;
 
 async function withProgress<T>(
   name: string,

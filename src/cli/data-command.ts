@@ -5,7 +5,7 @@ import type { ConnectOptions } from '../client/types.js';
 import { RkvError } from '../common/errors.js';
 import { MAX_VALUE_BYTES } from '../common/limits.js';
 import type { ReadMode } from '../common/request.js';
-import { bytesOfWord } from './bytes.js';
+import { parseBytesArg } from './bytes.js';
 import { ClientCommand, durationFlag } from './client-command.js';
 
 const READ_MODES = ['linearizable', 'follower', 'lease', 'stale'] as const;
@@ -37,12 +37,12 @@ interface DataFlags {
 export abstract class DataCommand<T extends typeof Command> extends ClientCommand<T> {
   static override baseFlags = { ...ClientCommand.baseFlags, ...dataFlags };
 
-  get #data(): DataFlags {
+  get #dataFlags(): DataFlags {
     return this.flags as DataFlags;
   }
 
   protected get hex(): boolean {
-    return this.#data.hex === true;
+    return this.#dataFlags.hex === true;
   }
 
   protected override connectOptions(): Partial<ConnectOptions> {
@@ -51,30 +51,33 @@ export abstract class DataCommand<T extends typeof Command> extends ClientComman
   }
 
   #readMode(): ReadMode | null {
-    const { read, 'max-staleness': maxStalenessMs } = this.#data;
+    const { read, 'max-staleness': maxStalenessMs } = this.#dataFlags;
     if (read === 'stale') {
-      if (maxStalenessMs === undefined) this.usage('--read stale requires --max-staleness');
+      if (maxStalenessMs === undefined) this.usageError('--read stale requires --max-staleness');
       return { kind: 'stale', maxStalenessMs };
     }
-    if (maxStalenessMs !== undefined) this.usage('--max-staleness requires --read stale');
+    if (maxStalenessMs !== undefined) this.usageError('--max-staleness requires --read stale');
     return read === undefined ? null : { kind: read };
   }
 
   /** Decodes a key. An empty key is rejected by default: it is usually an unset shell variable. */
-  protected key(word: string): Buffer {
-    if (word === '' && this.#data['allow-empty-key'] !== true) {
-      this.usage('the key is empty: is a variable unset?', '--allow-empty-key if this is intended');
+  protected key(arg: string): Buffer {
+    if (arg === '' && this.#dataFlags['allow-empty-key'] !== true) {
+      this.usageError(
+        'the key is empty: is a variable unset?',
+        '--allow-empty-key if this is intended',
+      );
     }
-    return bytesOfWord(word, this.hex, 'key');
+    return parseBytesArg(arg, this.hex, 'key');
   }
 
-  protected value(word: string): Buffer {
-    return bytesOfWord(word, this.hex, 'value');
+  protected value(arg: string): Buffer {
+    return parseBytesArg(arg, this.hex, 'value');
   }
 
   /** Decodes a value. `-` reads raw bytes from stdin, regardless of --hex. */
-  protected async valueOrStdin(word: string): Promise<Buffer> {
-    return word === '-' ? readStdin() : this.value(word);
+  protected async valueOrStdin(arg: string): Promise<Buffer> {
+    return arg === '-' ? readStdin() : this.value(arg);
   }
 }
 

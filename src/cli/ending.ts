@@ -9,9 +9,9 @@ import { reportError } from './report-error.js';
 
 /** 128 + SIGPIPE, the conventional code when the reader closes the pipe (`rkv scan | head`). */
 const EXIT_BROKEN_PIPE = 141;
-const NO_ROOM = new Set(['ENOSPC', 'EDQUOT', 'EFBIG']);
+const DISK_FULL_CODES = new Set(['ENOSPC', 'EDQUOT', 'EFBIG']);
 
-function flushed(stream: NodeJS.WriteStream): Promise<void> {
+function flush(stream: NodeJS.WriteStream): Promise<void> {
   return new Promise((resolve) => {
     if (stream.writableLength === 0) resolve();
     else stream.write('', () => resolve());
@@ -19,14 +19,14 @@ function flushed(stream: NodeJS.WriteStream): Promise<void> {
 }
 
 /** Resolves when stdout and stderr have been flushed. */
-export async function outputFlushed(): Promise<void> {
-  await flushed(process.stdout);
-  await flushed(process.stderr);
+export async function flushOutput(): Promise<void> {
+  await flush(process.stdout);
+  await flush(process.stderr);
 }
 
 /** Flushes the output, then exits with `code` or, by default, `process.exitCode`. */
-export async function endProcess(code?: number): Promise<never> {
-  await outputFlushed();
+export async function flushAndExit(code?: number): Promise<never> {
+  await flushOutput();
   process.exit(code ?? process.exitCode);
 }
 
@@ -34,11 +34,11 @@ export async function endProcess(code?: number): Promise<never> {
  * Node ignores short writes when stdout is a file, which would silently truncate the output on a
  * nearly full disk.
  */
-function writeWhole(stream: typeof process.stdout): void {
+function retryShortWrites(stream: typeof process.stdout): void {
   if (!fstatSync(stream.fd).isFile()) return;
   stream._write = (chunk: Buffer, _encoding, done) => {
     try {
-      for (let at = 0; at < chunk.length; ) at += writeSync(stream.fd, chunk, at);
+      for (let offset = 0; offset < chunk.length; ) offset += writeSync(stream.fd, chunk, offset);
     } catch (error) {
       done(error as Error);
       return;
@@ -47,9 +47,9 @@ function writeWhole(stream: typeof process.stdout): void {
   };
 }
 
-function lostOutput(error: NodeJS.ErrnoException): RkvError {
+function outputError(error: NodeJS.ErrnoException): RkvError {
   const reason = getSystemErrorMap().get(error.errno ?? 0)?.[1] ?? error.message;
-  const code = NO_ROOM.has(error.code ?? '') ? 'OUTPUT_LOST' : 'STORAGE_FAILED';
+  const code = DISK_FULL_CODES.has(error.code ?? '') ? 'OUTPUT_LOST' : 'STORAGE_FAILED';
   return new RkvError(
     code,
     `cannot write output: ${reason}; completed operations were not rolled back`,
@@ -57,15 +57,15 @@ function lostOutput(error: NodeJS.ErrnoException): RkvError {
 }
 
 type OnError = (error: NodeJS.ErrnoException) => void;
-let onLostStdout: OnError | null = null;
-let onLostStderr: OnError | null = null;
-let stopFirst: (() => Promise<void>) | null = null;
-let isEnding = false;
+let onStdoutError: OnError | null = null;
+let onStderrError: OnError | null = null;
+let shutdownHook: (() => Promise<void>) | null = null;
+let isExiting = false;
 
 /** Exits synchronously, unless there is a shutdown hook to run first. */
-function endNow(code: number): void {
-  if (stopFirst === null) process.exit(code);
-  void stopFirst().finally(() => process.exit(code));
+function exitNow(code: number): void {
+  if (shutdownHook === null) process.exit(code);
+  void shutdownHook().finally(() => process.exit(code));
 }
 
 /**
@@ -74,30 +74,32 @@ function endNow(code: number): void {
  *
  * @param json - Report the error as JSON.
  */
-export function endWithOutput(json: boolean): void {
-  writeWhole(process.stdout);
-  const end = (codeOf: () => number): void => {
-    if (isEnding) return;
-    isEnding = true;
-    endNow(codeOf());
+export function exitOnOutputError(json: boolean): void {
+  retryShortWrites(process.stdout);
+  const exitOnce = (getExitCode: () => number): void => {
+    if (isExiting) return;
+    isExiting = true;
+    exitNow(getExitCode());
   };
-  onLostStdout = (error) =>
-    end(() => (error.code === 'EPIPE' ? EXIT_BROKEN_PIPE : reportError(lostOutput(error), json)));
-  onLostStderr = (error) => {
+  onStdoutError = (error) =>
+    exitOnce(() =>
+      error.code === 'EPIPE' ? EXIT_BROKEN_PIPE : reportError(outputError(error), json),
+    );
+  onStderrError = (error) => {
     // Other stderr errors cannot be reported anywhere, so keep the command's own exit code.
-    if (error.code === 'EPIPE') end(() => EXIT_BROKEN_PIPE);
+    if (error.code === 'EPIPE') exitOnce(() => EXIT_BROKEN_PIPE);
   };
-  process.stdout.prependListener('error', onLostStdout);
-  process.stderr.prependListener('error', onLostStderr);
+  process.stdout.prependListener('error', onStdoutError);
+  process.stderr.prependListener('error', onStderrError);
 }
 
 /**
  * Registers `stop` to run before exiting on an output error. Because it is asynchronous, this also
  * removes oclif's listeners, which would throw in the meantime.
  */
-export function stopBeforeEnding(stop: () => Promise<void>): void {
-  if (onLostStdout === null || onLostStderr === null) return;
-  stopFirst = stop;
-  process.stdout.removeAllListeners('error').on('error', onLostStdout);
-  process.stderr.removeAllListeners('error').on('error', onLostStderr);
+export function setShutdownHook(stop: () => Promise<void>): void {
+  if (onStdoutError === null || onStderrError === null) return;
+  shutdownHook = stop;
+  process.stdout.removeAllListeners('error').on('error', onStdoutError);
+  process.stderr.removeAllListeners('error').on('error', onStderrError);
 }

@@ -18,10 +18,10 @@ export const KEY_BUDGET_MS = 10_000;
 const FORMAT_HINT = 'one JSON object per line, as written by rkv bench --record';
 
 function perKeyBudget(budgetMs: number): ShouldStop {
-  let beganAt = 0;
+  let startedAt = 0;
   return (_, steps) => {
-    if (steps === 0) beganAt = performance.now();
-    return performance.now() - beganAt > budgetMs;
+    if (steps === 0) startedAt = performance.now();
+    return performance.now() - startedAt > budgetMs;
   };
 }
 
@@ -35,13 +35,13 @@ export interface CheckedFile {
 }
 
 /** Parses history lines and detects a truncated recording. */
-class HistoryLines {
-  #number = 0;
+class HistoryParser {
+  #lineNumber = 0;
   #recording: 'none' | 'open' | 'truncated' = 'none';
   /**
    * Invalid JSON is tolerated only on the last line, where the recorder may have died mid-write.
    */
-  #torn: HistoryError | null = null;
+  #tornLineError: HistoryError | null = null;
 
   get cutOff(): boolean {
     return this.#recording !== 'none';
@@ -49,33 +49,33 @@ class HistoryLines {
 
   /** Returns null for a blank or torn line. Throws `HistoryError` for a malformed one. */
   parse(line: string): HistoryLine | null {
-    this.#number += 1;
+    this.#lineNumber += 1;
     if (line.trim() === '') return null;
-    if (this.#torn !== null) throw this.#torn;
+    if (this.#tornLineError !== null) throw this.#tornLineError;
     try {
-      const parsed = parseHistoryLine(line, this.#number);
-      if (isRecordingLine(parsed)) this.#onMark(parsed.recording);
+      const parsed = parseHistoryLine(line, this.#lineNumber);
+      if (isRecordingLine(parsed)) this.#onMarker(parsed.recording);
       return parsed;
     } catch (error) {
       if (!(error instanceof HistoryError) || error.isJson || !this.cutOff) throw error;
-      this.#torn = error;
+      this.#tornLineError = error;
       return null;
     }
   }
 
   /** Recordings can be concatenated. If any of them is truncated, so is the whole history. */
-  #onMark(mark: RecordingLine['recording']): void {
-    if (mark === 'begin') this.#recording = this.#recording === 'none' ? 'open' : 'truncated';
+  #onMarker(marker: RecordingLine['recording']): void {
+    if (marker === 'begin') this.#recording = this.#recording === 'none' ? 'open' : 'truncated';
     else if (this.#recording === 'open') this.#recording = 'none';
   }
 }
 
 /** In a truncated history, a missing operation could explain an apparent violation. */
-function withoutItsEnd(verdict: Verdict): Verdict {
+function downgradeViolations(verdict: Verdict): Verdict {
   if (verdict.kind !== 'violation') return verdict;
   const { operations, keys, violations, undecided } = verdict;
-  const open = [...violations.map(({ key }) => key), ...undecided];
-  return { kind: 'undecided', operations, keys, undecided: open };
+  const undecidedKeys = [...violations.map(({ key }) => key), ...undecided];
+  return { kind: 'undecided', operations, keys, undecided: undecidedKeys };
 }
 
 /** Checks a history file. Rejects with `USAGE` if it is missing, malformed or empty. */
@@ -83,18 +83,18 @@ export async function checkHistoryFile(
   path: string,
   budgetMs: number = KEY_BUDGET_MS,
 ): Promise<CheckedFile> {
-  const beganAt = performance.now();
+  const startedAt = performance.now();
   const checker = new HistoryChecker();
-  const history = new HistoryLines();
+  const parser = new HistoryParser();
   let faults = 0;
   let operations = 0;
   const input = createReadStream(path);
   const lines = createInterface({ input, crlfDelay: Number.POSITIVE_INFINITY });
-  const broken = new Promise<never>((_, reject) => input.once('error', reject));
-  broken.catch(() => lines.close());
+  const readError = new Promise<never>((_, reject) => input.once('error', reject));
+  readError.catch(() => lines.close());
   const read = async (): Promise<void> => {
     for await (const line of lines) {
-      const parsed = history.parse(line);
+      const parsed = parser.parse(line);
       if (parsed === null || isRecordingLine(parsed)) continue;
       if (isFaultLine(parsed)) faults += 1;
       else {
@@ -104,25 +104,25 @@ export async function checkHistoryFile(
     }
   };
   try {
-    await Promise.race([broken, read()]);
+    await Promise.race([readError, read()]);
   } catch (error) {
-    throw notAHistory(path, error);
+    throw toUsageError(path, error);
   } finally {
     input.destroy();
   }
   if (operations === 0) {
     throw new RkvError('USAGE', `${path} contains no operations`, { hint: FORMAT_HINT });
   }
-  const { cutOff } = history;
-  const found = checker.check({
+  const { cutOff } = parser;
+  const result = checker.check({
     shouldStop: perKeyBudget(budgetMs),
     ...(cutOff ? { maxCounterexamples: 0 } : {}),
   });
-  const verdict = cutOff ? withoutItsEnd(found) : found;
-  return { verdict, cutOff, faults, elapsedMs: Math.round(performance.now() - beganAt) };
+  const verdict = cutOff ? downgradeViolations(result) : result;
+  return { verdict, cutOff, faults, elapsedMs: Math.round(performance.now() - startedAt) };
 }
 
-function notAHistory(path: string, error: unknown): Error {
+function toUsageError(path: string, error: unknown): Error {
   if (error instanceof HistoryError) {
     return new RkvError('USAGE', `${path} is not a valid history: ${error.message}`, {
       hint: FORMAT_HINT,

@@ -20,15 +20,15 @@ export const dryRunFlag = {
 };
 
 /** Long-poll timeouts. The one for terminals is short to keep the progress line moving. */
-const TERMINAL_WAIT_MS = 250;
-const SCRIPT_WAIT_MS = 2_000;
+const TERMINAL_POLL_MS = 250;
+const SCRIPT_POLL_MS = 2_000;
 const RETRY_MS = 100;
 
 export abstract class JobCommand<T extends typeof Command> extends ClientCommand<T> {
   /** Starts a job, waits for it and prints the result. Honors `--dry-run` and `--no-wait`. */
   protected async runJob(
     request: JobRequest,
-    result: (job: JobStatus, client: Client) => Promise<string> | string,
+    formatResult: (job: JobStatus, client: Client) => Promise<string> | string,
     onStarted: (client: Client, job: JobStatus) => Promise<void> = async () => undefined,
   ): Promise<void> {
     const flags = this.flags as { readonly 'no-wait'?: boolean; readonly 'dry-run'?: boolean };
@@ -44,8 +44,8 @@ export abstract class JobCommand<T extends typeof Command> extends ClientCommand
         await this.printJob(started);
         return;
       }
-      const job = await this.follow(client, started);
-      const text = await result(job, client);
+      const job = await this.waitForJob(client, started);
+      const text = await formatResult(job, client);
       await this.print({ job }, { text: () => text });
     });
   }
@@ -60,49 +60,49 @@ export abstract class JobCommand<T extends typeof Command> extends ClientCommand
    *
    * @param nextCommand - The command that completes the operation if the wait is interrupted.
    */
-  protected async follow(
+  protected async waitForJob(
     client: Client,
     started: JobStatus,
-    then: string | null = null,
+    nextCommand: string | null = null,
   ): Promise<JobStatus> {
-    const shows = process.stderr.isTTY === true && !this.structured;
-    const stopListening = onSignal(started.id, then, shows);
-    const waitMs = shows ? TERMINAL_WAIT_MS : SCRIPT_WAIT_MS;
+    const showProgress = process.stderr.isTTY === true && !this.structured;
+    const stopListening = exitOnSignal(started.id, nextCommand, showProgress);
+    const waitMs = showProgress ? TERMINAL_POLL_MS : SCRIPT_POLL_MS;
     try {
       let job = started;
       while (!isFinished(job)) {
-        if (shows) rewrite(progressLine(job));
-        job = await this.#patiently(() => client.admin.watchJob(started.id, waitMs));
+        if (showProgress) redrawLine(progressLine(job));
+        job = await this.#withRetry(() => client.admin.watchJob(started.id, waitMs));
       }
-      return mustBeDone(job);
+      return requireSuccess(job);
     } catch (thrown) {
       if (!(thrown instanceof RkvError) || !thrown.retryable) throw thrown;
       const watch = `rkv job watch ${started.id}`;
-      const hint = then === null ? watch : `${watch} && ${then}`;
+      const hint = nextCommand === null ? watch : `${watch} && ${nextCommand}`;
       throw new RkvError(
         thrown.code,
         `stopped watching job ${started.id}, which is still running: ${thrown.message}`,
         { hint },
       );
     } finally {
-      if (shows) rewrite('');
+      if (showProgress) redrawLine('');
       stopListening();
     }
   }
 
   /** Fetches the current status of a job. */
-  protected find(client: Client, id: number): Promise<JobStatus> {
-    return this.#patiently(() => client.admin.watchJob(id, 1));
+  protected getJob(client: Client, id: number): Promise<JobStatus> {
+    return this.#withRetry(() => client.admin.watchJob(id, 1));
   }
 
   /** Retries retryable errors for up to `--timeout`, to ride out node restarts. */
-  async #patiently(look: () => Promise<JobStatus>): Promise<JobStatus> {
-    const giveUp = performance.now() + this.timeoutMs;
+  async #withRetry(request: () => Promise<JobStatus>): Promise<JobStatus> {
+    const deadline = performance.now() + this.timeoutMs;
     for (;;) {
       try {
-        return await look();
+        return await request();
       } catch (thrown) {
-        if (!(thrown instanceof RkvError) || !thrown.retryable || performance.now() >= giveUp)
+        if (!(thrown instanceof RkvError) || !thrown.retryable || performance.now() >= deadline)
           throw thrown;
       }
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
@@ -111,19 +111,19 @@ export abstract class JobCommand<T extends typeof Command> extends ClientCommand
 }
 
 /** A `catch` handler that returns a `NOT_FOUND` error and rethrows any other. */
-export function unlessAbsent(thrown: unknown): RkvError {
+export function catchNotFound(thrown: unknown): RkvError {
   if (thrown instanceof RkvError && thrown.code === 'NOT_FOUND') return thrown;
   throw thrown;
 }
 
-function mustBeDone(job: JobStatus): JobStatus {
+function requireSuccess(job: JobStatus): JobStatus {
   if (job.state === 'done') return job;
-  const why = job.state === 'cancelled' ? 'was cancelled' : `failed: ${job.error}`;
-  throw new RkvError('CONFLICT', `job ${job.id} ${why}`);
+  const outcome = job.state === 'cancelled' ? 'was cancelled' : `failed: ${job.error}`;
+  throw new RkvError('CONFLICT', `job ${job.id} ${outcome}`);
 }
 
 /** Overwrites the current line of the terminal. */
-function rewrite(line: string): void {
+function redrawLine(line: string): void {
   const columns = process.stderr.columns ?? 80;
   process.stderr.write(`\r\u001b[K${line.slice(0, columns - 1)}`);
 }
@@ -132,12 +132,12 @@ function rewrite(line: string): void {
  * On a signal, explains that the job continues, then exits. Returns a function that removes the
  * handlers.
  */
-function onSignal(id: number, then: string | null, shows: boolean): () => void {
+function exitOnSignal(id: number, nextCommand: string | null, showProgress: boolean): () => void {
   const handlers = Object.entries(TERMINATION_SIGNALS).map(([signal, code]) => {
     const handler = (): void => {
-      if (shows) rewrite('');
-      const rest = then === null ? '' : `; then run again: ${then}`;
-      const line = `job ${id} is still running; to watch it: rkv job watch ${id}${rest}`;
+      if (showProgress) redrawLine('');
+      const suffix = nextCommand === null ? '' : `; then run again: ${nextCommand}`;
+      const line = `job ${id} is still running; to watch it: rkv job watch ${id}${suffix}`;
       process.stderr.write(`${line}\n`, () => process.exit(code));
     };
     process.once(signal, handler);

@@ -1,6 +1,6 @@
 /** CLI entry point. Runs oclif and turns any error into one line on stderr and an exit code. */
 import { Config, run, settings } from '@oclif/core';
-import { endWithOutput, outputFlushed } from './ending.js';
+import { exitOnOutputError, flushOutput } from './ending.js';
 import { reportError, wantsJson } from './report-error.js';
 
 /**
@@ -12,10 +12,10 @@ const LINGER_MS = 50;
  * Runs the CLI. `root` is the file URL of the script in bin/, from which oclif finds package.json.
  */
 export async function main(root: string, options: { development: boolean }): Promise<void> {
-  const words = process.argv.slice(2);
+  const args = process.argv.slice(2);
   // Support `rkv help get`, like kubectl and etcdctl.
-  const argv = words[0] === 'help' ? [...words.slice(1), '--help'] : words;
-  endWithOutput(wantsJson(argv));
+  const argv = args[0] === 'help' ? [...args.slice(1), '--help'] : args;
+  exitOnOutputError(wantsJson(argv));
   // Otherwise NODE_ENV=test in the user's shell makes oclif look for TypeScript sources.
   settings.enableAutoTranspile = options.development;
   settings.debug = options.development;
@@ -28,6 +28,6 @@ export async function main(root: string, options: { development: boolean }): Pro
     );
     process.exitCode = reportError(thrown, wantsJson(argv), commands);
   }
-  await outputFlushed();
+  await flushOutput();
   setTimeout(() => process.exit(), LINGER_MS).unref();
 }

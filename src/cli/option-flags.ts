@@ -1,38 +1,49 @@
 /** Generates command-line flags from the option specs. */
 import { Flags } from '@oclif/core';
 import { parseOption } from '../config/parse.js';
-import { envOf, flagOf, type OptionRow, type OptionValue } from '../config/row.js';
-import { OPTION_NAMES, type OptionName, rowOf } from '../config/rows.js';
+import { envVarName, flagName, type OptionSpec, type OptionValue } from '../config/row.js';
+import { OPTION_NAMES, type OptionName, optionSpec } from '../config/rows.js';
 
-const GROUPS: Readonly<Record<string, string>> = {
+const HELP_GROUP_BY_PREFIX: Readonly<Record<string, string>> = {
   listen: 'ADDRESSES',
   advertise: 'ADDRESSES',
   insecure: 'ADDRESSES',
 };
-const FEW = ['nodeId', 'clusterName', 'clusterId', 'dataDir', 'engine', 'shards', 'replicas'];
+const NODE_OPTIONS = [
+  'nodeId',
+  'clusterName',
+  'clusterId',
+  'dataDir',
+  'engine',
+  'shards',
+  'replicas',
+];
 
-function groupOf(name: OptionName): string {
-  const word = /^[a-z]+/.exec(name)?.[0] ?? '';
-  return GROUPS[word] ?? (FEW.includes(name) || word === 'log' ? 'NODE' : 'TUNING');
+function helpGroupFor(name: OptionName): string {
+  const prefix = /^[a-z]+/.exec(name)?.[0] ?? '';
+  return (
+    HELP_GROUP_BY_PREFIX[prefix] ??
+    (NODE_OPTIONS.includes(name) || prefix === 'log' ? 'NODE' : 'TUNING')
+  );
 }
 
-const helpValue = (row: OptionRow): string =>
-  row.type === 'int' ? (row.unit === 'count' ? '<n>' : `<${row.unit}>`) : `<${row.type}>`;
+const helpValue = (spec: OptionSpec): string =>
+  spec.type === 'int' ? (spec.unit === 'count' ? '<n>' : `<${spec.unit}>`) : `<${spec.type}>`;
 
 function flagFor(name: OptionName) {
-  const row = rowOf(name);
-  const fallback = row.default === null ? '' : ` [default: ${row.default}]`;
+  const spec = optionSpec(name);
+  const defaultHelp = spec.default === null ? '' : ` [default: ${spec.default}]`;
   const common = {
-    description: `${row.help}${fallback} [env: ${envOf(name)}]`,
-    helpGroup: groupOf(name),
-    hidden: row.hidden === true,
+    description: `${spec.help}${defaultHelp} [env: ${envVarName(name)}]`,
+    helpGroup: helpGroupFor(name),
+    hidden: spec.hidden === true,
   };
-  if (row.type === 'bool') return Flags.boolean(common);
+  if (spec.type === 'bool') return Flags.boolean(common);
   return Flags.custom<string>({
     ...common,
-    helpValue: helpValue(row),
+    helpValue: helpValue(spec),
     parse: async (text) => {
-      parseOption(name, text, `--${flagOf(name)}`);
+      parseOption(name, text, `--${flagName(name)}`);
       return text;
     },
   })();
@@ -42,17 +53,17 @@ type OptionFlag = ReturnType<typeof flagFor>;
 
 /** Returns oclif flag definitions for the options, keyed by flag name (`node-id`). */
 export function optionFlags(names: readonly OptionName[]): Record<string, OptionFlag> {
-  return Object.fromEntries(names.map((name) => [flagOf(name), flagFor(name)]));
+  return Object.fromEntries(names.map((name) => [flagName(name), flagFor(name)]));
 }
 
 /** Returns the values of the flags that were passed, keyed by option name (`nodeId`). */
-export function optionsGiven(
+export function optionsFromFlags(
   flags: Readonly<Record<string, unknown>>,
 ): Partial<Record<OptionName, OptionValue>> {
-  const given: Partial<Record<OptionName, OptionValue>> = {};
+  const options: Partial<Record<OptionName, OptionValue>> = {};
   for (const name of OPTION_NAMES) {
-    const value = flags[flagOf(name)];
-    if (value !== undefined) given[name] = value as OptionValue;
+    const value = flags[flagName(name)];
+    if (value !== undefined) options[name] = value as OptionValue;
   }
-  return given;
+  return options;
 }

@@ -2,15 +2,15 @@
 import { connect } from '../client/connect.js';
 import { RkvError } from '../common/errors.js';
 import type { PlannedShard, RecoveryPlan } from '../tools/recover/plan.js';
-import { sizeOf } from './status-view.js';
-import type { Cell, Table } from './table.js';
+import { formatSize } from './status-view.js';
+import type { Cell, TableRenderer } from './table.js';
 
-const ASK_MS = 2_000;
+const PROBE_TIMEOUT_MS = 2_000;
 
 /** Throws `CONFLICT` if a node that the plan considers lost is still responding. */
-export async function mustBeLost({ cluster, lost }: RecoveryPlan): Promise<void> {
+export async function checkLostNodesUnreachable({ cluster, lost }: RecoveryPlan): Promise<void> {
   for (const { node, grpc } of lost) {
-    if (grpc === null || (await clusterAt(grpc)) !== cluster.id) continue;
+    if (grpc === null || (await fetchClusterId(grpc)) !== cluster.id) continue;
     throw new RkvError('CONFLICT', `node ${node} is not lost: it is responding at ${grpc}`, {
       hint: 'start the other nodes, then run rkv status',
     });
@@ -18,11 +18,11 @@ export async function mustBeLost({ cluster, lost }: RecoveryPlan): Promise<void>
 }
 
 /** Returns the cluster ID of the node at `address`, or null if it is unreachable. */
-async function clusterAt(address: string): Promise<string | null> {
+async function fetchClusterId(address: string): Promise<string | null> {
   try {
-    const client = await connect({ endpoints: [address], timeoutMs: ASK_MS });
+    const client = await connect({ endpoints: [address], timeoutMs: PROBE_TIMEOUT_MS });
     try {
-      return (await client.admin.status({ timeoutMs: ASK_MS })).cluster.id;
+      return (await client.admin.status({ timeoutMs: PROBE_TIMEOUT_MS })).cluster.id;
     } finally {
       await client.close();
     }
@@ -31,13 +31,16 @@ async function clusterAt(address: string): Promise<string | null> {
   }
 }
 
-const FATES: Readonly<Record<PlannedShard['fate'], string>> = {
+const OUTCOME_TEXT: Readonly<Record<PlannedShard['fate'], string>> = {
   whole: 'quorum intact: no data loss',
   kept: 'restored from one replica: later acknowledged writes are lost',
   gone: 'no surviving replica: recreated empty',
 };
 
-export function planTable(table: Table, { cluster, lost, meta, shards }: RecoveryPlan): string {
+export function planTable(
+  table: TableRenderer,
+  { cluster, lost, meta, shards }: RecoveryPlan,
+): string {
   const rows = [meta, ...shards].map((shard): Cell[] => [
     shard.id === 0 ? 'meta' : shard.id,
     shard.id === 0 ? null : shard.slots.join('-'),
@@ -45,8 +48,8 @@ export function planTable(table: Table, { cluster, lost, meta, shards }: Recover
     shard.index,
     shard.asOf,
     shard.keys,
-    sizeOf(shard.bytes),
-    FATES[shard.fate],
+    formatSize(shard.bytes),
+    OUTCOME_TEXT[shard.fate],
   ]);
   const head = ['SHARD', 'SLOTS', 'NODE', 'INDEX', 'AS OF', 'KEYS', 'BYTES', 'OUTCOME'];
   const nodes = lost.map(({ node }) => node).join(', ');

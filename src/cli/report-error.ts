@@ -5,7 +5,7 @@ import { nearestName } from '../config/nearest.js';
 import { oneLine } from './bytes.js';
 
 /** The fields of oclif's errors that this module uses. */
-interface ParseProblem {
+interface OclifError {
   readonly oclif?: { readonly exit?: number };
   readonly code?: string;
   readonly message: string;
@@ -54,12 +54,12 @@ export function errorLine(error: RkvError): string {
   return `rkv: ${message}${hint === null ? '' : ` (try: ${hint})`}`;
 }
 
-function nearestFlag(problem: ParseProblem): string | undefined {
-  const known = Object.keys(problem.parse?.input?.flags ?? {});
-  const word = problem.flags?.[0];
-  if (word === undefined) return undefined;
-  const found = nearestName(word.replace(/^-+/, '').replace(/=.*$/, ''), known);
-  if (found !== null) return `--${found}`;
+function suggestFlag(oclifError: OclifError): string | undefined {
+  const known = Object.keys(oclifError.parse?.input?.flags ?? {});
+  const arg = oclifError.flags?.[0];
+  if (arg === undefined) return undefined;
+  const suggestion = nearestName(arg.replace(/^-+/, '').replace(/=.*$/, ''), known);
+  if (suggestion !== null) return `--${suggestion}`;
   return 'put -- before keys and values that begin with a dash';
 }
 
@@ -67,29 +67,29 @@ function nearestFlag(problem: ParseProblem): string | undefined {
  * Converts oclif's "command not found" into a usage error with a suggestion. oclif treats all
  * leading arguments as the command name, so report only up to the first one that is not a topic.
  */
-function nearestCommand(message: string, commands: readonly string[]): RkvError | null {
+function unknownCommandError(message: string, commands: readonly string[]): RkvError | null {
   const match = /^[Cc]ommand (.+) not found/.exec(message);
   if (match === null) return null;
-  const words = (match[1] as string).split(':');
+  const args = (match[1] as string).split(':');
   const isTopic = (count: number): boolean => {
-    const topic = `${words.slice(0, count).join(':')}:`;
+    const topic = `${args.slice(0, count).join(':')}:`;
     return commands.some((id) => id.startsWith(topic));
   };
   let count = 1;
-  while (count < words.length && isTopic(count)) count++;
-  const wrong = words.slice(0, count).join(' ');
-  if (commands.includes(words.slice(0, count).join(':'))) {
-    return new RkvError('USAGE', `Unexpected argument: ${words.slice(count).join(' ')}`);
+  while (count < args.length && isTopic(count)) count++;
+  const attempted = args.slice(0, count).join(' ');
+  if (commands.includes(args.slice(0, count).join(':'))) {
+    return new RkvError('USAGE', `Unexpected argument: ${args.slice(count).join(' ')}`);
   }
   const names = commands.map((id) => id.split(':').slice(0, count).join(' '));
-  const found = nearestName(wrong, names);
-  return new RkvError('USAGE', `unknown command '${wrong}'`, {
-    hint: found === null ? 'rkv --help' : `rkv ${found}`,
+  const suggestion = nearestName(attempted, names);
+  return new RkvError('USAGE', `unknown command '${attempted}'`, {
+    hint: suggestion === null ? 'rkv --help' : `rkv ${suggestion}`,
   });
 }
 
 /** Strips the lines that oclif adds around an error thrown by a flag parser. */
-function sentenceOf(message: string): string {
+function unwrapOclifMessage(message: string): string {
   const lines = message
     .split('\n')
     .map((line) => line.trim())
@@ -102,17 +102,17 @@ function sentenceOf(message: string): string {
 /**
  * Converts any thrown value to an `RkvError`. oclif's parse errors become `USAGE` (exit code 2).
  */
-export function fromThrown(thrown: unknown, commands: readonly string[] = []): RkvError {
+export function toCliError(thrown: unknown, commands: readonly string[] = []): RkvError {
   if (thrown instanceof RkvError) {
-    if (thrown.kind === 'usage') thrown.message = sentenceOf(thrown.message);
+    if (thrown.kind === 'usage') thrown.message = unwrapOclifMessage(thrown.message);
     return thrown;
   }
-  const problem = thrown as ParseProblem;
-  if (!(thrown instanceof Error) || problem.oclif === undefined) return toRkvError(thrown);
-  const message = oneLine(sentenceOf(problem.message));
-  const hint = nearestFlag(problem);
+  const oclifError = thrown as OclifError;
+  if (!(thrown instanceof Error) || oclifError.oclif === undefined) return toRkvError(thrown);
+  const message = oneLine(unwrapOclifMessage(oclifError.message));
+  const hint = suggestFlag(oclifError);
   return (
-    nearestCommand(message, commands) ??
+    unknownCommandError(message, commands) ??
     new RkvError('USAGE', message, hint === undefined ? {} : { hint })
   );
 }
@@ -121,19 +121,19 @@ export function fromThrown(thrown: unknown, commands: readonly string[] = []): R
  * oclif implements `--help` and `this.exit(n)` by throwing. Returns that code, or null for a real
  * error.
  */
-export function plainExit(thrown: unknown): number | null {
-  const problem = thrown as Partial<ParseProblem> | null;
-  return problem?.code === 'EEXIT' ? (problem.oclif?.exit ?? 0) : null;
+export function requestedExitCode(thrown: unknown): number | null {
+  const oclifError = thrown as Partial<OclifError> | null;
+  return oclifError?.code === 'EEXIT' ? (oclifError.oclif?.exit ?? 0) : null;
 }
 
 /** Detects `-o json` or `-o yaml` in raw argv, because errors can occur before flags are parsed. */
 export function wantsJson(argv: readonly string[]): boolean {
   for (let i = 0; i < argv.length; i++) {
-    const word = argv[i] as string;
-    if (word === '--') return false;
-    if (word === '--json' || word === '--json=true') return true;
-    const inline = /^(?:-o=?|--output=)(.+)$/.exec(word);
-    const format = inline?.[1] ?? (word === '-o' || word === '--output' ? argv[i + 1] : undefined);
+    const arg = argv[i] as string;
+    if (arg === '--') return false;
+    if (arg === '--json' || arg === '--json=true') return true;
+    const inline = /^(?:-o=?|--output=)(.+)$/.exec(arg);
+    const format = inline?.[1] ?? (arg === '-o' || arg === '--output' ? argv[i + 1] : undefined);
     if (format === 'json' || format === 'yaml') return true;
   }
   return false;
@@ -141,9 +141,9 @@ export function wantsJson(argv: readonly string[]): boolean {
 
 /** Prints the error and returns its exit code. JSON is valid YAML, so it serves both formats. */
 export function reportError(thrown: unknown, json: boolean, commands?: readonly string[]): number {
-  const code = plainExit(thrown);
+  const code = requestedExitCode(thrown);
   if (code !== null) return code;
-  const error = fromThrown(thrown, commands);
+  const error = toCliError(thrown, commands);
   process.stderr.write(`${json ? JSON.stringify(errorObject(error)) : errorLine(error)}\n`);
   if (error.code === 'INTERNAL' && process.env.RKV_DEBUG && error.cause instanceof Error) {
     process.stderr.write(`${error.cause.stack ?? ''}\n`);

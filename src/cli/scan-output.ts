@@ -2,7 +2,7 @@
 import type { KeyValue, Page } from '../client/types.js';
 import { printable } from './bytes.js';
 import { writeStdout } from './output.js';
-import { encodeCursor, itemShape } from './shapes.js';
+import { encodeCursor, scanItemJson } from './shapes.js';
 
 export interface ScanView {
   readonly keysOnly: boolean;
@@ -13,53 +13,56 @@ export interface ScanView {
 
 const TAB = Buffer.from('\t');
 
-const shownValue = ({ type, value }: KeyValue, hex: boolean): Buffer =>
+const displayValue = ({ type, value }: KeyValue, hex: boolean): Buffer =>
   type === 'string' ? printable(value, hex) : Buffer.from(`(${type})`);
 
-export function recordsOf(items: readonly KeyValue[], view: ScanView): Buffer {
+export function formatRecords(items: readonly KeyValue[], view: ScanView): Buffer {
   const end = Buffer.from(view.end, 'latin1');
-  const parts: Buffer[] = [];
+  const chunks: Buffer[] = [];
   for (const item of items) {
-    parts.push(printable(item.key, view.hex));
-    if (!view.keysOnly) parts.push(TAB, shownValue(item, view.hex));
-    parts.push(end);
+    chunks.push(printable(item.key, view.hex));
+    if (!view.keysOnly) chunks.push(TAB, displayValue(item, view.hex));
+    chunks.push(end);
   }
-  return Buffer.concat(parts);
+  return Buffer.concat(chunks);
 }
 
 /** Yields at most `limit` items in total. `cursorAfter` computes the cursor of a truncated page. */
-export async function* limited(
+export async function* limitPages(
   pages: AsyncIterable<Page>,
   limit: number | null,
-  cursorBehind: (key: Buffer) => Buffer = (key) => key,
+  cursorAfter: (key: Buffer) => Buffer = (key) => key,
 ): AsyncGenerator<Page, void, void> {
-  let left = limit ?? Number.POSITIVE_INFINITY;
+  let remaining = limit ?? Number.POSITIVE_INFINITY;
   for await (const page of pages) {
-    const cut = page.items.length > left;
-    const items = cut ? page.items.slice(0, left) : page.items;
-    const last = cut ? items.at(-1) : undefined;
-    yield { items, cursor: last === undefined ? page.cursor : cursorBehind(last.key) };
-    left -= items.length;
-    if (left <= 0) return;
+    const truncated = page.items.length > remaining;
+    const items = truncated ? page.items.slice(0, remaining) : page.items;
+    const last = truncated ? items.at(-1) : undefined;
+    yield { items, cursor: last === undefined ? page.cursor : cursorAfter(last.key) };
+    remaining -= items.length;
+    if (remaining <= 0) return;
   }
 }
 
-export interface Printed {
+export interface PrintResult {
   /** Cursor of the next page, or null if the scan is complete. */
   readonly cursor: string | null;
   /** Some keys were collections, so their type was printed instead of a value. */
-  readonly lacksValues: boolean;
+  readonly hasNonStringKeys: boolean;
 }
 
-export async function printRecords(pages: AsyncIterable<Page>, view: ScanView): Promise<Printed> {
+export async function printRecords(
+  pages: AsyncIterable<Page>,
+  view: ScanView,
+): Promise<PrintResult> {
   let cursor: string | null = null;
-  let lacksValues = false;
+  let hasNonStringKeys = false;
   for await (const page of pages) {
-    await writeStdout(recordsOf(page.items, view));
+    await writeStdout(formatRecords(page.items, view));
     cursor = page.cursor === null ? null : encodeCursor(page.cursor);
-    lacksValues ||= !view.keysOnly && page.items.some(({ type }) => type !== 'string');
+    hasNonStringKeys ||= !view.keysOnly && page.items.some(({ type }) => type !== 'string');
   }
-  return { cursor, lacksValues };
+  return { cursor, hasNonStringKeys };
 }
 
 /**
@@ -72,7 +75,7 @@ export async function printJson(pages: AsyncIterable<Page>, keysOnly: boolean): 
   let first = true;
   for await (const page of pages) {
     for (const item of page.items) {
-      text += (first ? '' : ',') + JSON.stringify(itemShape(item, keysOnly));
+      text += (first ? '' : ',') + JSON.stringify(scanItemJson(item, keysOnly));
       first = false;
     }
     cursor = page.cursor === null ? null : encodeCursor(page.cursor);

@@ -3,26 +3,26 @@ import type { KeyValue, Value, WriteResult } from '../client/types.js';
 import { bytesField } from './bytes.js';
 
 /** Formats as RFC 3339 in UTC. A time outside the range of `Date` stays in epoch milliseconds. */
-export function timeOf(epochMs: number | null): string | null {
+export function formatTimestamp(epochMs: number | null): string | null {
   if (epochMs === null) return null;
   const date = new Date(epochMs);
   return Number.isNaN(date.getTime()) ? `${epochMs}` : date.toISOString();
 }
 
-export const foundShape = (key: Uint8Array, value: Value): Record<string, unknown> => ({
+export const valueJson = (key: Uint8Array, value: Value): Record<string, unknown> => ({
   ...bytesField('key', key),
   ...bytesField('value', value.value),
   revision: value.revision,
-  expiresAt: timeOf(value.expiresAt),
+  expiresAt: formatTimestamp(value.expiresAt),
 });
 
-export const absentShape = (key: Uint8Array): Record<string, unknown> => ({
+export const notFoundJson = (key: Uint8Array): Record<string, unknown> => ({
   ...bytesField('key', key),
   found: false,
 });
 
 /** `revision` is the key's revision, or null if the key does not exist. */
-export const writtenShape = (key: Uint8Array, result: WriteResult): Record<string, unknown> => ({
+export const writeResultJson = (key: Uint8Array, result: WriteResult): Record<string, unknown> => ({
   ...bytesField('key', key),
   revision: result.revision === 0 ? null : result.revision,
   applied: result.applied,
@@ -30,15 +30,15 @@ export const writtenShape = (key: Uint8Array, result: WriteResult): Record<strin
 });
 
 /** A collection has a `type` and a null `value`, which distinguishes it from an empty string. */
-export function itemShape(item: KeyValue, keysOnly: boolean): Record<string, unknown> {
+export function scanItemJson(item: KeyValue, keysOnly: boolean): Record<string, unknown> {
   const { type } = item;
-  if (type === 'string' && !keysOnly) return foundShape(item.key, item);
+  if (type === 'string' && !keysOnly) return valueJson(item.key, item);
   return {
     ...bytesField('key', item.key),
     ...(keysOnly ? {} : { value: null }),
     ...(type === 'string' ? {} : { type }),
     revision: item.revision,
-    expiresAt: timeOf(item.expiresAt),
+    expiresAt: formatTimestamp(item.expiresAt),
   };
 }
 

@@ -2,13 +2,16 @@
 import { RkvError } from '../common/errors.js';
 
 export const SLOTS = 16_384;
-const STEP = 64;
+const SLOTS_PER_BUCKET = 64;
 
-export const isBorder = (slot: number): boolean => slot % STEP === 0;
+export const isBucketBoundary = (slot: number): boolean => slot % SLOTS_PER_BUCKET === 0;
 
 /** Rounds to the nearest valid split point, which excludes both ends of the slot space. */
-export const nearestBorder = (slot: number): number =>
-  Math.min(SLOTS - STEP, Math.max(STEP, Math.round(slot / STEP) * STEP));
+export const nearestBucketBoundary = (slot: number): number =>
+  Math.min(
+    SLOTS - SLOTS_PER_BUCKET,
+    Math.max(SLOTS_PER_BUCKET, Math.round(slot / SLOTS_PER_BUCKET) * SLOTS_PER_BUCKET),
+  );
 
 /** Parses an inclusive range `A-B`. Throws `USAGE` if it is malformed or not bucket-aligned. */
 export function parseSlots(text: string): readonly [number, number] {
@@ -17,9 +20,9 @@ export function parseSlots(text: string): readonly [number, number] {
   if (match === null || first > last || last >= SLOTS) {
     throw new RkvError('USAGE', `--slots: '${text}' is not a range within 0-${SLOTS - 1}`);
   }
-  if (isBorder(first) && isBorder(last + 1)) return [first, last];
-  const from = Math.floor(first / STEP) * STEP;
-  const to = Math.ceil((last + 1) / STEP) * STEP - 1;
-  const message = `--slots: shard boundaries must be multiples of ${STEP}`;
+  if (isBucketBoundary(first) && isBucketBoundary(last + 1)) return [first, last];
+  const from = Math.floor(first / SLOTS_PER_BUCKET) * SLOTS_PER_BUCKET;
+  const to = Math.ceil((last + 1) / SLOTS_PER_BUCKET) * SLOTS_PER_BUCKET - 1;
+  const message = `--slots: shard boundaries must be multiples of ${SLOTS_PER_BUCKET}`;
   throw new RkvError('USAGE', message, { hint: `--slots ${from}-${to}` });
 }

@@ -2,22 +2,22 @@
 import { toRkvError } from '../common/errors.js';
 import type { Addresses, ClusterStatus, NodeStatus, ShardStatus } from '../common/status.js';
 import { oneLine } from './bytes.js';
-import type { Cell, Table } from './table.js';
+import type { Cell, TableRenderer } from './table.js';
 
 const KIB = 1024;
-const SIZES = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
+const SIZE_UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
 
-export function sizeOf(bytes: number): string {
+export function formatSize(bytes: number): string {
   let value = bytes;
   let unit = 0;
-  while (value >= KIB && unit < SIZES.length - 1) {
+  while (value >= KIB && unit < SIZE_UNITS.length - 1) {
     value /= KIB;
     unit++;
   }
-  return `${unit === 0 ? value : value.toFixed(1)} ${SIZES[unit]}`;
+  return `${unit === 0 ? value : value.toFixed(1)} ${SIZE_UNITS[unit]}`;
 }
 
-export function durationOf(ms: number | null): string {
+export function formatDuration(ms: number | null): string {
   if (ms === null) return '-';
   const seconds = Math.floor(ms / 1000);
   if (seconds < 60) return `${seconds}s`;
@@ -26,50 +26,55 @@ export function durationOf(ms: number | null): string {
 }
 
 /** Returns the shards without a leader, including the metadata group. */
-export const notServing = (status: ClusterStatus): ShardStatus[] =>
+export const leaderlessShards = (status: ClusterStatus): ShardStatus[] =>
   [status.meta, ...status.shards].filter((shard) => shard.state === 'no-leader');
 
-const nameOf = (shard: ShardStatus): string => (shard.id === 0 ? 'meta' : `shard ${shard.id}`);
+const shardName = (shard: ShardStatus): string => (shard.id === 0 ? 'meta' : `shard ${shard.id}`);
 
 /** Lists the nodes that reject writes for lack of disk space. Returns null if there are none. */
-export function nearlyFullOf(nodes: readonly NodeStatus[]): string | null {
+export function lowDiskWarning(nodes: readonly NodeStatus[]): string | null {
   const full = nodes.flatMap(({ id, nearlyFull }) =>
-    nearlyFull === undefined ? [] : `node ${id} (${sizeOf(nearlyFull.freeBytes)} free)`,
+    nearlyFull === undefined ? [] : `node ${id} (${formatSize(nearlyFull.freeBytes)} free)`,
   );
   return full.length === 0 ? null : `disk nearly full: ${full.join(', ')}`;
 }
 
 /** Low disk space can be the cause of another problem, so both are reported. */
-export function withFullDisks(trouble: string | null, { nodes }: ClusterStatus): string | null {
-  const full = nearlyFullOf(nodes);
-  return trouble === null || full === null ? (trouble ?? full) : `${trouble}; ${full}`;
+export function appendLowDiskWarning(
+  problem: string | null,
+  { nodes }: ClusterStatus,
+): string | null {
+  const full = lowDiskWarning(nodes);
+  return problem === null || full === null ? (problem ?? full) : `${problem}; ${full}`;
 }
 
 /** Describes the most severe problem in one line. Returns null if the cluster is healthy. */
-export const troubleOf = (status: ClusterStatus): string | null =>
-  withFullDisks(otherTroubleOf(status), status);
+export const describeHealthProblem = (status: ClusterStatus): string | null =>
+  appendLowDiskWarning(describeReplicationProblem(status), status);
 
-function otherTroubleOf(status: ClusterStatus): string | null {
-  const silent = notServing(status);
-  if (silent.length > 0) return `no leader: ${silent.map(nameOf).join(', ')}`;
+function describeReplicationProblem(status: ClusterStatus): string | null {
+  const leaderless = leaderlessShards(status);
+  if (leaderless.length > 0) return `no leader: ${leaderless.map(shardName).join(', ')}`;
   const down = status.nodes.filter((node) => node.state === 'down');
   if (down.length > 0) return `down: ${down.map((node) => `node ${node.id}`).join(', ')}`;
-  const having = (is: (member: ShardStatus['members'][number]) => boolean): string =>
+  const shardsWithMember = (
+    predicate: (member: ShardStatus['members'][number]) => boolean,
+  ): string =>
     [status.meta, ...status.shards]
-      .filter(({ members }) => members.some(is))
-      .map(nameOf)
+      .filter(({ members }) => members.some(predicate))
+      .map(shardName)
       .join(', ');
-  const fenced = having((member) => member.fenced === true);
-  if (fenced !== '') return `replica quarantined: ${fenced}`;
-  const behind = having((member) => member.state !== 'replicate');
-  return behind === '' ? null : `replica catching up: ${behind}`;
+  const quarantined = shardsWithMember((member) => member.fenced === true);
+  if (quarantined !== '') return `replica quarantined: ${quarantined}`;
+  const lagging = shardsWithMember((member) => member.state !== 'replicate');
+  return lagging === '' ? null : `replica catching up: ${lagging}`;
 }
 
 /**
  * Describes a failed health probe. Probe keys are never read by clients, so an unknown write
  * outcome counts as plain unavailability. Rethrows errors that are not about availability.
  */
-export function whyUnserved(thrown: unknown): string {
+export function describeProbeFailure(thrown: unknown): string {
   const error = toRkvError(thrown);
   const { shard } = error.details;
   if (error.kind === 'unknown') {
@@ -79,47 +84,47 @@ export function whyUnserved(thrown: unknown): string {
   return error.message;
 }
 
-export const DOORS = ['HOST', 'GRPC', 'REDIS', 'PEER'] as const;
+export const ADDRESS_COLUMNS = ['HOST', 'GRPC', 'REDIS', 'PEER'] as const;
 
 /**
  * Returns the cells for `ADDRESS_COLUMNS`: the host once, then only ports, to fit 80 columns. A
  * listener on a different host keeps its full address.
  */
-export function doorsOf({ grpc, redis, peer }: Addresses): Cell[] {
-  const known = grpc ?? redis ?? peer;
-  if (known === null) return [null, null, null, null];
-  const host = known.slice(0, known.lastIndexOf(':'));
-  const portOf = (address: string | null): string | null =>
+export function addressCells({ grpc, redis, peer }: Addresses): Cell[] {
+  const firstAddress = grpc ?? redis ?? peer;
+  if (firstAddress === null) return [null, null, null, null];
+  const host = firstAddress.slice(0, firstAddress.lastIndexOf(':'));
+  const stripHost = (address: string | null): string | null =>
     address?.startsWith(`${host}:`) ? address.slice(host.length + 1) : address;
-  return [host, portOf(grpc), portOf(redis), portOf(peer)];
+  return [host, stripHost(grpc), stripHost(redis), stripHost(peer)];
 }
 
-export function nodesTable(table: Table, nodes: readonly NodeStatus[]): string {
+export function nodesTable(table: TableRenderer, nodes: readonly NodeStatus[]): string {
   return table(
-    ['NODE', 'STATE', ...DOORS, 'LEADERS', 'REPLICAS', 'UPTIME', 'VERSION'],
+    ['NODE', 'STATE', ...ADDRESS_COLUMNS, 'LEADERS', 'REPLICAS', 'UPTIME', 'VERSION'],
     nodes.map((node) => [
       node.id,
       node.state,
-      ...doorsOf(node.addresses),
+      ...addressCells(node.addresses),
       node.leaders,
       node.replicas,
-      durationOf(node.uptimeMs),
+      formatDuration(node.uptimeMs),
       node.version,
     ]),
   );
 }
 
-const lagOf = (shard: ShardStatus): number =>
+const maxLag = (shard: ShardStatus): number =>
   shard.members.reduce((lag, member) => Math.max(lag, member.lag), 0);
 
 /** Lists node IDs in order, with learners in parentheses. */
-const membersOf = (shard: ShardStatus): string =>
+const formatMembers = (shard: ShardStatus): string =>
   [...shard.members]
     .sort((a, b) => a.node - b.node)
-    .map((one) => (one.role === 'voter' ? `${one.node}` : `(${one.node})`))
+    .map((member) => (member.role === 'voter' ? `${member.node}` : `(${member.node})`))
     .join(' ');
 
-export function shardsTable(table: Table, shards: readonly ShardStatus[]): string {
+export function shardsTable(table: TableRenderer, shards: readonly ShardStatus[]): string {
   return table(
     [
       'SHARD',
@@ -144,18 +149,18 @@ export function shardsTable(table: Table, shards: readonly ShardStatus[]): strin
       shard.term,
       shard.commit,
       shard.applied,
-      lagOf(shard),
+      maxLag(shard),
       shard.keys,
-      sizeOf(shard.bytes),
+      formatSize(shard.bytes),
       Math.round(shard.readsPerSecond),
       Math.round(shard.writesPerSecond),
-      membersOf(shard),
+      formatMembers(shard),
     ]),
   );
 }
 
 /** Lists the hot keys of each shard. Returns null if there are none. */
-export function hotKeysTable(table: Table, shards: readonly ShardStatus[]): string | null {
+export function hotKeysTable(table: TableRenderer, shards: readonly ShardStatus[]): string | null {
   const rows = shards.flatMap(({ id, hottest = [] }) =>
     hottest.map((hot) => {
       const key = 'key' in hot ? oneLine(hot.key) : `base64 ${hot.keyBase64}`;
@@ -166,7 +171,7 @@ export function hotKeysTable(table: Table, shards: readonly ShardStatus[]): stri
 }
 
 /** A torn tail loses no acknowledged data, but frequent ones can indicate a bad disk. */
-const tornTailOf = ({ id, tornTail }: NodeStatus): string[] =>
+const tornTailWarning = ({ id, tornTail }: NodeStatus): string[] =>
   tornTail === undefined
     ? []
     : [
@@ -175,27 +180,27 @@ const tornTailOf = ({ id, tornTail }: NodeStatus): string[] =>
       ];
 
 /** Makes fault injection visible, so that it is not left enabled by accident. */
-function faultsOf({ id, faults }: NodeStatus): string[] {
+function faultInjectionWarning({ id, faults }: NodeStatus): string[] {
   if (faults === undefined) return [];
   const { disk, clockOffsetMs } = faults;
   const slow = disk.delayMs === undefined ? '' : ` by ${disk.delayMs} ms`;
-  const now = [
+  const active = [
     ...(disk.kind === 'none' ? [] : [`disk ${disk.kind}${slow}`]),
     ...(clockOffsetMs === 0 ? [] : [`clock off by ${clockOffsetMs} ms`]),
   ];
-  const sentence = `node ${id} has fault injection enabled (serve --inject-faults)`;
-  return [now.length === 0 ? sentence : `${sentence}, active: ${now.join(', ')}`];
+  const warning = `node ${id} has fault injection enabled (serve --inject-faults)`;
+  return [active.length === 0 ? warning : `${warning}, active: ${active.join(', ')}`];
 }
 
-export function statusTable(table: Table, status: ClusterStatus): string {
+export function statusTable(table: TableRenderer, status: ClusterStatus): string {
   const { name, id, version, health } = status.cluster;
-  const trouble = troubleOf(status);
+  const problem = describeHealthProblem(status);
   return [
-    `cluster ${name} (${id}), version ${version}: ${health}${trouble === null ? '' : `, ${trouble}`}`,
+    `cluster ${name} (${id}), version ${version}: ${health}${problem === null ? '' : `, ${problem}`}`,
     '',
     nodesTable(table, status.nodes),
-    ...status.nodes.flatMap(tornTailOf),
-    ...status.nodes.flatMap(faultsOf),
+    ...status.nodes.flatMap(tornTailWarning),
+    ...status.nodes.flatMap(faultInjectionWarning),
     '',
     shardsTable(table, [status.meta, ...status.shards]),
   ].join('\n');

@@ -5,32 +5,34 @@
 import type { Interfaces } from '@oclif/core';
 import { RkvError } from '../common/errors.js';
 
-export interface Switches {
+export interface NormalizedArgs {
   /** The arguments to pass to oclif. */
   readonly argv: string[];
   /** Names of the flags that were explicitly set to false. */
-  readonly off: string[];
+  readonly falseFlags: string[];
 }
 
-export function plainSwitches(words: readonly string[], flags: Interfaces.FlagInput): Switches {
+export function normalizeBooleanFlags(
+  args: readonly string[],
+  flags: Interfaces.FlagInput,
+): NormalizedArgs {
   const argv: string[] = [];
-  const off: string[] = [];
-  const takesNext = (word: string): boolean =>
+  const falseFlags: string[] = [];
+  const takesValue = (arg: string): boolean =>
     Object.entries(flags).some(
-      ([name, { char, type }]) =>
-        type === 'option' && (word === `--${name}` || word === `-${char}`),
+      ([name, { char, type }]) => type === 'option' && (arg === `--${name}` || arg === `-${char}`),
     );
-  for (let i = 0; i < words.length; i++) {
-    const word = words[i] as string;
-    if (word === '--') return { argv: [...argv, ...words.slice(i)], off };
-    const [, name = '', value = ''] = /^--([^=]+)=(.*)$/s.exec(word) ?? [];
+  for (let i = 0; i < args.length; i++) {
+    const arg = args[i] as string;
+    if (arg === '--') return { argv: [...argv, ...args.slice(i)], falseFlags };
+    const [, name = '', value = ''] = /^--([^=]+)=(.*)$/s.exec(arg) ?? [];
     if (flags[name]?.type !== 'boolean') {
-      argv.push(word);
+      argv.push(arg);
       // Pass the flag's value through unchanged, even if it looks like a flag.
-      if (takesNext(word)) argv.push(...words.slice(++i, i + 1));
+      if (takesValue(arg)) argv.push(...args.slice(++i, i + 1));
     } else if (value === 'true') argv.push(`--${name}`);
-    else if (value === 'false') off.push(name);
+    else if (value === 'false') falseFlags.push(name);
     else throw new RkvError('USAGE', `--${name} must be true or false, not '${value}'`);
   }
-  return { argv, off };
+  return { argv, falseFlags };
 }

@@ -1,9 +1,9 @@
 /** Renders borderless tables with two spaces between columns. */
 
-export const coloursWanted = (): boolean =>
+export const colorEnabled = (): boolean =>
   process.stdout.isTTY === true && !process.env.NO_COLOR && process.env.TERM !== 'dumb';
 
-const PLAIN = {
+const NO_BORDERS = {
   top: '',
   'top-mid': '',
   'top-left': '',
@@ -22,19 +22,19 @@ const PLAIN = {
 };
 
 export type Cell = string | number | bigint | boolean | null | undefined;
-export type Table = (head: readonly string[], rows: readonly (readonly Cell[])[]) => string;
+export type TableRenderer = (head: readonly string[], rows: readonly (readonly Cell[])[]) => string;
 
 /** Loads cli-table3 lazily (about 10 ms), so that only commands that print a table pay for it. */
-export async function tableMaker(): Promise<Table> {
+export async function loadTableRenderer(): Promise<TableRenderer> {
   const { default: CliTable } = await import('cli-table3');
   return (head, rows) => {
     const table = new CliTable({
       head: [...head],
-      chars: PLAIN,
+      chars: NO_BORDERS,
       style: {
         'padding-left': 0,
         'padding-right': 0,
-        head: coloursWanted() ? ['bold'] : [],
+        head: colorEnabled() ? ['bold'] : [],
         border: [],
       },
     });

@@ -5,7 +5,7 @@ import { RkvError } from '../common/errors.js';
 import { lockHolder } from '../common/lockfile.js';
 import { containsWal } from '../tools/wal-verify.js';
 
-const namesIn = (dir: string): Promise<string[]> =>
+const listDir = (dir: string): Promise<string[]> =>
   readdir(dir).catch((error: NodeJS.ErrnoException) => {
     throw new RkvError('USAGE', `cannot read the directory ${dir}: ${error.code}`);
   });
@@ -15,21 +15,21 @@ const namesIn = (dir: string): Promise<string[]> =>
  *
  * @throws {RkvError} `USAGE` if there is no WAL, `IN_USE` if the node is running.
  */
-export async function mustWalDir(word: string): Promise<string> {
-  const dir = resolve(word);
-  const names = await namesIn(dir);
-  const inside = names.includes('wal');
-  const wal = inside ? join(dir, 'wal') : dir;
-  const files = inside ? await namesIn(wal) : names;
+export async function resolveWalDir(path: string): Promise<string> {
+  const dir = resolve(path);
+  const names = await listDir(dir);
+  const isDataDir = names.includes('wal');
+  const wal = isDataDir ? join(dir, 'wal') : dir;
+  const files = isDataDir ? await listDir(wal) : names;
   if (!containsWal(files)) {
-    throw new RkvError('USAGE', `no WAL found in ${word}`, {
+    throw new RkvError('USAGE', `no WAL found in ${path}`, {
       hint: "a node's data directory or its wal subdirectory",
     });
   }
-  const holder = await lockHolder(join(inside ? dir : dirname(dir), 'LOCK'));
+  const holder = await lockHolder(join(isDataDir ? dir : dirname(dir), 'LOCK'));
   if (holder === null) return wal;
   throw new RkvError(
     'IN_USE',
-    `${word} is in use by a node running as process ${holder.pid}; stop the node first`,
+    `${path} is in use by a node running as process ${holder.pid}; stop the node first`,
   );
 }

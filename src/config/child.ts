@@ -12,7 +12,7 @@ export type ChildReport =
   /** The process is about to exit with the code of this error. */
   | { readonly kind: 'failed'; readonly code: ErrorCode; readonly message: string }
   /** Acknowledges a request and reports the current fault counters. */
-  | { readonly kind: 'ack'; readonly order: number; readonly hits: FaultHits };
+  | { readonly kind: 'ack'; readonly requestId: number; readonly hits: FaultHits };
 
 /** Faults injected into a node's disk and clock. Each request replaces the previous settings. */
 export interface NodeFaults {
@@ -40,7 +40,7 @@ export interface FaultHits {
 
 export const NO_FAULTS: NodeFaults = { disk: { kind: 'none' }, clockOffsetMs: 0 };
 
-export type ChildOrder = { readonly order: number } & (
+export type ChildRequest = { readonly requestId: number } & (
   | { readonly kind: 'faults'; readonly faults: NodeFaults }
   /** Overrides the address of a peer that is about to join, in `--dial-peers` syntax. */
   | { readonly kind: 'dial-peers'; readonly list: string }

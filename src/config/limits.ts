@@ -13,7 +13,7 @@ import {
   MAX_VALUE_BYTES,
 } from '../common/limits.js';
 import type { Options } from './options.js';
-import { flagOf, OFF } from './row.js';
+import { flagName, OFF } from './row.js';
 
 const MIB = 1024 * 1024;
 
@@ -29,7 +29,7 @@ export const RESERVED_THREADS = 2;
  */
 export const NUMBERED_BATCH_BYTES = 64 * MIB;
 
-export interface Limit {
+export interface Constraint {
   readonly name: string;
   readonly holds: boolean;
   /** Why the constraint is needed. Shown to the user when it is violated. */
@@ -49,198 +49,205 @@ export function plannedMemoryBytes(options: Options): number {
   );
 }
 
-export function checkLimits(o: Options): readonly Limit[] {
+export function evaluateConstraints(options: Options): readonly Constraint[] {
   const largestEntry = MAX_REQUEST_BYTES + FRAMING_BYTES;
-  const limit = (name: string, holds: boolean, reason: string): Limit => ({ name, holds, reason });
+  const constraint = (name: string, holds: boolean, reason: string): Constraint => ({
+    name,
+    holds,
+    reason,
+  });
   return [
-    limit(
+    constraint(
       'MAX_KEY_BYTES + MAX_VALUE_BYTES + framing <= MAX_REQUEST_BYTES',
       MAX_KEY_BYTES + MAX_VALUE_BYTES + FRAMING_BYTES <= MAX_REQUEST_BYTES,
       'the largest key and value must fit in one request',
     ),
-    limit(
+    constraint(
       'MAX_KEPT_LIST_BYTES <= MAX_VALUE_BYTES',
       MAX_CACHED_LIST_REPLY_BYTES <= MAX_VALUE_BYTES,
       'a cached reply must not exceed the largest value',
     ),
-    limit(
+    constraint(
       'MAX_KEY_BYTES + MAX_VALUE_BYTES <= MAX_REPLY_BYTES <= MAX_FORWARDED_REPLY_BYTES',
       MAX_KEY_BYTES + MAX_VALUE_BYTES <= MAX_REPLY_BYTES &&
         MAX_REPLY_BYTES <= MAX_FORWARDED_REPLY_BYTES,
       'a page must fit at least one key and value, and every reply must be forwardable',
     ),
-    limit(
+    constraint(
       'replicas is odd',
-      o.replicas % 2 === 1,
+      options.replicas % 2 === 1,
       'an even count adds a replica without adding fault tolerance',
     ),
-    ...timingLimits(o),
-    limit(
+    ...timingConstraints(options),
+    constraint(
       'maxBatchBytes <= maxAppendBytes',
-      o.maxBatchBytes <= o.maxAppendBytes,
+      options.maxBatchBytes <= options.maxAppendBytes,
       'a batched entry must fit in one append message',
     ),
-    limit(
+    constraint(
       'maxAppendBytes <= maxInflightBytes',
-      o.maxAppendBytes <= o.maxInflightBytes,
+      options.maxAppendBytes <= options.maxInflightBytes,
       'an append message must fit in the in-flight window',
     ),
-    limit(
+    constraint(
       'maxInflightBytes <= peerQueueBytes',
-      o.maxInflightBytes <= o.peerQueueBytes,
+      options.maxInflightBytes <= options.peerQueueBytes,
       'the peer queue would drop messages that flow control allowed',
     ),
-    limit(
+    constraint(
       'largest request <= peerQueueBytes',
-      largestEntry <= o.peerQueueBytes,
+      largestEntry <= options.peerQueueBytes,
       'the largest entry must fit in the peer queue',
     ),
-    limit(
+    constraint(
       'largest request <= maxUncommittedBytes',
-      largestEntry <= o.maxUncommittedBytes,
+      largestEntry <= options.maxUncommittedBytes,
       'the largest request could never be proposed',
     ),
-    limit(
+    constraint(
       'largest request <= grpcMessageBytes',
-      largestEntry <= o.grpcMessageBytes,
+      largestEntry <= options.grpcMessageBytes,
       'gRPC would reject requests that rkv allows',
     ),
-    limit(
+    constraint(
       'maxAppendBytes <= grpcWindowBytes',
-      o.maxAppendBytes <= o.grpcWindowBytes,
+      options.maxAppendBytes <= options.grpcWindowBytes,
       'an append would stall waiting for an HTTP/2 window update',
     ),
-    ...storageLimits(o),
-    ...redisLimits(o),
+    ...storageConstraints(options),
+    ...redisConstraints(options),
   ];
 }
 
-function redisLimits(o: Options): readonly Limit[] {
+function redisConstraints(options: Options): readonly Constraint[] {
   return [
     {
       name: 'largest request <= redisPipelineBytes',
-      holds: MAX_REQUEST_BYTES <= o.redisPipelineBytes,
+      holds: MAX_REQUEST_BYTES <= options.redisPipelineBytes,
       reason: 'a maximum-size request would stall its connection forever',
     },
     {
       name: 'largest value <= redisUnsentBytes',
-      holds: MAX_VALUE_BYTES <= o.redisUnsentBytes,
+      holds: MAX_VALUE_BYTES <= options.redisUnsentBytes,
       reason: 'a single maximum-size reply must not trigger back-pressure',
     },
     {
       name: '2 redisUnsentBytes <= redisOutputBytes',
-      holds: 2 * o.redisUnsentBytes <= o.redisOutputBytes,
+      holds: 2 * options.redisUnsentBytes <= options.redisOutputBytes,
       reason: 'back-pressure must apply before a slow client is disconnected',
     },
     {
       name: '16 largest values <= redisOutputBytes',
-      holds: 16 * MAX_VALUE_BYTES <= o.redisOutputBytes,
+      holds: 16 * MAX_VALUE_BYTES <= options.redisOutputBytes,
       reason: 'up to 16 replies can be pending before their sizes are known',
     },
     {
       name: 'redisPipelineRequests <= maxWaitingRequests',
-      holds: o.redisPipelineRequests <= o.maxWaitingRequests,
+      holds: options.redisPipelineRequests <= options.maxWaitingRequests,
       reason: 'a single pipeline would overload a shard',
     },
   ];
 }
 
-function timingLimits(o: Options): readonly Limit[] {
+function timingConstraints(options: Options): readonly Constraint[] {
   return [
     {
       name: 'heartbeatMs is a multiple of tickMs',
-      holds: o.heartbeatMs % o.tickMs === 0,
+      holds: options.heartbeatMs % options.tickMs === 0,
       reason: 'the Raft core counts in ticks',
     },
     {
       name: 'electionMs is a multiple of tickMs',
-      holds: o.electionMs % o.tickMs === 0,
+      holds: options.electionMs % options.tickMs === 0,
       reason: 'the Raft core counts in ticks',
     },
     {
       name: '5 heartbeats <= electionMs',
-      holds: 5 * o.heartbeatMs <= o.electionMs,
+      holds: 5 * options.heartbeatMs <= options.electionMs,
       reason: 'a few lost heartbeats must not trigger an election',
     },
     {
       name: '2 elections <= quiesceMs',
-      holds: 2 * o.electionMs <= o.quiesceMs,
+      holds: 2 * options.electionMs <= options.quiesceMs,
       reason: 'a group must be stable before it quiesces',
     },
     {
       name: '2 elections <= requestTimeoutMs',
-      holds: 2 * o.electionMs <= o.requestTimeoutMs,
+      holds: 2 * options.electionMs <= options.requestTimeoutMs,
       reason: 'a request should survive one leader change',
     },
     {
       name: 'electionMs <= digestEveryMs',
-      holds: o.electionMs <= o.digestEveryMs,
+      holds: options.electionMs <= options.digestEveryMs,
       reason: 'digests are only useful once a group is stable',
     },
   ];
 }
 
-function storageLimits(o: Options): readonly Limit[] {
+function storageConstraints(options: Options): readonly Constraint[] {
   return [
     {
       name: '2 frames <= segmentBytes',
-      holds: 2 * o.frameBytes <= o.segmentBytes,
+      holds: 2 * options.frameBytes <= options.segmentBytes,
       reason: 'single-frame segments would need more than one sync per frame',
     },
     {
       name: 'maxBatchBytes <= frameBytes',
-      holds: o.maxBatchBytes <= o.frameBytes,
+      holds: options.maxBatchBytes <= options.frameBytes,
       reason: 'a batched entry must fit in one WAL frame',
     },
     {
       name: 'flushBytes <= saturateBytes',
-      holds: o.flushBytes <= o.saturateBytes,
+      holds: options.flushBytes <= options.saturateBytes,
       reason: 'apply would pause before a flush could begin',
     },
     {
       name: '2 (levelWriteBufferBytes + saturateBytes) <= numbered batches',
-      holds: 2 * (o.levelWriteBufferBytes + o.saturateBytes) <= NUMBERED_BATCH_BYTES,
+      holds: 2 * (options.levelWriteBufferBytes + options.saturateBytes) <= NUMBERED_BATCH_BYTES,
       reason: "a batch lost from LevelDB's two log files could go undetected",
     },
     {
       name: 'saturateBytes <= logBytesPerGroup',
-      holds: o.saturateBytes <= o.logBytesPerGroup,
+      holds: options.saturateBytes <= options.logBytesPerGroup,
       reason:
         'unflushed entries must fit in the retained log, or followers would be treated as slow',
     },
     {
       name: 'logBytesPerGroup <= snapshotLogBytes',
-      holds: o.logBytesPerGroup <= o.snapshotLogBytes,
+      holds: options.logBytesPerGroup <= options.snapshotLogBytes,
       reason: 'an in-flight snapshot must retain at least as much log as a slow follower',
     },
     {
       name: '2 ballasts <= diskReserveBytes',
-      holds: 2 * o.ballastBytes <= o.diskReserveBytes,
+      holds: 2 * options.ballastBytes <= options.diskReserveBytes,
       reason: 'the ballast counts toward the reserve, and cleanup needs the remainder',
     },
     {
       name: 'reserved threads + 2 <= threadPoolSize',
-      holds: RESERVED_THREADS + 2 <= o.threadPoolSize,
+      holds: RESERVED_THREADS + 2 <= options.threadPoolSize,
       reason: 'reads would starve WAL syncs and store flushes of threads',
     },
     {
       name: 'planned memory <= memoryGoalBytes',
-      holds: plannedMemoryBytes(o) <= o.memoryGoalBytes,
-      reason: `caches, buffers and the runtime need ${plannedMemoryBytes(o)} bytes in total`,
+      holds: plannedMemoryBytes(options) <= options.memoryGoalBytes,
+      reason: `caches, buffers and the runtime need ${plannedMemoryBytes(options)} bytes in total`,
     },
   ];
 }
 
 /** Throws `USAGE` for the first violated constraint. */
-export function mustHoldLimits(options: Options): void {
-  const broken = checkLimits(options).find((limit) => !limit.holds);
-  if (broken === undefined) return;
-  throw new RkvError('USAGE', `invalid configuration: expected ${broken.name} (${broken.reason})`);
+export function validateConstraints(options: Options): void {
+  const violated = evaluateConstraints(options).find((constraint) => !constraint.holds);
+  if (violated === undefined) return;
+  throw new RkvError(
+    'USAGE',
+    `invalid configuration: expected ${violated.name} (${violated.reason})`,
+  );
 }
 
 /** Throws `USAGE` if a listener binds a non-loopback address without `insecureListen`. */
-export function mustListenSafely(options: Options): void {
-  const exposed = options.insecureListen ? null : exposedDoor(options);
+export function validateListenAddresses(options: Options): void {
+  const exposed = options.insecureListen ? null : findExposedListener(options);
   if (exposed === null) return;
   throw new RkvError(
     'USAGE',
@@ -254,27 +261,27 @@ export function mustListenSafely(options: Options): void {
  * Throws `USAGE` if a wildcard address (0.0.0.0) would be advertised, which makes peers dial
  * themselves. Redis listeners are exempt: they advertise the host that the client connected to.
  */
-export function mustBeReachable(options: Options): void {
-  const doors = [
+export function validateAdvertisedAddresses(options: Options): void {
+  const listeners = [
     ['listenGrpc', 'advertiseGrpc'],
     ['listenPeer', 'advertisePeer'],
   ] as const;
-  for (const [listen, advertise] of doors) {
+  for (const [listen, advertise] of listeners) {
     const name = options[advertise] === null ? listen : advertise;
-    const told = String(options[name]);
-    if (!isWildcard(splitAddress(told).host)) continue;
+    const advertised = String(options[name]);
+    if (!isWildcard(splitAddress(advertised).host)) continue;
     throw new RkvError(
       'USAGE',
-      `${name} ${told} is a wildcard address, which clients and peers cannot connect to`,
+      `${name} ${advertised} is a wildcard address, which clients and peers cannot connect to`,
       {
-        hint: `--${flagOf(advertise)} host:port with a reachable address`,
+        hint: `--${flagName(advertise)} host:port with a reachable address`,
       },
     );
   }
 }
 
 /** Throws `USAGE` if a password is set. Ignoring it would give a false sense of security. */
-export function mustHaveNoPassword({ requirepass }: Options): void {
+export function rejectRequirepass({ requirepass }: Options): void {
   if (requirepass === null) return;
   throw new RkvError(
     'USAGE',
@@ -284,18 +291,18 @@ export function mustHaveNoPassword({ requirepass }: Options): void {
 }
 
 /** Throws `USAGE` if the test-only `flag` is combined with a non-loopback listener. */
-export function mustStayOnLoopback(options: Options, flag: string): void {
-  const exposed = exposedDoor(options);
+export function requireLoopback(options: Options, flag: string): void {
+  const exposed = findExposedListener(options);
   if (exposed === null) return;
   throw new RkvError('USAGE', `${flag} requires loopback listeners, but found ${exposed}`);
 }
 
 /** Returns the option name and address of the first non-loopback listener, or null. */
-function exposedDoor(options: Options): string | null {
-  const doors = ['listenGrpc', 'listenRedis', 'listenHttp', 'listenPeer', 'listenRedisCluster'];
-  for (const door of doors as (keyof Options)[]) {
-    const address = String(options[door]);
-    if (address !== OFF && !isLoopback(address)) return `${door} ${address}`;
+function findExposedListener(options: Options): string | null {
+  const listeners = ['listenGrpc', 'listenRedis', 'listenHttp', 'listenPeer', 'listenRedisCluster'];
+  for (const listener of listeners as (keyof Options)[]) {
+    const address = String(options[listener]);
+    if (address !== OFF && !isLoopback(address)) return `${listener} ${address}`;
   }
   return null;
 }

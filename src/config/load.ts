@@ -4,13 +4,18 @@
  */
 import { resolve } from 'node:path';
 import { RkvError } from '../common/errors.js';
-import { mustBeReachable, mustHaveNoPassword, mustHoldLimits, mustListenSafely } from './limits.js';
+import {
+  rejectRequirepass,
+  validateAdvertisedAddresses,
+  validateConstraints,
+  validateListenAddresses,
+} from './limits.js';
 import { didYouMean } from './nearest.js';
 import type { Options } from './options.js';
 import { parseOption } from './parse.js';
-import { envOf, flagOf, type OptionValue } from './row.js';
-import { isOptionName, OPTION_NAMES, type OptionName, rowOf } from './rows.js';
-import { mustKnowKeys, readYaml, type YamlMap } from './yaml.js';
+import { envVarName, flagName, type OptionValue } from './row.js';
+import { isOptionName, OPTION_NAMES, type OptionName, optionSpec } from './rows.js';
+import { readYaml, rejectUnknownKeys, type YamlMap } from './yaml.js';
 
 export type Origin = 'default' | 'file' | 'environment' | 'flag' | 'program';
 
@@ -32,55 +37,55 @@ export interface OptionSources {
 
 /** Merges all sources. Rejects with a `USAGE` error naming the offending line, variable or flag. */
 export async function loadOptions(sources: OptionSources): Promise<LoadedOptions> {
-  const draft = new OptionsDraft();
+  const builder = new OptionsBuilder();
   const extras = new Map();
   if (sources.file !== undefined) {
     const map = await readYaml(sources.file);
-    mustKnowKeys(map, [...OPTION_NAMES, ...(sources.extraKeys ?? [])], sources.file);
+    rejectUnknownKeys(map, [...OPTION_NAMES, ...(sources.extraKeys ?? [])], sources.file);
     for (const [key, node] of map) {
       if (!isOptionName(key)) extras.set(key, node);
-      else draft.putNode(key, node.value, 'file', `${sources.file}:${node.line}`);
+      else builder.setScalar(key, node.value, 'file', `${sources.file}:${node.line}`);
     }
   }
-  draft.putEnvironment(sources.env ?? {});
-  draft.putFlags(sources.flags ?? {});
-  return { options: draft.finish(), origins: draft.origins, extras };
+  builder.applyEnv(sources.env ?? {});
+  builder.applyFlags(sources.flags ?? {});
+  return { options: builder.build(), origins: builder.origins, extras };
 }
 
 /**
  * Validates the options passed to `startNode`, ignoring undefined values. Makes `dataDir` absolute,
  * because the host program may change its working directory. Throws `USAGE`.
  */
-export function programOptions(given: Readonly<Record<string, unknown>>): Options {
-  const draft = new OptionsDraft();
-  for (const [name, value] of Object.entries(given)) {
+export function resolveEmbeddedOptions(overrides: Readonly<Record<string, unknown>>): Options {
+  const builder = new OptionsBuilder();
+  for (const [name, value] of Object.entries(overrides)) {
     if (value === undefined) continue;
     if (!isOptionName(name)) {
       const hint = didYouMean(name, OPTION_NAMES);
       throw new RkvError('USAGE', `startNode: unknown option '${name}'${hint}`);
     }
-    draft.putNode(name, value, 'program', 'startNode');
+    builder.setScalar(name, value, 'program', 'startNode');
   }
-  const options = draft.finish();
+  const options = builder.build();
   return { ...options, dataDir: resolve(options.dataDir) };
 }
 
 /** Accumulates option values on top of the defaults. Later values override earlier ones. */
-export class OptionsDraft {
+export class OptionsBuilder {
   readonly origins: Record<OptionName, Origin>;
   readonly #values: Record<string, OptionValue> = {};
 
   constructor() {
     const origins: Record<string, Origin> = {};
     for (const name of OPTION_NAMES) {
-      this.#values[name] = rowOf(name).default;
+      this.#values[name] = optionSpec(name).default;
       origins[name] = 'default';
     }
     this.origins = origins as Record<OptionName, Origin>;
   }
 
-  put(name: OptionName, raw: OptionValue, origin: Origin, where: string): void {
-    this.#values[name] = parseOption(name, raw, where);
+  set(name: OptionName, raw: OptionValue, origin: Origin, source: string): void {
+    this.#values[name] = parseOption(name, raw, source);
     this.origins[name] = origin;
   }
 
@@ -88,33 +93,33 @@ export class OptionsDraft {
     return this.#values[name];
   }
 
-  putNode(name: OptionName, value: unknown, origin: Origin, where: string): void {
+  setScalar(name: OptionName, value: unknown, origin: Origin, source: string): void {
     if (typeof value === 'object' && value !== null) {
-      throw new RkvError('USAGE', `${where}: ${name} takes one value, not a list or map`);
+      throw new RkvError('USAGE', `${source}: ${name} takes one value, not a list or map`);
     }
-    this.put(name, value as OptionValue, origin, where);
+    this.set(name, value as OptionValue, origin, source);
   }
 
-  putEnvironment(env: Readonly<Record<string, string | undefined>>): void {
+  applyEnv(env: Readonly<Record<string, string | undefined>>): void {
     for (const name of OPTION_NAMES) {
-      const text = env[envOf(name)];
-      if (text !== undefined && text !== '') this.put(name, text, 'environment', envOf(name));
+      const text = env[envVarName(name)];
+      if (text !== undefined && text !== '') this.set(name, text, 'environment', envVarName(name));
     }
   }
 
-  putFlags(flags: Partial<Record<OptionName, OptionValue | undefined>>): void {
+  applyFlags(flags: Partial<Record<OptionName, OptionValue | undefined>>): void {
     for (const name of OPTION_NAMES) {
       const value = flags[name];
-      if (value !== undefined) this.put(name, value, 'flag', `--${flagOf(name)}`);
+      if (value !== undefined) this.set(name, value, 'flag', `--${flagName(name)}`);
     }
   }
 
-  finish(): Options {
+  build(): Options {
     const options = this.#values as unknown as Options;
-    mustHoldLimits(options);
-    mustListenSafely(options);
-    mustBeReachable(options);
-    mustHaveNoPassword(options);
+    validateConstraints(options);
+    validateListenAddresses(options);
+    validateAdvertisedAddresses(options);
+    rejectRequirepass(options);
     return options;
   }
 }
@@ -124,8 +129,8 @@ export function toFlags(options: Options): string[] {
   const flags: string[] = [];
   for (const name of OPTION_NAMES) {
     const value = options[name];
-    if (value === rowOf(name).default || value === null) continue;
-    const flag = `--${flagOf(name)}`;
+    if (value === optionSpec(name).default || value === null) continue;
+    const flag = `--${flagName(name)}`;
     if (typeof value !== 'boolean') flags.push(`${flag}=${value}`);
     else if (value) flags.push(flag);
   }

@@ -7,28 +7,28 @@ import { isList, isMap, type YamlNode } from './yaml.js';
 
 const MAX_LABEL_CHARS = 63;
 /** Label keys and values must be safe to use in tables, URLs and metrics. */
-const LABEL = /^[A-Za-z0-9]([A-Za-z0-9._/-]*[A-Za-z0-9])?$/;
+const LABEL_PATTERN = /^[A-Za-z0-9]([A-Za-z0-9._/-]*[A-Za-z0-9])?$/;
 
 /** Parses '1=host:7413,2=host:7423' into a map from node ID to peer address. Throws `USAGE`. */
 export function parseBootstrap(text: string, flag = '--bootstrap'): Map<NodeId, string> {
-  return founders(
+  return toBootstrapNodes(
     text.split(',').map((part) => splitPair(part.trim(), flag)),
     flag,
   );
 }
 
 /** Parses the bootstrap nodes from a YAML map of `1: host:7413` entries. */
-export function bootstrapOfYaml(node: YamlNode, path: string): Map<NodeId, string> {
-  return founders(pairsOfYaml(node, path), `${path}:${node.line}`);
+export function bootstrapFromYaml(node: YamlNode, path: string): Map<NodeId, string> {
+  return toBootstrapNodes(pairsFromYaml(node, path), `${path}:${node.line}`);
 }
 
-function founders(
+function toBootstrapNodes(
   pairs: readonly (readonly [string, string])[],
-  where: string,
+  source: string,
 ): Map<NodeId, string> {
   const list = new Map<NodeId, string>();
-  const fail = (why: string): never => {
-    throw new RkvError('USAGE', `${where}: ${why}`, {
+  const fail = (reason: string): never => {
+    throw new RkvError('USAGE', `${source}: ${reason}`, {
       hint: '--bootstrap 1=host:7413,2=host:7423',
     });
   };
@@ -46,63 +46,63 @@ function founders(
 }
 
 /** Parses a list of peer addresses such as 'host:7413,host:7423'. Throws `USAGE`. */
-export function parseJoin(text: string, where = '--join'): readonly string[] {
+export function parseJoin(text: string, source = '--join'): readonly string[] {
   const list = text
     .split(',')
     .map((part) => part.trim())
     .filter((part) => part !== '');
-  const wrong = list.find((part) => !isAddress(part));
-  if (wrong === undefined && list.length > 0) return [...new Set(list)];
-  const what =
-    wrong === undefined ? 'at least one address is required' : `invalid address '${wrong}'`;
-  throw new RkvError('USAGE', `${where}: ${what}`, { hint: '--join host:7413,host:7423' });
+  const invalid = list.find((part) => !isAddress(part));
+  if (invalid === undefined && list.length > 0) return [...new Set(list)];
+  const reason =
+    invalid === undefined ? 'at least one address is required' : `invalid address '${invalid}'`;
+  throw new RkvError('USAGE', `${source}: ${reason}`, { hint: '--join host:7413,host:7423' });
 }
 
 /** Parses the join addresses from a YAML string or list. */
-export function joinOfYaml({ line, value }: YamlNode, path: string): readonly string[] {
-  const words = isList(value) ? value.map((entry) => String(entry.value)) : [String(value)];
-  return parseJoin(words.join(','), `${path}:${line}`);
+export function joinFromYaml({ line, value }: YamlNode, path: string): readonly string[] {
+  const items = isList(value) ? value.map((entry) => String(entry.value)) : [String(value)];
+  return parseJoin(items.join(','), `${path}:${line}`);
 }
 
 /** Parses `--label` values such as 'zone=a'. Throws `USAGE`. */
-export function parseLabels(words: readonly string[]): Record<string, string> {
-  return labels(
-    words.map((word) => splitPair(word, '--label')),
+export function parseLabels(items: readonly string[]): Record<string, string> {
+  return toLabels(
+    items.map((item) => splitPair(item, '--label')),
     '--label',
   );
 }
 
-export function labelsOfYaml(node: YamlNode, path: string): Record<string, string> {
-  return labels(pairsOfYaml(node, path), `${path}:${node.line}`);
+export function labelsFromYaml(node: YamlNode, path: string): Record<string, string> {
+  return toLabels(pairsFromYaml(node, path), `${path}:${node.line}`);
 }
 
-function labels(
+function toLabels(
   pairs: readonly (readonly [string, string])[],
-  where: string,
+  source: string,
 ): Record<string, string> {
   const result: Record<string, string> = {};
   for (const [name, value] of pairs) {
     for (const part of [name, value]) {
-      if (part.length <= MAX_LABEL_CHARS && LABEL.test(part)) continue;
+      if (part.length <= MAX_LABEL_CHARS && LABEL_PATTERN.test(part)) continue;
       throw new RkvError(
         'USAGE',
-        `${where}: invalid label '${part}': use up to 63 letters, digits and . _ - /`,
+        `${source}: invalid label '${part}': use up to 63 letters, digits and . _ - /`,
       );
     }
     if (Object.hasOwn(result, name))
-      throw new RkvError('USAGE', `${where}: '${name}' is listed twice`);
+      throw new RkvError('USAGE', `${source}: '${name}' is listed twice`);
     result[name] = value;
   }
   return result;
 }
 
-function splitPair(word: string, where: string): readonly [string, string] {
-  const at = word.indexOf('=');
-  if (at < 1) throw new RkvError('USAGE', `${where}: expected name=value, got '${word}'`);
-  return [word.slice(0, at), word.slice(at + 1)];
+function splitPair(item: string, source: string): readonly [string, string] {
+  const separator = item.indexOf('=');
+  if (separator < 1) throw new RkvError('USAGE', `${source}: expected name=value, got '${item}'`);
+  return [item.slice(0, separator), item.slice(separator + 1)];
 }
 
-function pairsOfYaml(node: YamlNode, path: string): readonly (readonly [string, string])[] {
+function pairsFromYaml(node: YamlNode, path: string): readonly (readonly [string, string])[] {
   if (!isMap(node.value)) {
     throw new RkvError('USAGE', `${path}:${node.line}: expected 'name: value' lines`);
   }

@@ -1,7 +1,7 @@
 /** Returns a "did you mean" suffix for an error message, or '' if no known name is similar. */
 export function didYouMean(text: string, known: readonly string[]): string {
-  const near = nearestName(text, known);
-  return near === null ? '' : `; did you mean '${near}'?`;
+  const suggestion = nearestName(text, known);
+  return suggestion === null ? '' : `; did you mean '${suggestion}'?`;
 }
 
 /** Returns the known name with the smallest edit distance to `text`, or null if none is close. */
@@ -20,14 +20,14 @@ export function nearestName(text: string, known: readonly string[]): string | nu
 
 /** Levenshtein's distance, one row at a time. */
 function editDistance(a: string, b: string): number {
-  let row = Array.from({ length: b.length + 1 }, (_, column) => column);
+  let spec = Array.from({ length: b.length + 1 }, (_, column) => column);
   for (let i = 1; i <= a.length; i += 1) {
     const next = [i];
     for (let j = 1; j <= b.length; j += 1) {
-      const swap = (row[j - 1] ?? 0) + (a[i - 1] === b[j - 1] ? 0 : 1);
-      next.push(Math.min(swap, (row[j] ?? 0) + 1, (next[j - 1] ?? 0) + 1));
+      const swap = (spec[j - 1] ?? 0) + (a[i - 1] === b[j - 1] ? 0 : 1);
+      next.push(Math.min(swap, (spec[j] ?? 0) + 1, (next[j - 1] ?? 0) + 1));
     }
-    row = next;
+    spec = next;
   }
-  return row[b.length] ?? 0;
+  return spec[b.length] ?? 0;
 }

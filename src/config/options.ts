@@ -1,19 +1,19 @@
 /** The resolved options of a node. */
 import type { OptionValue, ValueOf } from './row.js';
-import { OPTION_NAMES, type OptionName, type ROWS, rowOf } from './rows.js';
+import { OPTION_NAMES, type OPTION_SPECS, type OptionName, optionSpec } from './rows.js';
 
-export type Options = { readonly [Name in OptionName]: ValueOf<(typeof ROWS)[Name]> };
+export type Options = { readonly [Name in OptionName]: ValueOf<(typeof OPTION_SPECS)[Name]> };
 
 /** Not configurable: changing these would require rewriting every stored key. */
-const FIXED = { slots: 16_384, buckets: 256, keyFormat: 1 } as const;
+const FORMAT_CONSTANTS = { slots: 16_384, buckets: 256, keyFormat: 1 } as const;
 
-export type HardOptions = Readonly<Record<string, OptionValue>>;
+export type ImmutableOptions = Readonly<Record<string, OptionValue>>;
 
 /** Returns the defaults with `overrides` applied. Does not validate them. */
-export function defaultOptions(changes: Partial<Options> = {}): Options {
+export function defaultOptions(overrides: Partial<Options> = {}): Options {
   const values: Record<string, OptionValue> = {};
-  for (const name of OPTION_NAMES) values[name] = rowOf(name).default;
-  return { ...(values as unknown as Options), ...changes };
+  for (const name of OPTION_NAMES) values[name] = optionSpec(name).default;
+  return { ...(values as unknown as Options), ...overrides };
 }
 
 /**
@@ -21,29 +21,29 @@ export function defaultOptions(changes: Partial<Options> = {}): Options {
  * includes the election timeout, because a lease is only as safe as the shortest timeout among the
  * voters.
  */
-export function hardOptions(options: Options): HardOptions {
-  const hard: Record<string, OptionValue> = { ...FIXED };
+export function immutableOptions(options: Options): ImmutableOptions {
+  const immutable: Record<string, OptionValue> = { ...FORMAT_CONSTANTS };
   for (const name of OPTION_NAMES) {
-    if (rowOf(name).hard === true) hard[name] = options[name];
+    if (optionSpec(name).immutable === true) immutable[name] = options[name];
   }
-  if (options.leaseReads) hard.electionMs = options.electionMs;
-  return hard;
+  if (options.leaseReads) immutable.electionMs = options.electionMs;
+  return immutable;
 }
 
 /**
  * Takes the node ID and immutable options from an existing data directory unless they are set
  * explicitly, so that `serve --data-dir DIR` is enough to restart a node.
  */
-export function adoptRecorded(
+export function inheritStoredOptions(
   options: Options,
-  named: (name: OptionName) => boolean,
-  recorded: { readonly nodeId: number; readonly hard: HardOptions },
+  isExplicit: (name: OptionName) => boolean,
+  stored: { readonly nodeId: number; readonly hard: ImmutableOptions },
 ): Options {
-  const adopted: Record<string, OptionValue> = { ...options };
-  if (!named('nodeId')) adopted.nodeId = recorded.nodeId;
+  const merged: Record<string, OptionValue> = { ...options };
+  if (!isExplicit('nodeId')) merged.nodeId = stored.nodeId;
   for (const name of OPTION_NAMES) {
-    const value = recorded.hard[name];
-    if (value !== undefined && !named(name)) adopted[name] = value;
+    const value = stored.hard[name];
+    if (value !== undefined && !isExplicit(name)) merged[name] = value;
   }
-  return adopted as unknown as Options;
+  return merged as unknown as Options;
 }

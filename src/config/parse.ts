@@ -1,8 +1,8 @@
 /** Parses and validates individual option values. */
 import { parseAddress } from '../common/address.js';
 import { RkvError } from '../common/errors.js';
-import { type IntRow, OFF, type OptionRow, type OptionValue } from './row.js';
-import { type OptionName, rowOf } from './rows.js';
+import { type IntSpec, OFF, type OptionSpec, type OptionValue } from './row.js';
+import { type OptionName, optionSpec } from './rows.js';
 import { describeBytes, parseBytes, parseMs } from './units.js';
 
 /**
@@ -10,60 +10,60 @@ import { describeBytes, parseBytes, parseMs } from './units.js';
  *
  * @param source - Prefix for error messages: 'server.yaml:3', 'RKV_SHARDS' or '--shards'.
  */
-export function parseOption(name: OptionName, raw: OptionValue, where: string): OptionValue {
-  const row = rowOf(name);
+export function parseOption(name: OptionName, raw: OptionValue, source: string): OptionValue {
+  const spec = optionSpec(name);
   const fail = (expected: string): never => {
-    throw new RkvError('USAGE', `${where}: ${name} must be ${expected}, not '${String(raw)}'`);
+    throw new RkvError('USAGE', `${source}: ${name} must be ${expected}, not '${String(raw)}'`);
   };
-  switch (row.type) {
+  switch (spec.type) {
     case 'int':
-      return parseInt10(row, raw) ?? fail(describeRange(row));
+      return parseInteger(spec, raw) ?? fail(describeRange(spec));
     case 'bool':
       if (raw === true || raw === 'true' || raw === '1') return true;
       if (raw === false || raw === 'false' || raw === '0') return false;
       return fail('true or false');
     case 'enum':
-      return typeof raw === 'string' && row.values.includes(raw)
+      return typeof raw === 'string' && spec.values.includes(raw)
         ? raw
-        : fail(`one of ${row.values.join(', ')}`);
+        : fail(`one of ${spec.values.join(', ')}`);
     case 'text':
     case 'path':
-      if (raw === null && row.default === null) return null;
+      if (raw === null && spec.default === null) return null;
       return raw !== null && String(raw) !== '' ? String(raw) : fail('a non-empty string');
     case 'address':
-      if (raw === null && row.default === null) return null;
-      if (raw === OFF && row.mayBeOff === true) return OFF;
+      if (raw === null && spec.default === null) return null;
+      if (raw === OFF && spec.mayBeOff === true) return OFF;
       // YAML 1.1 parses a bare `off` as false.
-      if (raw === false && row.mayBeOff === true) return OFF;
+      if (raw === false && spec.mayBeOff === true) return OFF;
       if (typeof raw === 'string' && isAddress(raw)) return raw;
-      return fail(`an address like 127.0.0.1:7410${row.mayBeOff === true ? ', or off' : ''}`);
+      return fail(`an address like 127.0.0.1:7410${spec.mayBeOff === true ? ', or off' : ''}`);
   }
 }
 
-function parseInt10(row: IntRow, raw: OptionValue): number | null {
+function parseInteger(spec: IntSpec, raw: OptionValue): number | null {
   let value: number | null = null;
   if (typeof raw === 'number') value = raw;
   else if (typeof raw === 'string') {
-    if (row.unit === 'ms') value = parseMs(raw);
-    else if (row.unit === 'bytes' || row.unit === 'bytes/s') {
+    if (spec.unit === 'ms') value = parseMs(raw);
+    else if (spec.unit === 'bytes' || spec.unit === 'bytes/s') {
       value = parseBytes(raw.replace(/\/s$/, ''));
     } else if (/^\d+$/.test(raw.trim())) value = Number(raw);
   }
   if (value === null || !Number.isSafeInteger(value)) return null;
-  return value >= row.min && value <= row.max ? value : null;
+  return value >= spec.min && value <= spec.max ? value : null;
 }
 
 /** Returns, for example, 'an integer from 1 to 256' or 'a size from 64 KiB to 1 GiB'. */
-export function describeRange(row: IntRow): string {
-  switch (row.unit) {
+export function describeRange(spec: IntSpec): string {
+  switch (spec.unit) {
     case 'bytes':
     case 'bytes/s':
-      return `a size from ${describeBytes(row.min)} to ${describeBytes(row.max)}`;
+      return `a size from ${describeBytes(spec.min)} to ${describeBytes(spec.max)}`;
     case 'ms':
-      return `a duration from ${row.min}ms to ${row.max}ms`;
+      return `a duration from ${spec.min}ms to ${spec.max}ms`;
     case 'MiB':
     case 'count':
-      return `an integer from ${row.min} to ${row.max}`;
+      return `an integer from ${spec.min} to ${spec.max}`;
   }
 }
 
@@ -73,20 +73,20 @@ export function isAddress(text: string): boolean {
 }
 
 /** Summarizes the values an option accepts, for the reference file. */
-export function describeRow(row: OptionRow): string {
-  switch (row.type) {
+export function describeAllowedValues(spec: OptionSpec): string {
+  switch (spec.type) {
     case 'int':
-      return describeRange(row);
+      return describeRange(spec);
     case 'bool':
       return 'true or false';
     case 'enum':
-      return `one of ${row.values.join(', ')}`;
+      return `one of ${spec.values.join(', ')}`;
     case 'text':
-      return row.default === null ? 'text or null' : 'text';
+      return spec.default === null ? 'text or null' : 'text';
     case 'path':
       return 'a path';
     case 'address':
-      if (row.mayBeOff === true) return 'host:port or off';
-      return row.default === null ? 'host:port or null' : 'host:port';
+      if (spec.mayBeOff === true) return 'host:port or off';
+      return spec.default === null ? 'host:port or null' : 'host:port';
   }
 }

@@ -3,20 +3,20 @@
  * help text, reference entry and type are all derived from it.
  */
 
-interface RowBase {
+interface BaseSpec {
   /** Shown in `--help` and in the reference file. */
   readonly help: string;
   /**
    * Stored when the data directory is created. The node refuses to start with a different value.
    */
-  readonly hard?: true;
+  readonly immutable?: true;
   /** Omitted from `--help` and the reference file. */
   readonly hidden?: true;
 }
 
 export type Unit = 'bytes' | 'bytes/s' | 'ms' | 'MiB' | 'count';
 
-export interface IntRow extends RowBase {
+export interface IntSpec extends BaseSpec {
   readonly type: 'int';
   readonly unit: Unit;
   readonly min: number;
@@ -24,25 +24,25 @@ export interface IntRow extends RowBase {
   readonly default: number;
 }
 
-export interface BoolRow extends RowBase {
+export interface BoolSpec extends BaseSpec {
   readonly type: 'bool';
   readonly default: boolean;
 }
 
-export interface EnumRow extends RowBase {
+export interface EnumSpec extends BaseSpec {
   readonly type: 'enum';
   readonly values: readonly string[];
   readonly default: string;
 }
 
 /** A null default means unset; the help text must explain the resulting behavior. */
-export interface TextRow extends RowBase {
+export interface TextSpec extends BaseSpec {
   readonly type: 'text' | 'path';
   readonly default: string | null;
 }
 
 /** host:port; port 0 lets the system choose. */
-export interface AddressRow extends RowBase {
+export interface AddressSpec extends BaseSpec {
   readonly type: 'address';
   readonly default: string | null;
   /** Accepts `off` to disable the listener. */
@@ -52,25 +52,25 @@ export interface AddressRow extends RowBase {
 /** The address value that disables a listener. */
 export const OFF = 'off';
 
-export type OptionRow = IntRow | BoolRow | EnumRow | TextRow | AddressRow;
+export type OptionSpec = IntSpec | BoolSpec | EnumSpec | TextSpec | AddressSpec;
 export type OptionValue = string | number | boolean | null;
 
-export type ValueOf<R extends OptionRow> = R extends IntRow
+export type ValueOf<R extends OptionSpec> = R extends IntSpec
   ? number
-  : R extends BoolRow
+  : R extends BoolSpec
     ? boolean
-    : R extends EnumRow
+    : R extends EnumSpec
       ? R['values'][number]
       : R['default'] extends null
         ? string | null
         : string;
 
 /** nodeId → node-id: the flag without its dashes. */
-export function flagOf(name: string): string {
+export function flagName(name: string): string {
   return name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
 }
 
 /** nodeId → RKV_NODE_ID. */
-export function envOf(name: string): string {
+export function envVarName(name: string): string {
   return `RKV_${name.replace(/[A-Z]/g, (letter) => `_${letter}`).toUpperCase()}`;
 }

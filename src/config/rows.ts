@@ -1,27 +1,27 @@
 /** All options, in the order in which help and configs/reference.yaml show them. */
-import type { OptionRow } from './row.js';
-import { BALANCE_ROWS } from './rows/balance.js';
-import { CONSENSUS_ROWS } from './rows/consensus.js';
-import { FRONT_ROWS } from './rows/front.js';
-import { IDENTITY_ROWS } from './rows/identity.js';
-import { REDIS_ROWS } from './rows/redis.js';
-import { STORAGE_ROWS } from './rows/storage.js';
+import type { OptionSpec } from './row.js';
+import { BALANCER_OPTIONS } from './rows/balance.js';
+import { CONSENSUS_OPTIONS } from './rows/consensus.js';
+import { CLIENT_OPTIONS } from './rows/front.js';
+import { NODE_OPTIONS } from './rows/identity.js';
+import { REDIS_OPTIONS } from './rows/redis.js';
+import { STORAGE_OPTIONS } from './rows/storage.js';
 
-export const ROWS = {
-  ...IDENTITY_ROWS,
-  ...CONSENSUS_ROWS,
-  ...STORAGE_ROWS,
-  ...FRONT_ROWS,
-  ...REDIS_ROWS,
-  ...BALANCE_ROWS,
-} as const satisfies Record<string, OptionRow>;
+export const OPTION_SPECS = {
+  ...NODE_OPTIONS,
+  ...CONSENSUS_OPTIONS,
+  ...STORAGE_OPTIONS,
+  ...CLIENT_OPTIONS,
+  ...REDIS_OPTIONS,
+  ...BALANCER_OPTIONS,
+} as const satisfies Record<string, OptionSpec>;
 
-export type OptionName = keyof typeof ROWS;
+export type OptionName = keyof typeof OPTION_SPECS;
 
-export const OPTION_NAMES = Object.keys(ROWS) as OptionName[];
+export const OPTION_NAMES = Object.keys(OPTION_SPECS) as OptionName[];
 
 export function isOptionName(text: string): text is OptionName {
-  return Object.hasOwn(ROWS, text);
+  return Object.hasOwn(OPTION_SPECS, text);
 }
 
-export const rowOf = (name: OptionName): OptionRow => ROWS[name];
+export const optionSpec = (name: OptionName): OptionSpec => OPTION_SPECS[name];

@@ -1,7 +1,7 @@
 /** Parses and formats sizes (64MiB, 4 MB, 512) and durations (200ms, 10s, 5m). */
 import { RkvError } from '../common/errors.js';
 
-const BYTES: Readonly<Record<string, number>> = {
+const BYTES_PER_UNIT: Readonly<Record<string, number>> = {
   '': 1,
   b: 1,
   kb: 1000,
@@ -12,7 +12,7 @@ const BYTES: Readonly<Record<string, number>> = {
   gib: 1024 ** 3,
 };
 
-const TIMES: Readonly<Record<string, number>> = {
+const MS_PER_UNIT: Readonly<Record<string, number>> = {
   ms: 1,
   s: 1000,
   m: 60_000,
@@ -31,15 +31,19 @@ function parse(text: string, factors: Readonly<Record<string, number>>): number 
 }
 
 /** Parses '16MiB', '4 MB' or '512' into bytes. Returns null if the text is invalid. */
-export const parseBytes = (text: string): number | null => parse(text, BYTES);
+export const parseBytes = (text: string): number | null => parse(text, BYTES_PER_UNIT);
 
 /** Parses '200ms', '10s' or '1.5m' into milliseconds. Returns null if the text is invalid. */
-export const parseMs = (text: string, bare: 'ms' | 's' = 'ms'): number | null =>
-  parse(text, { ...TIMES, '': bare === 'ms' ? 1 : 1000 });
+export const parseMs = (text: string, defaultUnit: 'ms' | 's' = 'ms'): number | null =>
+  parse(text, { ...MS_PER_UNIT, '': defaultUnit === 'ms' ? 1 : 1000 });
 
 /** Like `parseMs`, but throws a `USAGE` error that names the flag. */
-export function mustMs(flag: string, text: string, bare: 'ms' | 's' = 'ms'): number {
-  const value = parseMs(text, bare);
+export function parseDurationFlag(
+  flag: string,
+  text: string,
+  defaultUnit: 'ms' | 's' = 'ms',
+): number {
+  const value = parseMs(text, defaultUnit);
   if (value !== null) return value;
   throw new RkvError(
     'USAGE',

@@ -42,7 +42,7 @@ export async function parseYaml(text: string, path: string): Promise<YamlMap> {
     const { line } = lines.linePos(error.pos[0]);
     throw new RkvError('USAGE', `${path}:${line}: ${error.message}`);
   }
-  const lineOf = (node: YamlAst): number => lines.linePos(node.range?.[0] ?? 0).line;
+  const lineNumber = (node: YamlAst): number => lines.linePos(node.range?.[0] ?? 0).line;
 
   const convert = (node: unknown): YamlNode => {
     if (node === null || node === undefined) return { line: 1, value: null };
@@ -50,19 +50,19 @@ export async function parseYaml(text: string, path: string): Promise<YamlMap> {
       const map = new Map<string, YamlNode>();
       for (const pair of node.items) {
         const key = pair.key as YamlAst;
-        const line = lineOf(key);
+        const line = lineNumber(key);
         map.set(String(yaml.isScalar(key) ? key.value : key), { ...convert(pair.value), line });
       }
-      return { line: lineOf(node), value: map };
+      return { line: lineNumber(node), value: map };
     }
-    if (yaml.isSeq(node)) return { line: lineOf(node), value: node.items.map(convert) };
+    if (yaml.isSeq(node)) return { line: lineNumber(node), value: node.items.map(convert) };
     if (yaml.isScalar(node)) {
       const { value } = node;
       if (value === null || ['string', 'number', 'boolean'].includes(typeof value)) {
-        return { line: lineOf(node), value: value as OptionValue };
+        return { line: lineNumber(node), value: value as OptionValue };
       }
     }
-    const line = lineOf(node as YamlAst);
+    const line = lineNumber(node as YamlAst);
     throw new RkvError(
       'USAGE',
       `${path}:${line}: only strings, numbers, booleans, lists and maps are supported`,
@@ -76,7 +76,7 @@ export async function parseYaml(text: string, path: string): Promise<YamlMap> {
 }
 
 /** Throws `USAGE` for the first unknown key, with its line number and a suggestion. */
-export function mustKnowKeys(map: YamlMap, known: readonly string[], path: string): void {
+export function rejectUnknownKeys(map: YamlMap, known: readonly string[], path: string): void {
   for (const [key, node] of map) {
     if (known.includes(key)) continue;
     const hint = didYouMean(key, known);

@@ -6,10 +6,10 @@ import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { appendFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { identifyProcess, type ProcessIdentity } from '../common/lockfile.js';
-import type { ChildOrder, ChildReport, FaultHits, NodeFaults } from '../config/child.js';
+import type { ChildReport, ChildRequest, FaultHits, NodeFaults } from '../config/child.js';
 import { toFlags } from '../config/load.js';
 import { defaultOptions, type Options } from '../config/options.js';
-import { envOf } from '../config/row.js';
+import { envVarName } from '../config/row.js';
 import { OPTION_NAMES, type OptionName } from '../config/rows.js';
 import { flagsInFull, nodeOptionsInFull } from './node-flags.js';
 import type { NodePlan } from './plan.js';
@@ -100,7 +100,8 @@ const faultArgs = (dialPeers: ChildSpec['dialPeers']): string[] =>
 /** The caller's options would reach the nodes twice: by flags, and by an inherited environment. */
 export function childEnvironment(options: Options): Record<string, string | undefined> {
   const env: Record<string, string | undefined> = { ...process.env };
-  for (const name of [...OPTION_NAMES.map(envOf), 'RKV_BOOTSTRAP', 'RKV_JOIN']) delete env[name];
+  for (const name of [...OPTION_NAMES.map(envVarName), 'RKV_BOOTSTRAP', 'RKV_JOIN'])
+    delete env[name];
   env.NODE_OPTIONS = nodeOptionsInFull();
   env.UV_THREADPOOL_SIZE = String(options.threadPoolSize);
   // glibc would give every thread of the pool a heap of its own; bin/run.js sets the same.
@@ -197,26 +198,26 @@ interface Waiting {
   readonly reject: (error: Error) => void;
 }
 
-type OrderOf<T> = T extends ChildOrder ? Omit<T, 'order'> : never;
+type OrderOf<T> = T extends ChildRequest ? Omit<T, 'order'> : never;
 
 /** Orders to one process that have not been answered yet. */
 class Orders {
-  readonly #send: (order: ChildOrder) => void;
+  readonly #send: (order: ChildRequest) => void;
   readonly #waiting = new Map<number, Waiting>();
   #last = 0;
   #ended = false;
 
-  constructor(send: (order: ChildOrder) => void) {
+  constructor(send: (order: ChildRequest) => void) {
     this.#send = send;
   }
 
-  give(what: OrderOf<ChildOrder>): Promise<FaultHits> {
+  give(what: OrderOf<ChildRequest>): Promise<FaultHits> {
     if (this.#ended) return Promise.reject(gone());
     this.#last += 1;
-    const order = this.#last;
+    const requestId = this.#last;
     return new Promise((resolve, reject) => {
-      this.#waiting.set(order, { resolve, reject });
-      this.#send({ ...what, order });
+      this.#waiting.set(requestId, { resolve, reject });
+      this.#send({ ...what, requestId });
     });
   }
 

@@ -1,14 +1,14 @@
 /** configs/cluster.yaml: the words of a cluster file, each complaint with its line. */
 
 import { RkvError } from '../common/errors.js';
-import type { OptionsDraft } from '../config/load.js';
-import { labelsOfYaml } from '../config/membership.js';
+import type { OptionsBuilder } from '../config/load.js';
+import { labelsFromYaml } from '../config/membership.js';
 import { OPTION_NAMES, type OptionName } from '../config/rows.js';
 import {
   isList,
   isMap,
-  mustKnowKeys,
   readYaml,
+  rejectUnknownKeys,
   type YamlMap,
   type YamlNode,
 } from '../config/yaml.js';
@@ -45,12 +45,12 @@ export interface ClusterFile {
 }
 
 /** Options go to `draft`, the rest comes back. Rejects with USAGE, naming file and line. */
-export async function readClusterFile(path: string, draft: OptionsDraft): Promise<ClusterFile> {
+export async function readClusterFile(path: string, draft: OptionsBuilder): Promise<ClusterFile> {
   const map = await readYaml(path);
-  mustKnowKeys(map, FILE_KEYS, path);
+  rejectUnknownKeys(map, FILE_KEYS, path);
   for (const name of SHORT_OPTIONS) {
     const node = map.get(name);
-    if (node !== undefined) draft.putNode(name, node.value, 'file', `${path}:${node.line}`);
+    if (node !== undefined) draft.setScalar(name, node.value, 'file', `${path}:${node.line}`);
   }
   const options = map.get('options');
   if (options !== undefined && options.value !== null) putOptions(options, path, draft);
@@ -67,17 +67,17 @@ export async function readClusterFile(path: string, draft: OptionsDraft): Promis
   };
 }
 
-function putOptions(options: YamlNode, path: string, draft: OptionsDraft): void {
+function putOptions(options: YamlNode, path: string, draft: OptionsBuilder): void {
   if (!isMap(options.value)) {
     throw new RkvError('USAGE', `${path}:${options.line}: expected 'name: value' lines`);
   }
-  mustKnowKeys(options.value, OPTION_NAMES, path);
+  rejectUnknownKeys(options.value, OPTION_NAMES, path);
   for (const [name, node] of options.value as ReadonlyMap<OptionName, YamlNode>) {
     const where = `${path}:${node.line}`;
     if (PER_NODE.includes(name)) {
       throw new RkvError('USAGE', `${where}: ${name} differs from node to node: rkv sets it`);
     }
-    draft.putNode(name, node.value, 'file', where);
+    draft.setScalar(name, node.value, 'file', where);
   }
 }
 
@@ -92,7 +92,7 @@ function nodesOfFile(node: YamlNode | undefined, path: string): ClusterFile['nod
   return node.value.map((entry) => {
     const where = `${path}:${entry.line}`;
     if (!isMap(entry.value)) throw new RkvError('USAGE', `${where}: expected {id: 1, …}`);
-    mustKnowKeys(entry.value, NODE_KEYS, path);
+    rejectUnknownKeys(entry.value, NODE_KEYS, path);
     const id = numberOf(entry.value, 'id', path) ?? seen.size + 1;
     if (!Number.isSafeInteger(id) || id < 1 || id > 65_535 || seen.has(id)) {
       throw new RkvError('USAGE', `${where}: node ids are whole numbers, each once; not ${id}`);
@@ -109,7 +109,7 @@ function nodesOfFile(node: YamlNode | undefined, path: string): ClusterFile['nod
     }
     return {
       id,
-      labels: labels === undefined ? {} : labelsOfYaml(labels, path),
+      labels: labels === undefined ? {} : labelsFromYaml(labels, path),
       ports: own,
       dataDir: textOf(entry.value, 'dataDir', path) ?? null,
     };
@@ -127,7 +127,7 @@ function portsOfYaml(node: YamlNode | undefined, path: string): PortsSpec {
   if (!isMap(node.value)) {
     throw new RkvError('USAGE', `${where}: ports is 'auto', a number or {grpc: 7410, peer: 7413}`);
   }
-  mustKnowKeys(node.value, PORT_NAMES, path);
+  rejectUnknownKeys(node.value, PORT_NAMES, path);
   const grpc = node.value.get('grpc')?.value;
   if (!isPort(grpc)) throw new RkvError('USAGE', `${where}: ports needs grpc, a port number`);
   const ports: Record<string, number> = { ...portsAt(grpc) };

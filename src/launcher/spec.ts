@@ -4,10 +4,10 @@
  */
 
 import { RkvError } from '../common/errors.js';
-import { OptionsDraft } from '../config/load.js';
+import { OptionsBuilder } from '../config/load.js';
 import type { Options } from '../config/options.js';
-import { envOf, type OptionValue } from '../config/row.js';
-import { OPTION_NAMES, type OptionName, rowOf } from '../config/rows.js';
+import { envVarName, type OptionValue } from '../config/row.js';
+import { OPTION_NAMES, type OptionName, optionSpec } from '../config/rows.js';
 import { DEFAULT_CLUSTER, type Environment, mustBeClusterName } from './home.js';
 import { MAX_NODES_PER_BASE } from './ports.js';
 import {
@@ -54,13 +54,13 @@ export async function loadClusterSpec(sources: {
   readonly flags?: SpecFlags;
 }): Promise<ClusterSpec> {
   const { flags = {} } = sources;
-  const draft = new OptionsDraft();
+  const draft = new OptionsBuilder();
   const file = sources.file === undefined ? null : await readClusterFile(sources.file, draft);
   const shared = Object.fromEntries(
     Object.entries(sources.env).filter(([name]) => !isPerNodeVariable(name)),
   );
-  draft.putEnvironment(shared);
-  draft.putFlags({ shards: flags.shards, replicas: flags.replicas, engine: flags.engine });
+  draft.applyEnv(shared);
+  draft.applyFlags({ shards: flags.shards, replicas: flags.replicas, engine: flags.engine });
 
   const name = flags.name ?? (sources.env.RKV_CLUSTER || undefined) ?? file?.name;
   const nodes = nodesOf(flags, file);
@@ -71,7 +71,7 @@ export async function loadClusterSpec(sources: {
   const spec: ClusterSpec = {
     name: mustBeClusterName(name ?? DEFAULT_CLUSTER),
     nodes,
-    options: draft.finish(),
+    options: draft.build(),
     named: OPTION_NAMES.filter((name) => draft.origins[name] !== 'default'),
     nodesNamed,
     basePort,
@@ -88,7 +88,7 @@ function namedBy(flags: SpecFlags, file: ClusterFile | null): ClusterSpec['nodes
   return flags.nodes !== undefined || file?.nodes !== undefined ? 'count' : false;
 }
 
-const PER_NODE_VARIABLES = new Set(PER_NODE.map(envOf));
+const PER_NODE_VARIABLES = new Set(PER_NODE.map(envVarName));
 export const isPerNodeVariable = (name: string): boolean => PER_NODE_VARIABLES.has(name);
 
 function nodesOf(flags: SpecFlags, file: ClusterFile | null): NodeSpec[] {
@@ -136,7 +136,7 @@ export function mustHoldReplicas({ nodes, named, options: { replicas } }: Cluste
  * A factor that nobody asked for stays as it is: with fewer nodes there are fewer replicas, until
  * the cluster has grown.
  */
-function notesOn(draft: OptionsDraft, nodes: number): string[] {
+function notesOn(draft: OptionsBuilder, nodes: number): string[] {
   const asked = draft.origins.replicas !== 'default';
   if (asked || nodes === 1 || Number(draft.value('replicas')) <= nodes) return [];
   return [
@@ -163,7 +163,7 @@ function mustFitBase(nodes: readonly NodeSpec[], basePort: number | null): void 
 export function changedOptions(options: Options): Partial<Record<OptionName, OptionValue>> {
   const changed: Partial<Record<OptionName, OptionValue>> = {};
   for (const name of OPTION_NAMES) {
-    if (!PER_NODE.includes(name) && options[name] !== rowOf(name).default) {
+    if (!PER_NODE.includes(name) && options[name] !== optionSpec(name).default) {
       changed[name] = options[name];
     }
   }

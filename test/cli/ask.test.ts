@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import ClusterPrune from '../../commands/cluster/prune.js';
-import { ask } from '../../src/cli/ask.js';
+import { prompt } from '../../src/cli/ask.js';
 import { clusterDir } from '../../src/launcher/home.js';
 import { runCommand } from './support/run.js';
 
@@ -77,7 +77,7 @@ it('Ctrl-C ends the process as a signal would', async () => {
   const terminal = press(CTRL_C);
   const code = await new Promise((resolve) => {
     vi.spyOn(process, 'exit').mockImplementation(resolve as never);
-    void ask('? ');
+    void prompt('? ');
   });
   expect(code).toBe(130);
   terminal.end();

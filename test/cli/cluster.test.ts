@@ -15,7 +15,7 @@ import ClusterWait from '../../commands/cluster/wait.js';
 import DataSet from '../../commands/set.js';
 import WalDump from '../../commands/wal/dump.js';
 import WalVerify from '../../commands/wal/verify.js';
-import { firstCommand } from '../../src/cli/cluster-up.js';
+import { exampleCommand } from '../../src/cli/cluster-up.js';
 import { encodeSegmentHeader, FORMAT_VERSION, newHeader } from '../../src/storage/wal/segment.js';
 import { runCommand } from './support/run.js';
 
@@ -94,7 +94,7 @@ describe('cluster commands', () => {
 
   it('up suggests a command that is one, whatever the cluster is called', async () => {
     for (const name of ['default', 'example']) {
-      const [program, command, ...argv] = firstCommand(name).split(' ');
+      const [program, command, ...argv] = exampleCommand(name).split(' ');
       expect([program, command]).toEqual(['rkv', 'set']);
       const ran = await runCommand(DataSet, argv);
       // Nobody is there, but all words are understood.

@@ -1,6 +1,6 @@
 /** Words that oclif cannot make a command of. */
 import { expect, it } from 'vitest';
-import { errorLine, fromThrown } from '../../src/cli/report-error.js';
+import { errorLine, toCliError } from '../../src/cli/report-error.js';
 
 const COMMANDS = ['status', 'cluster:up', 'cluster:down'];
 
@@ -11,5 +11,5 @@ it.each([
   ['cluster:upp', "there is no command 'cluster upp' (try: rkv cluster up)"],
 ])('%s', (id, line) => {
   const thrown = Object.assign(new Error(`command ${id} not found`), { oclif: { exit: 2 } });
-  expect(errorLine(fromThrown(thrown, COMMANDS))).toBe(`rkv: ${line}`);
+  expect(errorLine(toCliError(thrown, COMMANDS))).toBe(`rkv: ${line}`);
 });

@@ -1,6 +1,10 @@
 /** Each relation between limits holds by default, and breaks when one side is pushed. */
 import { describe, expect, it } from 'vitest';
-import { checkLimits, NUMBERED_BATCH_BYTES, plannedMemoryBytes } from '../../src/config/limits.js';
+import {
+  evaluateConstraints,
+  NUMBERED_BATCH_BYTES,
+  plannedMemoryBytes,
+} from '../../src/config/limits.js';
 import { defaultOptions, type Options } from '../../src/config/options.js';
 import { NUMBERED_BYTES } from '../../src/storage/store/batch-writer.js';
 
@@ -42,17 +46,17 @@ const PUSHED: readonly (readonly [string, Partial<Options>])[] = [
 
 describe('limits', () => {
   it('all hold with the defaults', () => {
-    expect(checkLimits(defaultOptions()).filter((limit) => !limit.holds)).toEqual([]);
+    expect(evaluateConstraints(defaultOptions()).filter((limit) => !limit.holds)).toEqual([]);
   });
 
   it.each(PUSHED)('%s', (name, changes) => {
-    const broken = checkLimits(defaultOptions(changes)).filter((limit) => !limit.holds);
+    const broken = evaluateConstraints(defaultOptions(changes)).filter((limit) => !limit.holds);
     expect(broken.map((limit) => limit.name)).toContain(name);
     for (const limit of broken) expect(limit.reason).not.toBe('');
   });
 
   it('are each pushed by a case above, but for those between constants', () => {
-    const names = checkLimits(defaultOptions()).map((limit) => limit.name);
+    const names = evaluateConstraints(defaultOptions()).map((limit) => limit.name);
     const constant = names.filter((name) => name.startsWith('MAX_'));
     expect(names.filter((name) => !constant.includes(name)).sort()).toEqual(
       PUSHED.map(([name]) => name).sort(),

@@ -3,10 +3,10 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { loadOptions, programOptions, toFlags } from '../../src/config/load.js';
-import { defaultOptions, hardOptions } from '../../src/config/options.js';
-import { envOf, flagOf } from '../../src/config/row.js';
-import { OPTION_NAMES, rowOf } from '../../src/config/rows.js';
+import { loadOptions, resolveEmbeddedOptions, toFlags } from '../../src/config/load.js';
+import { defaultOptions, immutableOptions } from '../../src/config/options.js';
+import { envVarName, flagName } from '../../src/config/row.js';
+import { OPTION_NAMES, optionSpec } from '../../src/config/rows.js';
 
 let dir: string;
 beforeAll(async () => {
@@ -131,7 +131,9 @@ describe('options of a program that starts a node itself', () => {
   it('are the defaults where it gives nothing, or undefined', () => {
     const given = { shards: 8, nodeId: undefined, dataDir: undefined, electionMs: '2s' };
     const dataDir = resolve('data');
-    expect(programOptions(given)).toEqual(defaultOptions({ shards: 8, electionMs: 2000, dataDir }));
+    expect(resolveEmbeddedOptions(given)).toEqual(
+      defaultOptions({ shards: 8, electionMs: 2000, dataDir }),
+    );
   });
 
   it.each([
@@ -146,21 +148,21 @@ describe('options of a program that starts a node itself', () => {
     [{ listenGrpc: '0.0.0.0:7410' }, 'listenGrpc 0.0.0.0:7410 is not loopback'],
     [{ requirepass: 'secret' }, 'requirepass: a password on one door of four'],
   ])('are refused like those of people: %j', async (given, message) => {
-    const checked = Promise.resolve().then(() => programOptions(given));
+    const checked = Promise.resolve().then(() => resolveEmbeddedOptions(given));
     expect(await refusal(checked)).toContain(message);
   });
 });
 
 describe('rows', () => {
   it('derive flag and environment names that never meet', () => {
-    expect(flagOf('listenRedisCluster')).toBe('listen-redis-cluster');
-    expect(envOf('listenRedisCluster')).toBe('RKV_LISTEN_REDIS_CLUSTER');
-    expect(new Set(OPTION_NAMES.map(envOf)).size).toBe(OPTION_NAMES.length);
+    expect(flagName('listenRedisCluster')).toBe('listen-redis-cluster');
+    expect(envVarName('listenRedisCluster')).toBe('RKV_LISTEN_REDIS_CLUSTER');
+    expect(new Set(OPTION_NAMES.map(envVarName)).size).toBe(OPTION_NAMES.length);
   });
 
   it('have defaults inside their own bounds', () => {
     for (const name of OPTION_NAMES) {
-      const row = rowOf(name);
+      const row = optionSpec(name);
       if (row.type === 'int') {
         expect(row.default, name).toBeGreaterThanOrEqual(row.min);
         expect(row.default, name).toBeLessThanOrEqual(row.max);
@@ -175,15 +177,15 @@ describe('rows', () => {
     const flags: Record<string, string | boolean> = {};
     for (const text of toFlags(options)) {
       const [name, value] = text.split('=');
-      flags[OPTION_NAMES.find((option) => `--${flagOf(option)}` === name) ?? ''] = value ?? true;
+      flags[OPTION_NAMES.find((option) => `--${flagName(option)}` === name) ?? ''] = value ?? true;
     }
     expect((await loadOptions({ flags })).options).toEqual(options);
   });
 
   it('fingerprint hard options only, and the election timeout once leases rest on it', () => {
     const fixed = { slots: 16_384, buckets: 256, keyFormat: 1 };
-    expect(hardOptions(defaultOptions())).toEqual({ ...fixed, shards: 4, leaseReads: false });
-    expect(hardOptions(defaultOptions({ leaseReads: true }))).toEqual({
+    expect(immutableOptions(defaultOptions())).toEqual({ ...fixed, shards: 4, leaseReads: false });
+    expect(immutableOptions(defaultOptions({ leaseReads: true }))).toEqual({
       ...fixed,
       shards: 4,
       leaseReads: true,

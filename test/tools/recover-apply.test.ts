@@ -8,7 +8,7 @@ import type { MetaCommand } from '../../src/cluster/metadata/commands.js';
 import { MetadataState } from '../../src/cluster/metadata/metadata-state.js';
 import { type EpochMs, META_GROUP, nodeId, replicaId } from '../../src/common/ids.js';
 import { initialGroups } from '../../src/common/shard/bootstrap.js';
-import { defaultOptions, hardOptions } from '../../src/config/options.js';
+import { defaultOptions, immutableOptions } from '../../src/config/options.js';
 import type { EntryPayload } from '../../src/rpc/codec/entry/types.js';
 import { createFirstGroups, initialMetadata } from '../../src/server/node/first-groups.js';
 import { openDataDir } from '../../src/server/node/identity.js';
@@ -34,7 +34,7 @@ async function born(left: readonly number[], nodes: number): Promise<void> {
   const peers = new Map(ids.map((id) => [id, `127.0.0.1:${id}`]));
   for (const node of left) {
     const dir = dirOf(node);
-    const fingerprint = hardOptions(defaultOptions({ shards: nodes }));
+    const fingerprint = immutableOptions(defaultOptions({ shards: nodes }));
     const opened = await openDataDir({ dir, nodeId: nodeId(node), clusterId: 'c', fingerprint });
     await opened.markBootstrapped();
     await opened.release();
@@ -47,7 +47,7 @@ async function born(left: readonly number[], nodes: number): Promise<void> {
 
 /** The node has run since, and so has the other. */
 async function met(node: number, other: number): Promise<void> {
-  const fingerprint = hardOptions(defaultOptions({ shards: 3 }));
+  const fingerprint = immutableOptions(defaultOptions({ shards: 3 }));
   const request = { dir: dirOf(node), nodeId: nodeId(node), clusterId: 'c', fingerprint };
   const opened = await openDataDir(request);
   const boot = { count: 2, bootId: 'its second start', diskId: 'its disk' };

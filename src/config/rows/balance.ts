@@ -1,9 +1,9 @@
 /** Options for automatic balancing, splitting and merging. */
-import type { OptionRow } from '../row.js';
+import type { OptionSpec } from '../row.js';
 
 const GIB = 1024 ** 3;
 
-export const BALANCE_ROWS = {
+export const BALANCER_OPTIONS = {
   balanceMs: {
     type: 'int',
     unit: 'ms',
@@ -41,4 +41,4 @@ export const BALANCE_ROWS = {
     default: 600_000,
     help: 'Merge automatically split shards after they stay small this long. 0 disables it.',
   },
-} as const satisfies Record<string, OptionRow>;
+} as const satisfies Record<string, OptionSpec>;

@@ -1,17 +1,17 @@
 /** Options for shards, Raft and the peer transport. */
-import type { OptionRow } from '../row.js';
+import type { OptionSpec } from '../row.js';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-export const CONSENSUS_ROWS = {
+export const CONSENSUS_OPTIONS = {
   shards: {
     type: 'int',
     unit: 'count',
     min: 1,
     max: 256,
     default: 4,
-    hard: true,
+    immutable: true,
     help: 'Initial number of shards. Use `rkv shard split` and `merge` to change it later.',
   },
   replicas: {
@@ -25,7 +25,7 @@ export const CONSENSUS_ROWS = {
   leaseReads: {
     type: 'bool',
     default: false,
-    hard: true,
+    immutable: true,
     help: 'Serve `lease` reads without a quorum round trip. Assumes bounded monotonic clock drift.',
   },
   tickMs: {
@@ -156,4 +156,4 @@ export const CONSENSUS_ROWS = {
     default: 3000,
     help: 'Keepalive ping interval and timeout for idle connections between nodes.',
   },
-} as const satisfies Record<string, OptionRow>;
+} as const satisfies Record<string, OptionSpec>;

@@ -1,7 +1,7 @@
 /** Limits on client connections and requests. */
-import type { OptionRow } from '../row.js';
+import type { OptionSpec } from '../row.js';
 
-export const FRONT_ROWS = {
+export const CLIENT_OPTIONS = {
   maxConnections: {
     type: 'int',
     unit: 'count',
@@ -26,4 +26,4 @@ export const FRONT_ROWS = {
     default: 5000,
     help: 'Timeout for requests that do not specify one.',
   },
-} as const satisfies Record<string, OptionRow>;
+} as const satisfies Record<string, OptionSpec>;

@@ -1,10 +1,10 @@
 /** Options for a node's identity, data directory, addresses and logging. */
-import type { OptionRow } from '../row.js';
+import type { OptionSpec } from '../row.js';
 
 const NOT_YET = 'Reserved: the HTTP API is not implemented yet.';
 const ADVERTISED = 'Defaults to the listen address.';
 
-export const IDENTITY_ROWS = {
+export const NODE_OPTIONS = {
   nodeId: {
     type: 'int',
     unit: 'count',
@@ -89,4 +89,4 @@ export const IDENTITY_ROWS = {
     default: 'auto',
     help: 'Log format. `auto` is pretty on a terminal and JSON lines otherwise.',
   },
-} as const satisfies Record<string, OptionRow>;
+} as const satisfies Record<string, OptionSpec>;

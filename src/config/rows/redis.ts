@@ -1,11 +1,11 @@
 /** Options for the Redis protocol server. */
-import type { OptionRow } from '../row.js';
+import type { OptionSpec } from '../row.js';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
 const GIB = 1024 * MIB;
 
-export const REDIS_ROWS = {
+export const REDIS_OPTIONS = {
   redisPipelineRequests: {
     type: 'int',
     unit: 'count',
@@ -57,4 +57,4 @@ export const REDIS_ROWS = {
     hidden: true,
     help: 'Not supported yet. The node refuses to start if this is set.',
   },
-} as const satisfies Record<string, OptionRow>;
+} as const satisfies Record<string, OptionSpec>;

@@ -1,10 +1,10 @@
 /** Options for the WAL, the store and memory use. */
-import type { OptionRow } from '../row.js';
+import type { OptionSpec } from '../row.js';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-export const STORAGE_ROWS = {
+export const STORAGE_OPTIONS = {
   segmentBytes: {
     type: 'int',
     unit: 'bytes',
@@ -141,4 +141,4 @@ export const STORAGE_ROWS = {
     default: 5 * MIB,
     help: 'Rate limit for the scrubber, which verifies stored records against their digests.',
   },
-} as const satisfies Record<string, OptionRow>;
+} as const satisfies Record<string, OptionSpec>;

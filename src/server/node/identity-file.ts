@@ -5,7 +5,7 @@
 import { crc32 } from '../../common/checksum.js';
 import { RkvError } from '../../common/errors.js';
 import { type NodeId, nodeId } from '../../common/ids.js';
-import type { HardOptions } from '../../config/options.js';
+import type { ImmutableOptions } from '../../config/options.js';
 import { FIRST_VERSION, SPOKEN } from './versions.js';
 
 /** Of the files beside node.json. */
@@ -27,7 +27,7 @@ export interface Identity {
   readonly boots: readonly string[];
   readonly bootstrapped: boolean;
   /** The hard options the directory was born with. */
-  readonly hard: HardOptions;
+  readonly hard: ImmutableOptions;
   /** Of a node that joined: peer doors of the others then. It has nothing else to find them by. */
   readonly seeds?: readonly string[];
   /**
@@ -114,7 +114,7 @@ export function decodeIdentity(text: string, path: string): Identity {
     // Earlier builds wrote none.
     boots: Array.isArray(boots) ? boots.map(String) : [],
     bootstrapped,
-    hard: hard as HardOptions,
+    hard: hard as ImmutableOptions,
     ...(Array.isArray(seeds) ? { seeds: seeds.map(String) } : {}),
     ...(Array.isArray(former) ? { former: former as FormerReplicas } : {}),
     ...(removed === true ? { removed } : {}),

@@ -15,7 +15,7 @@ import type { NodeId } from '../../common/ids.js';
 import { acquireLock, lockHolder } from '../../common/lockfile.js';
 import type { Logger } from '../../common/logging/logger.js';
 import { DATA_FOLDERS, findData, withoutSystemEntries } from '../../common/volume.js';
-import type { HardOptions } from '../../config/options.js';
+import type { ImmutableOptions } from '../../config/options.js';
 import { isNoRoom, systemCodeOf } from '../../storage/wal/errors.js';
 import { BALLAST_NAME } from '../../storage/wal/space.js';
 import { holdFirstRoom, withRoom } from './first-room.js';
@@ -40,7 +40,7 @@ export interface OpenDataDir {
   readonly clusterId: string | null;
   /** The id a fresh directory gets when `clusterId` is null; default: a random one. */
   readonly freshClusterId?: string;
-  readonly fingerprint: HardOptions;
+  readonly fingerprint: ImmutableOptions;
   /**
    * The memory engine: log and state do not outlive the process, so neither may the identity under
    * which this node has voted. Nothing but the lock is written; each start is another disk.

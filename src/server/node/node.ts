@@ -10,8 +10,8 @@ import { sleep } from '../../common/clock.js';
 import type { GroupId, ReplicaId } from '../../common/ids.js';
 import { groupId, META_GROUP, nodeId } from '../../common/ids.js';
 import { type Logger, silentLogger } from '../../common/logging/logger.js';
-import { mustBeReachable, mustListenSafely } from '../../config/limits.js';
-import { adoptRecorded, hardOptions } from '../../config/options.js';
+import { validateAdvertisedAddresses, validateListenAddresses } from '../../config/limits.js';
+import { immutableOptions, inheritStoredOptions } from '../../config/options.js';
 import { createMachine, type MachineOptions } from '../../kv/machine.js';
 import type { Machine, MetaContext } from '../../kv/types.js';
 import { Host } from '../../raftstore/host.js';
@@ -62,8 +62,8 @@ export async function startNode(
 ): Promise<RunningNode> {
   const { options, bootstrap, faults, join } = nodeOptions;
   const environment = faults === undefined ? machine : faultyEnvironment(machine, faults);
-  mustListenSafely(options);
-  mustBeReachable(options);
+  validateListenAddresses(options);
+  validateAdvertisedAddresses(options);
   const entrance = new Entrance(nodeOptions, environment, logger);
   const dataDir = await environment.openDataDir({
     dir: options.dataDir,
@@ -72,7 +72,7 @@ export async function startNode(
     ...(bootstrap === null
       ? {}
       : { freshClusterId: bootstrapClusterId(options.clusterName, bootstrap) }),
-    fingerprint: hardOptions(options),
+    fingerprint: immutableOptions(options),
     ephemeral: options.engine === 'memory',
     ...(join === null ? {} : { admit: (diskId) => entrance.admit(diskId) }),
     logger,
@@ -80,7 +80,7 @@ export async function startNode(
   const { identity } = dataDir;
   const assembly: Assembly = {
     // What the cluster was born with holds for whoever joined it.
-    nodeOptions: { ...nodeOptions, options: adoptRecorded(options, () => false, identity) },
+    nodeOptions: { ...nodeOptions, options: inheritStoredOptions(options, () => false, identity) },
     logger: join?.nodeId === null ? logger.child({ node: identity.nodeId }) : logger,
     self: identity.nodeId,
     dataDir,

@@ -3,17 +3,17 @@
 import { RkvError } from '../../common/errors.js';
 import { type NodeId, nodeId } from '../../common/ids.js';
 import { createLog, type Logger } from '../../common/logging/logger.js';
-import { mustHoldLimits, mustStayOnLoopback } from '../../config/limits.js';
+import { requireLoopback, validateConstraints } from '../../config/limits.js';
 import { type LoadedOptions, loadOptions } from '../../config/load.js';
 import {
-  bootstrapOfYaml,
-  joinOfYaml,
-  labelsOfYaml,
+  bootstrapFromYaml,
+  joinFromYaml,
+  labelsFromYaml,
   parseBootstrap,
   parseJoin,
   parseLabels,
 } from '../../config/membership.js';
-import { adoptRecorded, hardOptions, type Options } from '../../config/options.js';
+import { immutableOptions, inheritStoredOptions, type Options } from '../../config/options.js';
 import type { OptionValue } from '../../config/row.js';
 import type { OptionName } from '../../config/rows.js';
 import { FaultBoard } from './faults/board.js';
@@ -83,8 +83,8 @@ export async function resolveServe(request: ServeRequest): Promise<ResolvedServe
   const recorded = await readIdentity(loaded.options.dataDir);
   const named = (name: OptionName): boolean => loaded.origins[name] !== 'default';
   const options =
-    recorded === null ? loaded.options : adoptRecorded(loaded.options, named, recorded);
-  mustHoldLimits(options);
+    recorded === null ? loaded.options : inheritStoredOptions(loaded.options, named, recorded);
+  validateConstraints(options);
   const nodeOptions = {
     options,
     join: joinAsked(request, loaded, recorded),
@@ -105,7 +105,7 @@ function joinAsked(
 ): JoinOptions | null {
   const listed = extras.get('join');
   const words = request.join ?? (request.env.RKV_JOIN || undefined);
-  const fromFile = listed === undefined ? null : joinOfYaml(listed, request.file ?? '');
+  const fromFile = listed === undefined ? null : joinFromYaml(listed, request.file ?? '');
   const addresses = words === undefined ? fromFile : parseJoin(words);
   if (addresses === null) return null;
   const named = (name: string): boolean =>
@@ -115,7 +115,9 @@ function joinAsked(
     addresses,
     timeoutMs: request.joinTimeoutMs ?? JOIN_TIMEOUT_MS,
     nodeId: id === null ? null : nodeId(id),
-    hard: Object.fromEntries(Object.entries(hardOptions(options)).filter(([name]) => named(name))),
+    hard: Object.fromEntries(
+      Object.entries(immutableOptions(options)).filter(([name]) => named(name)),
+    ),
   };
 }
 
@@ -127,11 +129,11 @@ function membership(
   const listed = loaded.extras.get('bootstrap');
   const labelled = loaded.extras.get('labels');
   const founders = request.bootstrap ?? request.env.RKV_BOOTSTRAP;
-  const fromFile = listed === undefined ? null : bootstrapOfYaml(listed, file);
+  const fromFile = listed === undefined ? null : bootstrapFromYaml(listed, file);
   return {
     bootstrap: founders ? parseBootstrap(founders) : fromFile,
     labels: {
-      ...(labelled === undefined ? {} : labelsOfYaml(labelled, file)),
+      ...(labelled === undefined ? {} : labelsFromYaml(labelled, file)),
       ...parseLabels(request.labels),
     },
   };
@@ -142,7 +144,7 @@ function faultsAsked(
   { injectFaults, dialPeers }: ServeRequest,
   options: Options,
 ): Pick<NodeOptions, 'faults' | 'dialPeers'> {
-  if (injectFaults === true) mustStayOnLoopback(options, '--inject-faults');
+  if (injectFaults === true) requireLoopback(options, '--inject-faults');
   return {
     ...(injectFaults === true ? { faults: new FaultBoard() } : {}),
     ...(dialPeers === undefined ? {} : { dialPeers: waysTo(dialPeers) }),

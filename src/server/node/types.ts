@@ -3,7 +3,7 @@
 import type { RkvError } from '../../common/errors.js';
 import type { NodeId } from '../../common/ids.js';
 import type { Addresses } from '../../common/status.js';
-import type { HardOptions, Options } from '../../config/options.js';
+import type { ImmutableOptions, Options } from '../../config/options.js';
 import type { FaultBoard } from './faults/board.js';
 
 export interface NodeOptions {
@@ -30,7 +30,7 @@ export interface JoinOptions {
   /** Null: the id that the cluster gives. */
   readonly nodeId: NodeId | null;
   /** Hard options somebody named: the cluster must have been born with them. */
-  readonly hard: HardOptions;
+  readonly hard: ImmutableOptions;
 }
 
 export interface RunningNode {

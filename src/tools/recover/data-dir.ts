@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path';
 import { RkvError } from '../../common/errors.js';
 import { acquireLock } from '../../common/lockfile.js';
 import { silentLogger } from '../../common/logging/logger.js';
-import { adoptRecorded, defaultOptions, type Options } from '../../config/options.js';
+import { defaultOptions, inheritStoredOptions, type Options } from '../../config/options.js';
 import { systemEnvironment } from '../../server/node/environment.js';
 import { toNodeError } from '../../server/node/errors.js';
 import { type Identity, readIdentity } from '../../server/node/identity.js';
@@ -20,7 +20,7 @@ export function offlineOptions(dir: string, identity: Identity): Options {
     listenRedis: 'off',
     listenRedisCluster: 'off',
   };
-  return adoptRecorded(defaultOptions(overrides), () => false, identity);
+  return inheritStoredOptions(defaultOptions(overrides), () => false, identity);
 }
 
 /** @throws {RkvError} `USAGE` if `dir` is not a data directory. */

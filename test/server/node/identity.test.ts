@@ -18,7 +18,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { nodeId } from '../../../src/common/ids.js';
 import { identifyProcess } from '../../../src/common/lockfile.js';
 import { silentLogger } from '../../../src/common/logging/logger.js';
-import { defaultOptions, hardOptions } from '../../../src/config/options.js';
+import { defaultOptions, immutableOptions } from '../../../src/config/options.js';
 import { type OpenDataDir, openDataDir, readIdentity } from '../../../src/server/node/identity.js';
 import { FIRST_VERSION, SPOKEN } from '../../../src/server/node/versions.js';
 
@@ -38,7 +38,7 @@ const request = (changes: Partial<OpenDataDir> = {}): OpenDataDir => ({
   dir,
   nodeId: nodeId(1),
   clusterId: 'c1',
-  fingerprint: hardOptions(defaultOptions()),
+  fingerprint: immutableOptions(defaultOptions()),
   ...changes,
 });
 
@@ -179,7 +179,7 @@ describe('refusals', () => {
     ['another node', { nodeId: nodeId(2) }, 'node 1, not to node 2'],
     [
       'another hard option',
-      { fingerprint: hardOptions(defaultOptions({ shards: 8 })) },
+      { fingerprint: immutableOptions(defaultOptions({ shards: 8 })) },
       'a cluster born with shards 4, not 8',
     ],
   ])('%s, leaving lock and boot count alone', async (_, changes, words) => {

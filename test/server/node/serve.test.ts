@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { nodeId } from '../../../src/common/ids.js';
 import { silentLogger } from '../../../src/common/logging/logger.js';
-import { defaultOptions, hardOptions } from '../../../src/config/options.js';
+import { defaultOptions, immutableOptions } from '../../../src/config/options.js';
 import { bootstrapClusterId } from '../../../src/server/node/cluster-id.js';
 import { openDataDir } from '../../../src/server/node/identity.js';
 import { resolveServe, type ServeRequest } from '../../../src/server/node/serve.js';
@@ -32,7 +32,7 @@ async function born(id: number, shards: number): Promise<void> {
     dir: join(dir, 'data'),
     nodeId: nodeId(id),
     clusterId: 'c',
-    fingerprint: hardOptions(defaultOptions({ shards })),
+    fingerprint: immutableOptions(defaultOptions({ shards })),
   });
   await opened.release();
 }

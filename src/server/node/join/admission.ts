@@ -9,7 +9,7 @@ import { type Clock, sleep } from '../../../common/clock.js';
 import { toRkvError } from '../../../common/errors.js';
 import { META_GROUP } from '../../../common/ids.js';
 import { NO_ADDRESSES } from '../../../common/status.js';
-import type { HardOptions } from '../../../config/options.js';
+import type { ImmutableOptions } from '../../../config/options.js';
 import { type ConfirmedParts, confirmedMetadata } from '../confirmed.js';
 import type { GatherParts } from '../gather.js';
 import type { MetaClient } from '../meta-client.js';
@@ -18,7 +18,7 @@ import { type JoinAnswer, type JoinQuestion, parseQuestion } from './words.js';
 
 export interface AdmissionParts extends ConfirmedParts, GatherParts {
   readonly clusterId: string;
-  readonly hard: HardOptions;
+  readonly hard: ImmutableOptions;
   readonly metaClient: MetaClient;
 }
 

@@ -5,7 +5,7 @@
 
 import type { ClusterMetadata, NodeInfo } from '../../../cluster/metadata/cluster-metadata.js';
 import { type ErrorCode, isErrorCode } from '../../../common/errors.js';
-import type { HardOptions } from '../../../config/options.js';
+import type { ImmutableOptions } from '../../../config/options.js';
 
 export type JoinQuestion =
   /** Which cluster is this? */
@@ -18,7 +18,7 @@ export type JoinQuestion =
       /** Null: the next free one. */
       readonly id: number | null;
       /** Hard options that somebody named: the cluster must have been born with them. */
-      readonly hard: HardOptions;
+      readonly hard: ImmutableOptions;
       /** Its directory is empty: it has to be told which replicas it may have had before. */
       readonly fresh: boolean;
       readonly node: Pick<NodeInfo, 'labels' | 'release' | 'versions'> & {
@@ -35,7 +35,7 @@ export interface ClusterName {
 export interface Membership extends ClusterName {
   readonly node: number;
   /** Options that are the same on every node of the cluster, for as long as it lives. */
-  readonly hard: HardOptions;
+  readonly hard: ImmutableOptions;
   readonly metadata: ClusterMetadata;
   /** The newest replica of the meta group that the node may have had on an earlier disk. */
   readonly former: number;
@@ -72,7 +72,7 @@ export function parseQuestion(value: unknown): JoinQuestion | null {
   const facts = { diskId, release, labels: labels as Record<string, string> };
   const whole = { ...facts, versions: { min, max } };
   const isFresh = fresh === true;
-  return { ask, clusterId, id, hard: hard as HardOptions, fresh: isFresh, node: whole };
+  return { ask, clusterId, id, hard: hard as ImmutableOptions, fresh: isFresh, node: whole };
 }
 
 /** Null: not an answer of this protocol. The catalogue is read as one of this build. */
@@ -93,7 +93,7 @@ export function parseAnswer(value: unknown): JoinAnswer | null {
   if (!Array.isArray(metadata.nodes) || !Array.isArray(metadata.shards)) return null;
   if (!Number.isSafeInteger(former)) return null;
   const known = {
-    hard: hard as HardOptions,
+    hard: hard as ImmutableOptions,
     metadata: metadata as unknown as ClusterMetadata,
     former: former as number,
   };
