@@ -70,11 +70,11 @@ class Node {
     return this.machine.apply(entry).outcomes.map(outcome).join(' ');
   }
 
-  async send(one: Command, rules = 2): Promise<string> {
+  async send(one: Command): Promise<string> {
     const sequence = ++this.#sequence;
     const stamp = { session: session('s'), sequence, mark: sequence, firstAttempt: this.time };
     const commands = [{ command: one, stamp, rangeEpoch: 1 as Epoch }];
-    return this.apply({ kind: 'commands', stamp: this.time, commands, rules });
+    return this.apply({ kind: 'commands', stamp: this.time, commands });
   }
 
   write(name: string, ...args: (string | number)[]): Promise<string> {
@@ -103,7 +103,6 @@ class Node {
 it('has no limit, where a copy has one', async () => {
   const node = await Node.open();
   for (const field of ['f', 'g', 'h']) await node.write('hset', '{k}', field, BIG);
-  expect(await node.send(command('rename', '{k}', '{k}new'), 1)).toBe('TOO_LARGE');
   expect(await node.write('copy', '{k}', '{k}new')).toBe('TOO_LARGE');
   expect(await node.write('rename', '{k}', 'elsewhere')).toBe('TOO_LARGE');
   expect(await node.write('rename', '{k}', '{k}new')).toBe('1');

@@ -17,8 +17,6 @@ const DEADLINES_VERSION = 12;
 const READ_VERSION = 14;
 /** Of Valkey 9, which counts for itself from here on; strings and plain hashes are the same. */
 const VALKEY_VERSION = 80;
-/** What the builds before rule version 2 read, some of them no more. */
-const FIRST_READ_VERSION = 13;
 const VERSION_BYTES = 2;
 const CHECKSUM_BYTES = 8;
 
@@ -57,12 +55,6 @@ function restoreForm(form: number | undefined, reader: RdbReader): Restored | Ba
 }
 
 const versionAt = (payload: Uint8Array): number => payload.length - VERSION_BYTES - CHECKSUM_BYTES;
-
-/** From which rule version on all nodes take this payload, or none does. */
-export function rulesOfDump(payload: Uint8Array): 1 | 2 {
-  const at = versionAt(payload);
-  return at < 0 || asBuffer(payload).readUInt16LE(at) <= FIRST_READ_VERSION ? 1 : 2;
-}
 
 /** The value, checked to its last byte, or what is wrong with the payload. */
 export function restoreValue(payload: Uint8Array): Restored | BadDump {

@@ -142,12 +142,6 @@ export const payload: fc.Arbitrary<EntryPayload> = fc
         stamp: time,
         commands: fc.array(write(names), { maxLength: 6 }),
       }),
-      fc.record({
-        kind: fc.constant('commands'),
-        stamp: time,
-        commands: fc.array(write(names), { maxLength: 6 }),
-        rules: fc.constant(2),
-      }),
       fc.record({ kind: fc.constantFrom('time', 'digest'), stamp: time }),
       fc.record({
         kind: fc.constant('expireFields'),

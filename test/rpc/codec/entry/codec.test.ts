@@ -63,14 +63,14 @@ describe('entry codec', () => {
   it('never fails in another way on random bytes', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 80 }), fc.integer({ min: 0, max: 9 }), (tail, kind) =>
-        refused(() => decodeEntry(Buffer.concat([Buffer.of(1, kind), tail]))),
+        refused(() => decodeEntry(Buffer.concat([Buffer.of(ENTRY_VERSION, kind), tail]))),
       ),
       { numRuns: 2000 },
     );
   });
 
   it('allocates nothing from a declared length', () => {
-    const lies = Buffer.from([1, 7, 0, 0xff, 0xff, 0xff, 0xff, 0x0f]);
+    const lies = Buffer.from([ENTRY_VERSION, 7, 0, 0xff, 0xff, 0xff, 0xff, 0x0f]);
     expect(() => decodeEntry(lies)).toThrow(/list longer/);
   });
 
