@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core';
 import { ClientCommand, durationFlag } from '../src/cli/client-command.js';
-import { runUntilSignal } from '../src/cli/until-signal.js';
+import { runUntilSignal } from '../src/cli/run-until-signal.js';
 import { DISTRIBUTIONS, type Distribution } from '../src/tools/bench/keys.js';
 import { formatBenchReport } from '../src/tools/bench/report.js';
 import type { BenchReport } from '../src/tools/bench/run.js';

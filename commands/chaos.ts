@@ -1,11 +1,11 @@
 import { randomInt } from 'node:crypto';
 import { Flags } from '@oclif/core';
-import { VERDICT_EXIT_CODES } from '../src/cli/chaos.js';
 import { durationFlag } from '../src/cli/client-command.js';
 import { ClusterCommand } from '../src/cli/cluster-command.js';
-import { flushAndExit } from '../src/cli/ending.js';
-import { runUntilSignal } from '../src/cli/until-signal.js';
+import { flushAndExit } from '../src/cli/exit.js';
+import { runUntilSignal } from '../src/cli/run-until-signal.js';
 import { chaosReportToJson, formatChaosReport } from '../src/tools/chaos/report.js';
+import type { Verdict } from '../src/tools/chaos/types.js';
 import { VIA_HELP, VIAS, type Via } from '../src/tools/chaos/workload-client.js';
 
 const faultFlag = (description: string) => Flags.boolean({ description, helpGroup: 'FAULTS' });
@@ -123,3 +123,9 @@ export default class Chaos extends ClusterCommand<typeof Chaos> {
     this.usageError(`--seed: '${seed}' must be an integer from 0 to ${MAX_SEED}`);
   }
 }
+
+export const VERDICT_EXIT_CODES: Readonly<Record<Verdict['kind'], number>> = {
+  linearizable: 0,
+  inconclusive: 5,
+  violation: 8,
+};

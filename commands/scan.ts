@@ -1,8 +1,8 @@
 import { Flags } from '@oclif/core';
 import { parseBytesArg } from '../src/cli/bytes.js';
 import { DataCommand } from '../src/cli/data-command.js';
+import { decodeCursor, encodeCursor, scanItemJson } from '../src/cli/json-output.js';
 import { limitPages, printJson, printRecords } from '../src/cli/scan-output.js';
-import { decodeCursor, encodeCursor, scanItemJson } from '../src/cli/shapes.js';
 import type { ScanOptions } from '../src/client/types.js';
 
 /** Large, because each page of an ordered scan seeks in every bucket. The server caps its bytes. */

@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core';
-import { canPrompt, prompt } from '../../src/cli/ask.js';
 import { BaseCommand } from '../../src/cli/base-command.js';
+import { canPrompt, prompt } from '../../src/cli/prompt.js';
 import { rkvHome } from '../../src/launcher/home.js';
 
 export default class ClusterPrune extends BaseCommand<typeof ClusterPrune> {

@@ -2,7 +2,7 @@ import { Flags } from '@oclif/core';
 import { durationFlag } from '../../src/cli/client-command.js';
 import { ClusterCommand } from '../../src/cli/cluster-command.js';
 import { clusterUp } from '../../src/cli/cluster-up.js';
-import { flushAndExit } from '../../src/cli/ending.js';
+import { flushAndExit } from '../../src/cli/exit.js';
 
 const FLUSH_TIMEOUT_MS = 1000;
 

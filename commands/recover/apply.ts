@@ -1,6 +1,6 @@
 import { Args, Flags } from '@oclif/core';
-import { canPrompt, prompt } from '../../src/cli/ask.js';
 import { BaseCommand } from '../../src/cli/base-command.js';
+import { canPrompt, prompt } from '../../src/cli/prompt.js';
 
 export default class RecoverApply extends BaseCommand<typeof RecoverApply> {
   static override summary = 'Recover a cluster that has lost quorum';

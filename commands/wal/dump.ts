@@ -14,7 +14,7 @@ export default class WalDump extends BaseCommand<typeof WalDump> {
   };
 
   async run(): Promise<void> {
-    const { resolveWalDir } = await import('../../src/cli/wal-dir.js');
+    const { resolveWalDir } = await import('../../src/cli/wal.js');
     const { dumpWal } = await import('../../src/tools/wal-dump.js');
     const { walReadError } = await import('../../src/cli/wal-report.js');
     const dir = await resolveWalDir(this.args.dir);

@@ -13,7 +13,7 @@ export default class WalVerify extends BaseCommand<typeof WalVerify> {
   };
 
   async run(): Promise<void> {
-    const { resolveWalDir } = await import('../../src/cli/wal-dir.js');
+    const { resolveWalDir } = await import('../../src/cli/wal.js');
     const { verifyWal } = await import('../../src/tools/wal-verify.js');
     const { corruptWalError, walReadError } = await import('../../src/cli/wal-report.js');
     const dir = await resolveWalDir(this.args.dir);

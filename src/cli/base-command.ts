@@ -5,9 +5,9 @@
  */
 import { Command, Flags, type Interfaces } from '@oclif/core';
 import { RkvError } from '../common/errors.js';
+import { normalizeBooleanFlags } from './boolean-flags.js';
 import { OUTPUT_FORMATS, type OutputFormat, render, type Views, writeStdout } from './output.js';
 import { reportError, wantsJson } from './report-error.js';
-import { normalizeBooleanFlags } from './switches.js';
 import { type Cell, loadTableRenderer } from './table.js';
 
 export type ParsedFlags<T extends typeof Command> = Interfaces.InferredFlags<

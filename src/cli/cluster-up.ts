@@ -7,7 +7,7 @@ import { loadClusterSpec } from '../launcher/spec.js';
 import type { Progress } from '../launcher/supervisor-settings.js';
 import { up } from '../launcher/up.js';
 import type { ClusterView } from '../launcher/view.js';
-import { setShutdownHook } from './ending.js';
+import { setShutdownHook } from './exit.js';
 
 export interface UpFlags {
   readonly name?: string | undefined;

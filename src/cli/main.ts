@@ -1,6 +1,6 @@
 /** CLI entry point. Runs oclif and turns any error into one line on stderr and an exit code. */
 import { Config, run, settings } from '@oclif/core';
-import { exitOnOutputError, flushOutput } from './ending.js';
+import { exitOnOutputError, flushOutput } from './exit.js';
 import { reportError, wantsJson } from './report-error.js';
 
 /**

@@ -1,8 +1,8 @@
 /** Generates command-line flags from the option specs. */
 import { Flags } from '@oclif/core';
+import { envVarName, flagName, type OptionSpec, type OptionValue } from '../config/option-spec.js';
 import { parseOption } from '../config/parse.js';
-import { envVarName, flagName, type OptionSpec, type OptionValue } from '../config/row.js';
-import { OPTION_NAMES, type OptionName, optionSpec } from '../config/rows.js';
+import { OPTION_NAMES, type OptionName, optionSpec } from '../config/specs/index.js';
 
 const HELP_GROUP_BY_PREFIX: Readonly<Record<string, string>> = {
   listen: 'ADDRESSES',

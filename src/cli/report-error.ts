@@ -1,7 +1,7 @@
 /** Reports CLI errors: one line on stderr (a JSON object with `-o json`) and an exit code. */
 
 import { type ErrorCode, RkvError, toRkvError } from '../common/errors.js';
-import { nearestName } from '../config/nearest.js';
+import { nearestName } from '../config/suggest.js';
 import { oneLine } from './bytes.js';
 
 /** The fields of oclif's errors that this module uses. */

@@ -1,8 +1,8 @@
 /** Streams scan results, holding one page in memory at a time. */
 import type { KeyValue, Page } from '../client/types.js';
 import { printable } from './bytes.js';
+import { encodeCursor, scanItemJson } from './json-output.js';
 import { writeStdout } from './output.js';
-import { encodeCursor, scanItemJson } from './shapes.js';
 
 export interface ScanView {
   readonly keysOnly: boolean;

@@ -4,17 +4,17 @@
  */
 import { resolve } from 'node:path';
 import { RkvError } from '../common/errors.js';
+import { envVarName, flagName, type OptionValue } from './option-spec.js';
+import type { Options } from './options.js';
+import { parseOption } from './parse.js';
+import { isOptionName, OPTION_NAMES, type OptionName, optionSpec } from './specs/index.js';
+import { didYouMean } from './suggest.js';
 import {
   rejectRequirepass,
   validateAdvertisedAddresses,
   validateConstraints,
   validateListenAddresses,
-} from './limits.js';
-import { didYouMean } from './nearest.js';
-import type { Options } from './options.js';
-import { parseOption } from './parse.js';
-import { envVarName, flagName, type OptionValue } from './row.js';
-import { isOptionName, OPTION_NAMES, type OptionName, optionSpec } from './rows.js';
+} from './validate.js';
 import { readYaml, rejectUnknownKeys, type YamlMap } from './yaml.js';
 
 export type Origin = 'default' | 'file' | 'environment' | 'flag' | 'program';

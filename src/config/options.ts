@@ -1,6 +1,6 @@
 /** The resolved options of a node. */
-import type { OptionValue, ValueOf } from './row.js';
-import { OPTION_NAMES, type OPTION_SPECS, type OptionName, optionSpec } from './rows.js';
+import type { OptionValue, ValueOf } from './option-spec.js';
+import { OPTION_NAMES, type OPTION_SPECS, type OptionName, optionSpec } from './specs/index.js';
 
 export type Options = { readonly [Name in OptionName]: ValueOf<(typeof OPTION_SPECS)[Name]> };
 

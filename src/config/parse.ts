@@ -1,8 +1,8 @@
 /** Parses and validates individual option values. */
 import { parseAddress } from '../common/address.js';
 import { RkvError } from '../common/errors.js';
-import { type IntSpec, OFF, type OptionSpec, type OptionValue } from './row.js';
-import { type OptionName, optionSpec } from './rows.js';
+import { type IntSpec, OFF, type OptionSpec, type OptionValue } from './option-spec.js';
+import { type OptionName, optionSpec } from './specs/index.js';
 import { describeBytes, parseBytes, parseMs } from './units.js';
 
 /**

@@ -5,8 +5,8 @@
 import { readFile } from 'node:fs/promises';
 import type { Node as YamlAst } from 'yaml';
 import { RkvError } from '../common/errors.js';
-import { didYouMean } from './nearest.js';
-import type { OptionValue } from './row.js';
+import type { OptionValue } from './option-spec.js';
+import { didYouMean } from './suggest.js';
 
 /** Configuration files are handwritten, so anything larger is a mistake or an attack. */
 const MAX_FILE_BYTES = 1024 * 1024;

@@ -6,7 +6,7 @@
  */
 
 import { RkvError } from '../common/errors.js';
-import { type DiskFault, type FaultHits, NO_FAULTS } from '../config/child.js';
+import { type DiskFault, type FaultHits, NO_FAULTS } from '../config/launcher-ipc.js';
 import type { Child } from './child.js';
 import { type Fault, type FaultOutcome, MAX_FAULT_MS } from './fault-types.js';
 import { type LinkMode, PASS } from './flow.js';

@@ -6,7 +6,7 @@ import { join, resolve } from 'node:path';
 import { must } from '../common/assert.js';
 import { RkvError } from '../common/errors.js';
 import { defaultOptions, type Options } from '../config/options.js';
-import type { OptionName } from '../config/rows.js';
+import type { OptionName } from '../config/specs/index.js';
 import { clusterDir, DEFAULT_CLUSTER } from './home.js';
 import {
   baseOf,

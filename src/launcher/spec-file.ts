@@ -3,7 +3,7 @@
 import { RkvError } from '../common/errors.js';
 import type { OptionsBuilder } from '../config/load.js';
 import { labelsFromYaml } from '../config/membership.js';
-import { OPTION_NAMES, type OptionName } from '../config/rows.js';
+import { OPTION_NAMES, type OptionName } from '../config/specs/index.js';
 import {
   isList,
   isMap,

@@ -5,9 +5,9 @@
 
 import { RkvError } from '../common/errors.js';
 import { OptionsBuilder } from '../config/load.js';
+import { envVarName, type OptionValue } from '../config/option-spec.js';
 import type { Options } from '../config/options.js';
-import { envVarName, type OptionValue } from '../config/row.js';
-import { OPTION_NAMES, type OptionName, optionSpec } from '../config/rows.js';
+import { OPTION_NAMES, type OptionName, optionSpec } from '../config/specs/index.js';
 import { DEFAULT_CLUSTER, type Environment, mustBeClusterName } from './home.js';
 import { MAX_NODES_PER_BASE } from './ports.js';
 import {

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import ClusterPrune from '../../commands/cluster/prune.js';
-import { prompt } from '../../src/cli/ask.js';
+import { prompt } from '../../src/cli/prompt.js';
 import { clusterDir } from '../../src/launcher/home.js';
 import { runCommand } from './support/run.js';
 

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { expect, it } from 'vitest';
 
-const ENDING = pathToFileURL(join(import.meta.dirname, '../../src/cli/ending.ts')).href;
+const ENDING = pathToFileURL(join(import.meta.dirname, '../../src/cli/exit.ts')).href;
 const PROGRAM = `
   import '@oclif/core';
   import { endWithOutput, stopBeforeEnding } from '${ENDING}';

@@ -1,11 +1,11 @@
 /** Each relation between limits holds by default, and breaks when one side is pushed. */
 import { describe, expect, it } from 'vitest';
+import { defaultOptions, type Options } from '../../src/config/options.js';
 import {
   evaluateConstraints,
   NUMBERED_BATCH_BYTES,
   plannedMemoryBytes,
-} from '../../src/config/limits.js';
-import { defaultOptions, type Options } from '../../src/config/options.js';
+} from '../../src/config/validate.js';
 import { NUMBERED_BYTES } from '../../src/storage/store/batch-writer.js';
 
 const MIB = 1024 * 1024;

@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { loadOptions, resolveEmbeddedOptions, toFlags } from '../../src/config/load.js';
+import { envVarName, flagName } from '../../src/config/option-spec.js';
 import { defaultOptions, immutableOptions } from '../../src/config/options.js';
-import { envVarName, flagName } from '../../src/config/row.js';
-import { OPTION_NAMES, optionSpec } from '../../src/config/rows.js';
+import { OPTION_NAMES, optionSpec } from '../../src/config/specs/index.js';
 
 let dir: string;
 beforeAll(async () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { nearestName } from '../../src/config/nearest.js';
+import { nearestName } from '../../src/config/suggest.js';
 import { describeBytes, parseBytes, parseMs } from '../../src/config/units.js';
 
 describe('units', () => {

@@ -6,7 +6,7 @@ import { constants } from 'node:os';
 import { setFlagsFromString } from 'node:v8';
 import { RkvError, toRkvError } from '../../common/errors.js';
 import type { Log } from '../../common/logging/logger.js';
-import type { ChildReport } from '../../config/child.js';
+import type { ChildReport } from '../../config/launcher-ipc.js';
 import type { RunningNode } from './types.js';
 
 /** A stop that takes longer than this is given up: the log has all that was acknowledged. */

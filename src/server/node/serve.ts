@@ -3,7 +3,6 @@
 import { RkvError } from '../../common/errors.js';
 import { type NodeId, nodeId } from '../../common/ids.js';
 import { createLog, type Logger } from '../../common/logging/logger.js';
-import { requireLoopback, validateConstraints } from '../../config/limits.js';
 import { type LoadedOptions, loadOptions } from '../../config/load.js';
 import {
   bootstrapFromYaml,
@@ -13,9 +12,10 @@ import {
   parseJoin,
   parseLabels,
 } from '../../config/membership.js';
+import type { OptionValue } from '../../config/option-spec.js';
 import { immutableOptions, inheritStoredOptions, type Options } from '../../config/options.js';
-import type { OptionValue } from '../../config/row.js';
-import type { OptionName } from '../../config/rows.js';
+import type { OptionName } from '../../config/specs/index.js';
+import { requireLoopback, validateConstraints } from '../../config/validate.js';
 import { FaultBoard } from './faults/board.js';
 import { takeOrders } from './faults/orders.js';
 import { type Identity, readIdentity } from './identity.js';

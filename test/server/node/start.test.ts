@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type Clock, systemClock } from '../../../src/common/clock.js';
 import { silentLogger } from '../../../src/common/logging/logger.js';
-import { NO_FAULTS } from '../../../src/config/child.js';
+import { NO_FAULTS } from '../../../src/config/launcher-ipc.js';
 import { defaultOptions, type Options } from '../../../src/config/options.js';
 import {
   type Environment,

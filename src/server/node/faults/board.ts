@@ -3,8 +3,8 @@
  * with `--inject-faults`; the adapters beside it ask it at every operation, and an order from the
  * launcher changes it.
  */
-import type { DiskFault, FaultHits, NodeFaults } from '../../../config/child.js';
-import { NO_FAULTS } from '../../../config/child.js';
+import type { DiskFault, FaultHits, NodeFaults } from '../../../config/launcher-ipc.js';
+import { NO_FAULTS } from '../../../config/launcher-ipc.js';
 
 /** What becomes of one write or sync. */
 export type Verdict = 'go' | 'fail';

@@ -1,6 +1,6 @@
 /** What the launcher orders over the IPC channel, as nobody else can: faults, ways to new peers. */
 import type { NodeId } from '../../../common/ids.js';
-import type { ChildReport, ChildRequest } from '../../../config/child.js';
+import type { ChildReport, ChildRequest } from '../../../config/launcher-ipc.js';
 import { parseBootstrap } from '../../../config/membership.js';
 import type { FaultBoard } from './board.js';
 

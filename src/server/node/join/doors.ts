@@ -8,8 +8,8 @@
 import { createServer, type Server } from 'node:net';
 import { splitAddress } from '../../../common/address.js';
 import { listenError } from '../../../common/errors.js';
+import { OFF } from '../../../config/option-spec.js';
 import type { Options } from '../../../config/options.js';
-import { OFF } from '../../../config/row.js';
 
 /** Rejects with PORT_TAKEN, or USAGE for an address that is not of this machine. */
 export async function mustHavePorts(options: Options): Promise<void> {

@@ -5,7 +5,7 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { type DiskFault, NO_FAULTS } from '../../../../src/config/child.js';
+import { type DiskFault, NO_FAULTS } from '../../../../src/config/launcher-ipc.js';
 import { systemEnvironment } from '../../../../src/server/node/environment.js';
 import { FaultBoard } from '../../../../src/server/node/faults/board.js';
 import { shiftedClock } from '../../../../src/server/node/faults/clock.js';

@@ -1,5 +1,5 @@
 /** Options for a node's identity, data directory, addresses and logging. */
-import type { OptionSpec } from '../row.js';
+import type { OptionSpec } from '../option-spec.js';
 
 const NOT_YET = 'Reserved: the HTTP API is not implemented yet.';
 const ADVERTISED = 'Defaults to the listen address.';

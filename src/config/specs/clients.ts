@@ -1,5 +1,5 @@
 /** Limits on client connections and requests. */
-import type { OptionSpec } from '../row.js';
+import type { OptionSpec } from '../option-spec.js';
 
 export const CLIENT_OPTIONS = {
   maxConnections: {

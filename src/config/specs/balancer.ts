@@ -1,5 +1,5 @@
 /** Options for automatic balancing, splitting and merging. */
-import type { OptionSpec } from '../row.js';
+import type { OptionSpec } from '../option-spec.js';
 
 const GIB = 1024 ** 3;
 

@@ -12,8 +12,8 @@ import {
   MAX_REQUEST_BYTES,
   MAX_VALUE_BYTES,
 } from '../common/limits.js';
+import { flagName, OFF } from './option-spec.js';
 import type { Options } from './options.js';
-import { flagName, OFF } from './row.js';
 
 const MIB = 1024 * 1024;
 

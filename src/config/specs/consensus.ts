@@ -1,5 +1,5 @@
 /** Options for shards, Raft and the peer transport. */
-import type { OptionSpec } from '../row.js';
+import type { OptionSpec } from '../option-spec.js';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;

@@ -1,11 +1,11 @@
 /** All options, in the order in which help and configs/reference.yaml show them. */
-import type { OptionSpec } from './row.js';
-import { BALANCER_OPTIONS } from './rows/balance.js';
-import { CONSENSUS_OPTIONS } from './rows/consensus.js';
-import { CLIENT_OPTIONS } from './rows/front.js';
-import { NODE_OPTIONS } from './rows/identity.js';
-import { REDIS_OPTIONS } from './rows/redis.js';
-import { STORAGE_OPTIONS } from './rows/storage.js';
+import type { OptionSpec } from '../option-spec.js';
+import { BALANCER_OPTIONS } from './balancer.js';
+import { CLIENT_OPTIONS } from './clients.js';
+import { CONSENSUS_OPTIONS } from './consensus.js';
+import { NODE_OPTIONS } from './node.js';
+import { REDIS_OPTIONS } from './redis.js';
+import { STORAGE_OPTIONS } from './storage.js';
 
 export const OPTION_SPECS = {
   ...NODE_OPTIONS,
