@@ -1,7 +1,7 @@
 /**
- * Plain reads that look at many fields of a hash: through the store page by page, bounded by the
- * limits of a reply, nothing of it kept in memory. All but random draws from a large hash are the
- * state of one instant. Not part of apply: they may wait.
+ * Serves read-only commands that access many fields of a hash. Reads the store asynchronously,
+ * without caching, up to the reply size limit. Every result is a point-in-time view, except for
+ * random samples of a large hash.
  */
 import { must } from '../common/assert.js';
 import { MAX_REPLY_BYTES, MAX_REPLY_ELEMENTS } from '../common/limits.js';
@@ -34,26 +34,26 @@ const TWO_32 = 2 ** 32;
 const PAGE_BYTES = 1024 * 1024;
 const TOO_LARGE = failed('REPLY_TOO_LARGE');
 
-/** A hash up to this many fields is read whole for a random draw. */
+/** Hashes up to this size are read in full for sampling. */
 const WHOLE_FIELDS = 2_000;
-/** A draw takes one of so many neighbours: that evens out the gaps between them. */
+/** Each sample picks among this many adjacent fields, to even out gaps between their hash codes. */
 const NEIGHBOURS = 16;
-/** Draws by seeking; for more the whole hash is gone through. */
+/** Larger samples read the whole hash instead of seeking. */
 const MAX_SEEKS = 200;
 
 interface Fields {
   readonly fields: readonly NamedField[];
-  /** With those that are due. */
+  /** Includes expired fields. */
   readonly all: readonly NamedField[];
   readonly done: boolean;
 }
 
-/** A field's deadline has passed, and the log does not know it yet. */
+/** A field has expired by the cluster clock but not yet in log time. */
 class NeedsTime extends Error {}
-/** The head left memory, or is another one by now. */
+/** The key metadata was evicted or replaced during the read. */
 class HeadGone extends Error {}
 
-/** Null: its head has gone or left memory; load it and ask again. */
+/** Returns null if the key metadata was evicted or replaced; the caller reloads it and retries. */
 export async function readHash(
   state: ShardState,
   call: Call,
@@ -95,7 +95,7 @@ class HashReading {
     return fields === null ? TOO_LARGE : answerAll(call, fields);
   }
 
-  /** What RESTORE would not take back is not given: it would be too much for one entry. */
+  /** Refuses to dump a hash that is too large for RESTORE to apply in one entry. */
   async #dump(): Promise<Reply> {
     if (this.#head.stats === null || !fitsInMemory(this.#head.stats)) return TOO_LARGE;
     const fields = await this.#whole();
@@ -106,7 +106,7 @@ class HashReading {
     const from = memberPosition(scanFrom(call));
     const page = await this.#read({ from, count: scanCount(call) + 1, bytes: PAGE_BYTES });
     if (page.done) return answerScan(call, page.fields, null);
-    // The last hash may go on behind the page.
+    // More fields with the last hash code may follow this page.
     const last = hashOf((page.all.at(-1) as NamedField).name);
     if (hashOf((page.all[0] as NamedField).name) < last) {
       const whole = page.fields.filter(({ name }) => hashOf(name) < last);
@@ -152,7 +152,7 @@ class HashReading {
     return fields.length === 0 ? null : (fields[prng.below(fields.length)] as NamedField);
   }
 
-  /** Null: no answer has room for it. */
+  /** Returns null if the fields do not fit in a reply. */
   async #whole(): Promise<readonly NamedField[] | null> {
     if (isSurelyTooLarge(this.#head)) return null;
     const limits = { count: MAX_REPLY_ELEMENTS, bytes: MAX_REPLY_BYTES };
@@ -176,12 +176,12 @@ class HashReading {
 }
 
 /**
- * Known from the head alone, before as much is read as an answer may have. Its bytes count the rows
- * of deadlines, too: one at most for each field, and never longer than the field's own.
+ * Rejects oversized hashes from their metadata alone. The stored size includes expiry index
+ * records: at most one per field, and never larger than the field's own record.
  */
 function isSurelyTooLarge({ value, stats }: KeyRecord): boolean {
   const { count } = decodeHashHead(value);
-  const { records, bytes } = must(stats, 'the facts of a hash');
+  const { records, bytes } = must(stats, 'collection stats');
   const least = records === count ? bytes : bytes / 2;
   return count > MAX_REPLY_ELEMENTS || least > MAX_REPLY_BYTES;
 }

@@ -1,6 +1,6 @@
 /**
- * Fields that have come due, found by the leader: it reads the rows in the order of deadlines, and
- * where the next one lies. Not part of apply: it waits for the store.
+ * Finds expired hash fields, and each hash's next expiry, for the leader to propose. Reads the
+ * store asynchronously, outside of apply.
  */
 import { fromByteKey } from '../common/bytes.js';
 import type { EpochMs } from '../common/ids.js';
@@ -10,10 +10,10 @@ import { decodeHashHead } from './collections/field-codec.js';
 import { DUE_FROM, DUE_TO, dueDeadline, dueMember } from './collections/names.js';
 import { HASH } from './value-type.js';
 
-/** About as large as an entry of commands may be. */
+/** Roughly the size limit of a `commands` entry. */
 const ENTRY_BYTES = 256 * 1024;
 
-/** What is due of these hashes, at most `count` fields together and about 256 KiB. */
+/** Returns at most `count` expired fields, and about 256 KiB, across the given hashes. */
 export async function dueHashes(
   state: ShardState,
   places: readonly KeyRef[],
@@ -37,7 +37,7 @@ export async function dueHashes(
   return hashes;
 }
 
-/** Null: nothing can be said of it now. */
+/** Returns null if the key is not a hash or changed during the read. */
 async function dueFieldsOf(
   state: ShardState,
   place: KeyRef,
@@ -53,7 +53,7 @@ async function dueFieldsOf(
   const due = page.items.slice(0, count).filter(({ name }) => dueDeadline(name) <= now);
   const behind = page.items[due.length];
   const last = due.at(-1);
-  // A page that ended says of what is behind it only that it is not before its last row.
+  // After a truncated page, its last record is a lower bound for the next expiry.
   const next = behind ?? (page.done ? undefined : last);
   return {
     database: place.database,

@@ -1,8 +1,7 @@
 /**
- * The state machine of one replica, behind replica/: `prefetch` brings rows into memory, `apply`
- * runs an entry on them, synchronously and deterministically, `read` answers from what is applied.
- * Same entries, same rows, same replies on every replica; the descriptor's applied index, revision
- * counter, cluster time and session horizon change with the rows, in one batch.
+ * The state machine of one replica. `prefetch` loads records into memory, `apply` executes an entry
+ * synchronously and deterministically, and `read` queries the applied state. The applied index,
+ * revision counter, log time and session horizon are written in the same batch as the data.
  */
 import { assert, must, unreachable } from '../common/assert.js';
 import { fromByteKey } from '../common/bytes.js';
@@ -39,21 +38,21 @@ import type {
 
 export interface MachineOptions {
   readonly state: ShardState;
-  /** Of the meta group's machine alone. */
+  /** Set only for the metadata group. */
   readonly meta?: MetaRunner;
   readonly scan?: ScanLimits;
-  /** Part of the replicated rules: the same on every replica. For tests of the bounds. */
+  /** Overrides the limits in tests. Must be identical on every replica. */
   readonly sessions?: SessionLimits;
-  /** The machines of other shards on this node, for the one that is taken over. */
+  /** Looks up another local shard's state machine when committing a merge. */
   readonly partner?: (group: GroupId) => Machine | undefined;
 }
 
-/** One page of one shard: fits a peer's message, and no longer than a turn may take. */
+/** Keeps a scan page within one peer message and one event-loop time slice. */
 export const SCAN_LIMITS: ScanLimits = { maxKeys: 1000, maxBytes: 1024 * 1024, budgetMs: 5 };
 
 const NO_OUTCOMES: readonly Outcome[] = [];
 
-/** Loads the sessions; the machine then stands at `state.descriptor.applied`. */
+/** Loads the session table and returns a state machine at `state.descriptor.applied`. */
 export async function createMachine(options: MachineOptions): Promise<ShardMachine> {
   const sessions = await Sessions.open(options.state, options.sessions ?? SESSION_LIMITS);
   return new ShardMachine(options, sessions);
@@ -86,21 +85,21 @@ export class ShardMachine implements Machine {
     return this.#rows.time;
   }
 
-  /** Throws UnknownEntry, or RkvError CORRUPT, when the entry cannot be read. */
+  /** @throws If the entry is corrupt or was written by a newer build. */
   prefetch(entry: CommittedEntry): Promise<void> | undefined {
     const prepared = prepareEntry(entry);
     this.#prepared.set(entry.index, prepared);
     const wants = wantsOf(prepared, this.state.descriptor.range);
     if (wants.length === 0) return undefined;
-    // A few bytes of the log may ask for gigabytes; of that much only one command looks at more.
+    // A short entry can reference gigabytes. Only a multi-key command needs the higher limit.
     const looksAtMany = prepared.calls.some((call) => call !== null && call.wants.length > 1);
     return this.state.load(wants, looksAtMany ? MAX_SEEN_BYTES : MAX_MADE_BYTES);
   }
 
   apply(entry: CommittedEntry): AppliedEntry {
     const { applied } = this.state.descriptor;
-    assert(entry.index === applied.index + 1, 'entries are applied one after the other');
-    assert(entry.term >= applied.term, 'terms never go back along a log');
+    assert(entry.index === applied.index + 1, 'entries must be applied in index order');
+    assert(entry.term >= applied.term, 'entry terms must not decrease');
     const prepared = this.#prepared.get(entry.index) ?? prepareEntry(entry);
     this.#prepared.delete(entry.index);
     const { payload } = prepared;
@@ -145,7 +144,7 @@ export class ShardMachine implements Machine {
     if (next === null || next > now) return null;
     const rows = await this.state.findExpired(now, count);
     if (rows.length === 0) return null;
-    // Headers tell what is due, the key or fields of it; apply wants them next.
+    // The header shows whether the key or only some fields expired. Apply needs it next anyway.
     await this.state.load(rows.map(({ ref }) => ({ ...ref, need: 'header' })));
     const due: Due[] = [];
     const wakes: KeyRef[] = [];
@@ -154,14 +153,14 @@ export class ShardMachine implements Machine {
       const header = this.state.meta(ref);
       if (!header) continue;
       const { expiresAt } = header;
-      // Also where a field had been due before: apply finds no fields in a hash that is dead.
+      // Key expiry takes precedence: apply cannot see the fields of an expired hash.
       if (expiresAt !== null && expiresAt <= now) {
         keysFirst ||= wakes.length === 0;
         due.push({ database: ref.database, key: fromByteKey(ref.key), deadline: expiresAt });
       } else wakes.push(ref);
     }
     this.#maybeEndRun('read');
-    // What has waited longest goes first, or keys could keep fields waiting for ever.
+    // Handle the oldest expiry first, so that keys cannot starve fields.
     if (keysFirst) return { kind: 'expire', stamp: now, due };
     const hashes = await dueHashes(this.state, wakes, now, count);
     this.#maybeEndRun('read');
@@ -208,7 +207,7 @@ export class ShardMachine implements Machine {
       case 'config':
         return { outcomes: NO_OUTCOMES, payload };
       case 'meta': {
-        const meta = must(this.#meta, 'the runner of the meta group');
+        const meta = must(this.#meta, 'metadata state machine');
         const context = { time: this.#rows.time, index: entry.index, state: this.state };
         const replies = payload.commands.map((command) => meta.apply(command, context));
         return { outcomes: NO_OUTCOMES, payload, meta: replies };
@@ -218,7 +217,7 @@ export class ShardMachine implements Machine {
     }
   }
 
-  /** The child goes on from here: revisions, time, and what it knows of its buckets' requests. */
+  /** The child inherits the revision counter, log time and its buckets' deduplication records. */
   #split(order: SplitRequest): Pick<AppliedEntry, 'split'> {
     const { state, sessions } = this;
     const plan = planSplit(state.descriptor, order);
@@ -231,23 +230,20 @@ export class ShardMachine implements Machine {
     };
     sessions.beforeSplit(order.at);
     const rows = state.split(plan.parent, child);
-    // Reading back what is known here would keep the child's callers waiting.
+    // Copy the sessions from memory; reloading them would delay the child's first requests.
     const machine =
       rows && new ShardMachine({ ...this.#options, state: rows }, sessions.heir(rows, order.at));
     sessions.afterSplit(order.at);
     return { split: { child, machine } };
   }
 
-  /** All that the frozen neighbour was goes on here: rows, revisions, time, answered requests. */
+  /** Absorbs the frozen source's records, revision counter, log time and sessions. */
   #takeOver(request: CommitMergeRequest): Pick<AppliedEntry, 'merge'> {
     const { state, sessions } = this;
     if (!canCommitMerge(state.descriptor, request)) return {};
-    const partner = must(
-      this.#partner(request.source),
-      'the source of a merge, frozen on this node',
-    );
+    const partner = must(this.#partner(request.source), 'frozen local replica of the merge source');
     const source = { ...partner.state.descriptor };
-    const merged = must(planMerge(state.descriptor, source, request), 'a takeover that is due');
+    const merged = must(planMerge(state.descriptor, source, request), 'merge plan');
     sessions.beforeMerge(partner.sessions);
     state.merge(request.source, merged);
     this.#rows.goOnFrom(merged);
@@ -255,7 +251,7 @@ export class ShardMachine implements Machine {
     return { merge: { request, source } };
   }
 
-  /** Rows stay pinned for entries that were prefetched and wait. */
+  /** Records stay pinned while any prefetched entry is waiting to be applied. */
   #maybeEndRun(after?: 'read'): void {
     if (this.#prepared.size === 0) this.state.advancePinEpoch(after);
   }

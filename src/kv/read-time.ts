@@ -1,13 +1,13 @@
 import type { EpochMs, MonoMs } from '../common/ids.js';
 
 /**
- * What a read that may wait knows of time. Reads of single keys have the same as arguments: there
- * are so many of them that an object for each is worth saving.
+ * Timing parameters of an asynchronous read. Point reads pass them as separate arguments to avoid
+ * an allocation on the hot path.
  */
 export interface ReadTime {
-  /** The cluster clock's, as the read began. */
+  /** The cluster clock when the read started. */
   readonly now: EpochMs;
-  /** The log has heard of it: applied cluster time alone says what has expired. */
+  /** Log time has been advanced for this read and alone decides what has expired. */
   readonly settled: boolean;
   readonly deadline: MonoMs | undefined;
 }

@@ -1,7 +1,7 @@
 /**
- * Reads of what is applied. The replica has waited for the read index; here it is decided whether
- * the shard still owns the keys, whether a deadline has passed that the log does not know of yet,
- * and what the row answers. In memory, or within the turn's budget, without a promise.
+ * Executes reads against the applied state, after the replica has reached the read index. Checks
+ * that the shard still owns the keys and that no key has expired ahead of log time. Returns
+ * synchronously if the records are cached or fit the synchronous read budget.
  */
 import { assert } from '../common/assert.js';
 import { bucketsNamed } from '../common/commands/buckets.js';
@@ -27,7 +27,7 @@ const MOVED: ReadResult = { kind: 'moved' };
 const NEEDS_TIME: ReadResult = { kind: 'needs-time' };
 const MALFORMED: ReadResult = { kind: 'reply', reply: failed('SYNTAX') };
 
-/** Loads that other reads' evictions undid again, before something must be wrong. */
+/** Maximum load attempts when concurrent reads keep evicting the loaded records. */
 const MAX_LOADS = 8;
 
 export class Reader {
@@ -36,7 +36,7 @@ export class Reader {
   readonly #limits: ScanLimits;
   readonly #release: () => void;
 
-  /** `release`: what this read loaded need not stay in memory for its sake. */
+  /** @param release - Unpins the records that a read has loaded. */
   constructor(state: ShardState, rows: VisibleRows, limits: ScanLimits, release: () => void) {
     this.#state = state;
     this.#rows = rows;
@@ -61,7 +61,7 @@ export class Reader {
     if (loading !== undefined) return this.#readLater(loading, call, now, settled);
     const loaded = this.#answer(call, now, settled);
     this.#release();
-    assert(loaded !== null, 'loaded rows are in memory');
+    assert(loaded !== null, 'loaded records must be in memory');
     return loaded;
   }
 
@@ -97,10 +97,13 @@ export class Reader {
       if (answer !== null) return answer;
       loading = this.#state.load(call.wants);
     }
-    throw new RkvError('OVERLOADED', 'rows leave memory faster than they can be read');
+    throw new RkvError(
+      'OVERLOADED',
+      'records were evicted from the cache before they could be read; retry later',
+    );
   }
 
-  /** Many elements of one collection: its head, then pages of the store. */
+  /** Loads the key metadata, then pages through the collection's elements. */
   async #readMany(call: Call, time: ReadTime): Promise<ReadResult> {
     const want = call.wants[0] as PrefetchRequest;
     for (let i = 0; i < MAX_LOADS; i++) {
@@ -115,17 +118,19 @@ export class Reader {
       if (head === null || this.#rows.isDead(head)) {
         return { kind: 'reply', reply: answerAbsent(call) };
       }
-      // what it has to say of another type needs no elements
+      // Other types have no elements, so the regular handler can reply.
       if (head.type !== HASH) return { kind: 'reply', reply: handlerOf(call)(this.#rows, call) };
       const reading = readHash(this.#state, call, head, time);
       this.#release();
       const result = await reading;
       if (result !== null) return result;
     }
-    throw new RkvError('OVERLOADED', 'a collection changes faster than it can be read');
+    throw new RkvError('OVERLOADED', 'the collection kept changing during the read; retry later');
   }
 
-  /** Null: a row is not in memory. The range may have changed since the load began. */
+  /**
+   * Returns null if a record is not in memory. Rechecks the range, which may change during a load.
+   */
   #answer(call: Call, now: EpochMs, settled: boolean): ReadResult | null {
     const { range } = this.#state.descriptor;
     const alone = call.wants.length === 1;
@@ -145,7 +150,7 @@ export class Reader {
     return { kind: 'reply', reply };
   }
 
-  /** `alone`: no other key is asked for, so that its row need not stay in memory meanwhile. */
+  /** A single-key read does not need to keep its record in the cache. */
   #peek(want: PrefetchRequest, alone: boolean): KeyMeta | null | undefined {
     if (want.need === 'header') return this.#state.meta(want);
     const through = alone && want.elements === undefined;
@@ -154,7 +159,7 @@ export class Reader {
     return head;
   }
 
-  /** Whether a field that is asked for is due unknown to the log; undefined: not in memory. */
+  /** Whether a requested field has expired ahead of log time; undefined if it is not in memory. */
   #lateElement(want: PrefetchRequest, header: KeyMeta, now: EpochMs | null): boolean | undefined {
     if (want.elements === undefined || header.type !== HASH) return false;
     let isLate = false;

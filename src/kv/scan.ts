@@ -1,6 +1,6 @@
 /**
- * One shard's page of a scan. Its cursor is the last key looked at, so that a page emptied by
- * expiry still leads on. Not part of apply: it may wait for the store.
+ * Reads one page of an ordered scan from one shard. The cursor is the last key examined, so the
+ * scan advances even if every key on the page has expired.
  */
 import { must } from '../common/assert.js';
 import { asBuffer, EMPTY_BYTES } from '../common/bytes.js';
@@ -15,7 +15,7 @@ import type { ReadTime } from './read-time.js';
 import type { ReadResult } from './types.js';
 import { STRING, typeName } from './value-type.js';
 
-/** Bounds of one page of one shard. */
+/** Limits on a single page from one shard. */
 export interface ScanLimits {
   readonly maxKeys: number;
   readonly maxBytes: number;
@@ -24,13 +24,13 @@ export interface ScanLimits {
 
 const compare = (a: Uint8Array, b: Uint8Array): number => Buffer.compare(a, b);
 export const larger = (a: Uint8Array, b: Uint8Array): Uint8Array => (compare(a, b) >= 0 ? a : b);
-/** An end of null is behind every key. */
+/** Null means unbounded. */
 const nearer = (a: Uint8Array | null, b: Uint8Array | null): Uint8Array | null => {
   if (a === null) return b;
   return b === null || compare(a, b) <= 0 ? a : b;
 };
 
-/** The first key behind all that begin with `prefix`; null when there is none. */
+/** Returns the exclusive upper bound of keys starting with `prefix`, or null if unbounded. */
 export function prefixEnd(prefix: Uint8Array): Uint8Array | null {
   let length = prefix.length;
   while (length > 0 && prefix[length - 1] === 0xff) length--;
@@ -40,7 +40,7 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array | null {
   return end;
 }
 
-/** The range a scan names; null when nothing can be in it. */
+/** Returns null if the requested range is empty. */
 export function rangeOf(
   call: Call,
   buckets: BucketRange,
@@ -79,12 +79,10 @@ export function rangeOf(
 
 function nextOf(page: ScanPage): Uint8Array | null {
   if (page.done) return null;
-  return (
-    page.resume ?? must(page.items[page.items.length - 1], 'a page that goes on has a key').key
-  );
+  return page.resume ?? must(page.items[page.items.length - 1], 'last key of a truncated page').key;
 }
 
-/** As `Machine.read`: expired keys are left out by applied cluster time. */
+/** Reads a page, omitting keys that have expired in log time. See `StateMachine.read`. */
 export async function scan(
   state: ShardState,
   rows: VisibleRows,

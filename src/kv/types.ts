@@ -1,10 +1,7 @@
 /**
- * The state machine as the replica sees it, and the rows as the commands see them.
- *
- * Two halves meet here. `machine/store/` keeps rows: key layout, header codec, overlay, flush,
- * snapshots, digests (it implements `NodeState` and `ShardState`). `machine/apply/` and
- * `machine/commands/` decide what an entry does to them (they implement `Machine`). Everything
- * between `load` and the end of `apply` is synchronous and deterministic.
+ * The interface between a replica and its state machine. `storage/store` holds the records;
+ * `kv/apply` and `kv/commands` define how entries change them. Everything from the end of prefetch
+ * to the end of `apply` is synchronous and deterministic.
  */
 import type { EpochMs, LogIndex, MonoMs, Term } from '../common/ids.js';
 import type { Reply } from '../common/reply.js';
@@ -21,42 +18,41 @@ export interface CommittedEntry {
   readonly term: Term;
   readonly kind: EntryKind;
   readonly bytes: Uint8Array;
-  /** Already decoded on the leader that made it. */
+  /** Set on the leader that proposed the entry, to skip decoding. */
   readonly payload?: EntryPayload;
 }
 
-/** What one command of an entry came to. */
+/** The result of applying one command. */
 export type Outcome =
   | { readonly kind: 'reply'; readonly reply: Reply }
   /**
-   * The key has left the range, or there was no time left in the entry: nothing changed, no session
-   * record, to be asked again.
+   * The key left the shard or the entry's budget ran out. Nothing was changed or recorded; retry.
    */
   | { readonly kind: 'moved' }
-  /** Below its session's mark: a late copy of what is settled. */
+  /** A late duplicate of a request below the session's ack watermark. */
   | { readonly kind: 'settled' }
-  /** Older than the horizon: refused, never run. */
+  /** Older than the session horizon; not executed. */
   | { readonly kind: 'expired' }
-  /** Effects that no longer fit what they read. */
+  /** The effects were evaluated against state that has since changed. */
   | { readonly kind: 'conflict' };
 
-/** What applying a split has come to on one node. */
+/** The local result of applying a split. */
 export interface AppliedSplit {
   readonly child: Descriptor;
-  /** The child's, as of this entry; null: its state was here already, or must not be. */
+  /** The child's state machine. Null if the child already exists here or must not be created. */
   readonly machine: Machine | null;
 }
 
 export interface AppliedEntry {
-  /** One per command of the entry; one for effects; none for time, expire, digest, config. */
+  /** One per command, one for an `effects` entry, and none for other entries. */
   readonly outcomes: readonly Outcome[];
-  /** Of a digest entry: this replica's digest at its index. */
+  /** For a digest entry, this replica's digest at that index. */
   readonly digest?: string;
-  /** Of a split that was not void. */
+  /** Set if a split took effect. */
   readonly split?: AppliedSplit;
-  /** Of a takeover that was not void. */
+  /** Set if a merge was committed. */
   readonly merge?: AppliedMerge;
-  /** Of a meta entry: one reply per command. */
+  /** For a metadata entry, one reply per command. */
   readonly meta?: readonly Uint8Array[];
   readonly payload: EntryPayload | null;
 }
@@ -66,13 +62,15 @@ export interface Machine {
   readonly state: ShardState;
   readonly sessions: Sessions;
   readonly clusterTime: EpochMs;
-  /** Undefined: ready to apply now. */
+  /** Loads the records that the entry needs. Returns undefined if it can be applied immediately. */
   prefetch(entry: CommittedEntry): Promise<void> | undefined;
   apply(entry: CommittedEntry): AppliedEntry;
   /**
-   * Runs a read on the state as of now (its read index is applied). `now` is the cluster clock: a
-   * passed deadline that the log does not know yet answers 'needs-time', and the replica proposes a
-   * time entry, waits and asks again with `settled` true (then applied cluster time decides).
+   * Executes a read. The caller must have waited for the read index.
+   *
+   * Returns `needs-time` if a key has expired by `now`, the cluster clock, but not in log time. The
+   * replica then commits a time entry and retries with `logTimeSynced` set, so that log time alone
+   * decides.
    */
   read(
     command: Command,
@@ -80,7 +78,9 @@ export interface Machine {
     settled: boolean,
     deadline?: MonoMs,
   ): ReadResult | Promise<ReadResult>;
-  /** Expiry the leader should propose now, at most `count`. */
+  /**
+   * Returns the expiry entry that the leader should propose, with at most `count` keys or fields.
+   */
   due(now: EpochMs, count: number): Promise<EntryPayload | null>;
 }
 
@@ -89,14 +89,14 @@ export type ReadResult =
   | { readonly kind: 'needs-time' }
   | { readonly kind: 'moved' };
 
-/** The state machine of the meta group, handed in: its catalogue is no business here. */
+/** Applies the metadata group's commands, which are opaque to this module. */
 export interface MetaRunner {
-  /** Deterministic: its only inputs are the command, the context and rows of table `m`. */
+  /** Must depend only on the command, the context and the stored metadata records. */
   apply(command: Uint8Array, context: MetaContext): Uint8Array;
 }
 
 export interface MetaContext {
-  /** Cluster time as of this entry. */
+  /** Log time at this entry. */
   readonly time: EpochMs;
   readonly index: LogIndex;
   readonly state: ShardState;

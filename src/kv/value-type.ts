@@ -1,8 +1,8 @@
-/** Types of a head row. A number once given stays: it stands in every stored row. */
+/** Value type codes. They are stored in key metadata and must never change. */
 export const STRING = 1;
 export const HASH = 2;
 
-/** As TYPE names them. */
+/** Names reported by the TYPE command. */
 const NAMES: Readonly<Record<number, string>> = {
   [STRING]: 'string',
   [HASH]: 'hash',
@@ -10,7 +10,7 @@ const NAMES: Readonly<Record<number, string>> = {
 
 export const typeName = (type: number): string => NAMES[type] ?? 'unknown';
 
-/** The type of this name, in any case; null when there is none. */
+/** Case-insensitive. Returns null for an unknown name. */
 export function typeNamed(name: string): number | null {
   const wanted = name.toLowerCase();
   const found = Object.entries(NAMES).find(([, one]) => one === wanted);

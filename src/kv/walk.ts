@@ -1,7 +1,7 @@
 /**
- * A page of a walk over a shard's keys: bucket by bucket, in byte order inside a bucket, from a
- * place on (`kv/catalog/walk`). For SCAN, whose cursors must mean the same on every node and in
- * every split of the shards: what they name is a bucket and a key of it, never anything of ours.
+ * Scans a shard's keys bucket by bucket, in byte order within each bucket, for SCAN and RANDOMKEY.
+ * A position consists only of a bucket and a key, so cursors stay valid on any node and across
+ * splits and merges.
  */
 import { must } from '../common/assert.js';
 import { asBuffer, EMPTY_BYTES, toByteKey } from '../common/bytes.js';
@@ -26,11 +26,11 @@ import { larger, prefixEnd, type ScanLimits } from './scan.js';
 import type { ReadResult } from './types.js';
 import { typeNamed } from './value-type.js';
 
-/** Keys read at once when a hash is looked for, or when some are skipped. */
+/** Page size when searching for a key hash or skipping keys. */
 const SEARCH_PAGE = 1000;
-/** The first key mostly lives. */
+/** Small, because the first key is rarely expired. */
 const FIRST_PAGE = 4;
-/** A random key is one of so many first ones of its bucket. */
+/** RANDOMKEY picks among this many keys at the start of a bucket. */
 const RANDOM_REACH = 4096;
 
 const MOVED: ReadResult = { kind: 'moved' };
@@ -39,22 +39,22 @@ const NEEDS_TIME: ReadResult = { kind: 'needs-time' };
 export interface Walk {
   readonly database: number;
   readonly position: WalkPosition;
-  /** Of the last key seen, when it is not known itself; 0: none. */
+  /** Hash of the last key returned, if the key itself is unknown; otherwise 0. */
   readonly hash: number;
-  /** Keys looked at on this page. */
+  /** Maximum number of keys to examine. */
   readonly count: number;
-  /** Null: any type; a number no row has: none. */
+  /** Type filter. Null matches every type and `NO_TYPE` matches none. */
   readonly type: number | null;
-  /** What the keys begin with; others are not looked at. */
+  /** Only keys with this prefix are examined. */
   readonly prefix: Uint8Array;
-  /** Null: any slot. Else the page ends with its bucket. */
+  /** Slot filter. If set, the scan ends with the current bucket. */
   readonly slot: number | null;
   readonly limits: ScanLimits;
 }
 
 const NO_TYPE = -1;
 
-/** The walk of a call that a door has checked. */
+/** The call must have passed validation. */
 export function walkOf({ command, options }: Call, limits: ScanLimits): Walk {
   const type = bytesOption(options, 'TYPE');
   return {
@@ -74,7 +74,7 @@ const owns = (state: ShardState, bucket: number): boolean =>
 
 const NO_MORE: ScanPage = { items: [], done: true };
 
-/** Keys of one bucket behind `after`, without values. */
+/** Reads the keys that follow `after` in one bucket, without values. */
 async function pageOf(
   state: ShardState,
   { database, limits }: Pick<Walk, 'database' | 'limits'>,
@@ -101,11 +101,10 @@ async function pageOf(
   });
 }
 
-/** Where a page that is not done goes on. */
 const lastOf = (page: ScanPage): Uint8Array =>
-  page.resume ?? must(page.items[page.items.length - 1], 'a page that goes on has a key').key;
+  page.resume ?? must(page.items[page.items.length - 1], 'last key of a truncated page').key;
 
-/** The place behind the key with this hash; the bucket's beginning when it is gone. */
+/** Returns the position after the key with this hash, or the bucket's start if it was deleted. */
 async function behindHash(state: ShardState, walk: Walk, time: ReadTime): Promise<WalkPosition> {
   const { bucket } = walk.position;
   let at = walk.position;
@@ -119,7 +118,7 @@ async function behindHash(state: ShardState, walk: Walk, time: ReadTime): Promis
   return walk.position;
 }
 
-/** As `Machine.read`; `next` of the page is a place, null behind the last bucket of all. */
+/** Reads one page. Its `next` is an encoded position, or null at the end of the keyspace. */
 export async function walk(
   state: ShardState,
   rows: VisibleRows,
@@ -135,7 +134,7 @@ export async function walk(
   while (left > 0 && at.bucket < BUCKETS) {
     const { bucket } = at;
     if (!owns(state, bucket)) {
-      // Another shard's, or one that left while we read: what is found so far stands.
+      // The bucket belongs to another shard. Return the keys found so far.
       if (bucket === position.bucket) return MOVED;
       break;
     }
@@ -162,7 +161,6 @@ export async function walk(
   return { kind: 'reply', reply: { kind: 'page', items, next } };
 }
 
-/** A random key of these buckets. */
 interface Draw {
   readonly command: Command;
   readonly buckets: BucketRange;
@@ -171,7 +169,7 @@ interface Draw {
 
 const GOLDEN = 0x9e3779b97f4a7c15n;
 
-/** Which key of the shard a seed picks: bucket and how many of its keys come before. */
+/** Maps a seed to a bucket and a number of keys to skip in it. */
 function pick(
   state: ShardState,
   database: number,
@@ -189,9 +187,8 @@ function pick(
 }
 
 /**
- * A list of how many keys these buckets have and the key that the seed picks among them, null when
- * there is none: odds by the buckets' counts, then one of the first keys of the bucket. An expired
- * key gives way to the next.
+ * Replies with the buckets' key count and a random key (null if there is none). Chooses a bucket
+ * weighted by key count, then one of its first keys, skipping expired ones.
  */
 export async function randomKey(
   state: ShardState,

@@ -1,6 +1,6 @@
 /**
- * The words behind BITFIELD's key: a program of reads and writes of integers of 1 to 64 bits. Read
- * once at the door for Redis's errors, and again where it runs.
+ * Parses BITFIELD operations. The RESP server parses them to report Redis's errors, and the handler
+ * parses them again to execute them.
  */
 import { toByteKey } from '../bytes.js';
 import { parseInteger } from './integer.js';

@@ -1,4 +1,4 @@
-/** Rows of commands on the bits of strings: bit 0 is the highest of the first byte. */
+/** Bitmap command specs. Bit 0 is the most significant bit of the first byte. */
 import type { CommandRow, OptionWord } from './row.js';
 
 const key = { name: 'key', type: 'key' } as const;

@@ -1,6 +1,6 @@
 /**
- * Of which buckets a command of all keys is: its shard's, unless it names them. A router does when
- * the shard it asks has taken over others in the meantime, whose part is asked for apart.
+ * The FIRST and LAST options, which restrict a keyspace-wide command to a bucket range. The router
+ * adds them when a shard has merged with others whose buckets are requested separately.
  */
 import type { Command } from '../request.js';
 import { integerOption, type Options } from './grammar.js';

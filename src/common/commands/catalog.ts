@@ -1,6 +1,6 @@
 /**
- * The catalogue: every command rkv knows, found by name at the doors and by code everywhere behind
- * them. Codes are written into logs, so a row may change its help but never its code.
+ * The command table, indexed by name and by code. Codes are stored in the log and must never
+ * change.
  */
 import { assert, must } from '../assert.js';
 import { BIT_ROWS } from './bits.js';

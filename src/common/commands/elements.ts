@@ -1,4 +1,4 @@
-/** Which arguments of a command name elements of its collection: those of type `element`. */
+/** Extracts the arguments that name collection elements. */
 import type { CommandRow, Positional } from './row.js';
 
 const NONE: readonly Uint8Array[] = [];

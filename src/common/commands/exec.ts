@@ -1,10 +1,9 @@
 /**
- * A transaction as one command: `exec` carries the keys it watches and the commands it runs, so
- * that one entry decides and does all of it. The first argument is the plan (numbers alone); the
- * keys and arguments follow as they are, in the plan's order, so nothing is copied.
+ * Encodes a transaction as a single `exec` command, so that one log entry validates and runs it.
+ * The first argument is a plan; the watched keys and command arguments follow, uncopied.
  *
- * Plan, all varints: version 1, count of watches, per watch database and revision, count of
- * commands, per command code, database and count of arguments.
+ * The plan consists of varints: version, watch count, (database, revision) per watch, command
+ * count, and (code, database, argument count) per command.
  */
 import { RkvError } from '../errors.js';
 import type { Command } from '../request.js';

@@ -1,6 +1,6 @@
 /**
- * Whether arguments fit a row, and what its options say. Pure and shared: every door checks with
- * `checkCommand` before anything is proposed, apply reads the same options again from the log.
+ * Validates arguments against a command spec and parses its options. Servers call `checkCommand`
+ * before proposing; apply parses the same options again from the log.
  */
 import { unreachable } from '../assert.js';
 import { toByteKey } from '../bytes.js';
@@ -58,12 +58,12 @@ function takeOption(
 ): true | number | Uint8Array | Problem {
   if (option.takes === undefined) return true;
   const arg = args[at];
-  if (arg === undefined) return syntax(`${row.name}: ${option.word} wants an argument`);
+  if (arg === undefined) return syntax(`${row.name}: ${option.word} requires an argument`);
   if (option.takes === 'integer') {
     const { min = 0, max = Number.MAX_SAFE_INTEGER } = option;
     const value = parseSafeInteger(arg, min);
     if (value !== null && value <= max) return value;
-    return syntax(`${row.name}: ${option.word} wants a whole number from ${min} to ${max}`);
+    return syntax(`${row.name}: ${option.word} must be an integer from ${min} to ${max}`);
   }
   const limit = option.takes === 'value' ? MAX_VALUE_BYTES : MAX_KEY_BYTES;
   if (arg.length <= limit) return arg;
@@ -90,10 +90,10 @@ export function parseOptions(row: CommandRow, args: readonly Uint8Array[]): Opti
   for (let at = first; at < args.length; at++) {
     const word = (args[at] as Uint8Array).length > MAX_WORD_BYTES ? '' : wordAt(args, at);
     const option = known.find((one) => one.word === word);
-    if (option === undefined) return syntax(`${row.name}: unknown word at argument ${at + 1}`);
-    if (options.has(word)) return syntax(`${row.name}: ${word} stands twice`);
+    if (option === undefined) return syntax(`${row.name}: unknown option at argument ${at + 1}`);
+    if (options.has(word)) return syntax(`${row.name}: ${word} is specified twice`);
     for (const group of groupsOf(option)) {
-      if (groups.has(group)) return syntax(`${row.name}: ${word} excludes another word`);
+      if (groups.has(group)) return syntax(`${row.name}: ${word} conflicts with another option`);
       groups.add(group);
     }
     const value = takeOption(row, option, args, at + 1);
@@ -122,7 +122,7 @@ function checkPositional(row: CommandRow, positional: Positional, arg: Uint8Arra
     }
     case 'position':
       if (decodePosition(arg) !== null) return null;
-      return syntax(`${row.name}: ${positional.name} is no place to go on from`);
+      return syntax(`${row.name}: ${positional.name} is not a valid scan position`);
     case 'key':
     case 'bound':
     case 'element':
@@ -212,11 +212,11 @@ export function requestBytes({ args }: Command): number {
   return bytes;
 }
 
-/** What a door answers to a command that is wrong by its words alone; null: let it in. */
+/** Returns the validation error for a command, or null if it is valid. */
 export function checkCommand(command: Command): RkvError | null {
   const row = rowByCode(command.code);
   if (row === undefined) {
-    return new RkvError('UNKNOWN_COMMAND', `no command has the number ${command.code}`);
+    return new RkvError('UNKNOWN_COMMAND', `unknown command code ${command.code}`);
   }
   const { database } = command;
   if (!Number.isInteger(database) || database < 0 || database > MAX_DATABASE) {

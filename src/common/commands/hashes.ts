@@ -1,7 +1,4 @@
-/**
- * Rows of commands on hashes. A field may have a deadline of its own; where a command sets one, the
- * time is a unit (PX: relative, turned into PXAT by the leader) and a number.
- */
+/** Hash command specs. A field expiry is a unit and a number; the leader converts PX to PXAT. */
 import type { CommandRow, Positional } from './row.js';
 
 const key = { name: 'key', type: 'key' } as const;

@@ -1,4 +1,4 @@
-/** Rows of HyperLogLogs: strings in Redis's own format that count distinct elements roughly. */
+/** HyperLogLog command specs. */
 import type { CommandRow } from './row.js';
 
 const key = { name: 'key', type: 'key' } as const;

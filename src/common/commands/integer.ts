@@ -1,4 +1,6 @@
-/** Decimal text and numbers. One spelling per number, as in Redis: no sign +, no leading zero. */
+/**
+ * Parses and formats canonical decimal integers. As in Redis, `+` and leading zeros are invalid.
+ */
 import { toByteKey } from '../bytes.js';
 
 export const INT64_MIN = -(2n ** 63n);

@@ -1,4 +1,4 @@
-/** Rows of commands on keys of any type, and on ranges of them. */
+/** Specs of generic key commands and range scans. */
 import { BUCKET_OPTIONS } from './keyspace.js';
 import type { CommandRow, OptionWord } from './row.js';
 import { EXPIRY_OPTIONS } from './strings.js';

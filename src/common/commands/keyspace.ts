@@ -1,4 +1,4 @@
-/** Rows of commands on all keys of a database. */
+/** Specs of keyspace-wide commands. */
 import type { CommandRow, OptionWord } from './row.js';
 
 /** For routers: see `buckets.ts`. */

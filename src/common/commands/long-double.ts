@@ -1,10 +1,7 @@
 /**
- * The numbers of INCRBYFLOAT as Redis has them on x86-64: C's long double of 80 bits, a mantissa of
- * 64 bits, read by `strtold`, added with rounding to the nearest (ties to even), and printed by
- * `%.17Lf` without trailing zeros. Calculated in big integers, so that every replica, whatever its
- * processor, comes to the same bytes.
- *
- * A finite number is mantissa × 2^exponent; the mantissa carries the sign.
+ * Emulates the 80-bit long double that Redis uses for INCRBYFLOAT on x86-64: `strtold` parsing,
+ * round-to-nearest-even addition, and `%.17Lf` formatting without trailing zeros. Uses bigints so
+ * that replicas agree on any processor. A finite value is a signed mantissa × 2^exponent.
  */
 import { toByteKey } from '../bytes.js';
 

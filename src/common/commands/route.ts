@@ -1,7 +1,6 @@
 /**
- * How a command is taken apart by key and its answers are put together again: by shard in the
- * router, by bucket in apply (a session record lies under each bucket). Pure. A command of one key
- * comes back as it is.
+ * Splits multi-key commands and merges their replies: by shard in the router, and by bucket during
+ * apply.
  */
 import { must } from '../assert.js';
 import { MAX_REPLY_BYTES, PROBE_DATABASE } from '../limits.js';
@@ -42,7 +41,7 @@ export const keyAt = (row: CommandRow, args: readonly Uint8Array[], position: nu
 
 const isKey = (positional: Positional | undefined): boolean => positional?.type === 'key';
 
-/** The keys of a `together` row, in the order of its words; of a transaction, all that it meets. */
+/** The keys of a `atomic` row, in the order of its words; of a transaction, all that it meets. */
 function keysTogether(row: CommandRow, args: readonly Uint8Array[]): readonly Uint8Array[] {
   if (row.nests) {
     const transaction = decodeExec(args);
@@ -62,7 +61,7 @@ function keysTogether(row: CommandRow, args: readonly Uint8Array[]): readonly Ui
   });
 }
 
-/** Every key of a command that a door has let in, as often as it is named. */
+/** Returns the keys of a validated command, including duplicates. */
 export function keysOf(row: CommandRow, args: readonly Uint8Array[]): readonly Uint8Array[] {
   if (row.routing === 'together') return keysTogether(row, args);
   const count = keyCount(row, args);
@@ -213,7 +212,7 @@ export function mergeReplies(
   }
 }
 
-/** The row of a command that a door has checked. */
+/** Returns the spec of a validated command. */
 export const rowOf = (command: Command): CommandRow =>
   must(rowByCode(command.code), `command ${command.code}`);
 

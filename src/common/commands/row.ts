@@ -1,6 +1,6 @@
 /**
- * The shape of a catalogue row: pure data about one command, read by parser, gate, router,
- * prefetch, help and the coverage test. What a row does lives in machine/commands.
+ * Declarative command specs, used for parsing, validation, routing and prefetch. The handlers are
+ * in `kv/commands`.
  */
 
 /** An option word of a command (`PX 100`, `NX`); `takes` names the argument that follows. */
@@ -25,7 +25,7 @@ export interface OptionWord {
 /**
  * A positional argument. `key` is a user key, `bound` an end of a key range (empty: open),
  * `integer` a signed 64-bit decimal, `word` one of `words`, `float` a decimal as C reads it into a
- * long double, `position` a place in a walk over a shard (`catalog/walk`), `element` the name of an
+ * long double, `position` a place in a walk over a shard (`scan-cursor.ts`), `element` the name of an
  * element of the collection.
  */
 export interface Positional {
@@ -41,7 +41,7 @@ export interface CommandRow {
   /** Number of the command in entries and on the wire; never reused. */
   readonly code: number;
   readonly access: 'read' | 'write';
-  /** A row has its key first, or none at all; only `together` rows have keys elsewhere too. */
+  /** A row has its key first, or none at all; only `atomic` rows have keys elsewhere too. */
   readonly positionals: readonly Positional[];
   /** Whether the group of positionals may repeat (`mset k v k v`); such a row has no options. */
   readonly repeats?: boolean;
@@ -52,11 +52,11 @@ export interface CommandRow {
   readonly options?: readonly OptionWord[];
   /** Option groups of which one word must be there. */
   readonly requires?: readonly string[];
-  /** Its arguments are commands of their own and keys that are watched (`kv/catalog/exec`). */
+  /** Its arguments are commands of their own and keys that are watched (`exec.ts`). */
   readonly nests?: true;
   /**
    * one: a single key · keys: split by shard, merged · shards: asked of every shard in order ·
-   * together: several keys of one shard, run once for all of them · bucket: a place in one bucket
+   * atomic: several keys of one shard, run once for all of them · bucket: a place in one bucket
    */
   readonly routing: 'one' | 'keys' | 'shards' | 'together' | 'bucket';
   readonly merge: 'only' | 'sum' | 'in-order' | 'pages' | 'random';

@@ -1,7 +1,7 @@
-/** Rows of commands on string values. Integers are decimal text, as in Redis. */
+/** String command specs. Integers are stored as decimal text, as in Redis. */
 import type { CommandRow, OptionWord } from './row.js';
 
-/** A relative time never reaches the log: the leader turns PX into PXAT (`times.ts`). */
+/** A relative time never reaches the log: the leader turns PX into PXAT (`expiry.ts`). */
 export const EXPIRY_OPTIONS: readonly OptionWord[] = [
   {
     word: 'PX',

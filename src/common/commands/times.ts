@@ -1,6 +1,5 @@
 /**
- * Relative times end here: the leader turns PX into PXAT before it proposes, so that the log holds
- * a fact and every replica the same deadline (DESIGN section 6, "Time").
+ * Converts PX to PXAT on the leader before proposing, so that every replica stores the same expiry.
  */
 import { toByteKey } from '../bytes.js';
 import type { EpochMs } from '../ids.js';

@@ -1,4 +1,4 @@
-/** Rows of commands that carry commands (`exec.ts`). */
+/** The spec of `exec`. Its encoding is in `exec.ts`. */
 import { EXEC_CODE } from './exec.js';
 import type { CommandRow } from './row.js';
 

@@ -1,4 +1,4 @@
-/** Rows of commands that look at how a value is made. */
+/** Specs of OBJECT, DUMP, RESTORE and SORT. */
 import { MAX_DUMP_BYTES } from '../limits.js';
 import type { CommandRow } from './row.js';
 import { EXPIRY_OPTIONS } from './strings.js';

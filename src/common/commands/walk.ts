@@ -1,13 +1,10 @@
 /**
- * Places in a walk over all keys, bucket by bucket and in byte order inside a bucket, and how they
- * fit into the cursor of a Redis client (docs/redis.md, "SCAN"): some make a JavaScript number of
- * it, which is exact below 2^53 alone.
+ * SCAN positions and cursors. A position is a bucket and the last key returned from it. A key's
+ * bucket never changes, so scanning in bucket order is unaffected by resharding.
  *
- * A key's bucket never changes, so a walk in the order of buckets meets every key that is there
- * all the time, whichever shards own the buckets meanwhile. A place is a bucket and the last key
- * seen there. A cursor has room for the bucket and 45 bits of a hash of that key: whoever still
- * knows the key goes on behind it; else the shard looks for the first key with this hash, and
- * begins the bucket again when there is none (it was deleted): keys may come twice, none is missed.
+ * Some clients parse cursors as doubles, so a cursor has 53 bits: the bucket and a 45-bit hash of
+ * the key. A node that has the key cached resumes after it. Otherwise the shard searches for the
+ * hash, and restarts the bucket if the key was deleted. Keys may repeat, but none is missed.
  */
 import { asBuffer } from '../bytes.js';
 

@@ -1,6 +1,6 @@
 /**
- * A command made ready to run: row, options and the places of its keys, worked out once per entry,
- * before apply, and used both to bring rows into memory and to run.
+ * Resolves a command's spec, options and key references once per entry. Prefetch and execution both
+ * use the result.
  */
 import { toByteKey } from '../../common/bytes.js';
 import { rowByCode } from '../../common/commands/catalog.js';
@@ -22,21 +22,21 @@ import { UnknownEntry } from '../../rpc/codec/entry/unknown.js';
 import type { PrefetchRequest } from '../../storage/store/types.js';
 import { memberName } from '../collections/names.js';
 
-/** The keys of one bucket, or all of them. */
+/** A parsed command, ready to execute. */
 export interface Call {
   readonly row: CommandRow;
   readonly command: Command;
   readonly options: Options;
-  /** One per key, in order; none for a range. Of a transaction: all that it watches and meets. */
+  /** One per key, in order; empty for a range command. For EXEC, all watched and accessed keys. */
   readonly wants: readonly PrefetchRequest[];
-  /** The commands of a transaction, in order, and what must not have changed for them to run. */
+  /** For EXEC, the queued commands in order. They run only if no `watched` key has changed. */
   readonly inner?: readonly Call[];
   readonly watched?: readonly Watched[];
-  /** The second key takes the elements of the first over, instead of copying them. */
+  /** The destination key adopts the source's element records instead of copying them. */
   readonly takes?: true;
 }
 
-/** A call whose keys lie in several buckets, taken apart: sessions remember by bucket. */
+/** The part of a multi-key call that belongs to one bucket. Deduplication is per bucket. */
 export interface CallPart extends Call {
   readonly positions: readonly number[] | null;
 }
@@ -63,9 +63,11 @@ function needOf(row: CommandRow, options: Options): PrefetchRequest['need'] {
 }
 
 /**
- * `rules`: those of the entry. Null: the arguments do not fit the row, or name a relative time,
- * which only a leader's mistake can bring here. A command this build does not know stops the
- * replica, as an unknown entry does.
+ * Parses a command.
+ *
+ * @returns Null if the arguments are invalid or contain a relative time (which the leader should
+ *   have resolved).
+ * @throws If the command code is unknown to this build. This stops the replica.
  */
 export function prepareCall(command: Command): Call | null {
   const { args, database } = command;
@@ -95,12 +97,12 @@ function withElements(
 ): PrefetchRequest {
   const elements = elementsOf(row, args);
   if (elements.length === 0) return want;
-  // Written out: a transaction may have many thousands, and a spread costs as much as all the rest.
+  // Avoids object spread, which would double the cost of preparing a large transaction.
   const { bucket, database, key, need } = want;
   return { bucket, database, key, need, elements: elements.map(memberName) };
 }
 
-/** The second key may lie in another database. */
+/** Prepares an atomic multi-key command. The second key may be in another database. */
 function prepareTogether(
   row: CommandRow,
   command: Command,
@@ -117,7 +119,7 @@ function prepareTogether(
   return { row, command, options, wants: [{ ...from, allElements: true }, to] };
 }
 
-/** Null: a command inside it could never run here; the others then do not run either. */
+/** Returns null, rejecting the whole transaction, if any queued command is invalid. */
 function prepareTransaction(row: CommandRow, command: Command): Call | null {
   const transaction = decodeExec(command.args);
   if (transaction === null) return null;
@@ -134,7 +136,7 @@ function prepareTransaction(row: CommandRow, command: Command): Call | null {
   return { row, command, options: NO_OPTIONS, wants, inner, watched };
 }
 
-/** Null: all keys lie in one bucket, or belong together, and the call runs as it is. */
+/** Returns null if the call needs no splitting: it is atomic or all its keys share a bucket. */
 export function splitByBucket(call: Call): readonly CallPart[] | null {
   const { wants, row, options } = call;
   if (row.routing === 'together') return null;

@@ -1,20 +1,24 @@
 /**
- * What the commands of one entry may take in time, memory and answers. While an entry is applied
- * its shard stands still on every node, and again whenever it is replayed; and a few bytes of the
- * log can ask for a lot. Counted from the log and the rows alone, so every replica counts the same.
+ * Limits the CPU time, memory and reply size of the commands in one log entry.
+ *
+ * Applying an entry blocks its shard on every replica, and again on every replay, and a short
+ * command can request a lot of work. Usage is computed only from the log and the stored data, so
+ * all replicas reach the same decision.
  */
 import { MAX_REPLY_BYTES } from '../../common/limits.js';
 import type { Reply } from '../../common/reply.js';
 import { ITEM_OVERHEAD_BYTES, replyBytes } from '../../common/reply.js';
 import type { KeyMeta } from '../../storage/store/types.js';
 
-/** Of a command, or of a transaction in all: about two tenths of a second. */
+/** CPU limit per command or transaction: about 200 ms. */
 const MAX_STEPS = 17 * 1024 * 1024;
-/** Values that a command, or a transaction, makes beside those that it brings along. */
+/** Limit on the values that a command or transaction creates, excluding its own arguments. */
 export const MAX_MADE_BYTES = 64 * 1024 * 1024;
-/** Values that a command, or a transaction, looks at: all that BITOP has time to put together. */
+/**
+ * Limit on the values that a command or transaction reads: what BITOP can process in `MAX_STEPS`.
+ */
 export const MAX_SEEN_BYTES = 16 * MAX_STEPS;
-/** So many bytes are copied into a new row, with its checksum, in the time of a step. */
+/** Bytes that can be copied into a new record and checksummed in one step. */
 const ROW_BYTES_OF_A_STEP = 32;
 
 interface Taken {
@@ -30,9 +34,9 @@ export class Effort {
   readonly #entry: Taken = { steps: 0, made: 0 };
   readonly #seen = new Set<string>();
   #seenBytes = 0;
-  /** Of the transaction that runs; null: each command has all for itself. */
+  /** Usage of the running transaction. If null, each command gets a full budget. */
   #together: Together | null = null;
-  /** The revision given out last before the entry. */
+  /** The shard's revision before this entry. */
   #before = 0;
 
   beginEntry(revision: number): void {
@@ -43,30 +47,30 @@ export class Effort {
     this.#before = revision;
   }
 
-  /** The entry has done enough: what follows in it is asked again, and runs in a later one. */
+  /** Once true, the entry's remaining commands are rejected and retried in a later entry. */
   get isSpent(): boolean {
     const { steps, made } = this.#entry;
     return steps >= MAX_STEPS || made >= MAX_MADE_BYTES || this.#seenBytes >= MAX_MADE_BYTES;
   }
 
-  /** Of values that the commands of the entry have looked at. */
+  /** Total size of the values read by this entry. */
   get seenBytes(): number {
     return this.#seenBytes;
   }
 
-  /** A value counts once. */
+  /** Counts each key once per entry. */
   see(name: string, bytes: number): void {
     if (this.#seen.has(name)) return;
     this.#seen.add(name);
     this.#seenBytes += bytes;
   }
 
-  /** An element, which shows its size only then: it counts each time. */
+  /** Counts every read of an element, since its size is not known in advance. */
   seeElement(bytes: number): void {
     this.#seenBytes += bytes;
   }
 
-  /** So many commands of one transaction, which share what they may take. */
+  /** Runs a transaction of `commands` commands that share one budget. */
   together<T>(commands: number, work: () => T): T {
     this.#together = { steps: 0, made: 0, told: commands * ITEM_OVERHEAD_BYTES };
     try {
@@ -76,30 +80,30 @@ export class Effort {
     }
   }
 
-  /** A step is about 10 ns. False: the command shall fail, and do nothing. */
+  /** Reserves CPU time in steps of about 10 ns. On false, the command must fail without effect. */
   mayTake(steps: number): boolean {
     return this.#take(steps, 0);
   }
 
   /**
-   * For a value of `bytes` that the command does not bring along, in the place of `old`. False: the
-   * command shall fail, and do nothing.
+   * Reserves memory for a computed value that replaces `old`. On false, the command must fail
+   * without effect.
    */
   mayMake(old: KeyMeta | null, bytes: number): boolean {
-    // What this very entry has made is given up for the new.
+    // Replacing a value created by this entry frees its memory.
     const freed = old !== null && old.revision > this.#before ? old.size : 0;
     return this.#take(bytes / ROW_BYTES_OF_A_STEP, Math.max(0, bytes - freed));
   }
 
   /**
-   * Before something goes that only the answer tells, a list with so many items or none. False: the
-   * answer would be too large to arrive, so the command shall fail, and do nothing.
+   * Checks that a reply of this size can be delivered. Destructive reads call this first and fail
+   * without effect on false, since the data would otherwise be lost.
    */
   mayTell(bytes: number, items = 0): boolean {
     return (this.#together?.told ?? 0) + bytes + items * ITEM_OVERHEAD_BYTES <= MAX_REPLY_BYTES;
   }
 
-  /** An answer of the transaction. False: it is too large beside those before it. */
+  /** Adds a reply to the transaction's total. Returns false if that would exceed the limit. */
   tell(reply: Reply): boolean {
     const bytes = replyBytes(reply, ITEM_OVERHEAD_BYTES);
     if (!this.mayTell(bytes)) return false;

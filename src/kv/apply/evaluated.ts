@@ -1,4 +1,4 @@
-/** Entries that a leader worked out beforehand: effects of what it evaluated, and expiry. */
+/** Applies entries precomputed by the leader: evaluated effects, key expiry and field expiry. */
 import { assert } from '../../common/assert.js';
 import type { Term } from '../../common/ids.js';
 import { contains } from '../../common/shard/descriptor.js';
@@ -10,9 +10,9 @@ import { admit, CONFLICT, MOVED, type Shard } from './write.js';
 export type PayloadOf<K extends EntryPayload['kind']> = Extract<EntryPayload, { kind: K }>;
 
 /**
- * Effects stand only if the leader that evaluated them still leads (its term is the entry's) and
- * nothing they read has changed. A conflict leaves no record, so the leader may evaluate again
- * under the same sequence. The whole reply lies under each bucket touched.
+ * Applies effects if they were evaluated in the entry's term and no key they read has changed. A
+ * conflict is not recorded in the session, so the leader can re-evaluate under the same sequence
+ * number. The full reply is recorded in every bucket touched.
  */
 export function applyEffects(
   shard: Shard,
@@ -22,7 +22,10 @@ export function applyEffects(
 ): Outcome {
   const { rows, sessions, range } = shard;
   const { reads, effects, session: stamp, reply } = payload;
-  assert(places.length === reads.length + effects.length, 'a place for each read and effect');
+  assert(
+    places.length === reads.length + effects.length,
+    'expected one key reference per read and effect',
+  );
   for (const place of places) if (!contains(range, place.bucket)) return MOVED;
   const admitted = admit(sessions, stamp, rows.time);
   if ('refusal' in admitted) return admitted.refusal;
@@ -47,8 +50,8 @@ export function applyEffects(
 }
 
 /**
- * Each key goes only if the very deadline named still stands and has passed in cluster time; one
- * that was written again, or is held by another shard now, is left alone.
+ * Deletes each key whose expiry is unchanged and has passed in log time. Skips keys that were
+ * rewritten or now belong to another shard.
  */
 export function applyExpire(
   { rows, range }: Shard,

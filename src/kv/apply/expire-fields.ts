@@ -7,15 +7,15 @@ import type { PayloadOf } from './evaluated.js';
 import type { Shard } from './write.js';
 
 /**
- * Each field goes only if the very deadline named still stands and has passed in cluster time. The
- * bound of the hash rises only if no field has got a deadline since it was read.
+ * Deletes each hash field whose expiry is unchanged and has passed in log time. Advances the hash's
+ * next-expiry bound only if no field was given an expiry since the leader read it.
  */
 export function applyExpireFields(
   { rows, range }: Shard,
   payload: PayloadOf<'expireFields'>,
   places: readonly PrefetchRequest[],
 ): void {
-  assert(places.length === payload.hashes.length, 'a place for each hash');
+  assert(places.length === payload.hashes.length, 'expected one key reference per hash');
   payload.hashes.forEach(({ generation, seen, next, fields }, i) => {
     const place = places[i] as PrefetchRequest;
     if (!contains(range, place.bucket)) return;

@@ -1,7 +1,6 @@
 /**
- * Entries behind a freeze (DESIGN section 7, "Merge"): they change nothing, not even time. Some
- * replicas have applied further than others when the neighbour takes them over, and all of them
- * must be the same then.
+ * Entries that follow a merge freeze change nothing, not even log time. Source replicas may be at
+ * different applied indexes when the merge commits, but their state must be identical.
  */
 import type { Descriptor } from '../../common/shard/descriptor.js';
 import { planMergeStep } from '../../common/shard/merge.js';
@@ -9,14 +8,14 @@ import type { EntryPayload } from '../../rpc/codec/entry/types.js';
 import type { Outcome } from '../types.js';
 import { MOVED } from './write.js';
 
-/** Whether this entry finds the shard frozen, and leaves it so. */
+/** Whether the shard is frozen and this entry does not unfreeze it. */
 export function isFrozenFor(shard: Descriptor, payload: EntryPayload | null): boolean {
   const { pact, applied } = shard;
   if (pact.kind !== 'frozen') return false;
   return payload?.kind !== 'pact' || planMergeStep(shard, payload.order, applied) === null;
 }
 
-/** Whoever waits for it asks again, and finds whose the keys are by then. */
+/** Reports `moved` for every request, so the router retries at the keys' current owner. */
 export function outcomesBehind(payload: EntryPayload | null): readonly Outcome[] {
   if (payload?.kind === 'commands') return payload.commands.map(() => MOVED);
   return payload?.kind === 'effects' ? [MOVED] : [];

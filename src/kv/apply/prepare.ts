@@ -1,7 +1,4 @@
-/**
- * An entry made ready: decoded once, its commands looked up in the catalogue, and the rows named
- * that must be in memory before it is applied.
- */
+/** Decodes an entry, parses its commands and lists the records to prefetch before it is applied. */
 import { type BucketRange, contains } from '../../common/shard/descriptor.js';
 import { decodeConfig, decodeEntry } from '../../rpc/codec/entry/codec.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
@@ -13,14 +10,14 @@ import { type Call, prepareCall, wantOf } from './call.js';
 export interface Prepared {
   /** Null for the no-op that opens a term. */
   readonly payload: EntryPayload | null;
-  /** One per command of a `commands` entry; null where the arguments are wrong. */
+  /** One per command of a `commands` entry; null if the arguments are invalid. */
   readonly calls: readonly (Call | null)[];
   /**
-   * Of `expire`, `expireFields`: one per due key. Of `effects`: of its reads, then of its effects.
-   * Of `commands`: see `takenOf`, `elementsTaken`.
+   * Keys to prefetch besides those of `calls`: the expired keys (`expire`, `expireFields`), the
+   * reads followed by the writes (`effects`), or renamed collections (`commands`).
    */
   readonly places: readonly PrefetchRequest[];
-  /** Those of the wants that ask for a whole collection. */
+  /** The prefetch requests that load an entire collection. */
   readonly wholes: readonly PrefetchRequest[];
 }
 
@@ -50,7 +47,7 @@ function wholesOf(calls: readonly (Call | null)[]): readonly PrefetchRequest[] {
   return wholes ?? NOTHING;
 }
 
-/** Collections that go to another key without a copy, under the name that they have before. */
+/** Returns the source keys of collections that are renamed without copying. */
 function takenOf(
   calls: readonly (Call | null)[],
   found: PrefetchRequest[] | null = null,
@@ -69,8 +66,8 @@ function takenOf(
 const nameOf = ({ database, key }: PrefetchRequest): string => `${database}:${key}`;
 
 /**
- * Elements that a later command asks of a collection which has another key by then: they are to be
- * found under the one that it has now. `keys`: that one, by the later one.
+ * Returns the elements that later commands access through a renamed collection, which must be
+ * prefetched under its original key. `keys` maps new keys to original keys.
  */
 function elementsTaken(
   calls: readonly (Call | null)[],
@@ -103,7 +100,7 @@ export function prepareEntry(entry: CommittedEntry): Prepared {
       if (taken === null) return { payload, calls, places: NOTHING, wholes };
       const elements = elementsTaken(calls);
       if (wholes.length === 0) return { payload, calls, places: elements, wholes };
-      // One that is asked for as a whole may be one of them, under the name that it has by then.
+      // A collection that is read in full may be a renamed one under its new key.
       const whole = taken.map((want) => ({ ...want, whole: true }));
       return { payload, calls, places: [...whole, ...elements], wholes: [...wholes, ...whole] };
     }
@@ -128,7 +125,7 @@ export function prepareEntry(entry: CommittedEntry): Prepared {
   }
 }
 
-/** What apply will look at: keys that have left the range are answered `moved` unseen. */
+/** Lists the records to prefetch. Keys outside `range` are rejected as `moved` without a read. */
 export function wantsOf(
   { calls, places }: Prepared,
   range: BucketRange,

@@ -1,7 +1,7 @@
 /**
- * The rows as a command sees them. A key whose deadline is not after applied cluster time is
- * absent, for writes and reads alike and on every replica at the same entry; its row goes later,
- * when an `expire` entry names it.
+ * A shard's keys as command handlers see them. A key becomes invisible to reads and writes once log
+ * time reaches its expiry, which happens at the same entry on every replica. Its record is deleted
+ * later, by an `expire` entry.
  */
 import { assert } from '../../common/assert.js';
 import type { ByteKey } from '../../common/bytes.js';
@@ -20,29 +20,27 @@ import { fitsInMemory } from '../../storage/store/whole.js';
 import { STRING } from '../value-type.js';
 import { Effort, MAX_SEEN_BYTES } from './effort.js';
 
-/** Whatever key it has by now: no two collections of a bucket have begun at one revision. */
+/** Identifies a collection across renames: generations are unique within a bucket. */
 const wholeName = ({ bucket }: KeyRef, generation: number): string => `${bucket}:${generation}`;
 
-/** What a string's new row says besides what follows from the old one. */
 export interface NewString {
   readonly value: Uint8Array;
   readonly deadline: EpochMs | null;
 }
 
-/** A collection whose elements have changed, and its head with them. */
+/** A collection whose elements have changed and whose key metadata must be rewritten. */
 export interface Changed {
   readonly place: KeyRef;
   headAt(revision: Revision): NewKeyRecord;
 }
 
-/** A smaller value is not worth being counted: there are not so many of them in an entry. */
+/** Smaller values are not charged to the read budget; an entry cannot hold enough to matter. */
 const SEEN_FROM_BYTES = 1024;
 
-/** Of an element, of its row's digest and of its place in order, when it is copied. */
+/** Cost of copying one element, including its digest and ordered insertion. */
 const STEPS_OF_AN_ELEMENT = 64;
 
 export class VisibleRows {
-  /** What commands may take whose work or answer grows with what they meet. */
   readonly effort = new Effort();
   readonly #state: ShardState;
   #time: EpochMs;
@@ -51,9 +49,11 @@ export class VisibleRows {
   readonly #tooLarge = new Set<string>();
   #foundAt: KeyRef | null = null;
   #found: KeyRecord | null = null;
-  /** A transaction runs. */
   #isTogether = false;
-  /** What its last command has changed: the next one mostly goes on there. */
+  /**
+   * The last modified collection. Its metadata write is deferred, as the next command often reuses
+   * it.
+   */
   #open: { readonly changed: Changed; readonly revision: Revision } | null = null;
 
   constructor(state: ShardState) {
@@ -63,30 +63,30 @@ export class VisibleRows {
     this.#revision = state.descriptor.revision;
   }
 
-  /** Applied cluster time. */
+  /** Log time: the highest timestamp applied so far. */
   get time(): EpochMs {
     return this.#time;
   }
 
   /**
-   * The reader's cluster clock, never behind applied cluster time: only for what a read says about
-   * time (`ttl`), never for what is there.
+   * The reader's cluster clock, never earlier than log time. Used only to report TTLs, never to
+   * decide whether a key exists.
    */
   get now(): EpochMs {
     return this.#now;
   }
 
-  /** The revision given out last. */
+  /** The last revision assigned. */
   get revision(): Revision {
     return this.#revision as Revision;
   }
 
-  /** Cluster time never goes back. */
+  /** Advances log time, which is monotonic. */
   advance(stamp: EpochMs): void {
     if (stamp > this.#time) this.#time = stamp;
   }
 
-  /** Another shard's rows are here, too: no revision and no time may come again. */
+  /** Keeps revisions and log time monotonic for the keys received in a merge. */
   goOnFrom({ revision, clusterTime }: Pick<Descriptor, 'revision' | 'clusterTime'>): void {
     this.#revision = Math.max(this.#revision, revision);
     this.advance(clusterTime);
@@ -96,7 +96,7 @@ export class VisibleRows {
     this.#now = now > this.#time ? now : this.#time;
   }
 
-  /** Inside an entry the log's time alone counts, for what commands there say about time too. */
+  /** Makes TTLs reported during apply depend on log time only, so they are deterministic. */
   readAtApply(): void {
     this.#now = this.#time;
   }
@@ -105,31 +105,28 @@ export class VisibleRows {
     return header.expiresAt !== null && header.expiresAt <= this.#time;
   }
 
-  /** Null: absent, or expired by applied cluster time. */
+  /** Returns null if the key is missing or expired. */
   header(place: KeyRef): KeyMeta | null {
     this.#putOpen();
     const header = place === this.#foundAt ? this.#found : this.#state.meta(place);
-    assert(header !== undefined, 'a header was not brought into memory');
+    assert(header !== undefined, 'key header was not prefetched');
     return header === null || this.isDead(header) ? null : header;
   }
 
   /**
-   * A number that is another one whenever the key has changed between two looks, also when it is
-   * gone again: its revision, or that of the last removal around it (0: never any). One whose
-   * deadline has passed has a number of its own, until it is removed.
+   * Returns a value for WATCH that changes whenever the key does, even if it is created and deleted
+   * again. This is the key's revision or, for a missing key, the revision of the last deletion in
+   * its bucket (0 if none). An expired key has a distinct value until it is deleted.
    */
   mark(place: KeyRef): number {
     this.#putOpen();
     const header = this.#state.meta(place);
-    assert(header !== undefined, 'a header was not brought into memory');
+    assert(header !== undefined, 'key header was not prefetched');
     if (header === null) return this.#state.lastRemovalRevision(place);
     return this.isDead(header) ? Number.MAX_SAFE_INTEGER - header.revision : header.revision;
   }
 
-  /**
-   * A read has looked this up already; `head` and `header` of the same place object give it until
-   * the next offer. Null: nothing is offered any more.
-   */
+  /** Caches one lookup, matched by the identity of the key reference. Pass null to clear it. */
   offer(place: KeyRef | null, head: KeyRecord | null): void {
     this.#foundAt = place;
     this.#found = head;
@@ -138,15 +135,15 @@ export class VisibleRows {
   head(place: KeyRef): KeyRecord | null {
     this.#putOpen();
     let head = place === this.#foundAt ? this.#found : this.#state.keyRecord(place);
-    // The entry asks for more than is read ahead.
+    // The entry exceeded the prefetch limit, so read synchronously.
     if (head === undefined) head = this.#state.readValue(place);
-    assert(head !== undefined, 'a value was not brought into memory');
+    assert(head !== undefined, 'value was not prefetched');
     return head === null || this.isDead(head) ? null : head;
   }
 
   /**
-   * Before a command of an entry: what it looks at lies in memory until the entry ends, and beyond
-   * what was read ahead the whole node waits for it. False: it is too much, the command shall fail.
+   * Charges a command's reads to the budget. Values stay in memory until the entry ends, and reads
+   * beyond the prefetch limit block the node. On false, the command must fail.
    */
   mayLook(wants: readonly PrefetchRequest[]): boolean {
     const before = this.effort.seenBytes;
@@ -158,14 +155,14 @@ export class VisibleRows {
     return this.effort.seenBytes - before <= MAX_SEEN_BYTES;
   }
 
-  /** Of a row dead or alive; null when it has none or is not there. */
+  /** Returns the key's expiry even if it has passed; null if the key is missing or persistent. */
   deadlineOf(place: KeyRef): EpochMs | null {
     const header = this.#state.meta(place);
-    assert(header !== undefined, 'a header was not brought into memory');
+    assert(header !== undefined, 'key header was not prefetched');
     return header === null ? null : header.expiresAt;
   }
 
-  /** `old` is what `header` or `head` gave: a key that was absent is created now. */
+  /** Writes a string. `old` is the key's current header, or null to create the key. */
   putString(
     place: KeyRef,
     old: KeyMeta | null,
@@ -184,7 +181,7 @@ export class VisibleRows {
     return revision;
   }
 
-  /** Any type of key keeps all but its deadline. */
+  /** Changes only the expiry of a key of any type. */
   putDeadline(place: KeyRef, old: KeyRecord, expiresAt: EpochMs | null): Revision {
     const revision = this.#next();
     const { type, flags, created, generation, value } = old;
@@ -193,8 +190,8 @@ export class VisibleRows {
   }
 
   /**
-   * The value, type and deadline of another key, and its elements; `old` is what lay at this place
-   * before. Null: nothing was done, it is too much.
+   * Copies another key's value, type, expiry and elements over `old`. Returns null, without effect,
+   * if that exceeds the budget.
    */
   putCopy(place: KeyRef, old: KeyMeta | null, from: KeyRecord, at: KeyRef): Revision | null {
     const elements = from.generation === 0 ? [] : this.whole(at, from.generation);
@@ -214,8 +211,8 @@ export class VisibleRows {
   }
 
   /**
-   * As `putCopy`, but in O(1): the elements come along as they are. Both keys lie in one bucket,
-   * and the other one must be removed next.
+   * Like `putCopy`, but O(1): reuses the source's element records. Both keys must be in the same
+   * bucket, and the caller must remove the source next.
    */
   putTaken(place: KeyRef, old: KeyMeta | null, from: KeyRecord, at: KeyRef): Revision | null {
     if (!this.effort.mayMake(old, from.size)) return null;
@@ -228,10 +225,7 @@ export class VisibleRows {
     return revision;
   }
 
-  /**
-   * Rows of the collection's generation; `Hash` and its like keep them and its head together. With
-   * 'start' the value may be cut off.
-   */
+  /** Reads one element of a collection generation. If `part` is set, the value may be truncated. */
   element(place: KeyRef, generation: number, name: ByteKey, part?: 'start'): Uint8Array | null {
     const known = this.#state.element(place, generation, name, part);
     const value = known === undefined ? this.#state.readElement(place, generation, name) : known;
@@ -245,8 +239,8 @@ export class VisibleRows {
   }
 
   /**
-   * The commands of a transaction. Thousands of them may change one collection: each has its
-   * revision, but the head is put once, when somebody looks for one or the last command has run.
+   * Runs a transaction. Thousands of commands may modify one collection: each gets a revision, but
+   * the key metadata is written only at the next lookup or when the transaction ends.
    */
   together<T>(commands: number, work: () => T): T {
     this.#isTogether = true;
@@ -258,13 +252,13 @@ export class VisibleRows {
     }
   }
 
-  /** The collection of this place, if its head is still to be put. */
+  /** Returns the collection at this key if its metadata write is still deferred. */
   openAt({ database, key }: KeyRef): Changed | null {
     const changed = this.#open?.changed ?? null;
     return changed?.place.key === key && changed.place.database === database ? changed : null;
   }
 
-  /** After the elements of a collection. */
+  /** Writes a collection's key metadata. Call after writing its elements. */
   putCollection(changed: Changed): void {
     if (this.#open?.changed !== changed) this.#putOpen();
     this.#open = { changed, revision: this.#next() };
@@ -279,8 +273,8 @@ export class VisibleRows {
   }
 
   /**
-   * Before the commands of an entry. What is too large to be handled as a whole is so for all of
-   * them, because nobody could load it between two of them.
+   * Resets the budget. A collection that is too large to load in full at this point stays so for
+   * the whole entry, because nothing can be loaded between commands.
    */
   beginEntry(wants: readonly PrefetchRequest[]): void {
     this.effort.beginEntry(this.#revision);
@@ -292,11 +286,11 @@ export class VisibleRows {
     }
   }
 
-  /** All elements in order; null: too large. The entry's wants have asked for it as a whole. */
+  /** Returns all elements of a fully prefetched collection in order, or null if it is too large. */
   whole(place: KeyRef, generation: number): ElementPage['items'] | null {
     if (this.#tooLarge.has(wholeName(place, generation))) return null;
     const items = this.#state.allElements(place, generation);
-    assert(items !== null, 'a whole collection was not brought into memory');
+    assert(items !== null, 'collection was not prefetched in full');
     return items;
   }
 
@@ -306,8 +300,8 @@ export class VisibleRows {
   }
 
   /**
-   * Deletes all keys of a database, or of every user's, in these buckets; how many there were,
-   * expired ones too.
+   * Deletes all keys of one database (all user databases if null) in these buckets. Returns the
+   * number deleted, including expired keys.
    */
   wipe(database: number | null, buckets: BucketRange): number {
     const { keys } = this.#state.counts(database ?? undefined, buckets);
@@ -315,7 +309,7 @@ export class VisibleRows {
     return keys;
   }
 
-  /** The row is there, dead or alive. */
+  /** Deletes a key. Its record must exist, but may be expired. */
   remove(place: KeyRef): Revision {
     this.#putOpen();
     const revision = this.#next();

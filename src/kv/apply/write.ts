@@ -1,8 +1,9 @@
 /**
- * One command of an entry, in the order of the checks: is there time for it, does the shard still
- * own its keys, may the request still run, has it run before, and only then what its row does.
- * Dedupe is by bucket: a session record lies under each bucket the request touched, so after a
- * split or merge each bucket knows for itself what it has already done.
+ * Applies one write command. Checks the entry's budget, key ownership, session admission and
+ * deduplication, in that order, and then runs the handler.
+ *
+ * A request leaves a deduplication record in each bucket it touches, so the records follow their
+ * keys through splits and merges.
  */
 
 import { bucketsNamed } from '../../common/commands/buckets.js';
@@ -38,8 +39,8 @@ export interface Shard {
 }
 
 /**
- * Keys that belong together: run once, the whole reply under each bucket touched; any of them
- * knows it again.
+ * Runs an atomic multi-key command once and records the full reply in every bucket touched, so any
+ * of them can detect a retry.
  */
 function runTogether(shard: Shard, session: Session, stamp: RequestId, call: Call): Reply {
   const buckets = new Set(call.wants.map(({ bucket }) => bucket));
@@ -53,9 +54,9 @@ function runTogether(shard: Shard, session: Session, stamp: RequestId, call: Cal
 }
 
 /**
- * Of all keys: each bucket knows whether it has its part behind it, whatever splits and merges came
- * since. Those that run together have their sum under the first of them, so that any shards that
- * are asked again come to the same in all.
+ * Runs a keyspace-wide command on the buckets that have not executed it yet. Each contiguous run
+ * records its total in its first bucket and zero in the rest, so a retry sums to the same reply
+ * after any splits and merges.
  */
 function runOnAll(shard: Shard, session: Session, stamp: RequestId, call: Call): Reply {
   const { first, last } = bucketsNamed(call.options, shard.range) ?? shard.range;
@@ -88,7 +89,7 @@ function runOnce(shard: Shard, session: Session, stamp: RequestId, call: Call): 
   return reply;
 }
 
-/** The session of a request that may run, or the outcome that says why it may not. */
+/** Returns the request's session, or the outcome that rejects the request. */
 export function admit(
   sessions: Sessions,
   stamp: RequestId,
@@ -104,7 +105,7 @@ export function applyWrite(shard: Shard, call: Call | null, write: ShardWrite): 
   if (call === null || call.row.access !== 'write') return MALFORMED;
   if (shard.rows.effort.isSpent) return MOVED;
   const { requestId, rangeEpoch } = write;
-  // Of all keys: the caller must know which buckets that is, or the others would be left out.
+  // A keyspace-wide command routed with a stale range epoch could miss buckets.
   if (call.wants.length === 0) {
     const isAll = rangeEpoch === shard.rangeEpoch;
     if (!isAll || bucketsNamed(call.options, shard.range) === null) return MOVED;

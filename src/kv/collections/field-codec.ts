@@ -1,7 +1,8 @@
 /**
- * What the rows of a hash hold beside the store's own bytes. A head: version, count of fields, and
- * the revision at which a field last got a deadline. A field: flags (1: a deadline of seven bytes
- * follows), value.
+ * Encodes the payloads of a hash's records.
+ *
+ * - Metadata: version, field count, and the revision at which a field was last given an expiry.
+ * - Field: a flags byte, a 7-byte expiry if `HAS_EXPIRY` is set, and the value.
  */
 import { assert } from '../../common/assert.js';
 import { asBuffer } from '../../common/bytes.js';
@@ -23,8 +24,9 @@ export interface Field {
   readonly deadline: EpochMs | null;
 }
 
-/** Bytes whose CRC was right and that no build of this version wrote. */
-const unknown = (what: string): RkvError => new RkvError('CORRUPT', `${what} of no known form`);
+/** For a record with a valid CRC but an unknown format. */
+const unknown = (what: string): RkvError =>
+  new RkvError('CORRUPT', `cannot decode ${what}: unknown format`);
 
 export function encodeHashHead({ count, dueRevision }: HashHead): Buffer {
   const bytes = Buffer.allocUnsafe(HEAD_BYTES);
@@ -36,7 +38,7 @@ export function encodeHashHead({ count, dueRevision }: HashHead): Buffer {
 
 export function decodeHashHead(value: Uint8Array): HashHead {
   const bytes = asBuffer(value);
-  if (bytes.length !== HEAD_BYTES || bytes[0] !== HEAD_VERSION) throw unknown('the head of a hash');
+  if (bytes.length !== HEAD_BYTES || bytes[0] !== HEAD_VERSION) throw unknown('hash metadata');
   return {
     count: getUint56(bytes, 1),
     dueRevision: getUint56(bytes, 1 + UINT56_BYTES) as Revision,
@@ -44,7 +46,7 @@ export function decodeHashHead(value: Uint8Array): HashHead {
 }
 
 export function encodeField({ value, deadline }: Field): Buffer {
-  assert(deadline === null || deadline >= 0, 'a deadline is not negative');
+  assert(deadline === null || deadline >= 0, 'expiry must not be negative');
   const at = deadline === null ? 1 : 1 + UINT56_BYTES;
   const bytes = Buffer.allocUnsafe(at + value.length);
   bytes[0] = deadline === null ? 0 : HAS_DEADLINE;

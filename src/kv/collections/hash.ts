@@ -1,10 +1,10 @@
 /**
- * A hash as one command sees it: fields by name, the head put once at the end. A field whose
- * deadline is not after applied cluster time is absent, though its row is still there; it counts
- * until it is deleted or overwritten, or an `expireFields` entry names it.
+ * A mutable view of a hash for command handlers. `commit` writes the key metadata once at the end.
  *
- * Beside a field with a deadline lies a row in the order of deadlines, without payload; the head's
- * `wake` is a lower bound of them all, so the leader finds what is due by a short read.
+ * A field is invisible once log time reaches its expiry, but counts toward the length until it is
+ * deleted, overwritten or removed by an `expireFields` entry. Each expiring field also has an empty
+ * index record ordered by expiry. The key metadata holds a lower bound of those expiries, so the
+ * leader can find expired fields with a short read.
  */
 import { EMPTY_BYTES, toByteKey } from '../../common/bytes.js';
 import type { EpochMs, Revision } from '../../common/ids.js';
@@ -20,10 +20,9 @@ import {
 } from './field-codec.js';
 import { dueName, memberName } from './names.js';
 
-/** A field of which the value may be cut off. */
 type Timed = Pick<Field, 'deadline'>;
 
-/** Of what lay there before. */
+/** Metadata carried over from the key's previous value. */
 interface Kept {
   readonly created: Revision | null;
   readonly deadline: EpochMs | null;
@@ -53,7 +52,7 @@ export class Hash implements Changed {
     this.#wake = head?.stats?.nextElementExpiry ?? null;
   }
 
-  /** Null: the key holds something else. */
+  /** Returns null if the key holds another type. */
   static open(rows: VisibleRows, place: KeyRef): Hash | null {
     const left = rows.openAt(place);
     if (left instanceof Hash && !left.isDue({ deadline: left.#deadline })) return left;
@@ -63,7 +62,7 @@ export class Hash implements Changed {
     return new Hash(rows, place, head, { created, deadline: expiresAt });
   }
 
-  /** An empty one that, once it is put, replaces whatever is there (`old`). */
+  /** Creates an empty hash that replaces `old` on commit. */
   static begin(
     rows: VisibleRows,
     place: KeyRef,
@@ -75,7 +74,7 @@ export class Hash implements Changed {
     return hash;
   }
 
-  /** Fields, those included that are due and not yet gone. */
+  /** Number of fields, including expired ones that have not been deleted yet. */
   get count(): number {
     return this.#count;
   }
@@ -98,7 +97,7 @@ export class Hash implements Changed {
     return found !== null && !this.isDue(found);
   }
 
-  /** Null: it has none, or is not there. */
+  /** Returns null if the field is missing or has no expiry. */
   deadlineOf(field: Uint8Array): EpochMs | null {
     const found = this.timed(field);
     return found === null || this.isDue(found) ? null : found.deadline;
@@ -108,7 +107,7 @@ export class Hash implements Changed {
     return deadline !== null && deadline <= this.#rows.time;
   }
 
-  /** True: it was not there. `name` is that of its row, for who knows it. */
+  /** Returns true if the field is new. Pass `name`, the element name, if it is already computed. */
   set(
     field: Uint8Array,
     value: Uint8Array,
@@ -127,7 +126,7 @@ export class Hash implements Changed {
     return old === null || this.isDue(old);
   }
 
-  /** False: it was not there. A field that is due goes too, and was not there. */
+  /** Returns whether the field existed. An expired field is deleted but reported as missing. */
   delete(field: Uint8Array, name = memberName(field)): boolean {
     const old: Timed | null = this.#row(name, 'start');
     if (old === null) return false;
@@ -138,19 +137,19 @@ export class Hash implements Changed {
     return !this.isDue(old);
   }
 
-  /** What a search has found: no field is due before. */
+  /** Sets the lower bound of all field expiries. */
   setWake(wake: EpochMs | null): void {
     if (wake === this.#wake) return;
     this.#wake = wake;
     this.#changed = true;
   }
 
-  /** What is known of the row without its value, due or not. */
+  /** Looks up a field, even an expired one, without loading its value. */
   timed(field: Uint8Array): Timed | null {
     return this.#row(memberName(field), 'start');
   }
 
-  /** Has the head put; the last field gone takes the key with it. */
+  /** Writes the key metadata, or deletes the key if the hash is empty. */
   commit(): void {
     if (!this.#changed) return;
     this.#changed = false;

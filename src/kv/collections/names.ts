@@ -1,16 +1,16 @@
 /**
- * Names of element rows. A member (a field of a hash; of a set later) lies under a hash of its
- * bytes: so the order of members is a number of 32 bits, which a cursor can hold, and a random
- * number falls onto a random member. Members of one hash lie beside each other by their bytes.
+ * Names of element records. Members (hash fields) are ordered by a 32-bit hash code, then by their
+ * bytes. A position therefore fits in an HSCAN cursor, and seeking to a random number finds a
+ * random member.
  */
 import type { ByteKey } from '../../common/bytes.js';
 import { toByteKey } from '../../common/bytes.js';
 import { crc32 } from '../../common/checksum.js';
 import type { EpochMs } from '../../common/ids.js';
 
-/** kind, hash */
+/** One type byte and a 4-byte hash code. */
 const MEMBER_PREFIX = 5;
-/** kind, deadline of eight bytes */
+/** One type byte and an 8-byte expiry. */
 const DUE_PREFIX = 9;
 const TWO_32 = 2 ** 32;
 
@@ -22,7 +22,7 @@ export const DUE_TO: ByteKey = '\x02';
 const char = (byte: number): string => String.fromCharCode(byte & 0xff);
 const word = (n: number): string => char(n >>> 24) + char(n >>> 16) + char(n >>> 8) + char(n);
 
-/** A permutation, so that neighbours of the CRC are none (finalizer of MurmurHash3, A. Appleby). */
+/** CRC-32 followed by the MurmurHash3 finalizer (A. Appleby), which scatters similar CRCs. */
 export function memberHash(member: Uint8Array): number {
   let h = crc32(member);
   h = Math.imul(h ^ (h >>> 16), 0x85ebca6b);
@@ -30,7 +30,7 @@ export function memberHash(member: Uint8Array): number {
   return (h ^ (h >>> 16)) >>> 0;
 }
 
-/** Where members of this hash begin; 2^32 and above: behind all of them. */
+/** The lower bound of members with this hash code. 2^32 and above map to the end of the range. */
 export const memberPosition = (hash: number): ByteKey =>
   hash >= TWO_32 ? MEMBERS_TO : MEMBERS_FROM + word(hash);
 
@@ -45,7 +45,7 @@ export function hashOf(name: ByteKey): number {
   return hash;
 }
 
-/** A row beside a member that has a deadline: in the order of deadlines, without payload. */
+/** The name of a member's expiry index record, which has no payload and sorts by expiry. */
 export const dueName = (deadline: EpochMs, member: ByteKey): ByteKey =>
   DUE_FROM + word(Math.floor(deadline / TWO_32)) + word(deadline >>> 0) + member;
 

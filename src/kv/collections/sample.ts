@@ -1,11 +1,11 @@
-/** Random members of a collection, decided by a seed, so that every replica draws the same. */
+/** Seeded random sampling, so that every replica picks the same members. */
 import { createPrng, type Prng } from '../../common/prng.js';
 
 /** A generator from a 64-bit seed. */
 export const prngOf = (seed: bigint): Prng =>
   createPrng(Number(BigInt.asUintN(32, seed ^ (seed >> 32n))));
 
-/** `count` of the items in random order, each once; all of them if there are no more. */
+/** Returns up to `count` distinct items in random order (partial Fisher-Yates shuffle). */
 export function withoutRepetition<T>(items: readonly T[], count: number, prng: Prng): T[] {
   const pool = [...items];
   const taken = Math.min(count, pool.length);
@@ -23,7 +23,7 @@ export function withRepetition<T>(items: readonly T[], count: number, prng: Prng
   return Array.from({ length: count }, () => items[prng.below(items.length)] as T);
 }
 
-/** Keeps `count` of a stream, each with the same odds (algorithm R of J. Vitter, 1985). */
+/** Samples `count` items uniformly from a stream (Algorithm R, J. Vitter, 1985). */
 export class Reservoir<T> {
   readonly items: T[] = [];
   readonly #count: number;

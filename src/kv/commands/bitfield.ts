@@ -1,4 +1,4 @@
-/** What BITFIELD does: integers of 1 to 64 bits, anywhere in a string, the highest bit first. */
+/** BITFIELD handlers: big-endian integers of 1 to 64 bits at any bit offset in a string. */
 import {
   type BitfieldOp,
   type BitfieldType,
@@ -13,7 +13,7 @@ import type { VisibleRows } from '../apply/visible-rows.js';
 import { grown, stringOf } from './bits.js';
 import { failed, integer, NULL } from './replies.js';
 
-/** Of the three or four that read or write a field, in steps of `Effort.mayTake`. */
+/** Execution budget steps per argument; an operation has three or four arguments. */
 const STEPS_OF_A_WORD = 64;
 
 type Write = Exclude<BitfieldOp, { kind: 'get' }>;

@@ -1,4 +1,4 @@
-/** What BITOP does: bytes of several strings put together, the shorter ones ending in zeros. */
+/** BITOP handler. Shorter inputs are padded with zeros. */
 import { toByteKey } from '../../common/bytes.js';
 import { BIT_OPERATIONS } from '../../common/commands/bits.js';
 import type { Reply } from '../../common/reply.js';
@@ -91,7 +91,7 @@ function combine(operation: Operation, sources: readonly Uint8Array[], length: n
   }
 }
 
-/** So many are put together in the time of a step of `Effort.mayTake`. */
+/** So many are put together in the time of a step of `ExecutionBudget`. */
 const BYTES_OF_A_STEP = 16;
 
 const OPERATIONS: readonly string[] = BIT_OPERATIONS;

@@ -1,4 +1,4 @@
-/** What commands on single bits and ranges of bits do. Expiry stays. */
+/** Handlers for SETBIT, GETBIT, BITCOUNT and BITPOS. Writes preserve the expiry. */
 import { asBuffer, EMPTY_BYTES } from '../../common/bytes.js';
 import { bitOffset } from '../../common/commands/bitfield.js';
 import { integerOption } from '../../common/commands/grammar.js';
@@ -12,7 +12,7 @@ import { STRING } from '../value-type.js';
 import { failed, integer, ONE, ZERO } from './replies.js';
 
 const MINUS_ONE = integer(-1);
-/** So many are looked at in the time of a step of `Effort.mayTake`. */
+/** So many are looked at in the time of a step of `ExecutionBudget`. */
 const BYTES_OF_A_STEP = 4;
 const ONES = Uint8Array.from({ length: 256 }, (_, byte) => {
   let count = 0;

@@ -1,4 +1,4 @@
-/** Who runs the rows of hashes. */
+/** The table of hash command handlers. */
 import { hgetall, hkeys, hrandfield, hscan, hvals } from './hash-reads.js';
 import { hexpire, hpersist, hpexpiretime, hpttl } from './hash-times.js';
 import {
@@ -21,7 +21,7 @@ import type { Handler } from './table.js';
 
 const TOO_LARGE = failed('TOO_LARGE');
 
-/** What a field takes to be looked up and written, in steps of `Effort.mayTake`. */
+/** What a field takes to be looked up and written, in steps of `ExecutionBudget`. */
 const STEPS_OF_A_FIELD = 128;
 
 /** A command may name hundreds of thousands of fields, and its shard would wait for all of them. */

@@ -1,7 +1,6 @@
 /**
- * Reads that look at many fields of a hash. Inside an entry they run on the whole hash in memory;
- * a plain read goes through it page by page (`machine/collection-reader`). What both answer is said
- * here once.
+ * Commands that read many fields of a hash. During apply they use the prefetched hash; read-only
+ * requests page through the store (`kv/collection-reader.ts`). Both share these reply builders.
  */
 import { integerOption } from '../../common/commands/grammar.js';
 import { parseInteger } from '../../common/commands/integer.js';
@@ -22,7 +21,7 @@ export interface NamedField extends Field {
   readonly name: string;
 }
 
-/** What a field of a whole hash takes to be read, in steps of `Effort.mayTake`. */
+/** What a field of a whole hash takes to be read, in steps of `ExecutionBudget`. */
 const STEPS_OF_A_FIELD = 32;
 
 const DEFAULT_SCAN_COUNT = 10;

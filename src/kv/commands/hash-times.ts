@@ -1,4 +1,4 @@
-/** Deadlines of single fields: what is set and told, field by field, in a list. */
+/** Handlers that set and report the expiry of hash fields. */
 
 import { elementsOf } from '../../common/commands/elements.js';
 import type { EpochMs } from '../../common/ids.js';

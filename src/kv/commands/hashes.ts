@@ -1,4 +1,4 @@
-/** What commands on hashes do. A hash is there as long as it has a field. */
+/** Hash command handlers. A hash exists as long as it has at least one field. */
 import { type ByteKey, toByteKey } from '../../common/bytes.js';
 import { elementsOf } from '../../common/commands/elements.js';
 import {

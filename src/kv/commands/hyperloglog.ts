@@ -1,4 +1,4 @@
-/** What PFADD, PFCOUNT and PFMERGE do to strings that are HyperLogLogs. */
+/** Handlers for PFADD, PFCOUNT and PFMERGE. */
 import type { FailureCode, Reply } from '../../common/reply.js';
 import type { KeyRecord, KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
@@ -19,7 +19,7 @@ import { failed, integer, ONE, ZERO } from './replies.js';
 
 const DENSE_FORM = 0;
 const FORM_AT = 4;
-/** In steps of `Effort.mayTake`: an element to be added, a value to be read, one to be made. */
+/** In steps of `ExecutionBudget`: an element to be added, a value to be read, one to be made. */
 const STEPS_OF_AN_ELEMENT = 128;
 const STEPS_OF_A_SOURCE = REGISTERS;
 const STEPS_OF_A_MERGE = 4 * REGISTERS;

@@ -1,4 +1,4 @@
-/** What commands on keys of any type do. */
+/** Handlers for commands on keys of any type. */
 
 import { integerOption } from '../../common/commands/grammar.js';
 import type { EpochMs } from '../../common/ids.js';
@@ -121,7 +121,7 @@ export function move(rows: VisibleRows, call: Call): Reply {
   return moveValue(rows, call, head, null) ? ONE : failed('TOO_LARGE');
 }
 
-/** Onto itself: 0, the doors refuse it by its words. */
+/** Copying a key onto itself returns 0; the RESP server rejects it earlier. */
 export function copy(rows: VisibleRows, call: Call): Reply {
   const [from, to] = twoKeys(call);
   const head = rows.head(from);

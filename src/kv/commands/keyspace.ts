@@ -1,4 +1,4 @@
-/** What commands on all keys of a shard do; those that read page by page are in machine/walk. */
+/** Handler for FLUSHDB and FLUSHALL. Keyspace scans are in `kv/bucket-scan.ts`. */
 import { bucketsNamed } from '../../common/commands/buckets.js';
 import type { Reply } from '../../common/reply.js';
 import type { Call } from '../apply/call.js';

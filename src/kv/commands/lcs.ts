@@ -1,7 +1,6 @@
 /**
- * The longest common subsequence of two strings, by dynamic programming over all pairs of places
- * (Wagner and Fischer, 1974). Redis's choice among equally long ones is kept: from the ends, back
- * in the first string only when that is strictly better.
+ * Longest common subsequence by dynamic programming (Wagner and Fischer, 1974). Ties are broken as
+ * in Redis: backtracking moves in the first string only when that is strictly better.
  */
 import { integerOption } from '../../common/commands/grammar.js';
 import type { Reply } from '../../common/reply.js';

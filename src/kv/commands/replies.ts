@@ -1,4 +1,4 @@
-/** Replies that many commands give; those that never differ are one object each. */
+/** Shared reply constants and constructors. */
 import type { Revision } from '../../common/ids.js';
 import { FAILURE_CODES, type FailureCode, type Reply } from '../../common/reply.js';
 import type { KeyRecord } from '../../storage/store/types.js';

@@ -1,4 +1,4 @@
-/** What commands on parts of strings do; offsets count bytes. */
+/** Handlers for GETRANGE and SETRANGE. Offsets are in bytes. */
 import { asBuffer, EMPTY_BYTES } from '../../common/bytes.js';
 import { parseInteger } from '../../common/commands/integer.js';
 import { MAX_VALUE_BYTES } from '../../common/limits.js';

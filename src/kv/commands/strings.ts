@@ -1,4 +1,4 @@
-/** What commands on strings do. Expiry: `set` and `mset` end it, the others keep it. */
+/** String command handlers. `set` and `mset` clear the expiry; the others preserve it. */
 import { asBuffer, toByteKey } from '../../common/bytes.js';
 import { bytesOption, integerOption } from '../../common/commands/grammar.js';
 import {
@@ -139,7 +139,7 @@ function holds(head: KeyRecord, value: Uint8Array): boolean {
 }
 
 const DIGEST_DIGITS = 16;
-/** So many are hashed in the time of a step of `Effort.mayTake`. */
+/** So many are hashed in the time of a step of `ExecutionBudget`. */
 const HASHED_BYTES_OF_A_STEP = 4;
 
 const digestOf = (value: Uint8Array): string =>
@@ -152,7 +152,7 @@ const mayHash = (rows: VisibleRows, head: KeyRecord): boolean =>
 const mayCompare = (rows: VisibleRows, { options }: Call, old: KeyRecord | null): boolean =>
   old === null || !(options.has('IFDEQ') || options.has('IFDNE')) || mayHash(rows, old);
 
-/** In either case; what has another length is nobody's digest. */
+/** Case-insensitive. A digest of the wrong length never matches. */
 function hasDigest(head: KeyRecord, digest: Uint8Array): boolean {
   if (digest.length !== DIGEST_DIGITS) return false;
   return digestOf(head.value) === toByteKey(digest).toLowerCase();

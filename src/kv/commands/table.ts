@@ -1,4 +1,4 @@
-/** Who does what: one line per row of the catalogue. Reads of ranges are in machine/scan. */
+/** Maps each command to its handler. Range reads are in `kv/scan.ts`. */
 import { assert, must } from '../../common/assert.js';
 import { CATALOG } from '../../common/commands/catalog.js';
 import type { Reply } from '../../common/reply.js';

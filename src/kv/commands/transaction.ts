@@ -1,6 +1,6 @@
 /**
- * A transaction: nothing runs if a watched key has another revision; else every command runs in
- * order and sees what the ones before it did. One that fails does not stop the others, as in Redis.
+ * EXEC handler. Aborts if a watched key has changed; otherwise runs the commands in order. As in
+ * Redis, a failing command does not stop the others.
  */
 import type { Reply } from '../../common/reply.js';
 import type { KeyRef } from '../../storage/store/types.js';

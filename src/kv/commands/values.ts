@@ -1,4 +1,4 @@
-/** What commands do that look at how a value is made: DUMP, RESTORE, OBJECT, SORT. */
+/** Handlers for DUMP, RESTORE, OBJECT and SORT. */
 
 import { integerOption } from '../../common/commands/grammar.js';
 import { parseInteger } from '../../common/commands/integer.js';
@@ -22,7 +22,7 @@ const LONGEST_INTEGER = 20;
 /** Entries of a hash up to which Redis packs it, by default. */
 const PACKED_ENTRIES = 512;
 
-/** So many are summed up in the time of a step of `Effort.mayTake`. */
+/** So many are summed up in the time of a step of `ExecutionBudget`. */
 const DUMPED_BYTES_OF_A_STEP = 4;
 
 const keyOf = (call: Call): KeyRef => call.wants[0] as KeyRef;

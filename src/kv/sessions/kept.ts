@@ -1,7 +1,7 @@
 /**
- * What of a reply is remembered for a retry: any value, and lists up to a bound; beyond that, or
- * when the table is full, only that the command was applied. What is kept owns its bytes, so that
- * no entry or row stays for its sake.
+ * Decides how much of a reply to retain for retries. Oversized replies, and any reply with a
+ * payload while the table is full, are reduced to `applied`. Retained replies are copied so that
+ * they do not pin log entries or records in memory.
  */
 import { copyBytes } from '../../common/bytes.js';
 import { MAX_CACHED_LIST_REPLY_BYTES, MAX_VALUE_BYTES } from '../../common/limits.js';
@@ -9,15 +9,15 @@ import type { Reply } from '../../common/reply.js';
 import { replyBytes } from '../../common/reply.js';
 import { decodeReply, encodeReply } from '../../rpc/codec/entry/reply.js';
 
-/** Memory of a record besides its bytes, and of an item in its reply, roughly. */
+/** Approximate memory overhead per record and per reply item. */
 const RECORD_BYTES = 128;
 
-/** Memory that a record counts with against the table's bound. */
+/** The size charged against the session table's byte limit. */
 export const recordBytes = (reply: Reply): number => RECORD_BYTES + replyBytes(reply, RECORD_BYTES);
 
 const APPLIED: Reply = { kind: 'applied' };
 
-/** `full`: there is no room for replies, only for what was done. */
+/** @param full - Whether the session table is over its byte limit. */
 export function keptReply(reply: Reply, full: boolean): Reply {
   const bytes = replyBytes(reply, RECORD_BYTES);
   if (bytes === 0) return reply;

@@ -1,6 +1,7 @@
 /**
- * Session state as rows of table `s`. A mark's key is the session (16 bytes), a record's the
- * session and the sequence (24 bytes), under the bucket whose part of the reply it holds.
+ * Encodes session state for the store. A watermark's key is the session ID (16 bytes). A
+ * deduplication record's key is the session ID and sequence number (24 bytes), stored in the bucket
+ * that its reply belongs to.
  */
 import type { ByteKey } from '../../common/bytes.js';
 import type { EpochMs } from '../../common/ids.js';
@@ -20,16 +21,16 @@ export const markKey = (session: string): ByteKey => session;
 const ofUint32 = (value: number): ByteKey =>
   String.fromCharCode(value >>> 24, (value >>> 16) & 0xff, (value >>> 8) & 0xff, value & 0xff);
 
-/** Every record that a flush meets needs two of these: by characters, as a buffer costs more. */
+/** Called twice per flushed record, so it concatenates strings instead of allocating a buffer. */
 export function recordKey(session: string, sequence: number): ByteKey {
   return session + ofUint32(Math.floor(sequence / 2 ** 32)) + ofUint32(sequence % 2 ** 32);
 }
 
-/** Sequence null: the key of a mark. */
+/** `sequence` is null for a watermark key. */
 export function decodeKey(key: ByteKey): { session: string; sequence: number | null } {
   const session = key.slice(0, SESSION_BYTES);
   if (key.length === SESSION_BYTES) return { session, sequence: null };
-  if (key.length !== SESSION_BYTES + SEQUENCE_BYTES) throw malformed('key of a session row');
+  if (key.length !== SESSION_BYTES + SEQUENCE_BYTES) throw malformed('session record key');
   const bytes = Buffer.from(key.slice(SESSION_BYTES), 'latin1');
   return { session, sequence: bytes.readUInt32BE(0) * 2 ** 32 + bytes.readUInt32BE(4) };
 }
@@ -39,7 +40,7 @@ const writer = new ByteWriter();
 function open(bytes: Uint8Array): ByteReader {
   const reader = new ByteReader(bytes);
   const version = reader.byte();
-  if (version !== VERSION) throw new UnknownEntry(`session row version ${version}`);
+  if (version !== VERSION) throw new UnknownEntry(`session record version ${version}`);
   return reader;
 }
 

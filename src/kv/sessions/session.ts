@@ -1,32 +1,32 @@
-/** One session of one shard, in memory: its mark, and the records its sender may still ask for. */
+/** A client session on one shard: its ack watermark and the replies that may still be retried. */
 import type { EpochMs } from '../../common/ids.js';
 import type { Reply } from '../../common/reply.js';
 
-/** The reply of one bucket's part of a request; `next` is that of another bucket. */
+/** One bucket's reply to a request. `next` links the request's records for other buckets. */
 export interface RecordPart {
   readonly bucket: number;
   readonly firstAttempt: EpochMs;
   readonly reply: Reply;
-  /** Its row is in the store, or on its way there. */
+  /** Whether the record has been handed to the store. */
   saved: boolean;
   readonly next: RecordPart | null;
 }
 
 export class Session {
   readonly name: string;
-  /** The lowest sequence its sender still waits for. */
+  /** Ack watermark: the lowest sequence number that the client is still waiting for. */
   mark: number;
-  /** The first attempt of the request that raised the mark: all below it began no later. */
+  /** First-attempt time of the request that set the watermark. Lower sequences started no later. */
   markTime: EpochMs;
-  /** Buckets under which a row of the mark is stored: one, after a merge perhaps several. */
+  /** Buckets that store a copy of the watermark: normally one, possibly several after a merge. */
   markBuckets: number[] = [];
   markSaved = false;
-  /** Not yet stored, and stored: most are settled before a flush ever sees them. */
+  /** Records by sequence number. Most are acknowledged before a flush moves them to `stored`. */
   readonly young = new Map<number, RecordPart>();
   readonly stored = new Map<number, RecordPart>();
-  /** Something was not stored yet. */
+  /** Whether the session has unsaved changes. */
   dirty = false;
-  /** The second under which the table lists it; none yet: Infinity. */
+  /** The session's one-second slot in the table's expiry schedule, or Infinity if unscheduled. */
   listedSlot = Infinity;
 
   constructor(name: string, mark: number, markTime: EpochMs) {

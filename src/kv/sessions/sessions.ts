@@ -1,15 +1,16 @@
 /**
- * Exactly once (DESIGN section 6, "Sessions"; Ongaro's thesis §6.3; Lee et al., RIFL, 2015): what
- * a request came to is remembered until its sender says, by its mark, that it waits no longer, or
- * until its first attempt is older than the horizon; an older request is refused, never run.
+ * Request deduplication for exactly-once writes (Raft dissertation, section 6.3; Lee et al., RIFL,
+ * 2015). A reply is retained until the client's ack watermark passes it or its first attempt falls
+ * before the horizon. Requests older than the horizon are rejected, never executed.
  *
- * All of it is in memory. Rows are written only right before a flush, and only for what is alive
- * then; so memory and store are the same exact prefix of the log after a crash. Whether something
- * is alive follows from mark, times and horizon alone, never from when a replica cleaned up:
+ * The table lives in memory. Live state is written just before each flush, so after a crash the
+ * sessions and the data reflect the same log prefix.
  *
- * - a record lives while sequence ≥ mark and first attempt ≥ horizon;
- * - a session lives while it has records or its mark's time ≥ horizon. Sequences below the mark
- *   were first tried no later than the mark's time, so without it they are refused as expired.
+ * Liveness depends only on replicated state, never on when a replica cleaned up:
+ * - A record is live while sequence ≥ watermark and first attempt ≥ horizon.
+ * - A session is live while it has records or its watermark time ≥ horizon. Sequences below the
+ *   watermark started no later than that time, so they are rejected as expired once the session is
+ *   gone.
  */
 import type { EpochMs } from '../../common/ids.js';
 import { SESSION_WINDOW_MS } from '../../common/limits.js';
@@ -22,11 +23,12 @@ import { copyMarks, finishLoading, loadRow, storeSessions } from './storage.js';
 import { SessionTable, slotOfTime, type TableCounts, timeOfSlot } from './table.js';
 
 /**
- * Bounds of one shard's table; at them the oldest second goes, by a raised horizon. The current one
- * and the one before it stay: without them every request of the moment would be refused, whoever
- * sends it. So the table runs over by what a shard can apply in two seconds: half a million records
- * where many buckets are touched at once, 64 MiB, as from `maxBytes` on no reply is kept with them.
- * Cluster time that stands still has no such end; there `MAX_MEMORY` is the bound.
+ * Limits on one shard's session table. Exceeding one raises the horizon past the oldest second.
+ *
+ * The current and previous seconds are exempt, because evicting them would reject every new
+ * request. The table can therefore overshoot by two seconds of writes: about half a million
+ * records, or 64 MiB, since replies are not retained above `maxBytes`. If log time stalls,
+ * `HARD_LIMIT_FACTOR` bounds the overshoot.
  */
 export interface SessionLimits {
   readonly maxRecords: number;
@@ -34,16 +36,16 @@ export interface SessionLimits {
   readonly maxSessions: number;
 }
 
-/** Part of the rules, not of a node's options: all replicas must drop the same. */
+/** Not configurable, because all replicas must evict the same records. */
 export const SESSION_LIMITS: SessionLimits = {
   maxRecords: 131_072,
   maxBytes: 64 * 1024 * 1024,
   maxSessions: 131_072,
 };
 
-/** Times `maxBytes`: where even the last second goes. */
+/** At this multiple of `maxBytes`, even the current second is evicted. */
 const MAX_MEMORY = 4;
-/** Memory of a session without its records, roughly. */
+/** Approximate memory per session, excluding its records. */
 const SESSION_BYTES = 1024;
 
 export class Sessions {
@@ -51,11 +53,11 @@ export class Sessions {
   readonly #table: SessionTable;
   readonly #limits: SessionLimits;
   #horizon: EpochMs;
-  /** Cluster time of the entry that is applied. */
+  /** Log time of the entry being applied. */
   #time = 0 as EpochMs;
-  /** The request that runs found no room for its reply. */
+  /** Whether the table was over its byte limit when the current request was admitted. */
   #isFull = false;
-  /** The reply recorded last, and what is kept of it: buckets of one request share it. */
+  /** Lets all buckets of one request share a single retained copy of the reply. */
   #given: Reply | null = null;
   #kept: Reply | null = null;
 
@@ -71,7 +73,7 @@ export class Sessions {
     this.#horizon = horizon;
   }
 
-  /** Loads the shard's sessions and hangs on to its flushes. */
+  /** Loads the shard's sessions and registers a hook that saves them before each flush. */
   static async open(state: ShardState, limits: SessionLimits): Promise<Sessions> {
     const table = new SessionTable(state);
     const { sessionHorizon } = state.descriptor;
@@ -98,7 +100,7 @@ export class Sessions {
     return this.#table.counts;
   }
 
-  /** Cluster time went on: the window moves with it. */
+  /** Slides the deduplication window forward to the given log time. */
   advance(time: EpochMs): void {
     this.#time = time;
     const horizon = timeOfSlot(slotOfTime(time - SESSION_WINDOW_MS));
@@ -106,8 +108,9 @@ export class Sessions {
   }
 
   /**
-   * The session of a request that may run, its mark raised. `expired` also for a first attempt more
-   * than a window ahead of cluster time: its record would outlive every bound.
+   * Returns the request's session after raising its watermark, or the reason for rejection. A first
+   * attempt more than one window ahead of log time is also `expired`, since its record could not be
+   * evicted in time.
    */
   admit(stamp: RequestId, time: EpochMs): Session | 'settled' | 'expired' {
     const { firstAttempt, ackWatermark } = stamp;
@@ -125,7 +128,7 @@ export class Sessions {
     return stamp.sequence < session.mark ? 'settled' : session;
   }
 
-  /** Remembers the reply of one bucket's part; `settle` follows when the request is through. */
+  /** Records one bucket's reply. Call `finishRequest` after the last bucket. */
   record(session: Session, stamp: RequestId, bucket: number, reply: Reply): void {
     const { sequence, firstAttempt } = stamp;
     const next = session.get(sequence) ?? null;
@@ -134,34 +137,31 @@ export class Sessions {
     this.#table.touch(session);
   }
 
-  /**
-   * The buckets from `at` on are about to leave for a shard of their own: all it must know of
-   * requests is written down under them.
-   */
+  /** Saves all session state and copies the watermarks to the child's first bucket. */
   beforeSplit(at: number): void {
     storeSessions(this.#state, this.#table);
     copyMarks(this.#state, this.#table, at);
   }
 
-  /** What `open` would find in the rows of the shard that begins at `at`. */
+  /** Builds the split child's sessions from memory. Equivalent to calling `open` on the child. */
   heir(state: ShardState, at: number): Sessions {
     const table = new SessionTable(state);
     table.takeOver(this.#table, at);
     return Sessions.#loaded(state, table, this.#limits, this.#horizon);
   }
 
-  /** They have left. */
+  /** Drops the records that now belong to the child. */
   afterSplit(at: number): void {
     this.#table.handOver(at, this.#horizon);
   }
 
-  /** Another shard's rows are about to come: all that either remembers is written down as rows. */
+  /** Saves the session state of both shards. */
   beforeMerge(other: Sessions): void {
     storeSessions(this.#state, this.#table);
     storeSessions(other.#state, other.#table);
   }
 
-  /** They have come: who has asked both is one session from here on. */
+  /** Imports the source's sessions, combining those that exist on both shards. */
   afterMerge(other: Sessions, time: EpochMs): void {
     this.#table.takeOver(other.#table, 0);
     if (other.#horizon > this.#horizon) this.#horizon = other.#horizon;
@@ -170,7 +170,7 @@ export class Sessions {
     this.settle();
   }
 
-  /** A request is through: keeps the table inside its bounds. */
+  /** Ends the current request and enforces the table's limits. */
   settle(): void {
     this.#given = null;
     this.#kept = null;
@@ -178,7 +178,7 @@ export class Sessions {
     while (this.#isOver()) {
       const horizon = timeOfSlot(this.#table.oldestSlot + 1);
       if (horizon > last && !this.#isOutOfMemory()) {
-        // On every replica alike: which seconds are still listed depends on its restarts.
+        // Use a deterministic horizon: which slots exist depends on when this replica restarted.
         if (last > this.#horizon) this.#raiseHorizon(last);
         return;
       }
@@ -210,7 +210,9 @@ export class Sessions {
     this.#table.dropOlder(horizon);
   }
 
-  /** Marks mostly step by one or two; a leap looks at the records instead of the numbers. */
+  /**
+   * Watermarks usually advance by one or two. For a large jump, iterate over the records instead.
+   */
   #raiseMark(session: Session, mark: number, firstAttempt: EpochMs): void {
     const from = session.mark;
     session.mark = mark;

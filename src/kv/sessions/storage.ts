@@ -1,7 +1,4 @@
-/**
- * Session rows in and out: all of them into memory when a machine is made, and right before a flush
- * those that are alive and not stored yet.
- */
+/** Loads session state when a state machine opens, and saves live changes before each flush. */
 import { assert } from '../../common/assert.js';
 import type { ByteKey } from '../../common/bytes.js';
 import type { EpochMs } from '../../common/ids.js';
@@ -24,7 +21,7 @@ export interface SessionRow {
   readonly value: Uint8Array;
 }
 
-/** Brings one stored row into memory; `finishLoading` follows when all have come. */
+/** Loads one stored record. Call `finishLoading` after the last one. */
 export function loadRow(table: SessionTable, { bucket, key, value }: SessionRow): void {
   const { session: name, sequence } = decodeKey(key);
   let session = table.get(name);
@@ -40,19 +37,19 @@ export function loadRow(table: SessionTable, { bucket, key, value }: SessionRow)
   }
   const { mark, time } = decodeMark(value);
   session.markBuckets.push(bucket);
-  // Two rows after a merge: the larger one speaks.
+  // A merge can leave two watermarks; the higher one wins.
   if (mark > session.mark) session.mark = mark;
   if (time > session.markTime) session.markTime = time;
   table.list(session, time);
 }
 
-/** After a merge records of one shard may lie below the other's mark, or before its horizon. */
+/** After a merge, one shard's records may be below the other's watermark or horizon. */
 export function finishLoading(table: SessionTable, horizon: EpochMs): void {
   for (const session of table.values()) table.dropBelow(session, session.mark);
   table.dropOlder(horizon);
 }
 
-/** Runs between two entries, right before a flush takes what was applied so far. */
+/** Saves dirty sessions. Runs between entries, just before a flush seals the applied state. */
 export function storeSessions(state: ShardState, table: SessionTable): void {
   for (const session of table.takeTouched()) {
     storeRecords(state, session);
@@ -62,7 +59,7 @@ export function storeSessions(state: ShardState, table: SessionTable): void {
 
 function storeRecords(state: ShardState, session: Session): void {
   for (const [sequence, first] of session.young) {
-    assert(!session.stored.has(sequence), 'a record is young or stored');
+    assert(!session.stored.has(sequence), 'a record cannot be both unsaved and stored');
     session.stored.set(sequence, first);
     for (let part: RecordPart | null = first; part !== null; part = part.next) {
       if (part.saved) continue;
@@ -74,7 +71,7 @@ function storeRecords(state: ShardState, session: Session): void {
   session.young.clear();
 }
 
-/** A second row of every mark, for the shard that begins at `bucket`; its records are there. */
+/** Copies every watermark to the split child that starts at `bucket`. */
 export function copyMarks(state: ShardState, table: SessionTable, bucket: number): void {
   for (const { name, mark, markTime, markBuckets } of table.values()) {
     state.putRecord('s', bucket, markKey(name), encodeMark(mark, markTime), false);
@@ -82,7 +79,7 @@ export function copyMarks(state: ShardState, table: SessionTable, bucket: number
   }
 }
 
-/** Under the shard's first bucket, so that it moves with the shard and a split can copy it. */
+/** Stores the watermark in the shard's first bucket, so that it moves with the shard. */
 function storeMark(state: ShardState, session: Session): void {
   const bucket = state.descriptor.range.first;
   const key = markKey(session.name);

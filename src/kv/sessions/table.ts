@@ -1,11 +1,10 @@
 /**
- * What the sessions of a shard hold in memory: records by session and sequence, counted, and a list
- * by second of who may have something to drop when the horizon passes. Adding and dropping are
- * here; when either is due is decided in sessions.ts.
+ * The in-memory session table: deduplication records by session and sequence number, size
+ * accounting, and an expiry schedule with one-second slots. The eviction policy is in sessions.ts.
  *
- * A session is listed once: under a second no later than any time, of its records or its mark, that
- * the horizon has yet to pass. It stays there while it writes, and is listed anew when that second
- * goes. A place for every second in which it writes would be 600 for each busy client, uncounted.
+ * Each session is scheduled once, no later than its oldest live timestamp, and is rescheduled when
+ * that slot expires. Scheduling every second in which it writes would cost 600 unaccounted entries
+ * per busy client.
  */
 import { assert } from '../../common/assert.js';
 import type { EpochMs } from '../../common/ids.js';
@@ -42,13 +41,13 @@ export class SessionTable {
     return { sessions: this.#sessions.size, records: this.#records, bytes: this.#bytes };
   }
 
-  /** The earliest second in which somebody may have something to drop. */
+  /** The earliest slot that may hold something to evict. */
   get oldestSlot(): number {
-    assert(this.#slots.size > 0, 'whatever lives is listed by its second');
+    assert(this.#slots.size > 0, 'every live session must be scheduled for expiry');
     return Math.min(...this.#slots.keys());
   }
 
-  /** Places taken in the list of seconds; for tests of what it holds. */
+  /** Number of entries in the expiry schedule. For tests. */
   get listed(): number {
     let listed = 0;
     for (const slot of this.#slots.values()) listed += slot.size;
@@ -69,7 +68,7 @@ export class SessionTable {
     return session;
   }
 
-  /** Makes sure that the session is looked at when the horizon passes this time, or before. */
+  /** Ensures that the session is checked no later than when the horizon passes `time`. */
   list(session: Session, time: EpochMs): void {
     const number = slotOfTime(time);
     if (session.listedSlot <= number) return;
@@ -80,14 +79,13 @@ export class SessionTable {
     else slot.add(session);
   }
 
-  /** The session has something that is not stored. */
   touch(session: Session): void {
     if (session.dirty) return;
     session.dirty = true;
     this.#dirty.push(session);
   }
 
-  /** The living sessions touched since the last call. */
+  /** Returns the live sessions modified since the last call. */
   takeTouched(): readonly Session[] {
     const touched = this.#dirty.filter((one) => this.#sessions.get(one.name) === one);
     for (const session of touched) session.dirty = false;
@@ -119,18 +117,20 @@ export class SessionTable {
     }
   }
 
-  /** Drops records whose first attempt, and sessions whose last sign of life, is older. */
+  /** Drops the records first attempted, and the sessions last active, before `horizon`. */
   dropOlder(horizon: EpochMs): void {
     const first = slotOfTime(horizon);
     for (const [number, sessions] of this.#slots) {
-      // Who stays is listed anew, but never before the horizon: the walk ends.
+      // Survivors are rescheduled at or after the horizon, so this loop terminates.
       if (number >= first) continue;
       this.#slots.delete(number);
       for (const session of sessions) this.#expire(session, horizon);
     }
   }
 
-  /** Records of a bucket and those behind it are another shard's now, with their rows. */
+  /**
+   * Forgets the buckets that moved to a split child. Their stored records now belong to the child.
+   */
   handOver(at: number, horizon: EpochMs): void {
     for (const session of this.#sessions.values()) {
       for (const [sequence, first] of session.stored) {
@@ -145,7 +145,7 @@ export class SessionTable {
       }
       session.markBuckets = session.markBuckets.filter((bucket) => bucket < at);
       if (session.markBuckets.length === 0) {
-        // A merge had brought it, under a bucket that has left again.
+        // The only stored watermark came from a merge, in a bucket that has now split off again.
         session.markSaved = false;
         this.touch(session);
       }
@@ -155,15 +155,15 @@ export class SessionTable {
   }
 
   /**
-   * What another shard remembered under the buckets from `at` on, with rows that are this one's
-   * now; the larger mark speaks.
+   * Imports another shard's sessions for buckets whose stored records this shard now owns. The
+   * higher watermark wins.
    */
   takeOver(other: SessionTable, at: number): void {
     for (const { name, mark, markTime, markBuckets, stored } of other.#sessions.values()) {
       const known = this.get(name);
       const session = known ?? this.create(name, mark, markTime);
       session.markSaved = known === undefined;
-      // Two rows, and neither says all of it: a split might part them.
+      // Save the combined watermark: a later split could separate the two partial records.
       if (known !== undefined) this.touch(session);
       session.mark = Math.max(session.mark, mark);
       if (markTime > session.markTime) session.markTime = markTime;
@@ -178,15 +178,13 @@ export class SessionTable {
     }
   }
 
-  /** An emptied second stays until the horizon passes it. */
+  /** An empty slot remains until the horizon passes it. */
   #unlist(session: Session): void {
     this.#slots.get(session.listedSlot)?.delete(session);
     session.listedSlot = Infinity;
   }
 
-  /**
-   * Drops what is older. The earliest of what is left says where it is listed; if none, it goes.
-   */
+  /** Drops old records, then reschedules the session, or deletes it if nothing is live. */
   #expire(session: Session, horizon: EpochMs): void {
     this.#unlist(session);
     this.#expireRecords(session, session.stored, horizon);

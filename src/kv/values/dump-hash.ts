@@ -1,7 +1,6 @@
 /**
- * Hashes as DUMP gives and RESTORE takes them: Redis's own forms. Without deadlines of fields every
- * Redis reads what is written; with them Redis 7.4 and later. Read are those two and the packed
- * ones of Redis 7.0 (listpack) and 7.4 (listpack with deadlines).
+ * Encodes hashes in RDB format for DUMP and RESTORE. Any Redis can read the output, except that
+ * field expiries require 7.4. Decoding also accepts the listpack encodings of Redis 7.0 and 7.4.
  */
 import { toByteKey } from '../../common/bytes.js';
 import { parseInteger } from '../../common/commands/integer.js';
@@ -17,7 +16,7 @@ export interface DumpedField {
   readonly deadline: EpochMs | null;
 }
 
-/** Number of a value's form, the first byte of a dump. */
+/** RDB object types, stored in the first byte of a dump. */
 const PLAIN = 4;
 const PACKED = 16;
 const WITH_DEADLINES = 24;
@@ -27,7 +26,7 @@ const TIME_BYTES = 8;
 
 export const HASH_FORMS: readonly number[] = [PLAIN, PACKED, WITH_DEADLINES, PACKED_WITH_DEADLINES];
 
-/** The form and what follows it. */
+/** Returns the RDB type byte followed by the encoded hash. */
 export function encodeHash(fields: readonly DumpedField[]): readonly Uint8Array[] {
   const deadlines = fields.flatMap(({ deadline }) => deadline ?? []);
   const first = deadlines.reduce<number>((least, one) => Math.min(least, one), Infinity);
@@ -39,7 +38,7 @@ export function encodeHash(fields: readonly DumpedField[]): readonly Uint8Array[
   }
   parts.push(encodeLength(fields.length));
   for (const { field, value, deadline } of fields) {
-    // 0: none; else counted from the first one
+    // 0 means no expiry; otherwise the offset from the earliest expiry, plus one.
     if (deadlines.length > 0)
       parts.push(encodeLength(deadline === null ? 0 : deadline - first + 1));
     parts.push(...encodeString(field), ...encodeString(value));
@@ -47,13 +46,13 @@ export function encodeHash(fields: readonly DumpedField[]): readonly Uint8Array[
   return parts;
 }
 
-/** Takes fields as they come, and refuses what could never be a hash here. */
+/** Collects and validates decoded fields. */
 class Gathering {
   readonly fields: DumpedField[] = [];
   readonly #names = new Set<string>();
   #bytes = 0;
 
-  /** False: there twice, or no time. */
+  /** Returns false for a malformed or duplicate field, or an invalid expiry. */
   add(field: Uint8Array | null, value: Uint8Array | null, deadline: number | null): boolean {
     if (field === null || value === null) return false;
     if (deadline !== null && !(Number.isSafeInteger(deadline) && deadline >= 0)) return false;
@@ -92,7 +91,7 @@ function readPlain(reader: RdbReader, withDeadlines: boolean): Found {
 }
 
 function readPacked(reader: RdbReader, withDeadlines: boolean): Found {
-  // the first deadline follows from the fields
+  // Skip the minimum expiry, which can be derived from the fields.
   if (withDeadlines && reader.take(TIME_BYTES) === null) return 'BAD_FORMAT';
   const pack = reader.string();
   const elements = pack === null ? null : decodeListpack(pack);
@@ -108,7 +107,7 @@ function readPacked(reader: RdbReader, withDeadlines: boolean): Found {
   return gathering.fields;
 }
 
-/** The fields of a hash of this form, of which there is at least one; the reader is behind it. */
+/** Decodes a non-empty hash and advances the reader past it. */
 export function decodeHash(form: number, reader: RdbReader): Found {
   const withDeadlines = form === WITH_DEADLINES || form === PACKED_WITH_DEADLINES;
   const isPacked = form === PACKED || form === PACKED_WITH_DEADLINES;

@@ -1,6 +1,6 @@
 /**
- * Values as DUMP gives them: Redis's own form (an object of an RDB file), so that they can be taken
- * to a Redis and back. Behind it the RDB version (u16) and a CRC-64 of all before, little-endian.
+ * The Redis-compatible DUMP format: an RDB object, the RDB version (u16), and a CRC-64 of both,
+ * little-endian.
  */
 import { asBuffer } from '../../common/bytes.js';
 import { crc64 } from '../../common/crc64.js';
@@ -9,13 +9,13 @@ import { type DumpedField, decodeHash, encodeHash, HASH_FORMS } from './dump-has
 import { encodeString, RdbReader } from './rdb-strings.js';
 
 const STRING_FORM = 0;
-/** Of Redis 7.0: everyone from there on reads it. */
+/** Redis 7.0. */
 const WRITTEN_VERSION = 10;
-/** Of Redis 7.4, which brought deadlines of fields. */
+/** Redis 7.4, which introduced field expiry. */
 const DEADLINES_VERSION = 12;
-/** Of Redis 8.8: strings and hashes have not changed up to here. */
+/** Redis 8.8. The string and hash encodings are unchanged up to this version. */
 const READ_VERSION = 14;
-/** Of Valkey 9, which counts for itself from here on; strings and plain hashes are the same. */
+/** Valkey 9 has its own version numbering, but encodes strings and plain hashes the same way. */
 const VALKEY_VERSION = 80;
 const VERSION_BYTES = 2;
 const CHECKSUM_BYTES = 8;
@@ -24,7 +24,7 @@ export type Restored =
   | { readonly kind: 'string'; readonly value: Buffer }
   | { readonly kind: 'hash'; readonly fields: readonly DumpedField[] };
 
-/** What is wrong with a payload: Redis has an error for the first two, the limit is ours. */
+/** The first two correspond to Redis errors; `TOO_LARGE` is an rkv limit. */
 export type BadDump = 'BAD_PAYLOAD' | 'BAD_FORMAT' | 'TOO_LARGE';
 
 function sealed(parts: readonly Uint8Array[], version: number): Buffer {
@@ -37,7 +37,7 @@ function sealed(parts: readonly Uint8Array[], version: number): Buffer {
 export const dumpString = (value: Uint8Array): Buffer =>
   sealed([Buffer.of(STRING_FORM), ...encodeString(value)], WRITTEN_VERSION);
 
-/** Of at least one field. */
+/** `fields` must not be empty. */
 export function dumpHash(fields: readonly DumpedField[]): Buffer {
   const hasDeadlines = fields.some(({ deadline }) => deadline !== null);
   return sealed(encodeHash(fields), hasDeadlines ? DEADLINES_VERSION : WRITTEN_VERSION);
@@ -56,7 +56,7 @@ function restoreForm(form: number | undefined, reader: RdbReader): Restored | Ba
 
 const versionAt = (payload: Uint8Array): number => payload.length - VERSION_BYTES - CHECKSUM_BYTES;
 
-/** The value, checked to its last byte, or what is wrong with the payload. */
+/** Validates and decodes a DUMP payload. Trailing bytes are an error. */
 export function restoreValue(payload: Uint8Array): Restored | BadDump {
   const bytes = asBuffer(payload);
   const end = versionAt(bytes);

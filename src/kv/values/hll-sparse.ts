@@ -1,19 +1,20 @@
 /**
- * The sparse form of a HyperLogLog: its 16384 registers as runs. One byte 00xxxxxx: x + 1 zeros;
- * two bytes 01xxxxxx yyyyyyyy: xy + 1 zeros; one byte 1vvvvvxx: x + 1 registers of value v + 1.
+ * The sparse HyperLogLog encoding, which run-length encodes the 16384 registers:
  *
- * A register is raised by cutting its run in place and joining equal neighbours, at the places and
- * in the order Redis does it, so that the same elements give the same bytes.
+ * - `00xxxxxx`: x + 1 zeros
+ * - `01xxxxxx yyyyyyyy`: xy + 1 zeros
+ * - `1vvvvvxx`: x + 1 registers of value v + 1
+ *
+ * Updates split and merge runs exactly as Redis does, so the same elements produce the same bytes.
  */
 
 export const REGISTERS = 16_384;
 export const MAX_SPARSE_VALUE = 32;
 const MAX_VALUE_RUN = 4;
 const MAX_SHORT_ZEROS = 64;
-/** Runs looked at for joining, from the one before the change on. */
+/** Number of runs considered for merging, starting at the run before the change. */
 const JOIN_REACH = 5;
 
-/** What begins at a byte: value 0 for zeros. */
 interface Run {
   readonly value: number;
   readonly length: number;
@@ -38,7 +39,7 @@ function encodeRun(value: number, length: number): number[] {
 
 export const emptySparse = (): Buffer => Buffer.from(encodeRun(0, REGISTERS));
 
-/** Where the run of a register begins, and the one before; null: the form is broken. */
+/** Locates a register's run and the previous run. Returns null if the encoding is corrupt. */
 function find(sparse: Uint8Array, register: number) {
   let at = 0;
   let first = 0;
@@ -53,7 +54,7 @@ function find(sparse: Uint8Array, register: number) {
   return null;
 }
 
-/** Joins neighbours of one value while the joined run can be said in one byte. */
+/** Merges adjacent runs of equal value while the result fits in one byte. */
 function join(sparse: Buffer, from: number): Buffer {
   let bytes = sparse;
   let at = from;
@@ -76,8 +77,10 @@ function join(sparse: Buffer, from: number): Buffer {
 }
 
 /**
- * The form with the register raised to `value`; the same object: it has that already; `dense`: this
- * form cannot say it in `maxBytes`; null: it is broken.
+ * Raises a register to at least `value`.
+ *
+ * @returns The new encoding, the same buffer if unchanged, `dense` if the result needs the dense
+ *   encoding, or null if the input is corrupt.
  */
 export function raise(
   sparse: Buffer,

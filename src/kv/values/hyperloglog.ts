@@ -1,9 +1,10 @@
 /**
- * HyperLogLogs as Redis stores them in strings: 16 bytes of header ("HYLL", form, three zeros, the
- * last count with its highest bit set while it is not right), then 16384 registers of 6 bits, or
- * their sparse form (`hll-sparse.ts`). The count is Otmar Ertl's improved estimate ("New
- * cardinality estimation algorithms for HyperLogLog sketches", 2017, section 4), so it equals
- * Redis's for equal registers.
+ * HyperLogLogs in Redis's string format. The 16-byte header holds "HYLL", the encoding, three zeros
+ * and the cached cardinality (top bit set if stale). It is followed by 16384 6-bit registers or
+ * their sparse encoding (`hll-sparse.ts`).
+ *
+ * Uses the same estimator as Redis: Otmar Ertl, "New cardinality estimation algorithms for
+ * HyperLogLog sketches", 2017, section 4.
  */
 import { asBuffer } from '../../common/bytes.js';
 import { emptySparse, REGISTERS, raise, runAt } from './hll-sparse.js';
@@ -17,15 +18,15 @@ const DENSE = 0;
 const SPARSE = 1;
 const REGISTER_BITS = 6;
 const DENSE_BYTES = HEADER_BYTES + (REGISTERS * REGISTER_BITS) / 8;
-/** Beyond this a sparse form becomes dense; Redis's default of hll-sparse-max-bytes. */
+/** Size at which sparse converts to dense; Redis's default hll-sparse-max-bytes. */
 const MAX_SPARSE_BYTES = 3000;
 const SEED = 0xadc83b19n;
 const INDEX_BITS = 14n;
-/** Bits of the hash that are no index; so no register is larger than one more. */
+/** Hash bits left after the register index. A register is at most `HASH_BITS + 1`. */
 const HASH_BITS = 50;
 const ALPHA = 0.7213475204444817;
 
-/** Whether a string can be taken for one at all. */
+/** Checks the header and length only. */
 export function isHyperLogLog(value: Uint8Array): boolean {
   if (value.length < HEADER_BYTES || !asBuffer(value).subarray(0, 4).equals(MAGIC)) return false;
   const form = value[FORM_AT] as number;
@@ -39,7 +40,7 @@ export function emptyHyperLogLog(): Buffer {
   return Buffer.concat([header, emptySparse()]);
 }
 
-/** The count in the header no longer holds. Changes `value`. */
+/** Marks the cached cardinality as stale, in place. */
 export function forgetCount(value: Buffer): void {
   value[COUNT_TOP_AT] = (value[COUNT_TOP_AT] as number) | 0x80;
 }
@@ -61,7 +62,7 @@ function putDense(value: Buffer, register: number, count: number): void {
   if (at + 1 < value.length) value[at + 1] = next >> 8;
 }
 
-/** Register by register; null: the sparse form does not come to 16384 of them. */
+/** Returns one byte per register, or null if the sparse encoding is corrupt. */
 export function registersOf(value: Uint8Array): Uint8Array | null {
   const registers = new Uint8Array(REGISTERS);
   if (value[FORM_AT] === DENSE) {
@@ -79,7 +80,7 @@ export function registersOf(value: Uint8Array): Uint8Array | null {
   return register === REGISTERS ? registers : null;
 }
 
-/** The dense form of the same; null: it is broken. */
+/** Converts to the dense encoding. Returns null if the input is corrupt. */
 export function toDense(value: Buffer): Buffer | null {
   if (value[FORM_AT] === DENSE) return value;
   const registers = registersOf(value);
@@ -94,8 +95,8 @@ export function toDense(value: Buffer): Buffer | null {
 }
 
 /**
- * Raises one register. The same object: nothing changed (a dense one is changed in place and given
- * back as another view); null: the sparse form is broken.
+ * Raises one register. Returns the same object if unchanged, or null if the input is corrupt. A
+ * dense value is modified in place and returned as a new view.
  */
 export function raiseRegister(value: Buffer, register: number, count: number): Buffer | null {
   if (value[FORM_AT] === SPARSE) {
@@ -112,7 +113,7 @@ export function raiseRegister(value: Buffer, register: number, count: number): B
   return value.subarray(0);
 }
 
-/** Which register an element raises, and to what. */
+/** Returns the register that an element maps to, and its value for that register. */
 export function placeOfElement(element: Uint8Array): { register: number; count: number } {
   const hash = murmur64(element, SEED);
   const register = Number(hash & (BigInt(REGISTERS) - 1n));
@@ -153,7 +154,7 @@ function tau(share: number): number {
   return z / 3;
 }
 
-/** About how many distinct elements raised these registers. */
+/** Estimates the cardinality. */
 export function estimate(registers: Uint8Array): number {
   const histogram = new Float64Array(64);
   for (const count of registers) histogram[count] = (histogram[count] as number) + 1;

@@ -1,23 +1,22 @@
 /**
- * Listpacks (Redis, "listpack" specification by S. Sanfilippo): how Redis 7 keeps and dumps small
- * hashes. Read whole or not at all.
+ * Decodes listpacks, which Redis 7 uses for small hashes (listpack specification, S. Sanfilippo).
  */
 import { formatInteger } from '../../common/commands/integer.js';
 
 const HEADER_BYTES = 6;
 const END = 0xff;
-/** The count in the header when there are more, or nobody has counted. */
+/** Header value used when the element count is too large or unknown. */
 const UNCOUNTED = 0xffff;
 
 const STRING_32 = 0xf0;
 const INT_16 = 0xf1;
 const INT_64 = 0xf4;
-/** Of INT_16 and its followers. */
+/** Widths of the encodings from `INT_16` to `INT_64`. */
 const INTEGER_BYTES = [2, 3, 4, 8];
 
 interface Element {
   readonly value: Buffer;
-  /** Of encoding and data. */
+  /** Size of the encoding header and data. */
   readonly bytes: number;
 }
 
@@ -34,7 +33,7 @@ function integerAt(pack: Buffer, at: number, size: number): Element | null {
   return { value: formatInteger(number), bytes: 1 + size };
 }
 
-/** The element that begins at `at`, which lies inside; null: it is none. */
+/** Decodes the element at an in-bounds offset. Returns null if it is malformed. */
 function elementAt(pack: Buffer, at: number): Element | null {
   const first = pack[at] as number;
   const second = pack[at + 1] ?? 0;
@@ -52,11 +51,11 @@ function elementAt(pack: Buffer, at: number): Element | null {
   return integerAt(pack, at, INTEGER_BYTES[first - INT_16] as number);
 }
 
-/** The length of an element as it stands behind it, to be read from its end. */
+/** Encodes the length that trails each element to allow backward traversal. */
 function lengthBehind(bytes: number): number[] {
   if (bytes <= 127) return [bytes];
   const groups: number[] = [];
-  // the borders are one lower than the bits would need, as in Redis
+  // As in Redis, the thresholds are one lower than the bit widths allow.
   const width = bytes < 16_383 ? 2 : bytes < 2_097_151 ? 3 : bytes < 268_435_455 ? 4 : 5;
   for (let i = width - 1; i >= 0; i--) {
     groups.push((Math.floor(bytes / 128 ** i) & 127) | (i === width - 1 ? 0 : 128));
@@ -64,7 +63,7 @@ function lengthBehind(bytes: number): number[] {
   return groups;
 }
 
-/** All elements, integers as their text, views where they are strings; null: no listpack. */
+/** Returns strings as views and integers as decimal text, or null if the listpack is malformed. */
 export function decodeListpack(pack: Buffer): Buffer[] | null {
   if (pack.length < HEADER_BYTES + 1 || pack.readUInt32LE(0) !== pack.length) return null;
   if (pack[pack.length - 1] !== END) return null;

@@ -1,6 +1,8 @@
-/** LZF (Marc Lehmann), as Redis packs strings in dumps: runs, and copies of what came before. */
+/** LZF decompression (Marc Lehmann), used for compressed strings in Redis dumps. */
 
-/** Null: the input is none, or does not come to `length` bytes, which the caller has limited. */
+/**
+ * Returns null unless the input decodes to exactly `length` bytes. The caller must bound `length`.
+ */
 export function decompress(input: Uint8Array, length: number): Buffer | null {
   const out = Buffer.alloc(length);
   let at = 0;

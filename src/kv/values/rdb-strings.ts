@@ -1,13 +1,13 @@
 /**
- * Lengths and strings as RDB files have them. Written as Redis writes them, but never packed; read
- * with nothing believed: no length is allocated before the bytes for it are there, and what packed
- * strings come to is limited for all of a payload together.
+ * RDB length and string encodings. The encoder never compresses. The decoder treats its input as
+ * untrusted: it checks lengths before allocating and limits the total decompressed size per
+ * payload.
  */
 import { formatInteger, parseInteger } from '../../common/commands/integer.js';
 import { MAX_VALUE_BYTES } from '../../common/limits.js';
 import { decompress } from './lzf.js';
 
-// The upper two bits of a length; of the last, the rest says how the string is encoded.
+// Length prefixes. If the top two bits are `ENCODED`, the other six select a string encoding.
 const SHORT = 0;
 const MIDDLE = 1;
 const LONG = 0x80;
@@ -35,7 +35,7 @@ export function encodeLength(length: number): Buffer {
   return bytes;
 }
 
-/** Integers of 32 bits as such, all else as it is; null: it is no such integer. */
+/** Returns null unless the value is the decimal text of a 32-bit integer. */
 function encodeInteger(value: Uint8Array): Buffer | null {
   const number = value.length > MAX_INTEGER_TEXT ? null : parseInteger(value);
   if (number === null || number !== BigInt.asIntN(32, number)) return null;
@@ -47,7 +47,7 @@ function encodeInteger(value: Uint8Array): Buffer | null {
   return bytes.subarray(0, 1 + size);
 }
 
-/** The pieces of a string. */
+/** Returns the encoded string as chunks to concatenate. */
 export function encodeString(value: Uint8Array): readonly Uint8Array[] {
   const integer = encodeInteger(value);
   return integer === null ? [encodeLength(value.length), value] : [integer];
@@ -66,14 +66,14 @@ export class RdbReader {
     return this.#at === this.#bytes.length;
   }
 
-  /** The next bytes; null: there are not so many. */
+  /** Consumes `count` bytes. Returns null if fewer remain. */
   take(count: number): Buffer | null {
     if (count > this.#bytes.length - this.#at) return null;
     this.#at += count;
     return this.#bytes.subarray(this.#at - count, this.#at);
   }
 
-  /** A number that is no length of a string; null: there is none, or it is not safe. */
+  /** Reads a length-encoded number. Returns null if it is malformed or not a safe integer. */
   number(): number | null {
     const found = this.#length();
     return found !== null && 'length' in found && Number.isSafeInteger(found.length)
@@ -81,7 +81,7 @@ export class RdbReader {
       : null;
   }
 
-  /** A string, in whichever way it is written; null: it is none. */
+  /** Reads a string in any encoding. Returns null if it is malformed. */
   string(): Buffer | null {
     const found = this.#length();
     if (found === null) return null;
