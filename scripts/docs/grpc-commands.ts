@@ -1,5 +1,5 @@
-import { CATALOG } from '../../src/common/commands/catalog.js';
-import type { CommandRow, Positional } from '../../src/common/commands/row.js';
+import { COMMAND_TABLE } from '../../src/common/commands/catalog.js';
+import type { CommandSpec, Positional } from '../../src/common/commands/row.js';
 import { inlineCode, markdownTable } from '../lib/markdown.js';
 
 const formatArgument = (arg: Positional): string =>
@@ -11,7 +11,7 @@ function formatRepeated(group: readonly Positional[], required: boolean): string
   return group.length > 1 ? `(${names})…` : `${names}…`;
 }
 
-function formatArguments(spec: CommandRow): string {
+function formatArguments(spec: CommandSpec): string {
   if (spec.repeats) return formatRepeated(spec.positionals, true);
   const args = spec.positionals.map(formatArgument);
   if (spec.tail !== undefined) args.push(formatRepeated(spec.tail, spec.tailMin !== 0));
@@ -19,7 +19,7 @@ function formatArguments(spec: CommandRow): string {
 }
 
 /** Groups mutually exclusive options: `(A|B)` if one is required, otherwise `[A|B]`. */
-function formatOptions(spec: CommandRow): string {
+function formatOptions(spec: CommandSpec): string {
   const groups = new Map<string, string[]>();
   for (const option of spec.options ?? []) {
     const [group = option.word] = [option.group ?? []].flat();
@@ -39,7 +39,7 @@ export function grpcCommandReference(): string[] {
     'The gRPC API accepts these commands. Their grammar differs from Redis in places: `INCR k` is `incr k 1`, `SET k v EX 10` is `set k v PX 10000`, and `EXPIRE k 10` is `expire k PX 10000`.',
     markdownTable(
       ['Code', 'Name', 'Arguments', 'Options', 'Description'],
-      CATALOG.map((spec) => [
+      COMMAND_TABLE.map((spec) => [
         spec.code,
         spec.name,
         inlineCode(formatArguments(spec)),

@@ -6,9 +6,9 @@
  */
 import { randomInt } from 'node:crypto';
 import { type Clock, systemClock, type Timer } from '../common/clock.js';
-import { rowByCode } from '../common/commands/catalog.js';
+import { specByCode } from '../common/commands/catalog.js';
 import { checkCommand, requestBytes } from '../common/commands/grammar.js';
-import type { CommandRow } from '../common/commands/row.js';
+import type { CommandSpec } from '../common/commands/row.js';
 import { RkvError } from '../common/errors.js';
 import type { EpochMs } from '../common/ids.js';
 import { SESSION_WINDOW_MS } from '../common/limits.js';
@@ -157,7 +157,7 @@ export class Dispatcher implements ConnectionOwner {
       this.clock.defer(() => done(rejection));
       return null;
     }
-    const spec = rowByCode(command.code) as CommandRow;
+    const spec = specByCode(command.code) as CommandSpec;
     const timeoutMs = options.timeoutMs ?? this.#timeoutMs;
     validateTimeout(timeoutMs);
     const read = options.read === undefined ? this.#read : normalizeReadMode(options.read);

@@ -1,8 +1,8 @@
 /** Encodes the options of typed calls as command arguments. */
 import { types } from 'node:util';
 import { copyBytes } from '../common/bytes.js';
-import { type Buckets, namesOf } from '../common/commands/buckets.js';
-import { codeOf, rowByName } from '../common/commands/catalog.js';
+import { type Buckets, bucketRangeArgs } from '../common/commands/buckets.js';
+import { commandCode, specByName } from '../common/commands/catalog.js';
 import { RkvError } from '../common/errors.js';
 import type { Command } from '../common/request.js';
 import type { Bytes, ScanOptions, SetOptions } from './types.js';
@@ -43,27 +43,27 @@ function integerToken(value: number | bigint, name: string): Buffer {
 
 /** Looks up a command by name. Throws `UNKNOWN_COMMAND`. */
 export function buildCommand(name: string, database: number, args: readonly Uint8Array[]): Command {
-  const spec = rowByName(name);
+  const spec = specByName(name);
   if (spec === undefined) throw new RkvError('UNKNOWN_COMMAND', `unknown command '${name}'`);
   return { code: spec.code, database, args };
 }
 
 export const CODES = {
-  get: codeOf('get'),
-  set: codeOf('set'),
-  del: codeOf('del'),
-  exists: codeOf('exists'),
-  incr: codeOf('incr'),
-  append: codeOf('append'),
-  mget: codeOf('mget'),
-  mset: codeOf('mset'),
-  mdel: codeOf('mdel'),
-  scan: codeOf('scan'),
-  expire: codeOf('expire'),
-  persist: codeOf('persist'),
-  ttl: codeOf('ttl'),
-  cas: codeOf('cas'),
-  cad: codeOf('cad'),
+  get: commandCode('get'),
+  set: commandCode('set'),
+  del: commandCode('del'),
+  exists: commandCode('exists'),
+  incr: commandCode('incr'),
+  append: commandCode('append'),
+  mget: commandCode('mget'),
+  mset: commandCode('mset'),
+  mdel: commandCode('mdel'),
+  scan: commandCode('scan'),
+  expire: commandCode('expire'),
+  persist: commandCode('persist'),
+  ttl: commandCode('ttl'),
+  cas: commandCode('cas'),
+  cad: commandCode('cad'),
 } as const;
 
 /** Encodes `PX` or `PXAT`. If both are set, both are emitted so that validation rejects them. */
@@ -119,6 +119,6 @@ export function scanArgs(
     args.push(PREFIX, toBytes(options.prefix));
   }
   if (options.cursor !== undefined) args.push(CURSOR, toBytes(options.cursor));
-  if (buckets !== undefined) args.push(...namesOf(buckets));
+  if (buckets !== undefined) args.push(...bucketRangeArgs(buckets));
   return args;
 }

@@ -4,8 +4,8 @@
  */
 
 import { unreachable } from '../common/assert.js';
-import { keysOf } from '../common/commands/route.js';
-import type { CommandRow } from '../common/commands/row.js';
+import { commandKeys } from '../common/commands/route.js';
+import type { CommandSpec } from '../common/commands/row.js';
 import { decodePosition } from '../common/commands/walk.js';
 import type { Command } from '../common/request.js';
 import { BUCKETS, keyBucket } from '../common/shard/slot.js';
@@ -73,7 +73,7 @@ export class RoutingTable {
 }
 
 /** Returns the bucket to route a command by, or -1 if it can go to any node. */
-export function routingBucket(spec: CommandRow, command: Command): number {
+export function routingBucket(spec: CommandSpec, command: Command): number {
   switch (spec.routing) {
     case 'one':
       return keyBucket(command.args[0] as Uint8Array);
@@ -81,7 +81,7 @@ export function routingBucket(spec: CommandRow, command: Command): number {
       if (command.args.length > spec.positionals.length) return -1;
       return keyBucket(command.args[0] as Uint8Array);
     case 'together': {
-      const [key] = keysOf(spec, command.args);
+      const [key] = commandKeys(spec, command.args);
       return key === undefined ? -1 : keyBucket(key);
     }
     case 'bucket':

@@ -10,21 +10,21 @@ import type { Reply } from '../common/reply.js';
 import type { ElementRange, KeyRecord, KeyRef, ShardState } from '../storage/store/types.js';
 import { fitsInMemory } from '../storage/store/whole.js';
 import type { Call } from './apply/call.js';
-import { decodeHashHead } from './collections/field-codec.js';
-import { hashOf, MEMBERS_FROM, MEMBERS_TO, memberPosition } from './collections/names.js';
-import { prngOf, Reservoir } from './collections/sample.js';
+import { decodeHashMeta } from './collections/field-codec.js';
+import { decodeHashCode, MEMBERS_FROM, MEMBERS_TO, memberPosition } from './collections/names.js';
+import { Reservoir, seededPrng } from './collections/sample.js';
 import {
-  answerAll,
-  answerDump,
-  answerRandom,
-  answerScan,
-  drawFrom,
+  allFieldsReply,
+  dumpReply,
   type NamedField,
   namedFields,
+  parseSampleRequest,
+  type SampleRequest,
+  sampleFields,
+  sampleReply,
   scanCount,
   scanFrom,
-  type Wish,
-  wishOf,
+  scanReply,
 } from './commands/hash-reads.js';
 import { failed } from './commands/replies.js';
 import type { ReadTime } from './read-time.js';
@@ -35,13 +35,13 @@ const PAGE_BYTES = 1024 * 1024;
 const TOO_LARGE = failed('REPLY_TOO_LARGE');
 
 /** Hashes up to this size are read in full for sampling. */
-const WHOLE_FIELDS = 2_000;
+const MAX_FIELDS_TO_LOAD = 2_000;
 /** Each sample picks among this many adjacent fields, to even out gaps between their hash codes. */
-const NEIGHBOURS = 16;
+const SAMPLE_WINDOW = 16;
 /** Larger samples read the whole hash instead of seeking. */
 const MAX_SEEKS = 200;
 
-interface Fields {
+interface FieldPage {
   readonly fields: readonly NamedField[];
   /** Includes expired fields. */
   readonly all: readonly NamedField[];
@@ -49,103 +49,104 @@ interface Fields {
 }
 
 /** A field has expired by the cluster clock but not yet in log time. */
-class NeedsTime extends Error {}
+class LogTimeBehindError extends Error {}
 /** The key metadata was evicted or replaced during the read. */
-class HeadGone extends Error {}
+class StaleKeyMetaError extends Error {}
 
 /** Returns null if the key metadata was evicted or replaced; the caller reloads it and retries. */
 export async function readHash(
   state: ShardState,
   call: Call,
-  head: KeyRecord,
+  keyMeta: KeyRecord,
   time: ReadTime,
 ): Promise<ReadResult | null> {
-  const reading = new HashReading(state, call.wants[0] as KeyRef, head, time);
+  const reader = new HashReader(state, call.prefetches[0] as KeyRef, keyMeta, time);
   try {
-    return { kind: 'reply', reply: await reading.answer(call) };
+    return { kind: 'reply', reply: await reader.execute(call) };
   } catch (error) {
-    if (error instanceof NeedsTime) return { kind: 'needs-time' };
-    if (error instanceof HeadGone) return null;
+    if (error instanceof LogTimeBehindError) return { kind: 'needs-time' };
+    if (error instanceof StaleKeyMetaError) return null;
     throw error;
   }
 }
 
-class HashReading {
+class HashReader {
   readonly #state: ShardState;
-  readonly #place: KeyRef;
-  readonly #head: KeyRecord;
+  readonly #keyRef: KeyRef;
+  readonly #keyMeta: KeyRecord;
   readonly #time: ReadTime;
 
-  constructor(state: ShardState, place: KeyRef, head: KeyRecord, time: ReadTime) {
+  constructor(state: ShardState, keyRef: KeyRef, keyMeta: KeyRecord, time: ReadTime) {
     this.#state = state;
-    this.#place = place;
-    this.#head = head;
+    this.#keyRef = keyRef;
+    this.#keyMeta = keyMeta;
     this.#time = time;
   }
 
-  answer(call: Call): Promise<Reply> {
-    if (call.row.name === 'hscan') return this.#scan(call);
-    if (call.row.name === 'hrandfield') return this.#random(wishOf(call));
-    if (call.row.name === 'dump') return this.#dump();
+  execute(call: Call): Promise<Reply> {
+    if (call.spec.name === 'hscan') return this.#scan(call);
+    if (call.spec.name === 'hrandfield') return this.#random(parseSampleRequest(call));
+    if (call.spec.name === 'dump') return this.#dump();
     return this.#all(call);
   }
 
   async #all(call: Call): Promise<Reply> {
-    const fields = await this.#whole();
-    return fields === null ? TOO_LARGE : answerAll(call, fields);
+    const fields = await this.#readAllFields();
+    return fields === null ? TOO_LARGE : allFieldsReply(call, fields);
   }
 
   /** Refuses to dump a hash that is too large for RESTORE to apply in one entry. */
   async #dump(): Promise<Reply> {
-    if (this.#head.stats === null || !fitsInMemory(this.#head.stats)) return TOO_LARGE;
-    const fields = await this.#whole();
-    return fields === null ? TOO_LARGE : answerDump(fields);
+    if (this.#keyMeta.stats === null || !fitsInMemory(this.#keyMeta.stats)) return TOO_LARGE;
+    const fields = await this.#readAllFields();
+    return fields === null ? TOO_LARGE : dumpReply(fields);
   }
 
   async #scan(call: Call): Promise<Reply> {
     const from = memberPosition(scanFrom(call));
     const page = await this.#read({ from, count: scanCount(call) + 1, bytes: PAGE_BYTES });
-    if (page.done) return answerScan(call, page.fields, null);
+    if (page.done) return scanReply(call, page.fields, null);
     // More fields with the last hash code may follow this page.
-    const last = hashOf((page.all.at(-1) as NamedField).name);
-    if (hashOf((page.all[0] as NamedField).name) < last) {
-      const whole = page.fields.filter(({ name }) => hashOf(name) < last);
-      return answerScan(call, whole, last);
+    const last = decodeHashCode((page.all.at(-1) as NamedField).name);
+    if (decodeHashCode((page.all[0] as NamedField).name) < last) {
+      const whole = page.fields.filter(({ name }) => decodeHashCode(name) < last);
+      return scanReply(call, whole, last);
     }
     const range = { from: memberPosition(last), to: memberPosition(last + 1) };
     const group = await this.#read({ ...range, count: MAX_REPLY_ELEMENTS, bytes: MAX_REPLY_BYTES });
     if (!group.done) return TOO_LARGE;
-    return answerScan(call, group.fields, last + 1 < TWO_32 ? last + 1 : null);
+    return scanReply(call, group.fields, last + 1 < TWO_32 ? last + 1 : null);
   }
 
-  async #random(wish: Wish): Promise<Reply> {
-    if (wish.repeats && wish.count > MAX_REPLY_ELEMENTS) return TOO_LARGE;
-    const { count } = decodeHashHead(this.#head.value);
-    const few = wish.count <= MAX_SEEKS && wish.count * NEIGHBOURS <= count;
-    if (count > WHOLE_FIELDS && few) return this.#drawBySeeking(wish);
-    const fields = await this.#whole();
+  async #random(request: SampleRequest): Promise<Reply> {
+    if (request.repeats && request.count > MAX_REPLY_ELEMENTS) return TOO_LARGE;
+    const { count } = decodeHashMeta(this.#keyMeta.value);
+    const isSmallSample = request.count <= MAX_SEEKS && request.count * SAMPLE_WINDOW <= count;
+    if (count > MAX_FIELDS_TO_LOAD && isSmallSample) return this.#sampleBySeeking(request);
+    const fields = await this.#readAllFields();
     if (fields === null) return TOO_LARGE;
-    if (wish.repeats || wish.count >= count || count <= WHOLE_FIELDS) return drawFrom(wish, fields);
-    const reservoir = new Reservoir<NamedField>(wish.count, prngOf(wish.seed));
+    if (request.repeats || request.count >= count || count <= MAX_FIELDS_TO_LOAD)
+      return sampleFields(request, fields);
+    const reservoir = new Reservoir<NamedField>(request.count, seededPrng(request.seed));
     for (const field of fields) reservoir.add(field);
-    return answerRandom(wish, reservoir.items);
+    return sampleReply(request, reservoir.items);
   }
 
-  async #drawBySeeking(wish: Wish): Promise<Reply> {
-    const prng = prngOf(wish.seed);
-    const drawn: NamedField[] = [];
+  async #sampleBySeeking(request: SampleRequest): Promise<Reply> {
+    const prng = seededPrng(request.seed);
+    const sampled: NamedField[] = [];
     const names = new Set<string>();
-    for (let tries = 0; drawn.length < wish.count && tries < 4 * MAX_SEEKS; tries++) {
-      const field = await this.#drawOne(prng);
-      if (field === null || (!wish.repeats && names.has(field.name))) continue;
+    for (let tries = 0; sampled.length < request.count && tries < 4 * MAX_SEEKS; tries++) {
+      const field = await this.#sampleOne(prng);
+      if (field === null || (!request.repeats && names.has(field.name))) continue;
       names.add(field.name);
-      drawn.push(field);
+      sampled.push(field);
     }
-    return answerRandom(wish, drawn);
+    return sampleReply(request, sampled);
   }
 
-  async #drawOne(prng: Prng): Promise<NamedField | null> {
-    const range = { count: NEIGHBOURS, bytes: MAX_REPLY_BYTES };
+  async #sampleOne(prng: Prng): Promise<NamedField | null> {
+    const range = { count: SAMPLE_WINDOW, bytes: MAX_REPLY_BYTES };
     const from = memberPosition(prng.below(TWO_32));
     let { fields } = await this.#read({ ...range, from });
     if (fields.length === 0) ({ fields } = await this.#read({ ...range, from: MEMBERS_FROM }));
@@ -153,24 +154,24 @@ class HashReading {
   }
 
   /** Returns null if the fields do not fit in a reply. */
-  async #whole(): Promise<readonly NamedField[] | null> {
-    if (isSurelyTooLarge(this.#head)) return null;
+  async #readAllFields(): Promise<readonly NamedField[] | null> {
+    if (exceedsReplyLimit(this.#keyMeta)) return null;
     const limits = { count: MAX_REPLY_ELEMENTS, bytes: MAX_REPLY_BYTES };
     const { fields, done } = await this.#read({ from: MEMBERS_FROM, ...limits });
     return done ? fields : null;
   }
 
   async #read(
-    part: Pick<ElementRange, 'from' | 'count' | 'bytes'> & { to?: string },
-  ): Promise<Fields> {
-    const { now, settled, deadline } = this.#time;
-    const range = { to: MEMBERS_TO, ...part, ...(deadline === undefined ? {} : { deadline }) };
-    const page = await this.#state.elements(this.#place, this.#head.generation, range);
-    if (page === null) throw new HeadGone();
+    bounds: Pick<ElementRange, 'from' | 'count' | 'bytes'> & { to?: string },
+  ): Promise<FieldPage> {
+    const { now, logTimeSynced, deadline } = this.#time;
+    const range = { to: MEMBERS_TO, ...bounds, ...(deadline === undefined ? {} : { deadline }) };
+    const page = await this.#state.elements(this.#keyRef, this.#keyMeta.generation, range);
+    if (page === null) throw new StaleKeyMetaError();
     const all = namedFields(page.items);
-    const fields = all.filter((field) => field.deadline === null || field.deadline > page.time);
-    const isLate = ({ deadline: at }: NamedField): boolean => at !== null && at <= now;
-    if (!settled && fields.some(isLate)) throw new NeedsTime();
+    const fields = all.filter((field) => field.expiresAt === null || field.expiresAt > page.time);
+    const isExpiryPending = ({ expiresAt: at }: NamedField): boolean => at !== null && at <= now;
+    if (!logTimeSynced && fields.some(isExpiryPending)) throw new LogTimeBehindError();
     return { fields, all, done: page.done };
   }
 }
@@ -179,9 +180,9 @@ class HashReading {
  * Rejects oversized hashes from their metadata alone. The stored size includes expiry index
  * records: at most one per field, and never larger than the field's own record.
  */
-function isSurelyTooLarge({ value, stats }: KeyRecord): boolean {
-  const { count } = decodeHashHead(value);
+function exceedsReplyLimit({ value, stats }: KeyRecord): boolean {
+  const { count } = decodeHashMeta(value);
   const { records, bytes } = must(stats, 'collection stats');
-  const least = records === count ? bytes : bytes / 2;
-  return count > MAX_REPLY_ELEMENTS || least > MAX_REPLY_BYTES;
+  const minBytes = records === count ? bytes : bytes / 2;
+  return count > MAX_REPLY_ELEMENTS || minBytes > MAX_REPLY_BYTES;
 }

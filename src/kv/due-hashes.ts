@@ -6,31 +6,38 @@ import { fromByteKey } from '../common/bytes.js';
 import type { EpochMs } from '../common/ids.js';
 import type { DueFields } from '../rpc/codec/entry/types.js';
 import type { KeyRecord, KeyRef, ShardState } from '../storage/store/types.js';
-import { decodeHashHead } from './collections/field-codec.js';
-import { DUE_FROM, DUE_TO, dueDeadline, dueMember } from './collections/names.js';
+import { decodeHashMeta } from './collections/field-codec.js';
+import {
+  EXPIRY_INDEX_FROM,
+  EXPIRY_INDEX_TO,
+  expiryIndexMember,
+  expiryIndexTime,
+} from './collections/names.js';
 import { HASH } from './value-type.js';
 
 /** Roughly the size limit of a `commands` entry. */
 const ENTRY_BYTES = 256 * 1024;
 
 /** Returns at most `count` expired fields, and about 256 KiB, across the given hashes. */
-export async function dueHashes(
+export async function findExpiredFields(
   state: ShardState,
-  places: readonly KeyRef[],
+  keyRefs: readonly KeyRef[],
   now: EpochMs,
   count: number,
 ): Promise<DueFields[]> {
   const hashes: DueFields[] = [];
-  let left = count;
+  let remaining = count;
   let bytes = ENTRY_BYTES;
-  for (const place of places) {
-    if (left <= 0 || bytes <= 0) break;
-    await state.load([{ ...place, need: 'head' }]);
-    const head = state.keyRecord(place);
-    const found = head ? await dueFieldsOf(state, place, head, now, left, bytes) : null;
+  for (const keyRef of keyRefs) {
+    if (remaining <= 0 || bytes <= 0) break;
+    await state.load([{ ...keyRef, need: 'head' }]);
+    const keyMeta = state.keyRecord(keyRef);
+    const found = keyMeta
+      ? await scanExpiryIndex(state, keyRef, keyMeta, now, remaining, bytes)
+      : null;
     if (found === null) continue;
     hashes.push(found);
-    left -= found.fields.length;
+    remaining -= found.fields.length;
     for (const { field } of found.fields) bytes -= field.length;
     bytes -= found.key.length;
   }
@@ -38,32 +45,32 @@ export async function dueHashes(
 }
 
 /** Returns null if the key is not a hash or changed during the read. */
-async function dueFieldsOf(
+async function scanExpiryIndex(
   state: ShardState,
-  place: KeyRef,
-  head: KeyRecord,
+  keyRef: KeyRef,
+  keyMeta: KeyRecord,
   now: EpochMs,
   count: number,
   bytes: number,
 ): Promise<DueFields | null> {
-  if (head.type !== HASH) return null;
-  const range = { from: DUE_FROM, to: DUE_TO, count: count + 1, bytes };
-  const page = await state.elements(place, head.generation, range);
+  if (keyMeta.type !== HASH) return null;
+  const range = { from: EXPIRY_INDEX_FROM, to: EXPIRY_INDEX_TO, count: count + 1, bytes };
+  const page = await state.elements(keyRef, keyMeta.generation, range);
   if (page === null) return null;
-  const due = page.items.slice(0, count).filter(({ name }) => dueDeadline(name) <= now);
-  const behind = page.items[due.length];
-  const last = due.at(-1);
+  const expired = page.items.slice(0, count).filter(({ name }) => expiryIndexTime(name) <= now);
+  const following = page.items[expired.length];
+  const last = expired.at(-1);
   // After a truncated page, its last record is a lower bound for the next expiry.
-  const next = behind ?? (page.done ? undefined : last);
+  const next = following ?? (page.done ? undefined : last);
   return {
-    database: place.database,
-    key: fromByteKey(place.key),
-    generation: head.generation,
-    seen: decodeHashHead(head.value).dueRevision,
-    next: next === undefined ? null : dueDeadline(next.name),
-    fields: due.map(({ name }) => ({
-      field: fromByteKey(dueMember(name)),
-      deadline: dueDeadline(name),
+    database: keyRef.database,
+    key: fromByteKey(keyRef.key),
+    generation: keyMeta.generation,
+    seen: decodeHashMeta(keyMeta.value).expiryRevision,
+    next: next === undefined ? null : expiryIndexTime(next.name),
+    fields: expired.map(({ name }) => ({
+      field: fromByteKey(expiryIndexMember(name)),
+      deadline: expiryIndexTime(name),
     })),
   };
 }

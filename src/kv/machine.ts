@@ -16,35 +16,35 @@ import {
 import { planSplit, type SplitRequest } from '../common/shard/split.js';
 import type { Due, EntryPayload } from '../rpc/codec/entry/types.js';
 import type { KeyRef, ShardState } from '../storage/store/types.js';
-import { MAX_MADE_BYTES, MAX_SEEN_BYTES } from './apply/effort.js';
+import { MAX_ALLOCATED_BYTES, MAX_READ_BYTES } from './apply/effort.js';
 import { applyEffects, applyExpire } from './apply/evaluated.js';
 import { applyExpireFields } from './apply/expire-fields.js';
-import { isFrozenFor, outcomesBehind } from './apply/frozen.js';
-import { type Prepared, prepareEntry, wantsOf } from './apply/prepare.js';
-import { VisibleRows } from './apply/visible-rows.js';
-import { applyWrite, type Shard } from './apply/write.js';
-import { dueHashes } from './due-hashes.js';
+import { frozenOutcomes, staysFrozen } from './apply/frozen.js';
+import { type PreparedEntry, prefetchRequests, prepareEntry } from './apply/prepare.js';
+import { Keyspace } from './apply/visible-rows.js';
+import { type ApplyContext, applyWrite } from './apply/write.js';
+import { findExpiredFields } from './due-hashes.js';
 import { Reader } from './reader.js';
 import type { ScanLimits } from './scan.js';
 import { SESSION_LIMITS, type SessionLimits, Sessions } from './sessions/sessions.js';
 import type {
   AppliedEntry,
   CommittedEntry,
-  Machine,
-  MetaRunner,
+  MetadataApplier,
   Outcome,
   ReadResult,
+  StateMachine,
 } from './types.js';
 
-export interface MachineOptions {
+export interface StateMachineOptions {
   readonly state: ShardState;
   /** Set only for the metadata group. */
-  readonly meta?: MetaRunner;
+  readonly meta?: MetadataApplier;
   readonly scan?: ScanLimits;
   /** Overrides the limits in tests. Must be identical on every replica. */
   readonly sessions?: SessionLimits;
   /** Looks up another local shard's state machine when committing a merge. */
-  readonly partner?: (group: GroupId) => Machine | undefined;
+  readonly mergeSource?: (group: GroupId) => StateMachine | undefined;
 }
 
 /** Keeps a scan page within one peer message and one event-loop time slice. */
@@ -53,47 +53,49 @@ export const SCAN_LIMITS: ScanLimits = { maxKeys: 1000, maxBytes: 1024 * 1024, b
 const NO_OUTCOMES: readonly Outcome[] = [];
 
 /** Loads the session table and returns a state machine at `state.descriptor.applied`. */
-export async function createMachine(options: MachineOptions): Promise<ShardMachine> {
+export async function createStateMachine(options: StateMachineOptions): Promise<ShardStateMachine> {
   const sessions = await Sessions.open(options.state, options.sessions ?? SESSION_LIMITS);
-  return new ShardMachine(options, sessions);
+  return new ShardStateMachine(options, sessions);
 }
 
-export class ShardMachine implements Machine {
+export class ShardStateMachine implements StateMachine {
   readonly state: ShardState;
   readonly sessions: Sessions;
-  readonly #options: MachineOptions;
-  readonly #meta: MetaRunner | null;
-  readonly #partner: (group: GroupId) => Machine | undefined;
-  readonly #rows: VisibleRows;
+  readonly #options: StateMachineOptions;
+  readonly #meta: MetadataApplier | null;
+  readonly #mergeSource: (group: GroupId) => StateMachine | undefined;
+  readonly #keyspace: Keyspace;
   readonly #reader: Reader;
   /** Prefetched and not yet applied. */
-  readonly #prepared = new Map<LogIndex, Prepared>();
+  readonly #prepared = new Map<LogIndex, PreparedEntry>();
 
-  constructor(options: MachineOptions, sessions: Sessions) {
+  constructor(options: StateMachineOptions, sessions: Sessions) {
     this.#options = options;
     this.state = options.state;
     this.sessions = sessions;
     this.#meta = options.meta ?? null;
-    this.#partner = options.partner ?? (() => undefined);
-    this.#rows = new VisibleRows(options.state);
-    this.#reader = new Reader(options.state, this.#rows, options.scan ?? SCAN_LIMITS, () =>
-      this.#maybeEndRun('read'),
+    this.#mergeSource = options.mergeSource ?? (() => undefined);
+    this.#keyspace = new Keyspace(options.state);
+    this.#reader = new Reader(options.state, this.#keyspace, options.scan ?? SCAN_LIMITS, () =>
+      this.#maybeUnpin('read'),
     );
   }
 
   get clusterTime(): EpochMs {
-    return this.#rows.time;
+    return this.#keyspace.time;
   }
 
   /** @throws If the entry is corrupt or was written by a newer build. */
   prefetch(entry: CommittedEntry): Promise<void> | undefined {
     const prepared = prepareEntry(entry);
     this.#prepared.set(entry.index, prepared);
-    const wants = wantsOf(prepared, this.state.descriptor.range);
-    if (wants.length === 0) return undefined;
+    const prefetches = prefetchRequests(prepared, this.state.descriptor.range);
+    if (prefetches.length === 0) return undefined;
     // A short entry can reference gigabytes. Only a multi-key command needs the higher limit.
-    const looksAtMany = prepared.calls.some((call) => call !== null && call.wants.length > 1);
-    return this.state.load(wants, looksAtMany ? MAX_SEEN_BYTES : MAX_MADE_BYTES);
+    const hasMultiKeyCall = prepared.calls.some(
+      (call) => call !== null && call.prefetches.length > 1,
+    );
+    return this.state.load(prefetches, hasMultiKeyCall ? MAX_READ_BYTES : MAX_ALLOCATED_BYTES);
   }
 
   apply(entry: CommittedEntry): AppliedEntry {
@@ -103,27 +105,27 @@ export class ShardMachine implements Machine {
     const prepared = this.#prepared.get(entry.index) ?? prepareEntry(entry);
     this.#prepared.delete(entry.index);
     const { payload } = prepared;
-    if (isFrozenFor(this.state.descriptor, payload)) return this.#applyNothing(entry, payload);
+    if (staysFrozen(this.state.descriptor, payload)) return this.#applyWhileFrozen(entry, payload);
     if (payload !== null && payload.kind !== 'config') {
-      this.#rows.advance(payload.stamp);
-      this.sessions.advance(this.#rows.time);
+      this.#keyspace.advance(payload.stamp);
+      this.sessions.advance(this.#keyspace.time);
     }
-    this.#rows.beginEntry(prepared.wholes);
+    this.#keyspace.beginEntry(prepared.wholeCollections);
     const result = this.#applyPayload(entry, prepared);
     this.state.update({
       applied: { index: entry.index, term: entry.term },
-      revision: this.#rows.revision,
-      clusterTime: this.#rows.time,
+      revision: this.#keyspace.revision,
+      clusterTime: this.#keyspace.time,
       sessionHorizon: this.sessions.horizon,
     });
-    this.#maybeEndRun();
+    this.#maybeUnpin();
     return result;
   }
 
-  #applyNothing({ index, term }: CommittedEntry, payload: EntryPayload | null): AppliedEntry {
+  #applyWhileFrozen({ index, term }: CommittedEntry, payload: EntryPayload | null): AppliedEntry {
     this.state.update({ applied: { index, term } });
-    this.#maybeEndRun();
-    const outcomes = outcomesBehind(payload);
+    this.#maybeUnpin();
+    const outcomes = frozenOutcomes(payload);
     return payload?.kind === 'digest'
       ? { outcomes, payload, digest: this.state.digest() }
       : { outcomes, payload };
@@ -132,46 +134,50 @@ export class ShardMachine implements Machine {
   read(
     command: Command,
     now: EpochMs,
-    settled: boolean,
+    logTimeSynced: boolean,
     deadline?: MonoMs,
   ): ReadResult | Promise<ReadResult> {
-    return this.#reader.read(command, now, settled, deadline);
+    return this.#reader.read(command, now, logTimeSynced, deadline);
   }
 
-  async due(now: EpochMs, count: number): Promise<EntryPayload | null> {
+  async nextExpiryEntry(now: EpochMs, count: number): Promise<EntryPayload | null> {
     if (this.state.descriptor.pact.kind === 'frozen') return null;
     const next = this.state.nextExpiry();
     if (next === null || next > now) return null;
-    const rows = await this.state.findExpired(now, count);
-    if (rows.length === 0) return null;
+    const candidates = await this.state.findExpired(now, count);
+    if (candidates.length === 0) return null;
     // The header shows whether the key or only some fields expired. Apply needs it next anyway.
-    await this.state.load(rows.map(({ ref }) => ({ ...ref, need: 'header' })));
-    const due: Due[] = [];
-    const wakes: KeyRef[] = [];
+    await this.state.load(candidates.map(({ ref }) => ({ ...ref, need: 'header' })));
+    const expiredKeys: Due[] = [];
+    const hashRefs: KeyRef[] = [];
     let keysFirst = false;
-    for (const { ref } of rows) {
+    for (const { ref } of candidates) {
       const header = this.state.meta(ref);
       if (!header) continue;
       const { expiresAt } = header;
       // Key expiry takes precedence: apply cannot see the fields of an expired hash.
       if (expiresAt !== null && expiresAt <= now) {
-        keysFirst ||= wakes.length === 0;
-        due.push({ database: ref.database, key: fromByteKey(ref.key), deadline: expiresAt });
-      } else wakes.push(ref);
+        keysFirst ||= hashRefs.length === 0;
+        expiredKeys.push({
+          database: ref.database,
+          key: fromByteKey(ref.key),
+          deadline: expiresAt,
+        });
+      } else hashRefs.push(ref);
     }
-    this.#maybeEndRun('read');
+    this.#maybeUnpin('read');
     // Handle the oldest expiry first, so that keys cannot starve fields.
-    if (keysFirst) return { kind: 'expire', stamp: now, due };
-    const hashes = await dueHashes(this.state, wakes, now, count);
-    this.#maybeEndRun('read');
+    if (keysFirst) return { kind: 'expire', stamp: now, due: expiredKeys };
+    const hashes = await findExpiredFields(this.state, hashRefs, now, count);
+    this.#maybeUnpin('read');
     if (hashes.length > 0) return { kind: 'expireFields', stamp: now, hashes };
-    return due.length === 0 ? null : { kind: 'expire', stamp: now, due };
+    return expiredKeys.length === 0 ? null : { kind: 'expire', stamp: now, due: expiredKeys };
   }
 
-  #applyPayload(entry: CommittedEntry, { payload, calls, places }: Prepared): AppliedEntry {
+  #applyPayload(entry: CommittedEntry, { payload, calls, keyRefs }: PreparedEntry): AppliedEntry {
     if (payload === null) return { outcomes: NO_OUTCOMES, payload };
-    const shard: Shard = {
-      rows: this.#rows,
+    const shard: ApplyContext = {
+      keyspace: this.#keyspace,
       sessions: this.sessions,
       range: this.state.descriptor.range,
       rangeEpoch: this.state.descriptor.rangeEpoch,
@@ -184,12 +190,12 @@ export class ShardMachine implements Machine {
         return { outcomes, payload };
       }
       case 'effects':
-        return { outcomes: [applyEffects(shard, payload, places, entry.term)], payload };
+        return { outcomes: [applyEffects(shard, payload, keyRefs, entry.term)], payload };
       case 'expire':
-        applyExpire(shard, payload, places);
+        applyExpire(shard, payload, keyRefs);
         return { outcomes: NO_OUTCOMES, payload };
       case 'expireFields':
-        applyExpireFields(shard, payload, places);
+        applyExpireFields(shard, payload, keyRefs);
         return { outcomes: NO_OUTCOMES, payload };
       case 'split':
         return { outcomes: NO_OUTCOMES, payload, ...this.#split(payload.order) };
@@ -200,7 +206,7 @@ export class ShardMachine implements Machine {
         return { outcomes: NO_OUTCOMES, payload };
       }
       case 'takeover':
-        return { outcomes: NO_OUTCOMES, payload, ...this.#takeOver(payload.order) };
+        return { outcomes: NO_OUTCOMES, payload, ...this.#commitMerge(payload.order) };
       case 'digest':
         return { outcomes: NO_OUTCOMES, payload, digest: this.state.digest() };
       case 'time':
@@ -208,9 +214,9 @@ export class ShardMachine implements Machine {
         return { outcomes: NO_OUTCOMES, payload };
       case 'meta': {
         const meta = must(this.#meta, 'metadata state machine');
-        const context = { time: this.#rows.time, index: entry.index, state: this.state };
+        const context = { time: this.#keyspace.time, index: entry.index, state: this.state };
         const replies = payload.commands.map((command) => meta.apply(command, context));
-        return { outcomes: NO_OUTCOMES, payload, meta: replies };
+        return { outcomes: NO_OUTCOMES, payload, metadataReplies: replies };
       }
       default:
         return unreachable(payload);
@@ -218,41 +224,48 @@ export class ShardMachine implements Machine {
   }
 
   /** The child inherits the revision counter, log time and its buckets' deduplication records. */
-  #split(order: SplitRequest): Pick<AppliedEntry, 'split'> {
+  #split(request: SplitRequest): Pick<AppliedEntry, 'split'> {
     const { state, sessions } = this;
-    const plan = planSplit(state.descriptor, order);
+    const plan = planSplit(state.descriptor, request);
     if (plan === null) return {};
     const child = {
       ...plan.child,
-      revision: this.#rows.revision,
-      clusterTime: this.#rows.time,
+      revision: this.#keyspace.revision,
+      clusterTime: this.#keyspace.time,
       sessionHorizon: sessions.horizon,
     };
-    sessions.beforeSplit(order.at);
-    const rows = state.split(plan.parent, child);
+    sessions.beforeSplit(request.at);
+    const childState = state.split(plan.parent, child);
     // Copy the sessions from memory; reloading them would delay the child's first requests.
-    const machine =
-      rows && new ShardMachine({ ...this.#options, state: rows }, sessions.heir(rows, order.at));
-    sessions.afterSplit(order.at);
-    return { split: { child, machine } };
+    const stateMachine =
+      childState &&
+      new ShardStateMachine(
+        { ...this.#options, state: childState },
+        sessions.forSplitChild(childState, request.at),
+      );
+    sessions.afterSplit(request.at);
+    return { split: { child, stateMachine } };
   }
 
   /** Absorbs the frozen source's records, revision counter, log time and sessions. */
-  #takeOver(request: CommitMergeRequest): Pick<AppliedEntry, 'merge'> {
+  #commitMerge(request: CommitMergeRequest): Pick<AppliedEntry, 'merge'> {
     const { state, sessions } = this;
     if (!canCommitMerge(state.descriptor, request)) return {};
-    const partner = must(this.#partner(request.source), 'frozen local replica of the merge source');
-    const source = { ...partner.state.descriptor };
+    const mergeSource = must(
+      this.#mergeSource(request.source),
+      'frozen local replica of the merge source',
+    );
+    const source = { ...mergeSource.state.descriptor };
     const merged = must(planMerge(state.descriptor, source, request), 'merge plan');
-    sessions.beforeMerge(partner.sessions);
+    sessions.beforeMerge(mergeSource.sessions);
     state.merge(request.source, merged);
-    this.#rows.goOnFrom(merged);
-    sessions.afterMerge(partner.sessions, this.#rows.time);
+    this.#keyspace.advancePastMerge(merged);
+    sessions.afterMerge(mergeSource.sessions, this.#keyspace.time);
     return { merge: { request, source } };
   }
 
   /** Records stay pinned while any prefetched entry is waiting to be applied. */
-  #maybeEndRun(after?: 'read'): void {
+  #maybeUnpin(after?: 'read'): void {
     if (this.#prepared.size === 0) this.state.advancePinEpoch(after);
   }
 }

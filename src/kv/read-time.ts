@@ -8,6 +8,6 @@ export interface ReadTime {
   /** The cluster clock when the read started. */
   readonly now: EpochMs;
   /** Log time has been advanced for this read and alone decides what has expired. */
-  readonly settled: boolean;
+  readonly logTimeSynced: boolean;
   readonly deadline: MonoMs | undefined;
 }

@@ -4,24 +4,24 @@
  * synchronously if the records are cached or fit the synchronous read budget.
  */
 import { assert } from '../common/assert.js';
-import { bucketsNamed } from '../common/commands/buckets.js';
+import { requestedBuckets } from '../common/commands/buckets.js';
 import { RkvError } from '../common/errors.js';
 import type { EpochMs, MonoMs } from '../common/ids.js';
 import type { Command } from '../common/request.js';
 import { contains } from '../common/shard/descriptor.js';
 import type { KeyMeta, PrefetchRequest, ShardState } from '../storage/store/types.js';
 import { type Call, prepareCall } from './apply/call.js';
-import type { VisibleRows } from './apply/visible-rows.js';
+import type { Keyspace } from './apply/visible-rows.js';
 import { readHash } from './collection-reader.js';
 import { decodeField } from './collections/field-codec.js';
-import { answerAbsent } from './commands/hash-reads.js';
+import { missingKeyReply } from './commands/hash-reads.js';
 import { failed } from './commands/replies.js';
-import { handlerOf } from './commands/table.js';
+import { getHandler } from './commands/table.js';
 import type { ReadTime } from './read-time.js';
-import { rangeOf, type ScanLimits, scan } from './scan.js';
+import { parseScanRange, type ScanLimits, scan } from './scan.js';
 import type { ReadResult } from './types.js';
 import { HASH } from './value-type.js';
-import { randomKey, walk, walkOf } from './walk.js';
+import { parseBucketScan, randomKey, scanBuckets } from './walk.js';
 
 const MOVED: ReadResult = { kind: 'moved' };
 const NEEDS_TIME: ReadResult = { kind: 'needs-time' };
@@ -32,14 +32,14 @@ const MAX_LOADS = 8;
 
 export class Reader {
   readonly #state: ShardState;
-  readonly #rows: VisibleRows;
+  readonly #keyspace: Keyspace;
   readonly #limits: ScanLimits;
   readonly #release: () => void;
 
   /** @param release - Unpins the records that a read has loaded. */
-  constructor(state: ShardState, rows: VisibleRows, limits: ScanLimits, release: () => void) {
+  constructor(state: ShardState, keyspace: Keyspace, limits: ScanLimits, release: () => void) {
     this.#state = state;
-    this.#rows = rows;
+    this.#keyspace = keyspace;
     this.#limits = limits;
     this.#release = release;
   }
@@ -47,26 +47,27 @@ export class Reader {
   read(
     command: Command,
     now: EpochMs,
-    settled: boolean,
+    logTimeSynced: boolean,
     deadline?: MonoMs,
   ): ReadResult | Promise<ReadResult> {
     const call = prepareCall(command);
-    if (call === null || call.row.access !== 'read') return MALFORMED;
-    if (call.row.reads === 'counts') return this.#count(call);
-    if (call.row.reads === 'range') return this.#readRange(call, { now, settled, deadline });
-    if (call.row.reads === 'elements') return this.#readMany(call, { now, settled, deadline });
-    const answer = this.#answer(call, now, settled);
-    if (answer !== null) return answer;
-    const loading = this.#state.load(call.wants);
-    if (loading !== undefined) return this.#readLater(loading, call, now, settled);
-    const loaded = this.#answer(call, now, settled);
+    if (call === null || call.spec.access !== 'read') return MALFORMED;
+    if (call.spec.reads === 'counts') return this.#count(call);
+    if (call.spec.reads === 'range') return this.#readRange(call, { now, logTimeSynced, deadline });
+    if (call.spec.reads === 'elements')
+      return this.#readCollection(call, { now, logTimeSynced, deadline });
+    const result = this.#tryRead(call, now, logTimeSynced);
+    if (result !== null) return result;
+    const loading = this.#state.load(call.prefetches);
+    if (loading !== undefined) return this.#readAfterLoad(loading, call, now, logTimeSynced);
+    const loaded = this.#tryRead(call, now, logTimeSynced);
     this.#release();
     assert(loaded !== null, 'loaded records must be in memory');
     return loaded;
   }
 
   #count({ command, options }: Call): ReadResult {
-    const buckets = bucketsNamed(options, this.#state.descriptor.range);
+    const buckets = requestedBuckets(options, this.#state.descriptor.range);
     if (buckets === null) return MOVED;
     const { keys } = this.#state.counts(command.database, buckets);
     return { kind: 'reply', reply: { kind: 'integer', value: BigInt(keys) } };
@@ -74,28 +75,39 @@ export class Reader {
 
   #readRange(call: Call, time: ReadTime): ReadResult | Promise<ReadResult> {
     const limits = this.#limits;
-    if (call.row.name === 'walk') return walk(this.#state, this.#rows, walkOf(call, limits), time);
-    const buckets = bucketsNamed(call.options, this.#state.descriptor.range);
+    if (call.spec.name === 'walk')
+      return scanBuckets(this.#state, this.#keyspace, parseBucketScan(call, limits), time);
+    const buckets = requestedBuckets(call.options, this.#state.descriptor.range);
     if (buckets === null) return MOVED;
-    if (call.row.name === 'randomkey') {
-      return randomKey(this.#state, this.#rows, { command: call.command, buckets, limits }, time);
+    if (call.spec.name === 'randomkey') {
+      return randomKey(
+        this.#state,
+        this.#keyspace,
+        { command: call.command, buckets, limits },
+        time,
+      );
     }
-    return scan(this.#state, this.#rows, rangeOf(call, buckets, limits, time.deadline), time);
+    return scan(
+      this.#state,
+      this.#keyspace,
+      parseScanRange(call, buckets, limits, time.deadline),
+      time,
+    );
   }
 
-  async #readLater(
+  async #readAfterLoad(
     first: Promise<void>,
     call: Call,
     now: EpochMs,
-    settled: boolean,
+    logTimeSynced: boolean,
   ): Promise<ReadResult> {
     let loading: Promise<void> | undefined = first;
     for (let i = 0; i < MAX_LOADS; i++) {
       await loading;
-      const answer = this.#answer(call, now, settled);
+      const result = this.#tryRead(call, now, logTimeSynced);
       this.#release();
-      if (answer !== null) return answer;
-      loading = this.#state.load(call.wants);
+      if (result !== null) return result;
+      loading = this.#state.load(call.prefetches);
     }
     throw new RkvError(
       'OVERLOADED',
@@ -104,23 +116,25 @@ export class Reader {
   }
 
   /** Loads the key metadata, then pages through the collection's elements. */
-  async #readMany(call: Call, time: ReadTime): Promise<ReadResult> {
-    const want = call.wants[0] as PrefetchRequest;
+  async #readCollection(call: Call, time: ReadTime): Promise<ReadResult> {
+    const prefetch = call.prefetches[0] as PrefetchRequest;
     for (let i = 0; i < MAX_LOADS; i++) {
-      if (!contains(this.#state.descriptor.range, want.bucket)) return MOVED;
-      let head = this.#state.keyRecord(want);
-      if (head === undefined) {
-        await this.#state.load(call.wants);
-        head = this.#state.keyRecord(want);
-        if (head === undefined) continue;
+      if (!contains(this.#state.descriptor.range, prefetch.bucket)) return MOVED;
+      let keyMeta = this.#state.keyRecord(prefetch);
+      if (keyMeta === undefined) {
+        await this.#state.load(call.prefetches);
+        keyMeta = this.#state.keyRecord(prefetch);
+        if (keyMeta === undefined) continue;
       }
-      if (head !== null && !time.settled && this.#needsTime(head, time.now)) return NEEDS_TIME;
-      if (head === null || this.#rows.isDead(head)) {
-        return { kind: 'reply', reply: answerAbsent(call) };
+      if (keyMeta !== null && !time.logTimeSynced && this.#isExpiryPending(keyMeta, time.now))
+        return NEEDS_TIME;
+      if (keyMeta === null || this.#keyspace.isExpired(keyMeta)) {
+        return { kind: 'reply', reply: missingKeyReply(call) };
       }
       // Other types have no elements, so the regular handler can reply.
-      if (head.type !== HASH) return { kind: 'reply', reply: handlerOf(call)(this.#rows, call) };
-      const reading = readHash(this.#state, call, head, time);
+      if (keyMeta.type !== HASH)
+        return { kind: 'reply', reply: getHandler(call)(this.#keyspace, call) };
+      const reading = readHash(this.#state, call, keyMeta, time);
       this.#release();
       const result = await reading;
       if (result !== null) return result;
@@ -131,49 +145,61 @@ export class Reader {
   /**
    * Returns null if a record is not in memory. Rechecks the range, which may change during a load.
    */
-  #answer(call: Call, now: EpochMs, settled: boolean): ReadResult | null {
+  #tryRead(call: Call, now: EpochMs, logTimeSynced: boolean): ReadResult | null {
     const { range } = this.#state.descriptor;
-    const alone = call.wants.length === 1;
-    for (const want of call.wants) {
-      if (!contains(range, want.bucket)) return MOVED;
-      const header = this.#peek(want, alone);
+    const isSingleKey = call.prefetches.length === 1;
+    for (const prefetch of call.prefetches) {
+      if (!contains(range, prefetch.bucket)) return MOVED;
+      const header = this.#peek(prefetch, isSingleKey);
       if (header === undefined) return null;
       if (header === null) continue;
-      if (!settled && this.#needsTime(header, now)) return NEEDS_TIME;
-      const late = this.#lateElement(want, header, settled ? null : now);
-      if (late === undefined) return null;
-      if (late) return NEEDS_TIME;
+      if (!logTimeSynced && this.#isExpiryPending(header, now)) return NEEDS_TIME;
+      const expiryPending = this.#hasPendingFieldExpiry(
+        prefetch,
+        header,
+        logTimeSynced ? null : now,
+      );
+      if (expiryPending === undefined) return null;
+      if (expiryPending) return NEEDS_TIME;
     }
-    this.#rows.readAt(now);
-    const reply = handlerOf(call)(this.#rows, call);
-    this.#rows.offer(null, null);
+    this.#keyspace.setReadTime(now);
+    const reply = getHandler(call)(this.#keyspace, call);
+    this.#keyspace.cacheLookup(null, null);
     return { kind: 'reply', reply };
   }
 
   /** A single-key read does not need to keep its record in the cache. */
-  #peek(want: PrefetchRequest, alone: boolean): KeyMeta | null | undefined {
-    if (want.need === 'header') return this.#state.meta(want);
-    const through = alone && want.elements === undefined;
-    const head = through ? this.#state.readKeyRecord(want) : this.#state.keyRecord(want);
-    if (head !== undefined) this.#rows.offer(want, head);
-    return head;
+  #peek(prefetch: PrefetchRequest, isSingleKey: boolean): KeyMeta | null | undefined {
+    if (prefetch.need === 'header') return this.#state.meta(prefetch);
+    const bypassCache = isSingleKey && prefetch.elements === undefined;
+    const keyMeta = bypassCache
+      ? this.#state.readKeyRecord(prefetch)
+      : this.#state.keyRecord(prefetch);
+    if (keyMeta !== undefined) this.#keyspace.cacheLookup(prefetch, keyMeta);
+    return keyMeta;
   }
 
   /** Whether a requested field has expired ahead of log time; undefined if it is not in memory. */
-  #lateElement(want: PrefetchRequest, header: KeyMeta, now: EpochMs | null): boolean | undefined {
-    if (want.elements === undefined || header.type !== HASH) return false;
-    let isLate = false;
-    for (const name of want.elements) {
-      const payload = this.#state.element(want, header.generation, name);
+  #hasPendingFieldExpiry(
+    prefetch: PrefetchRequest,
+    header: KeyMeta,
+    now: EpochMs | null,
+  ): boolean | undefined {
+    if (prefetch.elements === undefined || header.type !== HASH) return false;
+    let expiryPending = false;
+    for (const name of prefetch.elements) {
+      const payload = this.#state.element(prefetch, header.generation, name);
       if (payload === undefined) return undefined;
       if (payload === null || now === null) continue;
-      const { deadline } = decodeField(payload);
-      isLate ||= deadline !== null && deadline <= now && deadline > this.#rows.time;
+      const { expiresAt } = decodeField(payload);
+      expiryPending ||= expiresAt !== null && expiresAt <= now && expiresAt > this.#keyspace.time;
     }
-    return isLate;
+    return expiryPending;
   }
 
-  #needsTime(header: KeyMeta, now: EpochMs): boolean {
-    return header.expiresAt !== null && header.expiresAt <= now && !this.#rows.isDead(header);
+  #isExpiryPending(header: KeyMeta, now: EpochMs): boolean {
+    return (
+      header.expiresAt !== null && header.expiresAt <= now && !this.#keyspace.isExpired(header)
+    );
   }
 }

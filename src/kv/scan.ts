@@ -10,7 +10,7 @@ import type { PageItem } from '../common/reply.js';
 import type { BucketRange } from '../common/shard/descriptor.js';
 import type { ScanPage, ScanRange, ShardState } from '../storage/store/types.js';
 import type { Call } from './apply/call.js';
-import type { VisibleRows } from './apply/visible-rows.js';
+import type { Keyspace } from './apply/visible-rows.js';
 import type { ReadTime } from './read-time.js';
 import type { ReadResult } from './types.js';
 import { STRING, typeName } from './value-type.js';
@@ -23,9 +23,9 @@ export interface ScanLimits {
 }
 
 const compare = (a: Uint8Array, b: Uint8Array): number => Buffer.compare(a, b);
-export const larger = (a: Uint8Array, b: Uint8Array): Uint8Array => (compare(a, b) >= 0 ? a : b);
+export const maxKey = (a: Uint8Array, b: Uint8Array): Uint8Array => (compare(a, b) >= 0 ? a : b);
 /** Null means unbounded. */
-const nearer = (a: Uint8Array | null, b: Uint8Array | null): Uint8Array | null => {
+const minEnd = (a: Uint8Array | null, b: Uint8Array | null): Uint8Array | null => {
   if (a === null) return b;
   return b === null || compare(a, b) <= 0 ? a : b;
 };
@@ -41,7 +41,7 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array | null {
 }
 
 /** Returns null if the requested range is empty. */
-export function rangeOf(
+export function parseScanRange(
   call: Call,
   buckets: BucketRange,
   limits: ScanLimits,
@@ -53,14 +53,14 @@ export function rangeOf(
   let to: Uint8Array | null = end.length === 0 ? null : end;
   const prefix = bytesOption(options, 'PREFIX');
   if (prefix !== undefined) {
-    from = larger(from, prefix);
-    to = nearer(to, prefixEnd(prefix));
+    from = maxKey(from, prefix);
+    to = minEnd(to, prefixEnd(prefix));
   }
   const reverse = options.has('REVERSE');
   const cursor = bytesOption(options, 'CURSOR');
-  if (cursor !== undefined && reverse) to = nearer(to, cursor);
+  if (cursor !== undefined && reverse) to = minEnd(to, cursor);
   if (cursor !== undefined && !reverse) {
-    from = larger(from, Buffer.concat([asBuffer(cursor), Buffer.of(0)]));
+    from = maxKey(from, Buffer.concat([asBuffer(cursor), Buffer.of(0)]));
   }
   if (to !== null && compare(from, to) >= 0) return null;
   return {
@@ -77,7 +77,7 @@ export function rangeOf(
   };
 }
 
-function nextOf(page: ScanPage): Uint8Array | null {
+function nextCursor(page: ScanPage): Uint8Array | null {
   if (page.done) return null;
   return page.resume ?? must(page.items[page.items.length - 1], 'last key of a truncated page').key;
 }
@@ -85,7 +85,7 @@ function nextOf(page: ScanPage): Uint8Array | null {
 /** Reads a page, omitting keys that have expired in log time. See `StateMachine.read`. */
 export async function scan(
   state: ShardState,
-  rows: VisibleRows,
+  keyspace: Keyspace,
   range: ScanRange | null,
   time: ReadTime,
 ): Promise<ReadResult> {
@@ -93,12 +93,13 @@ export async function scan(
   const page = await state.scan(range);
   const items: PageItem[] = [];
   for (const { key, meta, value } of page.items) {
-    if (rows.isDead(meta)) continue;
+    if (keyspace.isExpired(meta)) continue;
     const { expiresAt, revision, type } = meta;
-    if (!time.settled && expiresAt !== null && expiresAt <= time.now) return { kind: 'needs-time' };
+    if (!time.logTimeSynced && expiresAt !== null && expiresAt <= time.now)
+      return { kind: 'needs-time' };
     const found = (type === STRING ? value : null) ?? EMPTY_BYTES;
     const item = { key, value: found, revision, expiresAt };
     items.push(type === STRING ? item : { ...item, type: typeName(type) });
   }
-  return { kind: 'reply', reply: { kind: 'page', items, next: nextOf(page) } };
+  return { kind: 'reply', reply: { kind: 'page', items, next: nextCursor(page) } };
 }

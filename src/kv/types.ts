@@ -40,7 +40,7 @@ export type Outcome =
 export interface AppliedSplit {
   readonly child: Descriptor;
   /** The child's state machine. Null if the child already exists here or must not be created. */
-  readonly machine: Machine | null;
+  readonly stateMachine: StateMachine | null;
 }
 
 export interface AppliedEntry {
@@ -53,12 +53,12 @@ export interface AppliedEntry {
   /** Set if a merge was committed. */
   readonly merge?: AppliedMerge;
   /** For a metadata entry, one reply per command. */
-  readonly meta?: readonly Uint8Array[];
+  readonly metadataReplies?: readonly Uint8Array[];
   readonly payload: EntryPayload | null;
 }
 
 /** Deterministic apply and local reads of one replica. */
-export interface Machine {
+export interface StateMachine {
   readonly state: ShardState;
   readonly sessions: Sessions;
   readonly clusterTime: EpochMs;
@@ -75,13 +75,13 @@ export interface Machine {
   read(
     command: Command,
     now: EpochMs,
-    settled: boolean,
+    logTimeSynced: boolean,
     deadline?: MonoMs,
   ): ReadResult | Promise<ReadResult>;
   /**
    * Returns the expiry entry that the leader should propose, with at most `count` keys or fields.
    */
-  due(now: EpochMs, count: number): Promise<EntryPayload | null>;
+  nextExpiryEntry(now: EpochMs, count: number): Promise<EntryPayload | null>;
 }
 
 export type ReadResult =
@@ -90,12 +90,12 @@ export type ReadResult =
   | { readonly kind: 'moved' };
 
 /** Applies the metadata group's commands, which are opaque to this module. */
-export interface MetaRunner {
+export interface MetadataApplier {
   /** Must depend only on the command, the context and the stored metadata records. */
-  apply(command: Uint8Array, context: MetaContext): Uint8Array;
+  apply(command: Uint8Array, context: MetadataApplyContext): Uint8Array;
 }
 
-export interface MetaContext {
+export interface MetadataApplyContext {
   /** Log time at this entry. */
   readonly time: EpochMs;
   readonly index: LogIndex;

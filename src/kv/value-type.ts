@@ -11,8 +11,8 @@ const NAMES: Readonly<Record<number, string>> = {
 export const typeName = (type: number): string => NAMES[type] ?? 'unknown';
 
 /** Case-insensitive. Returns null for an unknown name. */
-export function typeNamed(name: string): number | null {
-  const wanted = name.toLowerCase();
-  const found = Object.entries(NAMES).find(([, one]) => one === wanted);
+export function parseTypeName(name: string): number | null {
+  const lowerCase = name.toLowerCase();
+  const found = Object.entries(NAMES).find(([, candidate]) => candidate === lowerCase);
   return found === undefined ? null : Number(found[0]);
 }

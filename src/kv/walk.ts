@@ -11,7 +11,7 @@ import {
   decodePosition,
   encodePosition,
   keyHash,
-  type WalkPosition,
+  type ScanPosition,
 } from '../common/commands/walk.js';
 import type { MonoMs } from '../common/ids.js';
 import type { PageItem, Reply } from '../common/reply.js';
@@ -20,25 +20,25 @@ import { type BucketRange, contains } from '../common/shard/descriptor.js';
 import { BUCKETS, keySlot } from '../common/shard/slot.js';
 import type { ScanPage, ShardState } from '../storage/store/types.js';
 import type { Call } from './apply/call.js';
-import type { VisibleRows } from './apply/visible-rows.js';
+import type { Keyspace } from './apply/visible-rows.js';
 import type { ReadTime } from './read-time.js';
-import { larger, prefixEnd, type ScanLimits } from './scan.js';
+import { maxKey, prefixEnd, type ScanLimits } from './scan.js';
 import type { ReadResult } from './types.js';
-import { typeNamed } from './value-type.js';
+import { parseTypeName } from './value-type.js';
 
 /** Page size when searching for a key hash or skipping keys. */
 const SEARCH_PAGE = 1000;
 /** Small, because the first key is rarely expired. */
 const FIRST_PAGE = 4;
 /** RANDOMKEY picks among this many keys at the start of a bucket. */
-const RANDOM_REACH = 4096;
+const MAX_RANDOM_SKIP = 4096;
 
 const MOVED: ReadResult = { kind: 'moved' };
 const NEEDS_TIME: ReadResult = { kind: 'needs-time' };
 
-export interface Walk {
+export interface BucketScan {
   readonly database: number;
-  readonly position: WalkPosition;
+  readonly position: ScanPosition;
   /** Hash of the last key returned, if the key itself is unknown; otherwise 0. */
   readonly hash: number;
   /** Maximum number of keys to examine. */
@@ -55,14 +55,14 @@ export interface Walk {
 const NO_TYPE = -1;
 
 /** The call must have passed validation. */
-export function walkOf({ command, options }: Call, limits: ScanLimits): Walk {
+export function parseBucketScan({ command, options }: Call, limits: ScanLimits): BucketScan {
   const type = bytesOption(options, 'TYPE');
   return {
     database: command.database,
     position: must(decodePosition(command.args[0] as Uint8Array), 'a position'),
     hash: integerOption(options, 'HASH') ?? 0,
     count: Math.min(integerOption(options, 'LIMIT') ?? limits.maxKeys, limits.maxKeys),
-    type: type === undefined ? null : (typeNamed(toByteKey(type)) ?? NO_TYPE),
+    type: type === undefined ? null : (parseTypeName(toByteKey(type)) ?? NO_TYPE),
     prefix: bytesOption(options, 'PREFIX') ?? EMPTY_BYTES,
     slot: integerOption(options, 'SLOT') ?? null,
     limits,
@@ -72,21 +72,21 @@ export function walkOf({ command, options }: Call, limits: ScanLimits): Walk {
 const owns = (state: ShardState, bucket: number): boolean =>
   contains(state.descriptor.range, bucket);
 
-const NO_MORE: ScanPage = { items: [], done: true };
+const EMPTY_PAGE: ScanPage = { items: [], done: true };
 
 /** Reads the keys that follow `after` in one bucket, without values. */
-async function pageOf(
+async function readPage(
   state: ShardState,
-  { database, limits }: Pick<Walk, 'database' | 'limits'>,
-  { bucket, after }: WalkPosition,
+  { database, limits }: Pick<BucketScan, 'database' | 'limits'>,
+  { bucket, after }: ScanPosition,
   count: number,
   deadline: MonoMs | undefined,
   prefix: Uint8Array = EMPTY_BYTES,
 ): Promise<ScanPage> {
   const next = after === null ? EMPTY_BYTES : Buffer.concat([asBuffer(after), Buffer.of(0)]);
-  const from = larger(next, prefix);
+  const from = maxKey(next, prefix);
   const to = prefixEnd(prefix);
-  if (to !== null && Buffer.compare(from, to) >= 0) return NO_MORE;
+  if (to !== null && Buffer.compare(from, to) >= 0) return EMPTY_PAGE;
   return state.scan({
     database,
     buckets: { first: bucket, last: bucket },
@@ -101,73 +101,77 @@ async function pageOf(
   });
 }
 
-const lastOf = (page: ScanPage): Uint8Array =>
+const resumeKey = (page: ScanPage): Uint8Array =>
   page.resume ?? must(page.items[page.items.length - 1], 'last key of a truncated page').key;
 
 /** Returns the position after the key with this hash, or the bucket's start if it was deleted. */
-async function behindHash(state: ShardState, walk: Walk, time: ReadTime): Promise<WalkPosition> {
-  const { bucket } = walk.position;
-  let at = walk.position;
-  while (owns(state, bucket) && state.keyCount(bucket, walk.database) > 0) {
-    const page = await pageOf(state, walk, at, SEARCH_PAGE, time.deadline);
-    const found = page.items.find(({ key }) => keyHash(key) === walk.hash);
+async function seekPastHash(
+  state: ShardState,
+  request: BucketScan,
+  time: ReadTime,
+): Promise<ScanPosition> {
+  const { bucket } = request.position;
+  let cursor = request.position;
+  while (owns(state, bucket) && state.keyCount(bucket, request.database) > 0) {
+    const page = await readPage(state, request, cursor, SEARCH_PAGE, time.deadline);
+    const found = page.items.find(({ key }) => keyHash(key) === request.hash);
     if (found !== undefined) return { bucket, after: found.key };
     if (page.done) break;
-    at = { bucket, after: lastOf(page) };
+    cursor = { bucket, after: resumeKey(page) };
   }
-  return walk.position;
+  return request.position;
 }
 
 /** Reads one page. Its `next` is an encoded position, or null at the end of the keyspace. */
-export async function walk(
+export async function scanBuckets(
   state: ShardState,
-  rows: VisibleRows,
-  wanted: Walk,
+  keyspace: Keyspace,
+  request: BucketScan,
   time: ReadTime,
 ): Promise<ReadResult> {
-  const { hash, position, count, type, prefix, slot } = wanted;
+  const { hash, position, count, type, prefix, slot } = request;
   if (!owns(state, position.bucket)) return MOVED;
-  let at: WalkPosition =
-    hash !== 0 && position.after === null ? await behindHash(state, wanted, time) : position;
+  let cursor: ScanPosition =
+    hash !== 0 && position.after === null ? await seekPastHash(state, request, time) : position;
   const items: PageItem[] = [];
-  let left = count;
-  while (left > 0 && at.bucket < BUCKETS) {
-    const { bucket } = at;
+  let remaining = count;
+  while (remaining > 0 && cursor.bucket < BUCKETS) {
+    const { bucket } = cursor;
     if (!owns(state, bucket)) {
       // The bucket belongs to another shard. Return the keys found so far.
       if (bucket === position.bucket) return MOVED;
       break;
     }
-    if (state.keyCount(bucket, wanted.database) > 0) {
-      const page = await pageOf(state, wanted, at, left, time.deadline, prefix);
-      left -= page.items.length;
+    if (state.keyCount(bucket, request.database) > 0) {
+      const page = await readPage(state, request, cursor, remaining, time.deadline, prefix);
+      remaining -= page.items.length;
       for (const { key, meta } of page.items) {
         const { expiresAt, revision } = meta;
-        if (rows.isDead(meta)) continue;
-        if (!time.settled && expiresAt !== null && expiresAt <= time.now) return NEEDS_TIME;
+        if (keyspace.isExpired(meta)) continue;
+        if (!time.logTimeSynced && expiresAt !== null && expiresAt <= time.now) return NEEDS_TIME;
         if (type !== null && meta.type !== type) continue;
         if (slot !== null && keySlot(key) !== slot) continue;
         items.push({ key, value: EMPTY_BYTES, revision, expiresAt });
       }
       if (!page.done) {
-        at = { bucket, after: lastOf(page) };
+        cursor = { bucket, after: resumeKey(page) };
         break;
       }
     }
-    at = { bucket: bucket + 1, after: null };
+    cursor = { bucket: bucket + 1, after: null };
     if (slot !== null) return { kind: 'reply', reply: { kind: 'page', items, next: null } };
   }
-  const next = at.bucket < BUCKETS ? encodePosition(at) : null;
+  const next = cursor.bucket < BUCKETS ? encodePosition(cursor) : null;
   return { kind: 'reply', reply: { kind: 'page', items, next } };
 }
 
-interface Draw {
+interface RandomKeyRequest {
   readonly command: Command;
   readonly buckets: BucketRange;
   readonly limits: ScanLimits;
 }
 
-const GOLDEN = 0x9e3779b97f4a7c15n;
+const GOLDEN_RATIO = 0x9e3779b97f4a7c15n;
 
 /** Maps a seed to a bucket and a number of keys to skip in it. */
 function pick(
@@ -177,11 +181,11 @@ function pick(
   seed: bigint,
 ): { bucket: number; skip: number } {
   const { keys } = state.counts(database, { first, last });
-  let at = Number((BigInt.asUintN(64, seed * GOLDEN) >> 11n) % BigInt(keys));
+  let index = Number((BigInt.asUintN(64, seed * GOLDEN_RATIO) >> 11n) % BigInt(keys));
   for (let bucket = first; bucket <= last; bucket++) {
-    const here = state.keyCount(bucket, database);
-    if (at < here) return { bucket, skip: at % RANDOM_REACH };
-    at -= here;
+    const bucketKeys = state.keyCount(bucket, database);
+    if (index < bucketKeys) return { bucket, skip: index % MAX_RANDOM_SKIP };
+    index -= bucketKeys;
   }
   return { bucket: first, skip: 0 };
 }
@@ -192,45 +196,51 @@ function pick(
  */
 export async function randomKey(
   state: ShardState,
-  rows: VisibleRows,
-  { command, buckets, limits }: Draw,
+  keyspace: Keyspace,
+  { command, buckets, limits }: RandomKeyRequest,
   time: ReadTime,
 ): Promise<ReadResult> {
   const { database, args } = command;
   const { keys } = state.counts(database, buckets);
-  const answer = (key: Reply): ReadResult => ({
+  const toResult = (key: Reply): ReadResult => ({
     kind: 'reply',
     reply: { kind: 'list', items: [{ kind: 'integer', value: BigInt(keys) }, key] },
   });
-  if (keys === 0) return answer({ kind: 'null' });
+  if (keys === 0) return toResult({ kind: 'null' });
   const seed = parseInteger(args[0] as Uint8Array) ?? 0n;
   const { bucket, skip } = pick(state, database, buckets, seed);
-  const wanted = { database, limits };
-  let at: WalkPosition = { bucket, after: null };
-  let left = skip;
-  while (left > 0) {
-    const page = await pageOf(state, wanted, at, Math.min(left, SEARCH_PAGE), time.deadline);
+  const request = { database, limits };
+  let cursor: ScanPosition = { bucket, after: null };
+  let remaining = skip;
+  while (remaining > 0) {
+    const page = await readPage(
+      state,
+      request,
+      cursor,
+      Math.min(remaining, SEARCH_PAGE),
+      time.deadline,
+    );
     if (page.done) break;
-    left -= page.items.length;
-    at = { bucket, after: lastOf(page) };
+    remaining -= page.items.length;
+    cursor = { bucket, after: resumeKey(page) };
   }
   const { first, last } = buckets;
   const count = last - first + 1;
   for (let i = 0; i <= count; i++) {
     let pageKeys = FIRST_PAGE;
-    while (state.keyCount(at.bucket, database) > 0) {
-      const page = await pageOf(state, wanted, at, pageKeys, time.deadline);
+    while (state.keyCount(cursor.bucket, database) > 0) {
+      const page = await readPage(state, request, cursor, pageKeys, time.deadline);
       for (const { key, meta } of page.items) {
         const { expiresAt } = meta;
-        if (rows.isDead(meta)) continue;
-        if (!time.settled && expiresAt !== null && expiresAt <= time.now) return NEEDS_TIME;
-        return answer({ kind: 'bytes', bytes: key });
+        if (keyspace.isExpired(meta)) continue;
+        if (!time.logTimeSynced && expiresAt !== null && expiresAt <= time.now) return NEEDS_TIME;
+        return toResult({ kind: 'bytes', bytes: key });
       }
       if (page.done) break;
-      at = { bucket: at.bucket, after: lastOf(page) };
+      cursor = { bucket: cursor.bucket, after: resumeKey(page) };
       pageKeys = SEARCH_PAGE;
     }
-    at = { bucket: first + ((at.bucket - first + 1) % count), after: null };
+    cursor = { bucket: first + ((cursor.bucket - first + 1) % count), after: null };
   }
-  return answer({ kind: 'null' });
+  return toResult({ kind: 'null' });
 }

@@ -46,7 +46,7 @@ export class Expiry {
     const next = machine.state.nextExpiry();
     if (next === null || next > now) return;
     this.#expiring.add(group);
-    machine.due(now, EXPIRY_BATCH).then(
+    machine.nextExpiryEntry(now, EXPIRY_BATCH).then(
       (payload) => {
         this.#expiring.delete(group);
         if (payload === null) return;

@@ -5,7 +5,7 @@
 
 import { RkvError } from '../common/errors.js';
 import type { GroupId, MonoMs } from '../common/ids.js';
-import type { Machine } from '../kv/types.js';
+import type { StateMachine } from '../kv/types.js';
 import type { Message } from '../raft/types.js';
 import type { Host } from './host.js';
 import type { Replica } from './replica/replica.js';
@@ -40,7 +40,7 @@ export class Fencing {
    * Opens the rows that a snapshot has brought. What is found wrong with them meanwhile refuses
    * them: the replica they are for is fenced, or is about to be made whole by them.
    */
-  async opened(group: GroupId, open: () => Promise<Machine>): Promise<Machine> {
+  async opened(group: GroupId, open: () => Promise<StateMachine>): Promise<StateMachine> {
     this.#wrong.delete(group);
     const machine = await open();
     const wrong = this.#wrong.get(group);

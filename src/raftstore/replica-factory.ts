@@ -8,7 +8,7 @@ import { type GroupId, META_GROUP, type ReplicaId, ZERO_INDEX, ZERO_TERM } from 
 import type { Prng } from '../common/prng.js';
 import type { Descriptor } from '../common/shard/descriptor.js';
 import { toRaftMembers } from '../common/shard/members.js';
-import type { Machine } from '../kv/types.js';
+import type { StateMachine } from '../kv/types.js';
 import type { RaftConfig } from '../raft/config.js';
 import { createRaft } from '../raft/raw-node.js';
 import type { ConfState, InitialState } from '../raft/types.js';
@@ -58,7 +58,7 @@ export class ReplicaFactory {
     return this.living(group, await openMachine(group, state.shard(group)), newborn);
   }
 
-  living(group: GroupId, machine: Machine, newborn: boolean): Replica {
+  living(group: GroupId, machine: StateMachine, newborn: boolean): Replica {
     const { log } = this.#parts;
     const { descriptor } = machine.state;
     const held = log.held(group) ?? (newborn ? bornAt(descriptor) : undefined);
@@ -93,7 +93,7 @@ export class ReplicaFactory {
     return this.#make({ group, self }, restored, null);
   }
 
-  #make({ group, self }: Named, restored: InitialState, machine: Machine | null): Replica {
+  #make({ group, self }: Named, restored: InitialState, machine: StateMachine | null): Replica {
     const { state, log, limits, trace } = this.#parts;
     const core = createRaft(
       raftConfig(limits, group, self),

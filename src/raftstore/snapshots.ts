@@ -6,7 +6,7 @@ import { type GroupId, META_GROUP, type NodeId, type ReplicaId } from '../common
 import type { RateLimiter } from '../common/rate-limiter.js';
 import type { Descriptor } from '../common/shard/descriptor.js';
 import { toRaftMembers } from '../common/shard/members.js';
-import type { Machine } from '../kv/types.js';
+import type { StateMachine } from '../kv/types.js';
 import type { MessageOf } from '../raft/types.js';
 import type { SnapshotHeader, SnapshotSink, Transport } from '../rpc/transport/transport.js';
 import type { IncomingSnapshot } from '../storage/store/snapshot-types.js';
@@ -25,7 +25,7 @@ export interface SnapshotParts {
   readonly log: Log;
   readonly transport: Transport;
   readonly replica: (group: GroupId) => Replica | undefined;
-  readonly openMachine: (group: GroupId, descriptor: Descriptor) => Promise<Machine>;
+  readonly openMachine: (group: GroupId, descriptor: Descriptor) => Promise<StateMachine>;
   readonly say: (line: string, fields?: Record<string, unknown>) => void;
   /** Of copies to replicas that are new: nobody needs their vote yet. */
   readonly pace: RateLimiter;

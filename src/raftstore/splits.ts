@@ -13,7 +13,7 @@
 import type { GroupId, MonoMs, NodeId } from '../common/ids.js';
 import type { Descriptor } from '../common/shard/descriptor.js';
 import { createSplitRequest, planSplit } from '../common/shard/split.js';
-import type { AppliedSplit, CommittedEntry, Machine } from '../kv/types.js';
+import type { AppliedSplit, CommittedEntry, StateMachine } from '../kv/types.js';
 import { decodeEntry } from '../rpc/codec/entry/codec.js';
 import type { PeerMessage } from '../rpc/transport/transport.js';
 import type { LogRecord } from '../storage/wal/log.js';
@@ -158,12 +158,16 @@ export class Splits {
   }
 
   /** Step 3; runs right behind the entry. */
-  after(parent: Replica, { child, machine }: AppliedSplit): void {
+  after(parent: Replica, { child, stateMachine }: AppliedSplit): void {
     const group = child.shard;
     const { leads, descriptor } = parent;
-    this.#parts.say('shard split', { group: parent.group, child: group, born: machine !== null });
+    this.#parts.say('shard split', {
+      group: parent.group,
+      child: group,
+      born: stateMachine !== null,
+    });
     if (this.#births.has(group)) {
-      this.#open(group, machine, leads).catch((error: unknown) => this.#parts.onFatal(error));
+      this.#open(group, stateMachine, leads).catch((error: unknown) => this.#parts.onFatal(error));
     }
     // A child that must not live here is told of by whoever has it, if anybody.
     if (!this.#host.life.mayLive(group, child.replica)) return;
@@ -174,7 +178,7 @@ export class Splits {
   }
 
   /** At once if the split has made it: its callers wait. */
-  async #open(group: GroupId, machine: Machine | null, campaigns: boolean): Promise<void> {
+  async #open(group: GroupId, machine: StateMachine | null, campaigns: boolean): Promise<void> {
     const birth = this.#births.get(group);
     if (birth !== undefined) birth.opens = true;
     const replica =

@@ -1,7 +1,7 @@
 /** What a host is built from, and what it asks of the node around it. */
 import type { Clock } from '../common/clock.js';
 import type { GroupId, LogIndex, NodeId, ReplicaId, Term } from '../common/ids.js';
-import type { Machine } from '../kv/types.js';
+import type { StateMachine } from '../kv/types.js';
 import type { TraceEvent } from '../raft/types.js';
 import type { Transport } from '../rpc/transport/transport.js';
 import type { NodeState, ShardState } from '../storage/store/types.js';
@@ -90,9 +90,9 @@ export interface HostParts {
   /** What every node of the cluster speaks. */
   readonly clusterVersion: () => number;
   /** Opens the deterministic machine on a replica's rows. */
-  readonly openMachine: (group: GroupId, state: ShardState) => Promise<Machine>;
+  readonly openMachine: (group: GroupId, state: ShardState) => Promise<StateMachine>;
   /** One that a split has made, as the host shall see it. */
-  readonly bornMachine: (group: GroupId, machine: Machine) => Machine;
+  readonly bornMachine: (group: GroupId, machine: StateMachine) => StateMachine;
   readonly say: (line: string, fields?: Record<string, unknown>) => void;
   /** Looks on at every group's core. */
   readonly trace?: (group: GroupId, event: TraceEvent) => void;

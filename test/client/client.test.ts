@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
 import { cursorAfter } from '../../src/client/unordered-scan.js';
-import { codeOf } from '../../src/common/commands/catalog.js';
+import { commandCode } from '../../src/common/commands/catalog.js';
 import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../src/common/limits.js';
 import { type FakeNode, startFakeNode } from './support/fake-node.js';
 
@@ -217,7 +217,7 @@ describe('typed calls', () => {
   });
 
   it('rejects the database option in execute', async () => {
-    const command = { code: codeOf('get'), database: 0, args: [Buffer.from('k')] };
+    const command = { code: commandCode('get'), database: 0, args: [Buffer.from('k')] };
     expect(await client.execute(command)).toEqual({ kind: 'null' });
     // @ts-expect-error: checks the runtime error for untyped callers.
     const wrong = client.execute(command, { database: 1 });
@@ -230,7 +230,7 @@ describe('typed calls', () => {
     await expect(client.incr('k')).rejects.toMatchObject(expected);
     await expect(client.call('incr', ['k', '1'])).rejects.toMatchObject(expected);
     const command = {
-      code: codeOf('incr'),
+      code: commandCode('incr'),
       database: 0,
       args: ['k', '1'].map((arg) => Buffer.from(arg)),
     };

@@ -1,13 +1,13 @@
 /** Checks the grammar examples in the gRPC command reference against the parser. */
 import { describe, expect, it } from 'vitest';
-import { codeOf } from '../../src/common/commands/catalog.js';
+import { commandCode } from '../../src/common/commands/catalog.js';
 import { checkCommand } from '../../src/common/commands/grammar.js';
 import { read } from './pages.js';
 
 function errorCode(line: string): string | null {
   const [name = '', ...args] = line.split(' ');
   const command = {
-    code: codeOf(name.toLowerCase()),
+    code: commandCode(name.toLowerCase()),
     database: 0,
     args: args.map((arg) => Buffer.from(arg)),
   };

@@ -1,7 +1,7 @@
 /** Random arguments for any row of the catalogue, by its grammar, so that no row is left out. */
 import fc from 'fast-check';
-import { CATALOG } from '../../src/common/commands/catalog.js';
-import type { CommandRow, OptionWord, Positional } from '../../src/common/commands/row.js';
+import { COMMAND_TABLE } from '../../src/common/commands/catalog.js';
+import type { CommandSpec, OptionSpec, Positional } from '../../src/common/commands/row.js';
 import type { Command } from '../../src/common/request.js';
 import { type Arg, command } from './driver.js';
 
@@ -29,7 +29,7 @@ function positional({ type, words }: Positional, { key, value }: Words): fc.Arbi
   }
 }
 
-function option(one: OptionWord, { key, value, time }: Words): fc.Arbitrary<readonly Arg[]> {
+function option(one: OptionSpec, { key, value, time }: Words): fc.Arbitrary<readonly Arg[]> {
   if (one.takes === undefined) return fc.constant([one.word]);
   if (one.word === 'PXAT') return time.map((ms) => [one.word, ms]);
   if (one.takes === 'integer') return fc.nat({ max: 9 }).map((number) => [one.word, number]);
@@ -42,7 +42,7 @@ const group = (positionals: readonly Positional[], words: Words): fc.Arbitrary<A
 const groups = (one: fc.Arbitrary<Arg[]>, minLength: number): fc.Arbitrary<Arg[]> =>
   fc.array(one, { minLength, maxLength: MAX_GROUPS }).map((list) => list.flat());
 
-function argsOf(row: CommandRow, words: Words): fc.Arbitrary<readonly Arg[]> {
+function argsOf(row: CommandSpec, words: Words): fc.Arbitrary<readonly Arg[]> {
   const first = group(row.positionals, words);
   if (row.repeats === true) return groups(first, 1);
   if (row.tail !== undefined) {
@@ -57,8 +57,8 @@ function argsOf(row: CommandRow, words: Words): fc.Arbitrary<readonly Arg[]> {
 }
 
 /** Of every row but transactions: mostly such as a door would let in, some that it would not. */
-export function anyCommand(words: Words, access: CommandRow['access']): fc.Arbitrary<Command> {
-  const rows = CATALOG.filter((row) => row.access === access && row.nests !== true);
+export function anyCommand(words: Words, access: CommandSpec['access']): fc.Arbitrary<Command> {
+  const rows = COMMAND_TABLE.filter((row) => row.access === access && row.nests !== true);
   return fc.oneof(
     ...rows.map((row) => argsOf(row, words).map((args) => command(row.name, ...args))),
   );

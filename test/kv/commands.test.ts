@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { CATALOG } from '../../src/common/commands/catalog.js';
+import { COMMAND_TABLE } from '../../src/common/commands/catalog.js';
 import type { Revision } from '../../src/common/ids.js';
 import { MAX_VALUE_BYTES } from '../../src/common/limits.js';
-import { wantOf } from '../../src/kv/apply/call.js';
+import { prefetchKey } from '../../src/kv/apply/call.js';
 import { noting } from './commands/noting.js';
 import { type Arg, bytes, command, type Driver } from './driver.js';
 
@@ -11,7 +11,7 @@ const { open, coverage } = noting();
 
 /** Puts a key of a type that only later commands make. */
 function plantOther(driver: Driver, key: string): void {
-  const place = wantOf(0, bytes(key), 'head');
+  const place = prefetchKey(0, bytes(key), 'head');
   expect(driver.state.load([place])).toBeUndefined();
   driver.state.putKey(place, {
     type: 77,
@@ -149,7 +149,7 @@ describe('commands', () => {
     expect(await one.write('expire', 'h', 'PXAT', one.time + 5)).toBe('1');
     expect(await one.read('ttl', 'h')).toBe('5');
     expect(await one.write('persist', 'h')).toBe('1');
-    expect(one.state.keyRecord(wantOf(0, bytes('h'), 'head'))).toBeUndefined();
+    expect(one.state.keyRecord(prefetchKey(0, bytes('h'), 'head'))).toBeUndefined();
     expect(await one.read('exists', 'h')).toBe('1');
     expect(await one.write('del', 'h')).toBe('1');
   });
@@ -224,5 +224,5 @@ describe('coverage', () => {
   /** Later families have tests of their own in test/machine/commands, with a coverage each. */
   const FIRST_FAMILY = 15;
 
-  coverage(CATALOG.filter((row) => row.code <= FIRST_FAMILY));
+  coverage(COMMAND_TABLE.filter((row) => row.code <= FIRST_FAMILY));
 });

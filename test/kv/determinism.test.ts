@@ -5,7 +5,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { LogIndex, Term } from '../../src/common/ids.js';
-import { createMachine } from '../../src/kv/machine.js';
+import { createStateMachine } from '../../src/kv/machine.js';
 import type { CommittedEntry } from '../../src/kv/types.js';
 import { encodeEntry } from '../../src/rpc/codec/entry/codec.js';
 import type { EntryPayload } from '../../src/rpc/codec/entry/types.js';
@@ -82,7 +82,7 @@ describe('determinism', () => {
             applied: descriptorWith().applied,
           });
           await node.flush();
-          const reopen = () => createMachine({ state: shard, sessions: LIMITS });
+          const reopen = () => createStateMachine({ state: shard, sessions: LIMITS });
           let second = await reopen();
           const run = async (entry: CommittedEntry) => {
             await second.prefetch(entry);

@@ -1,11 +1,15 @@
 /** Drives a machine as a replica would, one entry after the other, and speaks in texts. */
 
-import { codeOf } from '../../src/common/commands/catalog.js';
+import { commandCode } from '../../src/common/commands/catalog.js';
 import type { Epoch, EpochMs, LogIndex, Term } from '../../src/common/ids.js';
 import type { Reply } from '../../src/common/reply.js';
 import type { Command, RequestId } from '../../src/common/request.js';
 import type { Descriptor } from '../../src/common/shard/descriptor.js';
-import { createMachine, type MachineOptions, type ShardMachine } from '../../src/kv/machine.js';
+import {
+  createStateMachine,
+  type ShardStateMachine,
+  type StateMachineOptions,
+} from '../../src/kv/machine.js';
 import type { AppliedEntry, CommittedEntry, Outcome, ReadResult } from '../../src/kv/types.js';
 import type { EntryKind } from '../../src/raft/types.js';
 import { encodeEntry } from '../../src/rpc/codec/entry/codec.js';
@@ -19,7 +23,7 @@ export const bytes = (arg: Arg): Uint8Array =>
   arg instanceof Uint8Array ? arg : Buffer.from(String(arg), 'latin1');
 
 export const command = (name: string, ...args: Arg[]): Command => ({
-  code: codeOf(name),
+  code: commandCode(name),
   database: 0,
   args: args.map(bytes),
 });
@@ -64,12 +68,12 @@ export const session = (name: string): string => name.padEnd(16, '.');
 
 export class Driver {
   readonly state: FakeState;
-  readonly machine: ShardMachine;
+  readonly machine: ShardStateMachine;
   time: number;
   term = 1 as Term;
   #sequence = 0;
 
-  private constructor(state: FakeState, machine: ShardMachine, time: number) {
+  private constructor(state: FakeState, machine: ShardStateMachine, time: number) {
     this.state = state;
     this.machine = machine;
     this.time = time;
@@ -81,17 +85,17 @@ export class Driver {
       descriptor?: Partial<Descriptor>;
       cold?: boolean;
       time?: number;
-      machine?: Partial<MachineOptions>;
+      machine?: Partial<StateMachineOptions>;
     } = {},
   ): Promise<Driver> {
     const state =
       options.state ?? new FakeState(descriptorWith(options.descriptor), options.cold ?? true);
-    const machine = await createMachine({ state, ...options.machine });
+    const machine = await createStateMachine({ state, ...options.machine });
     return new Driver(state, machine, options.time ?? 1_000_000);
   }
 
   /** Flushes and starts again from what was flushed. */
-  async restart(machine: Partial<MachineOptions> = {}): Promise<Driver> {
+  async restart(machine: Partial<StateMachineOptions> = {}): Promise<Driver> {
     this.state.flush();
     return Driver.open({ state: this.state.reopen(), time: this.time, machine });
   }

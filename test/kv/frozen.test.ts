@@ -41,7 +41,7 @@ describe('behind a freeze', () => {
     expect((await one.apply(effects(one))).outcomes).toEqual([{ kind: 'moved' }]);
     await one.apply({ kind: 'expire', stamp: at(one.time), due: [due] });
     await one.advance();
-    expect(await one.machine.due(at(one.time), 10)).toBeNull();
+    expect(await one.machine.nextExpiryEntry(at(one.time), 10)).toBeNull();
     expect((await one.apply({ kind: 'digest', stamp: at(one.time) })).digest).toBe(digest);
 
     const { applied: last, ...after } = one.state.descriptor;

@@ -5,7 +5,7 @@
 import { expect, it } from 'vitest';
 import type { Epoch, EpochMs, LogIndex, Term } from '../../src/common/ids.js';
 import type { Command } from '../../src/common/request.js';
-import { createMachine } from '../../src/kv/machine.js';
+import { createStateMachine } from '../../src/kv/machine.js';
 import { encodeEntry } from '../../src/rpc/codec/entry/codec.js';
 import { openMemoryStore } from '../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../src/storage/engine/ordered-store.js';
@@ -71,7 +71,7 @@ async function costsOf(size: number): Promise<Record<string, Partial<Cost>>> {
   const { state } = await openState({ store });
   const { applied } = descriptorWith();
   const shard = state.create({ ...descriptorOf(state.allocatePrefix()), applied });
-  const machine = await createMachine({ state: shard });
+  const machine = await createStateMachine({ state: shard });
   let sequence = 0;
   const write = async (one: Command): Promise<string> => {
     sequence++;

@@ -11,7 +11,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Epoch, EpochMs, LogIndex, Term } from '../../src/common/ids.js';
 import { replicaId } from '../../src/common/ids.js';
 import type { Command } from '../../src/common/request.js';
-import { createMachine, type ShardMachine } from '../../src/kv/machine.js';
+import { createStateMachine, type ShardStateMachine } from '../../src/kv/machine.js';
 import type { CommittedEntry } from '../../src/kv/types.js';
 import { encodeEntry } from '../../src/rpc/codec/entry/codec.js';
 import { openLevelStore } from '../../src/storage/engine/level-store.js';
@@ -92,14 +92,14 @@ function applyTo(model: Model, { code, args }: Command): void {
 class Node {
   readonly store: OrderedStore;
   state: OpenedNodeState;
-  machine: ShardMachine;
+  machine: ShardStateMachine;
   private kill: () => Promise<void>;
 
   constructor(
     store: OrderedStore,
     kill: () => Promise<void>,
     state: OpenedNodeState,
-    machine: ShardMachine,
+    machine: ShardStateMachine,
   ) {
     this.store = store;
     this.kill = kill;
@@ -113,7 +113,7 @@ class Node {
     const { applied } = descriptorWith();
     const shard = state.create({ ...descriptorOf(state.allocatePrefix()), applied });
     await state.flush();
-    return new Node(base, kill, state, await createMachine({ state: shard }));
+    return new Node(base, kill, state, await createStateMachine({ state: shard }));
   }
 
   async apply(entry: CommittedEntry): Promise<string> {
@@ -155,7 +155,7 @@ class Node {
   private async become(state: OpenedNodeState): Promise<void> {
     this.state = state;
     const nodeState: NodeState = state;
-    this.machine = await createMachine({ state: nodeState.shard(GROUP) });
+    this.machine = await createStateMachine({ state: nodeState.shard(GROUP) });
   }
 }
 

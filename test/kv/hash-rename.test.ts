@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import { encodeExec } from '../../src/common/commands/exec.js';
 import type { Epoch, EpochMs, LogIndex, Term } from '../../src/common/ids.js';
 import type { Command } from '../../src/common/request.js';
-import { createMachine, type ShardMachine } from '../../src/kv/machine.js';
+import { createStateMachine, type ShardStateMachine } from '../../src/kv/machine.js';
 import { encodeEntry } from '../../src/rpc/codec/entry/codec.js';
 import type { EntryPayload } from '../../src/rpc/codec/entry/types.js';
 import { openMemoryStore } from '../../src/storage/engine/memory-store.js';
@@ -26,7 +26,7 @@ class Node {
   readonly store = openMemoryStore();
   time = 1_000_000 as EpochMs;
   #state: OpenedNodeState | null = null;
-  #machine: ShardMachine | null = null;
+  #machine: ShardStateMachine | null = null;
   #kill = async () => {};
   #sequence = 0;
 
@@ -44,8 +44,8 @@ class Node {
     return this.#state as OpenedNodeState;
   }
 
-  get machine(): ShardMachine {
-    return this.#machine as ShardMachine;
+  get machine(): ShardStateMachine {
+    return this.#machine as ShardStateMachine;
   }
 
   async #open(begin: (state: OpenedNodeState) => void = () => {}): Promise<void> {
@@ -54,7 +54,7 @@ class Node {
     const { state } = await openState({ store });
     begin(state);
     this.#state = state;
-    this.#machine = await createMachine({ state: state.shard(GROUP) });
+    this.#machine = await createStateMachine({ state: state.shard(GROUP) });
   }
 
   /** What was not flushed is gone. */
@@ -170,7 +170,7 @@ it('keeps the deadlines of its fields', async () => {
   await node.write('hset', 'h', 'a', '1', 'b', '2', 'c', '3');
   await node.write('hexpire', 'h', 'ANY', 'PXAT', node.time + 100, 'a');
   await node.write('hexpire', 'h', 'ANY', 'PXAT', node.time + 200, 'b');
-  const late = await node.machine.due((node.time + 100) as EpochMs, 10);
+  const late = await node.machine.nextExpiryEntry((node.time + 100) as EpochMs, 10);
   await node.write('rename', 'h', '{h}new');
   await node.state.flush();
   await node.crash();
@@ -178,7 +178,7 @@ it('keeps the deadlines of its fields', async () => {
   // Found under the old name, and void by now.
   await node.apply(late as EntryPayload);
   expect(await node.read('hlen', '{h}new')).toBe('3');
-  await node.apply((await node.machine.due(node.time, 10)) as EntryPayload);
+  await node.apply((await node.machine.nextExpiryEntry(node.time, 10)) as EntryPayload);
   expect(await node.read('hlen', '{h}new')).toBe('2');
   expect(await node.read('hpttl', '{h}new', 'b', 'c')).toBe('[100, -1]');
   expect(await node.clean()).toBe(3);

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import type { Epoch, EpochMs, LogIndex, Term } from '../../src/common/ids.js';
 import { createPrng } from '../../src/common/prng.js';
-import { createMachine } from '../../src/kv/machine.js';
+import { createStateMachine } from '../../src/kv/machine.js';
 import { encodeEntry } from '../../src/rpc/codec/entry/codec.js';
 import type { EntryPayload } from '../../src/rpc/codec/entry/types.js';
 import { openMemoryStore } from '../../src/storage/engine/memory-store.js';
@@ -43,7 +43,7 @@ it('fields with deadlines, flushes at any moment: scrub and counts agree', async
     const { state } = await openState({ store, syncReadBudgetMs: random.below(2) });
     const { applied } = descriptorWith();
     const shard = state.create({ ...descriptorOf(state.allocatePrefix()), applied });
-    const machine = await createMachine({ state: shard });
+    const machine = await createStateMachine({ state: shard });
     let time = 1_000_000;
     let sequence = 0;
     const apply = async (payload: EntryPayload): Promise<void> => {
@@ -84,7 +84,7 @@ it('fields with deadlines, flushes at any moment: scrub and counts agree', async
           break;
         case 5: {
           time += random.below(20);
-          const due = await machine.due(time as EpochMs, 10);
+          const due = await machine.nextExpiryEntry(time as EpochMs, 10);
           if (due !== null) await apply(due);
           break;
         }

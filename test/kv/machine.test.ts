@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { AssertionError } from '../../src/common/assert.js';
 import { RkvError } from '../../src/common/errors.js';
 import type { Epoch, EpochMs, LogIndex, NodeId, ReplicaId, Term } from '../../src/common/ids.js';
-import type { MetaRunner } from '../../src/kv/types.js';
+import type { MetadataApplier } from '../../src/kv/types.js';
 import { ENTRY_VERSION } from '../../src/rpc/codec/entry/types.js';
 import { UnknownEntry } from '../../src/rpc/codec/entry/unknown.js';
 import { at, bytes, command, Driver } from './driver.js';
@@ -107,7 +107,7 @@ describe('apply', () => {
 });
 
 describe('the meta group', () => {
-  const runner: MetaRunner = {
+  const runner: MetadataApplier = {
     apply(one, { time, index, state }) {
       state.putRecord('m', 0, 'last', one, false);
       return bytes(`${Buffer.from(one).toString('latin1')} at ${time} #${index}`);
@@ -121,7 +121,7 @@ describe('the meta group', () => {
       stamp: 7 as EpochMs,
       commands: [bytes('a'), bytes('b')],
     });
-    expect(applied.meta?.map((reply) => Buffer.from(reply).toString())).toEqual([
+    expect(applied.metadataReplies?.map((reply) => Buffer.from(reply).toString())).toEqual([
       'a at 7 #1',
       'b at 7 #1',
     ]);

@@ -7,7 +7,7 @@ import { expect, it, vi } from 'vitest';
 import { encodeExec } from '../../src/common/commands/exec.js';
 import type { Epoch, EpochMs, LogIndex, Term } from '../../src/common/ids.js';
 import type { Command } from '../../src/common/request.js';
-import { createMachine } from '../../src/kv/machine.js';
+import { createStateMachine } from '../../src/kv/machine.js';
 import { encodeEntry } from '../../src/rpc/codec/entry/codec.js';
 import { descriptorOf, openState } from '../storage/store/helpers.js';
 import { descriptorWith } from '../support/descriptor.js';
@@ -22,7 +22,7 @@ async function open() {
   const { state } = await openState();
   const { applied } = descriptorWith();
   const shard = state.create({ ...descriptorOf(state.allocatePrefix()), applied });
-  const machine = await createMachine({ state: shard });
+  const machine = await createStateMachine({ state: shard });
   let sequence = 0;
   const send = async (one: Command): Promise<string> => {
     sequence++;

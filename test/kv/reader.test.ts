@@ -1,7 +1,7 @@
 /** Many reads of one turn, of rows that only the store has. */
 import { expect, it } from 'vitest';
 import type { Epoch, EpochMs, LogIndex, Term } from '../../src/common/ids.js';
-import { createMachine, type ShardMachine } from '../../src/kv/machine.js';
+import { createStateMachine, type ShardStateMachine } from '../../src/kv/machine.js';
 import { encodeEntry } from '../../src/rpc/codec/entry/codec.js';
 import { descriptorOf, openState } from '../storage/store/helpers.js';
 import { descriptorWith } from '../support/descriptor.js';
@@ -15,7 +15,7 @@ async function machineWith(name: string, ...args: string[]) {
   const { state } = await openState({ syncReadBudgetMs: 0 });
   const { applied } = descriptorWith();
   const shard = state.create({ ...descriptorOf(state.allocatePrefix()), applied });
-  const machine = await createMachine({ state: shard });
+  const machine = await createStateMachine({ state: shard });
   const commands = Array.from({ length: KEYS }, (_, i) => ({
     command: command(name, `k${i}`, ...args),
     stamp: { session: session('s'), sequence: i + 1, mark: 1, firstAttempt: NOW },
@@ -31,7 +31,7 @@ async function machineWith(name: string, ...args: string[]) {
   return { state, machine };
 }
 
-const readAll = (machine: ShardMachine, name: string) =>
+const readAll = (machine: ShardStateMachine, name: string) =>
   Promise.all(
     Array.from({ length: KEYS }, (_, i) => machine.read(command(name, `k${i}`), NOW, true)),
   );

@@ -2,10 +2,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { asBuffer } from '../../src/common/bytes.js';
-import { mergeReplies, rowOf } from '../../src/common/commands/route.js';
+import { getSpec, mergeReplies } from '../../src/common/commands/route.js';
 import type { Epoch, LogIndex, Term } from '../../src/common/ids.js';
 import type { Command } from '../../src/common/request.js';
-import { createMachine, type ShardMachine } from '../../src/kv/machine.js';
+import { createStateMachine, type ShardStateMachine } from '../../src/kv/machine.js';
 import { prefixEnd } from '../../src/kv/scan.js';
 import { encodeEntry } from '../../src/rpc/codec/entry/codec.js';
 import { descriptorOf, openState } from '../storage/store/helpers.js';
@@ -15,7 +15,7 @@ import { at, bytes, command, session } from './driver.js';
 const TIME = at(1_000_000);
 
 async function set(
-  machine: ShardMachine,
+  machine: ShardStateMachine,
   keys: readonly Uint8Array[],
   setOf = (key: Uint8Array): Command => command('set', key, 'v'),
 ): Promise<void> {
@@ -60,7 +60,7 @@ describe('scan', () => {
     const { state: node } = await openState();
     const descriptor = descriptorOf(node.allocatePrefix());
     const state = node.create({ ...descriptor, applied: descriptorWith().applied });
-    const machine = await createMachine({ state });
+    const machine = await createStateMachine({ state });
     await set(machine, [bytes('a'), bytes('c')]);
     await set(machine, [bytes('b')], (key) => command('hset', key, 'field', 'v'));
     for (const flushed of [false, true]) {
@@ -90,7 +90,7 @@ describe('scan', () => {
           const { state: node } = await openState();
           const descriptor = descriptorOf(node.allocatePrefix());
           const state = node.create({ ...descriptor, applied: descriptorWith().applied });
-          const machine = await createMachine({ state });
+          const machine = await createStateMachine({ state });
           await set(machine, flushed);
           await node.flush();
           await set(machine, fresh);
@@ -107,7 +107,7 @@ describe('scan', () => {
             const result = await machine.read(scan, TIME, false);
             if (result.kind !== 'reply') throw new Error(result.kind);
             const parts = [{ reply: result.reply, positions: null }];
-            const page = mergeReplies(rowOf(scan), scan, parts);
+            const page = mergeReplies(getSpec(scan), scan, parts);
             if (page.kind !== 'page') throw new Error(page.kind);
             expect(page.items.length).toBeLessThanOrEqual(limit);
             seen.push(...page.items.map((one) => asBuffer(one.key).toString('hex')));

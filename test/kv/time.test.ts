@@ -42,9 +42,9 @@ describe('expiry', () => {
     const one = await Driver.open();
     await one.write('set', 'a', 1, 'PXAT', one.time + 10);
     await one.write('set', 'b', 1, 'PXAT', one.time + 20);
-    expect(await one.machine.due(at(one.time + 9), 10)).toBeNull();
+    expect(await one.machine.nextExpiryEntry(at(one.time + 9), 10)).toBeNull();
     one.time += 10;
-    const due = await one.machine.due(at(one.time), 10);
+    const due = await one.machine.nextExpiryEntry(at(one.time), 10);
     expect(due).toEqual({
       kind: 'expire',
       stamp: one.time,
@@ -89,7 +89,7 @@ describe('expiry', () => {
     await one.advance();
     expect(await one.write('set', 'k', 'v', 'PXAT', one.time - 1)).toBe('written r1');
     expect(await one.read('get', 'k')).toBe('null');
-    const due = await one.machine.due(at(one.time), 10);
+    const due = await one.machine.nextExpiryEntry(at(one.time), 10);
     if (due === null) throw new Error('nothing due');
     await one.apply(due);
     expect(one.state.counts().keys).toBe(0);

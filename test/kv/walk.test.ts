@@ -6,15 +6,15 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { fromByteKey } from '../../src/common/bytes.js';
 import {
-  cursorOf,
   decodeCursor,
   decodePosition,
+  encodeCursor,
   encodePosition,
   keyHash,
 } from '../../src/common/commands/walk.js';
 import type { PageItem } from '../../src/common/reply.js';
 import { keyBucket, keySlot } from '../../src/common/shard/slot.js';
-import { createMachine, type ShardMachine } from '../../src/kv/machine.js';
+import { createStateMachine, type ShardStateMachine } from '../../src/kv/machine.js';
 import { descriptorOf, openState, placeOf, put } from '../storage/store/helpers.js';
 import { type Arg, at, bytes, command, Driver } from './driver.js';
 
@@ -23,7 +23,7 @@ interface Page {
   readonly next: Uint8Array | null;
 }
 
-async function page(machine: ShardMachine, ...args: Arg[]): Promise<Page | 'moved'> {
+async function page(machine: ShardStateMachine, ...args: Arg[]): Promise<Page | 'moved'> {
   const result = await machine.read(command('walk', ...args), at(1_000_000), true);
   if (result.kind === 'moved') return 'moved';
   if (result.kind !== 'reply' || result.reply.kind !== 'page') throw new Error('no page');
@@ -47,14 +47,14 @@ describe('positions and cursors', () => {
           expect(found?.after === null ? null : text(found?.after as Uint8Array)).toBe(
             after === null ? null : text(after),
           );
-          const cursor = cursorOf({ bucket, after });
+          const cursor = encodeCursor({ bucket, after });
           expect(cursor).toBeLessThanOrEqual(Number.MAX_SAFE_INTEGER);
           const hash = after === null ? 0 : keyHash(after);
           expect(decodeCursor(cursor)).toEqual({ bucket, hash });
         },
       ),
     );
-    expect(cursorOf({ bucket: 0, after: null })).toBe(0);
+    expect(encodeCursor({ bucket: 0, after: null })).toBe(0);
     for (const wrong of ['', '\0', '\x01\x00', '\0\x01\x02k']) {
       expect(decodePosition(bytes(wrong))).toBeNull();
     }
@@ -161,13 +161,13 @@ describe('a walk', () => {
             const range = bucket <= cut ? { first: 0, last: cut } : { first: cut + 1, last: 255 };
             driver.state.flush();
             const state = split ? driver.state.reopen({ range }) : driver.state;
-            const machine = split ? await createMachine({ state }) : driver.machine;
+            const machine = split ? await createStateMachine({ state }) : driver.machine;
             const words = hash === 0 ? [] : ['HASH', hash];
             const found = await page(machine, place(bucket), 'LIMIT', event.limit, ...words);
             if (found === 'moved') throw new Error('asked the wrong shard');
             for (const one of texts(found.items)) seen.add(one);
             if (found.next === null) break;
-            cursor = cursorOf(decodePosition(found.next) as never);
+            cursor = encodeCursor(decodePosition(found.next) as never);
             if (event.restart) driver = await driver.restart();
             const last = found.items[found.items.length - 1];
             const deletions = event.last && last !== undefined ? [text(last.key)] : [];
@@ -190,7 +190,7 @@ describe('a walk', () => {
       ...descriptorOf(state.allocatePrefix()),
       applied: { index: 0, term: 0 } as never,
     });
-    const machine = await createMachine({ state: shard });
+    const machine = await createStateMachine({ state: shard });
     const expected: string[] = [];
     for (let i = 0; i < 300; i++) {
       const name = i % 2 === 0 ? `{one}${i}` : `key${i}`;

@@ -1,13 +1,13 @@
 /** Replicas that are not believed, or have no room. */
 import { describe, expect, it } from 'vitest';
 import { groupId, type MonoMs } from '../../src/common/ids.js';
-import type { Machine } from '../../src/kv/types.js';
+import type { StateMachine } from '../../src/kv/types.js';
 import { Fencing } from '../../src/raftstore/fencing.js';
 import type { Host } from '../../src/raftstore/host.js';
 import type { HostParts } from '../../src/raftstore/types.js';
 
 const GROUP = groupId(1);
-const MACHINE = {} as Machine;
+const MACHINE = {} as StateMachine;
 
 function fencingOf(fenced: boolean): Fencing {
   const replica = { fenced, self: 1, fence: () => undefined };

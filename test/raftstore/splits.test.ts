@@ -8,7 +8,7 @@ import {
   shardId,
 } from '../../src/common/ids.js';
 import { createSplitRequest, planSplit } from '../../src/common/shard/split.js';
-import type { CommittedEntry, Machine } from '../../src/kv/types.js';
+import type { CommittedEntry, StateMachine } from '../../src/kv/types.js';
 import type { Host } from '../../src/raftstore/host.js';
 import type { Replica } from '../../src/raftstore/replica/replica.js';
 import type { ReplicaFactory } from '../../src/raftstore/replica-factory.js';
@@ -43,7 +43,7 @@ it.each([true, false])('the child is late if its log is ahead of it: %s', async 
     log: { held: () => null },
     clock: { endOfTurn: () => undefined },
     say: () => undefined,
-    bornMachine: (_group: number, machine: Machine) => machine,
+    bornMachine: (_group: number, machine: StateMachine) => machine,
     onFatal: expect.unreachable,
   } as unknown as HostParts;
   // The factory fences who stands below the beginning of its log.
@@ -52,7 +52,7 @@ it.each([true, false])('the child is late if its log is ahead of it: %s', async 
 
   await splits.before(PARENT, ENTRY);
   const parent = { group: PARENT.shard, leads: false, descriptor: PARENT } as unknown as Replica;
-  splits.after(parent, { child: plan.child, machine: {} as Machine });
+  splits.after(parent, { child: plan.child, stateMachine: {} as StateMachine });
   expect([replicas.get(CHILD), born.late]).toEqual([born, isAhead]);
 });
 

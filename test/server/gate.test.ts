@@ -1,6 +1,6 @@
 /** Known? arity? size? allowed? One test a question. */
 import { describe, expect, it } from 'vitest';
-import { codeOf } from '../../src/common/commands/catalog.js';
+import { commandCode } from '../../src/common/commands/catalog.js';
 import { ARGUMENT_OVERHEAD_BYTES, requestBytes } from '../../src/common/commands/grammar.js';
 import { MAX_KEY_BYTES, MAX_REQUEST_BYTES, MAX_VALUE_BYTES } from '../../src/common/limits.js';
 import type { Command } from '../../src/common/request.js';
@@ -8,7 +8,7 @@ import { createGate } from '../../src/server/gate.js';
 
 const gate = createGate();
 const command = (name: string, ...args: (string | Buffer)[]): Command => ({
-  code: codeOf(name),
+  code: commandCode(name),
   database: 0,
   args: args.map((one) => Buffer.from(one)),
 });

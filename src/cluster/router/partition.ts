@@ -2,8 +2,8 @@
 import { unreachable } from '../../common/assert.js';
 import type { Buckets } from '../../common/commands/buckets.js';
 import { bytesOption, isProblem, parseOptions } from '../../common/commands/grammar.js';
-import { keysOf, splitCommand } from '../../common/commands/route.js';
-import type { CommandRow } from '../../common/commands/row.js';
+import { commandKeys, splitCommand } from '../../common/commands/route.js';
+import type { CommandSpec } from '../../common/commands/row.js';
 import { decodePosition } from '../../common/commands/walk.js';
 import type { Command, RequestId } from '../../common/request.js';
 import { contains } from '../../common/shard/descriptor.js';
@@ -48,7 +48,7 @@ export const singlePart = (bucket: number, command: Command, otherBuckets = NO_B
 /** Returns one part per shard, or none if there is no routing table yet. */
 export function partitionCommand(
   routing: RouterDeps,
-  spec: CommandRow,
+  spec: CommandSpec,
   { command, buckets = ALL_BUCKETS }: RoutedRequest,
 ): readonly Part[] {
   switch (spec.routing) {
@@ -64,7 +64,7 @@ export function partitionCommand(
       return [singlePart(decodePosition(command.args[0] as Uint8Array)?.bucket ?? 0, command)];
     case 'together': {
       const [first = 0, ...otherBuckets] = new Set<number>(
-        keysOf(spec, command.args).map(keyBucket),
+        commandKeys(spec, command.args).map(keyBucket),
       );
       return [singlePart(first, command, otherBuckets)];
     }
@@ -74,7 +74,7 @@ export function partitionCommand(
 }
 
 /** Partitions a part again by the current shards, which may have split. */
-export function repartition(routing: RouterDeps, spec: CommandRow, part: Part): readonly Part[] {
+export function repartition(routing: RouterDeps, spec: CommandSpec, part: Part): readonly Part[] {
   const { command, bucket, lastBucket } = part;
   return spec.routing === 'shards'
     ? partitionByRange(routing, command, bucket, lastBucket ?? bucket)
@@ -82,7 +82,7 @@ export function repartition(routing: RouterDeps, spec: CommandRow, part: Part): 
 }
 
 /** A prefix that contains a complete hash tag can only match keys in one bucket. */
-function bucketsForPrefix(spec: CommandRow, { args }: Command, buckets: Buckets): Buckets {
+function bucketsForPrefix(spec: CommandSpec, { args }: Command, buckets: Buckets): Buckets {
   const options = parseOptions(spec, args);
   const prefix = isProblem(options) ? undefined : bytesOption(options, 'PREFIX');
   const slot = prefix === undefined ? null : prefixSlot(prefix);
@@ -111,7 +111,7 @@ function partitionByRange(
   });
 }
 
-function partitionByKey(routing: RouterDeps, spec: CommandRow, command: Command): readonly Part[] {
+function partitionByKey(routing: RouterDeps, spec: CommandSpec, command: Command): readonly Part[] {
   const bucketByGroup = new Map<number, number>();
   const split = splitCommand(spec, command, (key) => {
     const bucket = keyBucket(key);

@@ -4,8 +4,8 @@
  * is neither atomic nor a snapshot.
  */
 
-import { rowOf } from '../../common/commands/route.js';
-import type { CommandRow } from '../../common/commands/row.js';
+import { getSpec } from '../../common/commands/route.js';
+import type { CommandSpec } from '../../common/commands/row.js';
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/ids.js';
 import { Semaphore, type SemaphoreLimits } from '../../common/semaphore.js';
@@ -72,7 +72,7 @@ export function createRouter(deps: RouterDeps): Router {
   return {
     execute(request, done) {
       const { command } = request;
-      const spec = rowOf(command);
+      const spec = getSpec(command);
       if (spec.routing === 'one') {
         attempt(request, spec, singlePart(keyBucket(command.args[0] as Uint8Array), command), done);
         return;
@@ -136,7 +136,7 @@ const unexpectedRepartition = (): void => {
 
 type SendRequest = (
   request: RoutedRequest,
-  spec: CommandRow,
+  spec: CommandSpec,
   part: Part,
   done: (response: RoutedResponse) => void,
   onRepartition?: (requestDeps: readonly Part[]) => void,
@@ -145,7 +145,7 @@ type SendRequest = (
 function shardRequestOptions(
   deps: RouterDeps,
   { requestId, read, deadline }: RoutedRequest,
-  spec: CommandRow,
+  spec: CommandSpec,
   part: Part,
   callbacks: Pick<ShardRequestOptions, 'done' | 'onCut'>,
 ): ShardRequestOptions {

@@ -1,6 +1,6 @@
 /** Sends the parts of a multi-shard command with bounded concurrency and merges their replies. */
 import { mergeReplies, type ReplyPart } from '../../common/commands/route.js';
-import type { CommandRow } from '../../common/commands/row.js';
+import type { CommandSpec } from '../../common/commands/row.js';
 import { RkvError } from '../../common/errors.js';
 import type { Reply } from '../../common/reply.js';
 import { chunkParts } from './chunks.js';
@@ -20,7 +20,7 @@ export type SendPart = (
 const READ_CONCURRENCY_PER_SHARD = 4;
 const WRITE_CONCURRENCY_PER_SHARD = 16;
 
-export function planChunks(spec: CommandRow, parts: readonly Part[]): ChunkPlan {
+export function planChunks(spec: CommandSpec, parts: readonly Part[]): ChunkPlan {
   const chunks = chunkParts(parts, spec.positionals.length);
   return {
     chunks,
@@ -43,7 +43,7 @@ interface ChunkPlan {
  */
 export function scatterGather(
   request: RoutedRequest,
-  spec: CommandRow,
+  spec: CommandSpec,
   { chunks: planned, concurrency }: ChunkPlan,
   send: SendPart,
   done: (response: RoutedResponse) => void,

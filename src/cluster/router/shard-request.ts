@@ -4,7 +4,7 @@
  * passes.
  */
 import { unreachable } from '../../common/assert.js';
-import { naming } from '../../common/commands/buckets.js';
+import { withBucketRange } from '../../common/commands/buckets.js';
 import { ERRORS, RkvError } from '../../common/errors.js';
 import type { ForwardRequest, RouteResult } from '../../common/forward.js';
 import type { GroupId, MonoMs, NodeId } from '../../common/ids.js';
@@ -58,7 +58,7 @@ export interface ShardRequestOptions {
 /** Limits a shard-wide command to the part's buckets. After a merge, other parts cover the rest. */
 function restrictToPart(part: Part | undefined, { command }: ShardRequestOptions): Command {
   if (part?.isPartialShard !== true) return command;
-  return naming(command, { first: part.bucket, last: part.lastBucket ?? part.bucket });
+  return withBucketRange(command, { first: part.bucket, last: part.lastBucket ?? part.bucket });
 }
 
 export class ShardRequest {

@@ -1,5 +1,5 @@
 /** Bitmap command specs. Bit 0 is the most significant bit of the first byte. */
-import type { CommandRow, OptionWord } from './row.js';
+import type { CommandSpec, OptionSpec } from './row.js';
 
 const key = { name: 'key', type: 'key' } as const;
 const offset = { name: 'offset', type: 'integer' } as const;
@@ -8,7 +8,7 @@ const ONE = { routing: 'one', merge: 'only' } as const;
 
 export const BIT_OPERATIONS = ['AND', 'OR', 'XOR', 'NOT', 'DIFF', 'DIFF1', 'ANDOR', 'ONE'] as const;
 
-const RANGE: readonly OptionWord[] = [
+const RANGE: readonly OptionSpec[] = [
   {
     word: 'START',
     takes: 'integer',
@@ -24,7 +24,7 @@ const RANGE: readonly OptionWord[] = [
   { word: 'BIT', help: 'START and END count bits' },
 ];
 
-export const BIT_ROWS: readonly CommandRow[] = [
+export const BIT_SPECS: readonly CommandSpec[] = [
   {
     ...ONE,
     name: 'setbit',

@@ -11,7 +11,7 @@ export interface Buckets {
 }
 
 /** Null: not all of them are among the shard's. */
-export function bucketsNamed(options: Options, shard: Buckets): Buckets | null {
+export function requestedBuckets(options: Options, shard: Buckets): Buckets | null {
   if (options.size === 0) return shard;
   const first = integerOption(options, 'FIRST') ?? shard.first;
   const last = integerOption(options, 'LAST') ?? shard.last;
@@ -19,9 +19,9 @@ export function bucketsNamed(options: Options, shard: Buckets): Buckets | null {
 }
 
 /** As the last arguments of a command of all keys. */
-export const namesOf = ({ first, last }: Buckets): Buffer[] =>
+export const bucketRangeArgs = ({ first, last }: Buckets): Buffer[] =>
   ['FIRST', String(first), 'LAST', String(last)].map((word) => Buffer.from(word));
 
-export function naming(command: Command, buckets: Buckets): Command {
-  return { ...command, args: [...command.args, ...namesOf(buckets)] };
+export function withBucketRange(command: Command, buckets: Buckets): Command {
+  return { ...command, args: [...command.args, ...bucketRangeArgs(buckets)] };
 }

@@ -3,33 +3,33 @@
  * change.
  */
 import { assert, must } from '../assert.js';
-import { BIT_ROWS } from './bits.js';
-import { HASH_ROWS } from './hashes.js';
-import { HYPERLOGLOG_ROWS } from './hyperloglog.js';
-import { KEY_ROWS, RANGE_ROWS } from './keys.js';
-import { KEYSPACE_ROWS } from './keyspace.js';
-import type { CommandRow } from './row.js';
-import { STRING_ROWS } from './strings.js';
-import { TRANSACTION_ROWS } from './transactions.js';
-import { VALUE_ROWS } from './values.js';
+import { BIT_SPECS } from './bits.js';
+import { HASH_SPECS } from './hashes.js';
+import { HYPERLOGLOG_SPECS } from './hyperloglog.js';
+import { KEY_SPECS, RANGE_SPECS } from './keys.js';
+import { KEYSPACE_SPECS } from './keyspace.js';
+import type { CommandSpec } from './row.js';
+import { STRING_SPECS } from './strings.js';
+import { TRANSACTION_SPECS } from './transactions.js';
+import { VALUE_SPECS } from './values.js';
 
-export const CATALOG: readonly CommandRow[] = [
-  ...STRING_ROWS,
-  ...KEY_ROWS,
-  ...RANGE_ROWS,
-  ...KEYSPACE_ROWS,
-  ...VALUE_ROWS,
-  ...BIT_ROWS,
-  ...HYPERLOGLOG_ROWS,
-  ...HASH_ROWS,
-  ...TRANSACTION_ROWS,
+export const COMMAND_TABLE: readonly CommandSpec[] = [
+  ...STRING_SPECS,
+  ...KEY_SPECS,
+  ...RANGE_SPECS,
+  ...KEYSPACE_SPECS,
+  ...VALUE_SPECS,
+  ...BIT_SPECS,
+  ...HYPERLOGLOG_SPECS,
+  ...HASH_SPECS,
+  ...TRANSACTION_SPECS,
 ].sort((a, b) => a.code - b.code);
 
-const byCode: (CommandRow | undefined)[] = [];
-const byName = new Map<string, CommandRow>();
+const byCode: (CommandSpec | undefined)[] = [];
+const byName = new Map<string, CommandSpec>();
 
 /** Whether the keys stand where the row's routing looks for them. */
-function keysFit({ routing, positionals, nests }: CommandRow): boolean {
+function keysFit({ routing, positionals, nests }: CommandSpec): boolean {
   const isKey = positionals.map((one) => one.type === 'key');
   switch (routing) {
     case 'shards':
@@ -44,20 +44,20 @@ function keysFit({ routing, positionals, nests }: CommandRow): boolean {
   }
 }
 
-for (const row of CATALOG) {
-  assert(byCode[row.code] === undefined && !byName.has(row.name), `${row.name} is taken`);
-  assert(keysFit(row), `${row.name}: its keys stand elsewhere`);
-  const endless = row.repeats === true || row.tail !== undefined;
-  assert(!(endless && row.options), `${row.name}: repeats and has options`);
-  byCode[row.code] = row;
-  byName.set(row.name, row);
+for (const spec of COMMAND_TABLE) {
+  assert(byCode[spec.code] === undefined && !byName.has(spec.name), `${spec.name} is taken`);
+  assert(keysFit(spec), `${spec.name}: its keys stand elsewhere`);
+  const endless = spec.repeats === true || spec.tail !== undefined;
+  assert(!(endless && spec.options), `${spec.name}: repeats and has options`);
+  byCode[spec.code] = spec;
+  byName.set(spec.name, spec);
 }
 
-export const rowByCode = (code: number): CommandRow | undefined => byCode[code];
+export const specByCode = (code: number): CommandSpec | undefined => byCode[code];
 
 /** Names are case-insensitive. */
-export const rowByName = (name: string): CommandRow | undefined =>
+export const specByName = (name: string): CommandSpec | undefined =>
   byName.get(name) ?? byName.get(name.toLowerCase());
 
 /** The code of a command that surely exists. */
-export const codeOf = (name: string): number => must(byName.get(name), `command ${name}`).code;
+export const commandCode = (name: string): number => must(byName.get(name), `command ${name}`).code;

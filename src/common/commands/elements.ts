@@ -1,11 +1,11 @@
 /** Extracts the arguments that name collection elements. */
-import type { CommandRow, Positional } from './row.js';
+import type { CommandSpec, Positional } from './row.js';
 
 const NONE: readonly Uint8Array[] = [];
 
 /** In order, repeated ones too; `args` fit the row. */
-export function elementsOf(
-  { positionals, tail }: CommandRow,
+export function elementArgs(
+  { positionals, tail }: CommandSpec,
   args: readonly Uint8Array[],
 ): readonly Uint8Array[] {
   const at = elementAt(positionals);

@@ -115,7 +115,7 @@ export function decodeExec(args: readonly Uint8Array[]): Transaction | null {
 }
 
 /** The transaction of a command that a gate has let in. */
-export function transactionOf(command: Command): Transaction {
+export function parseTransaction(command: Command): Transaction {
   const transaction = decodeExec(command.args);
   if (transaction === null) throw new RkvError('SYNTAX', 'exec: the plan does not fit');
   return transaction;

@@ -1,5 +1,5 @@
 /** Hash command specs. A field expiry is a unit and a number; the leader converts PX to PXAT. */
-import type { CommandRow, Positional } from './row.js';
+import type { CommandSpec, Positional } from './row.js';
 
 const key = { name: 'key', type: 'key' } as const;
 const field = { name: 'field', type: 'element' } as const;
@@ -19,7 +19,7 @@ const ALL = {
 const word = (name: string, ...words: string[]): Positional => ({ name, type: 'word', words });
 const time = { name: 'time', type: 'integer' } as const;
 
-export const HASH_ROWS: readonly CommandRow[] = [
+export const HASH_SPECS: readonly CommandSpec[] = [
   {
     ...WRITE,
     name: 'hset',

@@ -1,9 +1,9 @@
 /** HyperLogLog command specs. */
-import type { CommandRow } from './row.js';
+import type { CommandSpec } from './row.js';
 
 const key = { name: 'key', type: 'key' } as const;
 
-export const HYPERLOGLOG_ROWS: readonly CommandRow[] = [
+export const HYPERLOGLOG_SPECS: readonly CommandSpec[] = [
   {
     name: 'pfadd',
     code: 50,

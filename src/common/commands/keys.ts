@@ -1,16 +1,16 @@
 /** Specs of generic key commands and range scans. */
 import { BUCKET_OPTIONS } from './keyspace.js';
-import type { CommandRow, OptionWord } from './row.js';
+import type { CommandSpec, OptionSpec } from './row.js';
 import { EXPIRY_OPTIONS } from './strings.js';
 
 const key = { name: 'key', type: 'key' } as const;
 const ONE = { routing: 'one', merge: 'only' } as const;
-const TOGETHER = { routing: 'together', merge: 'only' } as const;
+const ATOMIC = { routing: 'together', merge: 'only' } as const;
 const other = { name: 'other', type: 'key' } as const;
 const SUM = { repeats: true, routing: 'keys', merge: 'sum' } as const;
 
 /** Where the second key lies. */
-const DATABASE: OptionWord = {
+const DATABASE: OptionSpec = {
   word: 'DB',
   takes: 'integer',
   max: 255,
@@ -19,7 +19,7 @@ const DATABASE: OptionWord = {
   help: 'the database of the other key',
 };
 
-export const KEY_ROWS: readonly CommandRow[] = [
+export const KEY_SPECS: readonly CommandSpec[] = [
   {
     ...ONE,
     name: 'del',
@@ -121,7 +121,7 @@ export const KEY_ROWS: readonly CommandRow[] = [
     help: 'When a key expires, milliseconds since 1970 (integer: -1 never, -2 not there).',
   },
   {
-    ...TOGETHER,
+    ...ATOMIC,
     name: 'rename',
     code: 28,
     access: 'write',
@@ -134,7 +134,7 @@ export const KEY_ROWS: readonly CommandRow[] = [
     help: 'Gives a value another key of its shard; expiry stays (integer: 1, 0 if not wanted).',
   },
   {
-    ...TOGETHER,
+    ...ATOMIC,
     name: 'copy',
     code: 29,
     access: 'write',
@@ -146,7 +146,7 @@ export const KEY_ROWS: readonly CommandRow[] = [
     help: 'Copies a value and its expiry to another key of its shard (integer: 1 or 0).',
   },
   {
-    ...TOGETHER,
+    ...ATOMIC,
     name: 'move',
     code: 47,
     access: 'write',
@@ -161,7 +161,7 @@ export const KEY_ROWS: readonly CommandRow[] = [
   },
 ];
 
-export const RANGE_ROWS: readonly CommandRow[] = [
+export const RANGE_SPECS: readonly CommandSpec[] = [
   {
     name: 'scan',
     code: 10,

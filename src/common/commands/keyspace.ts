@@ -1,13 +1,13 @@
 /** Specs of keyspace-wide commands. */
-import type { CommandRow, OptionWord } from './row.js';
+import type { CommandSpec, OptionSpec } from './row.js';
 
 /** For routers: see `buckets.ts`. */
-export const BUCKET_OPTIONS: readonly OptionWord[] = [
+export const BUCKET_OPTIONS: readonly OptionSpec[] = [
   { word: 'FIRST', takes: 'integer', max: 255, help: 'only keys of buckets from this one on' },
   { word: 'LAST', takes: 'integer', max: 255, help: 'only keys of buckets up to this one' },
 ];
 
-export const KEYSPACE_ROWS: readonly CommandRow[] = [
+export const KEYSPACE_SPECS: readonly CommandSpec[] = [
   {
     name: 'walk',
     code: 38,

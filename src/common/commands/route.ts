@@ -7,11 +7,11 @@ import { MAX_REPLY_BYTES, PROBE_DATABASE } from '../limits.js';
 import type { PageItem, Reply } from '../reply.js';
 import { ITEM_OVERHEAD_BYTES } from '../reply.js';
 import type { Command } from '../request.js';
-import { rowByCode } from './catalog.js';
-import { decodeExec, transactionOf } from './exec.js';
+import { specByCode } from './catalog.js';
+import { decodeExec, parseTransaction } from './exec.js';
 import { integerOption, isProblem, parseOptions } from './grammar.js';
 import { parseInteger } from './integer.js';
-import type { CommandRow, Positional } from './row.js';
+import type { CommandSpec, Positional } from './row.js';
 
 /** One part of a command: what goes to `group`, and which of the command's keys it has. */
 export interface CommandPart {
@@ -30,65 +30,69 @@ export interface ReplyPart {
  * Number of keys of a command that one key stands for, or that is taken apart by key: of routing
  * `one`, `keys`, or 0 for one that goes to every shard or to a bucket.
  */
-export function keyCount(row: CommandRow, args: readonly Uint8Array[]): number {
-  if (row.routing === 'shards' || row.routing === 'bucket') return 0;
-  return row.repeats ? args.length / row.positionals.length : 1;
+export function keyCount(spec: CommandSpec, args: readonly Uint8Array[]): number {
+  if (spec.routing === 'shards' || spec.routing === 'bucket') return 0;
+  return spec.repeats ? args.length / spec.positionals.length : 1;
 }
 
 /** The key with this number in a command of `keyCount`. */
-export const keyAt = (row: CommandRow, args: readonly Uint8Array[], position: number): Uint8Array =>
-  args[position * row.positionals.length] as Uint8Array;
+export const keyAt = (
+  spec: CommandSpec,
+  args: readonly Uint8Array[],
+  position: number,
+): Uint8Array => args[position * spec.positionals.length] as Uint8Array;
 
 const isKey = (positional: Positional | undefined): boolean => positional?.type === 'key';
 
 /** The keys of a `atomic` row, in the order of its words; of a transaction, all that it meets. */
-function keysTogether(row: CommandRow, args: readonly Uint8Array[]): readonly Uint8Array[] {
-  if (row.nests) {
+function atomicKeys(spec: CommandSpec, args: readonly Uint8Array[]): readonly Uint8Array[] {
+  if (spec.nests) {
     const transaction = decodeExec(args);
     if (transaction === null) return [];
     const keys = transaction.watched.map(({ key }) => key);
     for (const { code, args: inner } of transaction.commands) {
       // not spread: a call takes only so many arguments
-      for (const key of keysOf(must(rowByCode(code), `command ${code}`), inner)) keys.push(key);
+      for (const key of commandKeys(must(specByCode(code), `command ${code}`), inner))
+        keys.push(key);
     }
     return keys;
   }
-  const { positionals, tail } = row;
+  const { positionals, tail } = spec;
   return args.filter((_arg, i) => {
-    if (row.repeats) return isKey(positionals[i % positionals.length]);
+    if (spec.repeats) return isKey(positionals[i % positionals.length]);
     if (i < positionals.length || tail === undefined) return isKey(positionals[i]);
     return isKey(tail[(i - positionals.length) % tail.length]);
   });
 }
 
 /** Returns the keys of a validated command, including duplicates. */
-export function keysOf(row: CommandRow, args: readonly Uint8Array[]): readonly Uint8Array[] {
-  if (row.routing === 'together') return keysTogether(row, args);
-  const count = keyCount(row, args);
+export function commandKeys(spec: CommandSpec, args: readonly Uint8Array[]): readonly Uint8Array[] {
+  if (spec.routing === 'together') return atomicKeys(spec, args);
+  const count = keyCount(spec, args);
   const keys: Uint8Array[] = [];
-  for (let i = 0; i < count; i++) keys.push(keyAt(row, args, i));
+  for (let i = 0; i < count; i++) keys.push(keyAt(spec, args, i));
   return keys;
 }
 
 /** Takes a command of routing `one` or `keys` apart; groups in the order of their first key. */
 export function splitCommand(
-  row: CommandRow,
+  spec: CommandSpec,
   command: Command,
   groupOf: (key: Uint8Array, position: number) => number,
 ): readonly CommandPart[] {
   const { args } = command;
-  const count = keyCount(row, args);
-  const firstGroup = groupOf(keyAt(row, args, 0), 0);
+  const count = keyCount(spec, args);
+  const firstGroup = groupOf(keyAt(spec, args, 0), 0);
   if (count === 1) return [{ group: firstGroup, command, positions: null }];
   const byGroup = new Map<number, number[]>([[firstGroup, [0]]]);
   for (let i = 1; i < count; i++) {
-    const group = groupOf(keyAt(row, args, i), i);
+    const group = groupOf(keyAt(spec, args, i), i);
     const positions = byGroup.get(group);
     if (positions === undefined) byGroup.set(group, [i]);
     else positions.push(i);
   }
   if (byGroup.size === 1) return [{ group: firstGroup, command, positions: null }];
-  const stride = row.positionals.length;
+  const stride = spec.positionals.length;
   return Array.from(byGroup, ([group, positions]) => ({
     group,
     command: {
@@ -133,8 +137,8 @@ function fitting(items: readonly PageItem[]): number {
  * One page out of the shards' pages. A shard that is not done has said nothing about keys behind
  * its `next`, so the page ends before the nearest of these, or at a limit: of keys, or of bytes.
  */
-function pages(row: CommandRow, command: Command, parts: readonly ReplyPart[]): Reply {
-  const options = parseOptions(row, command.args);
+function pages(spec: CommandSpec, command: Command, parts: readonly ReplyPart[]): Reply {
+  const options = parseOptions(spec, command.args);
   if (isProblem(options)) return { kind: 'failed', code: 'SYNTAX' };
   const sign = options.has('REVERSE') ? -1 : 1;
   const order = (a: Uint8Array, b: Uint8Array): number => sign * Buffer.compare(a, b);
@@ -194,11 +198,11 @@ function oneOf(command: Command, parts: readonly ReplyPart[]): Reply {
  * alone was asked.
  */
 export function mergeReplies(
-  row: CommandRow,
+  spec: CommandSpec,
   command: Command,
   parts: readonly ReplyPart[],
 ): Reply {
-  switch (row.merge) {
+  switch (spec.merge) {
     case 'only':
       return must(parts[0], 'reply').reply;
     case 'sum':
@@ -206,15 +210,15 @@ export function mergeReplies(
     case 'in-order':
       return inOrder(parts);
     case 'pages':
-      return pages(row, command, parts);
+      return pages(spec, command, parts);
     case 'random':
       return oneOf(command, parts);
   }
 }
 
 /** Returns the spec of a validated command. */
-export const rowOf = (command: Command): CommandRow =>
-  must(rowByCode(command.code), `command ${command.code}`);
+export const getSpec = (command: Command): CommandSpec =>
+  must(specByCode(command.code), `command ${command.code}`);
 
 /**
  * Whether it makes data grow, so that a nearly full disk refuses it; of a checked command. What a
@@ -222,6 +226,6 @@ export const rowOf = (command: Command): CommandRow =>
  */
 export function growsData(command: Command): boolean {
   if (command.database === PROBE_DATABASE) return false;
-  const row = rowOf(command);
-  return row.nests ? transactionOf(command).commands.some(growsData) : row.grows;
+  const spec = getSpec(command);
+  return spec.nests ? parseTransaction(command).commands.some(growsData) : spec.grows;
 }

@@ -4,7 +4,7 @@
  */
 
 /** An option word of a command (`PX 100`, `NX`); `takes` names the argument that follows. */
-export interface OptionWord {
+export interface OptionSpec {
   readonly word: string;
   /**
    * `integer`: a whole number from `min` to `max`, 2^53 − 1 unless it says less. `bytes`: a key or
@@ -36,7 +36,7 @@ export interface Positional {
   readonly maxBytes?: number;
 }
 
-export interface CommandRow {
+export interface CommandSpec {
   readonly name: string;
   /** Number of the command in entries and on the wire; never reused. */
   readonly code: number;
@@ -49,7 +49,7 @@ export interface CommandRow {
   readonly tail?: readonly Positional[];
   /** How often the tail's group must be there at least; 1 unless said. */
   readonly tailMin?: number;
-  readonly options?: readonly OptionWord[];
+  readonly options?: readonly OptionSpec[];
   /** Option groups of which one word must be there. */
   readonly requires?: readonly string[];
   /** Its arguments are commands of their own and keys that are watched (`exec.ts`). */

@@ -1,8 +1,8 @@
 /** String command specs. Integers are stored as decimal text, as in Redis. */
-import type { CommandRow, OptionWord } from './row.js';
+import type { CommandSpec, OptionSpec } from './row.js';
 
 /** A relative time never reaches the log: the leader turns PX into PXAT (`expiry.ts`). */
-export const EXPIRY_OPTIONS: readonly OptionWord[] = [
+export const EXPIRY_OPTIONS: readonly OptionSpec[] = [
   {
     word: 'PX',
     takes: 'integer',
@@ -22,10 +22,10 @@ export const EXPIRY_OPTIONS: readonly OptionWord[] = [
 const key = { name: 'key', type: 'key' } as const;
 const value = { name: 'value', type: 'bytes' } as const;
 const ONE = { routing: 'one', merge: 'only' } as const;
-const TOGETHER = { routing: 'together', merge: 'only' } as const;
+const ATOMIC = { routing: 'together', merge: 'only' } as const;
 
 /** Only if the value is, or is not, exactly this; or its digest (XXH3, 64 bits). */
-const COMPARISONS: readonly OptionWord[] = [
+const COMPARISONS: readonly OptionSpec[] = [
   {
     word: 'IFEQ',
     takes: 'value',
@@ -56,7 +56,7 @@ const COMPARISONS: readonly OptionWord[] = [
   },
 ];
 
-export const STRING_ROWS: readonly CommandRow[] = [
+export const STRING_SPECS: readonly CommandSpec[] = [
   {
     ...ONE,
     name: 'get',
@@ -222,7 +222,7 @@ export const STRING_ROWS: readonly CommandRow[] = [
     help: 'Adds to a number, 0 if the key is not there; expiry stays (bytes: the new number).',
   },
   {
-    ...TOGETHER,
+    ...ATOMIC,
     name: 'msetnx',
     code: 22,
     access: 'write',
@@ -233,7 +233,7 @@ export const STRING_ROWS: readonly CommandRow[] = [
     help: 'Gives keys of one shard a value if none of them is there (integer: 1 or 0).',
   },
   {
-    ...TOGETHER,
+    ...ATOMIC,
     name: 'lcs',
     code: 23,
     access: 'read',

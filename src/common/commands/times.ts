@@ -4,10 +4,10 @@
 import { toByteKey } from '../bytes.js';
 import type { EpochMs } from '../ids.js';
 import type { Command } from '../request.js';
-import { rowByCode } from './catalog.js';
-import { encodeExec, transactionOf } from './exec.js';
+import { specByCode } from './catalog.js';
+import { encodeExec, parseTransaction } from './exec.js';
 import { formatInteger, parseSafeInteger } from './integer.js';
-import type { CommandRow } from './row.js';
+import type { CommandSpec } from './row.js';
 
 const RELATIVE = 'PX';
 const ABSOLUTE = Buffer.from('PXAT', 'latin1');
@@ -16,20 +16,20 @@ const isRelative = (arg: Uint8Array): boolean =>
   arg.length === RELATIVE.length && toByteKey(arg).toUpperCase() === RELATIVE;
 
 /** Of a row with a tail: its unit is one of its positionals, and the number stands behind it. */
-function relativePositional({ positionals }: CommandRow, args: readonly Uint8Array[]): number {
+function relativePositional({ positionals }: CommandSpec, args: readonly Uint8Array[]): number {
   const at = positionals.findIndex((one) => one.words?.includes(RELATIVE));
   return at >= 0 && isRelative(args[at] as Uint8Array) ? at : -1;
 }
 
 /** Where the word PX stands among the options of a checked command; -1: nowhere. */
 export function relativeTimeAt(command: Command): number {
-  const row = rowByCode(command.code);
-  if (row?.tail !== undefined) return relativePositional(row, command.args);
-  const options = row?.options;
-  if (row === undefined || options === undefined) return -1;
-  if (command.args.length === row.positionals.length) return -1;
+  const spec = specByCode(command.code);
+  if (spec?.tail !== undefined) return relativePositional(spec, command.args);
+  const options = spec?.options;
+  if (spec === undefined || options === undefined) return -1;
+  if (command.args.length === spec.positionals.length) return -1;
   if (!options.some((option) => option.word === RELATIVE)) return -1;
-  for (let at = row.positionals.length; at < command.args.length; at++) {
+  for (let at = spec.positionals.length; at < command.args.length; at++) {
     const arg = command.args[at] as Uint8Array;
     if (isRelative(arg)) return at;
     const word = toByteKey(arg).toUpperCase();
@@ -43,8 +43,8 @@ export function relativeTimeAt(command: Command): number {
  * the larger of the leader's cluster clock and its applied cluster time, else a key could be born
  * expired. A deadline beyond 2^53 − 1 ms becomes that.
  */
-export function resolveTimes(command: Command, now: EpochMs): Command {
-  if (rowByCode(command.code)?.nests) return resolveNested(command, now);
+export function resolveRelativeExpiry(command: Command, now: EpochMs): Command {
+  if (specByCode(command.code)?.nests) return resolveNested(command, now);
   const at = relativeTimeAt(command);
   if (at < 0) return command;
   const relative = parseSafeInteger(command.args[at + 1] ?? new Uint8Array(0), 0);
@@ -58,8 +58,8 @@ export function resolveTimes(command: Command, now: EpochMs): Command {
 
 /** The commands of a transaction are resolved by the same clock. */
 function resolveNested(command: Command, now: EpochMs): Command {
-  const { watched, commands } = transactionOf(command);
-  const resolved = commands.map((one) => resolveTimes(one, now));
+  const { watched, commands } = parseTransaction(command);
+  const resolved = commands.map((one) => resolveRelativeExpiry(one, now));
   if (resolved.every((one, i) => one === commands[i])) return command;
   return encodeExec({ watched, commands: resolved }, command.database);
 }

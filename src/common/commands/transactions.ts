@@ -1,8 +1,8 @@
 /** The spec of `exec`. Its encoding is in `exec.ts`. */
 import { EXEC_CODE } from './exec.js';
-import type { CommandRow } from './row.js';
+import type { CommandSpec } from './row.js';
 
-export const TRANSACTION_ROWS: readonly CommandRow[] = [
+export const TRANSACTION_SPECS: readonly CommandSpec[] = [
   {
     name: 'exec',
     code: EXEC_CODE,

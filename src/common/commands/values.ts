@@ -1,12 +1,12 @@
 /** Specs of OBJECT, DUMP, RESTORE and SORT. */
 import { MAX_DUMP_BYTES } from '../limits.js';
-import type { CommandRow } from './row.js';
+import type { CommandSpec } from './row.js';
 import { EXPIRY_OPTIONS } from './strings.js';
 
 const key = { name: 'key', type: 'key' } as const;
 const ONE = { routing: 'one', merge: 'only' } as const;
 
-export const VALUE_ROWS: readonly CommandRow[] = [
+export const VALUE_SPECS: readonly CommandSpec[] = [
   {
     ...ONE,
     name: 'object',

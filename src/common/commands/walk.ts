@@ -8,7 +8,7 @@
  */
 import { asBuffer } from '../bytes.js';
 
-export interface WalkPosition {
+export interface ScanPosition {
   readonly bucket: number;
   /** The last key seen in this bucket; null: none yet. */
   readonly after: Uint8Array | null;
@@ -18,13 +18,13 @@ const BUCKET_BYTES = 2;
 const MAX_BUCKET = 255;
 
 /** Bucket as u16, then a byte 1 and the key when there is one. */
-export function encodePosition({ bucket, after }: WalkPosition): Buffer {
+export function encodePosition({ bucket, after }: ScanPosition): Buffer {
   const head = Buffer.from(after === null ? [0, bucket] : [0, bucket, 1]);
   return after === null ? head : Buffer.concat([head, after]);
 }
 
 /** Null: not of `encodePosition`. The key is a view. */
-export function decodePosition(bytes: Uint8Array): WalkPosition | null {
+export function decodePosition(bytes: Uint8Array): ScanPosition | null {
   if (bytes.length < BUCKET_BYTES) return null;
   const bucket = asBuffer(bytes).readUInt16BE(0);
   if (bucket > MAX_BUCKET) return null;
@@ -56,7 +56,7 @@ export function keyHash(key: Uint8Array): number {
 }
 
 /** A cursor of SCAN: bucket and hash; 0 alone is the beginning, and as an answer the end. */
-export const cursorOf = ({ bucket, after }: WalkPosition): number =>
+export const encodeCursor = ({ bucket, after }: ScanPosition): number =>
   bucket * HASHES + (after === null ? 0 : keyHash(after));
 
 /** Hash 0: the beginning of the bucket. Null: no cursor of ours, so nothing is known of it. */

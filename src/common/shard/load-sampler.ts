@@ -4,8 +4,8 @@
  * Counts decay exponentially as new samples arrive.
  */
 import { type ByteKey, toByteKey } from '../bytes.js';
-import { rowByCode } from '../commands/catalog.js';
-import { keysOf } from '../commands/route.js';
+import { specByCode } from '../commands/catalog.js';
+import { commandKeys } from '../commands/route.js';
 import { createPrng, type Prng } from '../prng.js';
 import type { Command } from '../request.js';
 import type { BucketRange } from './descriptor.js';
@@ -56,8 +56,8 @@ export class LoadSampler {
 
   #sample({ code, database, args }: Command): void {
     this.#untilSample = 1 + this.#prng.below(2 * MEAN_SAMPLE_INTERVAL - 1);
-    const spec = rowByCode(code);
-    const keys = spec === undefined ? [] : keysOf(spec, args);
+    const spec = specByCode(code);
+    const keys = spec === undefined ? [] : commandKeys(spec, args);
     const key = keys[keys.length > 1 ? this.#prng.below(keys.length) : 0];
     if (key === undefined) return;
     this.#samples++;

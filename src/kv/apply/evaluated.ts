@@ -5,7 +5,7 @@ import { contains } from '../../common/shard/descriptor.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
 import type { PrefetchRequest } from '../../storage/store/types.js';
 import type { Outcome } from '../types.js';
-import { admit, CONFLICT, MOVED, type Shard } from './write.js';
+import { type ApplyContext, admit, CONFLICT, MOVED } from './write.js';
 
 export type PayloadOf<K extends EntryPayload['kind']> = Extract<EntryPayload, { kind: K }>;
 
@@ -15,37 +15,39 @@ export type PayloadOf<K extends EntryPayload['kind']> = Extract<EntryPayload, { 
  * number. The full reply is recorded in every bucket touched.
  */
 export function applyEffects(
-  shard: Shard,
+  shard: ApplyContext,
   payload: PayloadOf<'effects'>,
-  places: readonly PrefetchRequest[],
+  keyRefs: readonly PrefetchRequest[],
   term: Term,
 ): Outcome {
-  const { rows, sessions, range } = shard;
+  const { keyspace, sessions, range } = shard;
   const { reads, effects, session: stamp, reply } = payload;
   assert(
-    places.length === reads.length + effects.length,
+    keyRefs.length === reads.length + effects.length,
     'expected one key reference per read and effect',
   );
-  for (const place of places) if (!contains(range, place.bucket)) return MOVED;
-  const admitted = admit(sessions, stamp, rows.time);
+  for (const keyRef of keyRefs) if (!contains(range, keyRef.bucket)) return MOVED;
+  const admitted = admit(sessions, stamp, keyspace.time);
   if ('refusal' in admitted) return admitted.refusal;
   const { session } = admitted;
-  const known = session.get(stamp.sequence);
-  if (known !== undefined) return { kind: 'reply', reply: known.reply };
+  const recorded = session.get(stamp.sequence);
+  if (recorded !== undefined) return { kind: 'reply', reply: recorded.reply };
   if (payload.proposer !== term) return CONFLICT;
-  const place = (i: number): PrefetchRequest => places[i] as PrefetchRequest;
-  const stale = reads.some((read, i) => (rows.header(place(i))?.revision ?? 0) !== read.revision);
+  const keyRef = (i: number): PrefetchRequest => keyRefs[i] as PrefetchRequest;
+  const stale = reads.some(
+    (read, i) => (keyspace.header(keyRef(i))?.revision ?? 0) !== read.revision,
+  );
   if (stale) return CONFLICT;
-  effects.forEach(({ value, deadline }, i) => {
-    const at = place(reads.length + i);
-    const old = rows.header(at);
-    if (value !== null) rows.putString(at, old, { value, deadline });
-    else if (old !== null) rows.remove(at);
+  effects.forEach(({ value, deadline: expiresAt }, i) => {
+    const target = keyRef(reads.length + i);
+    const old = keyspace.header(target);
+    if (value !== null) keyspace.putString(target, old, { value, expiresAt });
+    else if (old !== null) keyspace.remove(target);
   });
-  const buckets = new Set(places.map(({ bucket }) => bucket));
+  const buckets = new Set(keyRefs.map(({ bucket }) => bucket));
   if (buckets.size === 0) buckets.add(range.first);
   for (const bucket of buckets) sessions.record(session, stamp, bucket, reply);
-  sessions.settle();
+  sessions.finishRequest();
   return { kind: 'reply', reply };
 }
 
@@ -54,13 +56,13 @@ export function applyEffects(
  * rewritten or now belong to another shard.
  */
 export function applyExpire(
-  { rows, range }: Shard,
+  { keyspace, range }: ApplyContext,
   payload: PayloadOf<'expire'>,
-  places: readonly PrefetchRequest[],
+  keyRefs: readonly PrefetchRequest[],
 ): void {
   payload.due.forEach(({ deadline }, i) => {
-    const place = places[i] as PrefetchRequest;
-    if (deadline > rows.time || !contains(range, place.bucket)) return;
-    if (rows.deadlineOf(place) === deadline) rows.remove(place);
+    const keyRef = keyRefs[i] as PrefetchRequest;
+    if (deadline > keyspace.time || !contains(range, keyRef.bucket)) return;
+    if (keyspace.storedExpiry(keyRef) === deadline) keyspace.remove(keyRef);
   });
 }

@@ -4,29 +4,29 @@ import { contains } from '../../common/shard/descriptor.js';
 import type { PrefetchRequest } from '../../storage/store/types.js';
 import { Hash } from '../collections/hash.js';
 import type { PayloadOf } from './evaluated.js';
-import type { Shard } from './write.js';
+import type { ApplyContext } from './write.js';
 
 /**
  * Deletes each hash field whose expiry is unchanged and has passed in log time. Advances the hash's
  * next-expiry bound only if no field was given an expiry since the leader read it.
  */
 export function applyExpireFields(
-  { rows, range }: Shard,
+  { keyspace, range }: ApplyContext,
   payload: PayloadOf<'expireFields'>,
-  places: readonly PrefetchRequest[],
+  keyRefs: readonly PrefetchRequest[],
 ): void {
-  assert(places.length === payload.hashes.length, 'expected one key reference per hash');
+  assert(keyRefs.length === payload.hashes.length, 'expected one key reference per hash');
   payload.hashes.forEach(({ generation, seen, next, fields }, i) => {
-    const place = places[i] as PrefetchRequest;
-    if (!contains(range, place.bucket)) return;
-    const header = rows.header(place);
+    const keyRef = keyRefs[i] as PrefetchRequest;
+    if (!contains(range, keyRef.bucket)) return;
+    const header = keyspace.header(keyRef);
     if (header?.generation !== generation) return;
-    const hash = Hash.open(rows, place);
+    const hash = Hash.open(keyspace, keyRef);
     if (hash === null) return;
     for (const { field, deadline } of fields) {
-      if (deadline <= rows.time && hash.timed(field)?.deadline === deadline) hash.delete(field);
+      if (deadline <= keyspace.time && hash.peek(field)?.expiresAt === deadline) hash.delete(field);
     }
-    if (hash.dueRevision === seen) hash.setWake(next);
+    if (hash.expiryRevision === seen) hash.setNextFieldExpiry(next);
     hash.commit();
   });
 }

@@ -9,14 +9,14 @@ import type { Outcome } from '../types.js';
 import { MOVED } from './write.js';
 
 /** Whether the shard is frozen and this entry does not unfreeze it. */
-export function isFrozenFor(shard: Descriptor, payload: EntryPayload | null): boolean {
+export function staysFrozen(shard: Descriptor, payload: EntryPayload | null): boolean {
   const { pact, applied } = shard;
   if (pact.kind !== 'frozen') return false;
   return payload?.kind !== 'pact' || planMergeStep(shard, payload.order, applied) === null;
 }
 
 /** Reports `moved` for every request, so the router retries at the keys' current owner. */
-export function outcomesBehind(payload: EntryPayload | null): readonly Outcome[] {
+export function frozenOutcomes(payload: EntryPayload | null): readonly Outcome[] {
   if (payload?.kind === 'commands') return payload.commands.map(() => MOVED);
   return payload?.kind === 'effects' ? [MOVED] : [];
 }

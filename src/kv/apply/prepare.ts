@@ -5,9 +5,9 @@ import type { EntryPayload } from '../../rpc/codec/entry/types.js';
 import type { PrefetchRequest } from '../../storage/store/types.js';
 import { memberName } from '../collections/names.js';
 import type { CommittedEntry } from '../types.js';
-import { type Call, prepareCall, wantOf } from './call.js';
+import { type Call, prefetchKey, prepareCall } from './call.js';
 
-export interface Prepared {
+export interface PreparedEntry {
   /** Null for the no-op that opens a term. */
   readonly payload: EntryPayload | null;
   /** One per command of a `commands` entry; null if the arguments are invalid. */
@@ -16,14 +16,14 @@ export interface Prepared {
    * Keys to prefetch besides those of `calls`: the expired keys (`expire`, `expireFields`), the
    * reads followed by the writes (`effects`), or renamed collections (`commands`).
    */
-  readonly places: readonly PrefetchRequest[];
+  readonly keyRefs: readonly PrefetchRequest[];
   /** The prefetch requests that load an entire collection. */
-  readonly wholes: readonly PrefetchRequest[];
+  readonly wholeCollections: readonly PrefetchRequest[];
 }
 
-const NOTHING: readonly never[] = [];
+const EMPTY: readonly never[] = [];
 
-function payloadOf(entry: CommittedEntry): EntryPayload | null {
+function decodePayload(entry: CommittedEntry): EntryPayload | null {
   if (entry.payload !== undefined) return entry.payload;
   switch (entry.kind) {
     case 'noop':
@@ -35,54 +35,54 @@ function payloadOf(entry: CommittedEntry): EntryPayload | null {
   }
 }
 
-function wholesOf(calls: readonly (Call | null)[]): readonly PrefetchRequest[] {
-  let wholes: PrefetchRequest[] | null = null;
+function findWholeCollections(calls: readonly (Call | null)[]): readonly PrefetchRequest[] {
+  let wholeCollections: PrefetchRequest[] | null = null;
   for (const call of calls) {
-    for (const want of call?.wants ?? NOTHING) {
-      if (want.allElements !== true) continue;
-      wholes ??= [];
-      wholes.push(want);
+    for (const prefetch of call?.prefetches ?? EMPTY) {
+      if (prefetch.allElements !== true) continue;
+      wholeCollections ??= [];
+      wholeCollections.push(prefetch);
     }
   }
-  return wholes ?? NOTHING;
+  return wholeCollections ?? EMPTY;
 }
 
 /** Returns the source keys of collections that are renamed without copying. */
-function takenOf(
+function findRenamedCollections(
   calls: readonly (Call | null)[],
   found: PrefetchRequest[] | null = null,
 ): PrefetchRequest[] | null {
-  let taken = found;
+  let renamed = found;
   for (const call of calls) {
-    if (call?.takes) {
-      taken ??= [];
-      taken.push(call.wants[0] as PrefetchRequest);
+    if (call?.reusesElements) {
+      renamed ??= [];
+      renamed.push(call.prefetches[0] as PrefetchRequest);
     }
-    if (call?.inner) taken = takenOf(call.inner, taken);
+    if (call?.inner) renamed = findRenamedCollections(call.inner, renamed);
   }
-  return taken;
+  return renamed;
 }
 
-const nameOf = ({ database, key }: PrefetchRequest): string => `${database}:${key}`;
+const qualifiedKey = ({ database, key }: PrefetchRequest): string => `${database}:${key}`;
 
 /**
  * Returns the elements that later commands access through a renamed collection, which must be
  * prefetched under its original key. `keys` maps new keys to original keys.
  */
-function elementsTaken(
+function findRenamedElements(
   calls: readonly (Call | null)[],
   keys = new Map<string, PrefetchRequest>(),
   found: PrefetchRequest[] = [],
 ): PrefetchRequest[] {
   for (const call of calls) {
-    if (call?.takes) {
-      const [from, to] = call.wants as [PrefetchRequest, PrefetchRequest];
-      keys.set(nameOf(to), keys.get(nameOf(from)) ?? from);
+    if (call?.reusesElements) {
+      const [from, to] = call.prefetches as [PrefetchRequest, PrefetchRequest];
+      keys.set(qualifiedKey(to), keys.get(qualifiedKey(from)) ?? from);
     } else if (call?.inner !== undefined) {
-      elementsTaken(call.inner, keys, found);
+      findRenamedElements(call.inner, keys, found);
     } else if (call !== null && keys.size > 0) {
-      for (const { elements, ...place } of call.wants) {
-        const before = elements && keys.get(nameOf(place));
+      for (const { elements, ...keyRef } of call.prefetches) {
+        const before = elements && keys.get(qualifiedKey(keyRef));
         if (before) found.push({ ...before, elements });
       }
     }
@@ -90,51 +90,58 @@ function elementsTaken(
   return found;
 }
 
-export function prepareEntry(entry: CommittedEntry): Prepared {
-  const payload = payloadOf(entry);
+export function prepareEntry(entry: CommittedEntry): PreparedEntry {
+  const payload = decodePayload(entry);
   switch (payload?.kind) {
     case 'commands': {
       const calls = payload.commands.map(({ command }) => prepareCall(command));
-      const wholes = wholesOf(calls);
-      const taken = takenOf(calls);
-      if (taken === null) return { payload, calls, places: NOTHING, wholes };
-      const elements = elementsTaken(calls);
-      if (wholes.length === 0) return { payload, calls, places: elements, wholes };
+      const wholeCollections = findWholeCollections(calls);
+      const renamed = findRenamedCollections(calls);
+      if (renamed === null) return { payload, calls, keyRefs: EMPTY, wholeCollections };
+      const elements = findRenamedElements(calls);
+      if (wholeCollections.length === 0)
+        return { payload, calls, keyRefs: elements, wholeCollections };
       // A collection that is read in full may be a renamed one under its new key.
-      const whole = taken.map((want) => ({ ...want, whole: true }));
-      return { payload, calls, places: [...whole, ...elements], wholes: [...wholes, ...whole] };
+      const whole = renamed.map((prefetch) => ({ ...prefetch, whole: true }));
+      return {
+        payload,
+        calls,
+        keyRefs: [...whole, ...elements],
+        wholeCollections: [...wholeCollections, ...whole],
+      };
     }
     case 'expire': {
-      const places = payload.due.map((due) => wantOf(due.database, due.key, 'header'));
-      return { payload, calls: NOTHING, places, wholes: NOTHING };
+      const keyRefs = payload.due.map((due) => prefetchKey(due.database, due.key, 'header'));
+      return { payload, calls: EMPTY, keyRefs, wholeCollections: EMPTY };
     }
     case 'expireFields': {
-      const places = payload.hashes.map(({ database, key, fields }) => ({
-        ...wantOf(database, key, 'head'),
+      const keyRefs = payload.hashes.map(({ database, key, fields }) => ({
+        ...prefetchKey(database, key, 'head'),
         elements: fields.map(({ field }) => memberName(field)),
       }));
-      return { payload, calls: NOTHING, places, wholes: NOTHING };
+      return { payload, calls: EMPTY, keyRefs, wholeCollections: EMPTY };
     }
     case 'effects': {
       const named = [...payload.reads, ...payload.effects];
-      const places = named.map((one) => wantOf(one.database, one.key, 'header'));
-      return { payload, calls: NOTHING, places, wholes: NOTHING };
+      const keyRefs = named.map((item) => prefetchKey(item.database, item.key, 'header'));
+      return { payload, calls: EMPTY, keyRefs, wholeCollections: EMPTY };
     }
     default:
-      return { payload, calls: NOTHING, places: NOTHING, wholes: NOTHING };
+      return { payload, calls: EMPTY, keyRefs: EMPTY, wholeCollections: EMPTY };
   }
 }
 
 /** Lists the records to prefetch. Keys outside `range` are rejected as `moved` without a read. */
-export function wantsOf(
-  { calls, places }: Prepared,
+export function prefetchRequests(
+  { calls, keyRefs }: PreparedEntry,
   range: BucketRange,
 ): readonly PrefetchRequest[] {
-  const wants: PrefetchRequest[] = [];
+  const prefetches: PrefetchRequest[] = [];
   for (const call of calls) {
     if (call === null) continue;
-    for (const want of call.wants) if (contains(range, want.bucket)) wants.push(want);
+    for (const prefetch of call.prefetches)
+      if (contains(range, prefetch.bucket)) prefetches.push(prefetch);
   }
-  for (const place of places) if (contains(range, place.bucket)) wants.push(place);
-  return wants;
+  for (const keyRef of keyRefs) if (contains(range, keyRef.bucket)) prefetches.push(keyRef);
+  return prefetches;
 }

@@ -6,19 +6,19 @@
  * keys through splits and merges.
  */
 
-import { bucketsNamed } from '../../common/commands/buckets.js';
+import { requestedBuckets } from '../../common/commands/buckets.js';
 import { mergeReplies } from '../../common/commands/route.js';
 import type { Epoch, EpochMs } from '../../common/ids.js';
 import type { Reply } from '../../common/reply.js';
 import type { RequestId, ShardWrite } from '../../common/request.js';
 import { type BucketRange, contains } from '../../common/shard/descriptor.js';
 import { failed, ZERO } from '../commands/replies.js';
-import { handlerOf } from '../commands/table.js';
+import { getHandler } from '../commands/table.js';
 import type { Session } from '../sessions/session.js';
 import type { Sessions } from '../sessions/sessions.js';
 import type { Outcome } from '../types.js';
 import { type Call, splitByBucket } from './call.js';
-import type { VisibleRows } from './visible-rows.js';
+import type { Keyspace } from './visible-rows.js';
 
 export const MOVED: Outcome = { kind: 'moved' };
 export const SETTLED: Outcome = { kind: 'settled' };
@@ -28,11 +28,11 @@ export const CONFLICT: Outcome = { kind: 'conflict' };
 const MALFORMED: Outcome = { kind: 'reply', reply: failed('SYNTAX') };
 const TOO_LARGE = failed('TOO_LARGE');
 
-const answerTo = (rows: VisibleRows, call: Call): Reply =>
-  rows.mayLook(call.wants) ? handlerOf(call)(rows, call) : TOO_LARGE;
+const execute = (keyspace: Keyspace, call: Call): Reply =>
+  keyspace.reserveReads(call.prefetches) ? getHandler(call)(keyspace, call) : TOO_LARGE;
 
-export interface Shard {
-  readonly rows: VisibleRows;
+export interface ApplyContext {
+  readonly keyspace: Keyspace;
   readonly sessions: Sessions;
   readonly range: BucketRange;
   readonly rangeEpoch: Epoch;
@@ -42,14 +42,14 @@ export interface Shard {
  * Runs an atomic multi-key command once and records the full reply in every bucket touched, so any
  * of them can detect a retry.
  */
-function runTogether(shard: Shard, session: Session, stamp: RequestId, call: Call): Reply {
-  const buckets = new Set(call.wants.map(({ bucket }) => bucket));
+function runAtomic(shard: ApplyContext, session: Session, requestId: RequestId, call: Call): Reply {
+  const buckets = new Set(call.prefetches.map(({ bucket }) => bucket));
   for (const bucket of buckets) {
-    const known = session.find(stamp.sequence, bucket);
-    if (known !== undefined) return known;
+    const recorded = session.find(requestId.sequence, bucket);
+    if (recorded !== undefined) return recorded;
   }
-  const reply = answerTo(shard.rows, call);
-  for (const bucket of buckets) shard.sessions.record(session, stamp, bucket, reply);
+  const reply = execute(shard.keyspace, call);
+  for (const bucket of buckets) shard.sessions.record(session, requestId, bucket, reply);
   return reply;
 }
 
@@ -58,75 +58,85 @@ function runTogether(shard: Shard, session: Session, stamp: RequestId, call: Cal
  * records its total in its first bucket and zero in the rest, so a retry sums to the same reply
  * after any splits and merges.
  */
-function runOnAll(shard: Shard, session: Session, stamp: RequestId, call: Call): Reply {
-  const { first, last } = bucketsNamed(call.options, shard.range) ?? shard.range;
-  const find = (bucket: number): Reply | undefined => session.find(stamp.sequence, bucket);
+function runOnAllBuckets(
+  shard: ApplyContext,
+  session: Session,
+  requestId: RequestId,
+  call: Call,
+): Reply {
+  const { first, last } = requestedBuckets(call.options, shard.range) ?? shard.range;
+  const find = (bucket: number): Reply | undefined => session.find(requestId.sequence, bucket);
   const replies: Reply[] = [];
   for (let bucket = first; bucket <= last; bucket++) {
-    const known = find(bucket);
-    if (known !== undefined) {
-      replies.push(known);
+    const recorded = find(bucket);
+    if (recorded !== undefined) {
+      replies.push(recorded);
       continue;
     }
     let end = bucket;
     while (end < last && find(end + 1) === undefined) end++;
     const options = new Map(call.options).set('FIRST', bucket).set('LAST', end);
-    const reply = handlerOf(call)(shard.rows, { ...call, options });
+    const reply = getHandler(call)(shard.keyspace, { ...call, options });
     replies.push(reply);
-    shard.sessions.record(session, stamp, bucket, reply);
-    while (bucket < end) shard.sessions.record(session, stamp, ++bucket, ZERO);
+    shard.sessions.record(session, requestId, bucket, reply);
+    while (bucket < end) shard.sessions.record(session, requestId, ++bucket, ZERO);
   }
   const parts = replies.map((reply) => ({ reply, positions: null }));
-  return mergeReplies(call.row, call.command, parts);
+  return mergeReplies(call.spec, call.command, parts);
 }
 
-function runOnce(shard: Shard, session: Session, stamp: RequestId, call: Call): Reply {
-  const bucket = (call.wants[0] as Call['wants'][number]).bucket;
-  const known = session.find(stamp.sequence, bucket);
-  if (known !== undefined) return known;
-  const reply = answerTo(shard.rows, call);
-  shard.sessions.record(session, stamp, bucket, reply);
+function runOnce(shard: ApplyContext, session: Session, requestId: RequestId, call: Call): Reply {
+  const bucket = (call.prefetches[0] as Call['prefetches'][number]).bucket;
+  const recorded = session.find(requestId.sequence, bucket);
+  if (recorded !== undefined) return recorded;
+  const reply = execute(shard.keyspace, call);
+  shard.sessions.record(session, requestId, bucket, reply);
   return reply;
 }
 
 /** Returns the request's session, or the outcome that rejects the request. */
 export function admit(
   sessions: Sessions,
-  stamp: RequestId,
+  requestId: RequestId,
   time: EpochMs,
 ): { session: Session } | { refusal: Outcome } {
-  const session = sessions.admit(stamp, time);
+  const session = sessions.admit(requestId, time);
   if (session === 'settled') return { refusal: SETTLED };
   if (session === 'expired') return { refusal: EXPIRED };
   return { session };
 }
 
-export function applyWrite(shard: Shard, call: Call | null, write: ShardWrite): Outcome {
-  if (call === null || call.row.access !== 'write') return MALFORMED;
-  if (shard.rows.effort.isSpent) return MOVED;
+export function applyWrite(shard: ApplyContext, call: Call | null, write: ShardWrite): Outcome {
+  if (call === null || call.spec.access !== 'write') return MALFORMED;
+  if (shard.keyspace.budget.isExhausted) return MOVED;
   const { requestId, rangeEpoch } = write;
   // A keyspace-wide command routed with a stale range epoch could miss buckets.
-  if (call.wants.length === 0) {
-    const isAll = rangeEpoch === shard.rangeEpoch;
-    if (!isAll || bucketsNamed(call.options, shard.range) === null) return MOVED;
+  if (call.prefetches.length === 0) {
+    const epochMatches = rangeEpoch === shard.rangeEpoch;
+    if (!epochMatches || requestedBuckets(call.options, shard.range) === null) return MOVED;
   }
-  for (const want of call.wants) if (!contains(shard.range, want.bucket)) return MOVED;
-  const admitted = admit(shard.sessions, requestId, shard.rows.time);
+  for (const prefetch of call.prefetches) if (!contains(shard.range, prefetch.bucket)) return MOVED;
+  const admitted = admit(shard.sessions, requestId, shard.keyspace.time);
   if ('refusal' in admitted) return admitted.refusal;
-  const reply = replyTo(shard, admitted.session, requestId, call);
-  shard.sessions.settle();
+  const reply = runDeduplicated(shard, admitted.session, requestId, call);
+  shard.sessions.finishRequest();
   return { kind: 'reply', reply };
 }
 
-function replyTo(shard: Shard, session: Session, stamp: RequestId, call: Call): Reply {
-  const { routing } = call.row;
-  if (routing === 'together') return runTogether(shard, session, stamp, call);
-  if (routing === 'shards') return runOnAll(shard, session, stamp, call);
+function runDeduplicated(
+  shard: ApplyContext,
+  session: Session,
+  requestId: RequestId,
+  call: Call,
+): Reply {
+  const { routing } = call.spec;
+  if (routing === 'together') return runAtomic(shard, session, requestId, call);
+  if (routing === 'shards') return runOnAllBuckets(shard, session, requestId, call);
   const parts = splitByBucket(call);
-  if (parts === null) return runOnce(shard, session, stamp, call);
+  if (parts === null) return runOnce(shard, session, requestId, call);
   const replies = parts.map((part) => ({
     positions: part.positions,
-    reply: runOnce(shard, session, stamp, part),
+    reply: runOnce(shard, session, requestId, part),
   }));
-  return mergeReplies(call.row, call.command, replies);
+  return mergeReplies(call.spec, call.command, replies);
 }

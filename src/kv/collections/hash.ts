@@ -9,67 +9,73 @@
 import { EMPTY_BYTES, toByteKey } from '../../common/bytes.js';
 import type { EpochMs, Revision } from '../../common/ids.js';
 import type { KeyMeta, KeyRecord, KeyRef, NewKeyRecord } from '../../storage/store/types.js';
-import type { Changed, VisibleRows } from '../apply/visible-rows.js';
+import type { DirtyCollection, Keyspace } from '../apply/visible-rows.js';
 import { HASH } from '../value-type.js';
 import {
   decodeField,
-  decodeHashHead,
+  decodeHashMeta,
   encodeField,
-  encodeHashHead,
+  encodeHashMeta,
   type Field,
 } from './field-codec.js';
-import { dueName, memberName } from './names.js';
+import { expiryIndexName, memberName } from './names.js';
 
-type Timed = Pick<Field, 'deadline'>;
+type FieldExpiry = Pick<Field, 'deadline'>;
 
 /** Metadata carried over from the key's previous value. */
-interface Kept {
+interface InheritedMeta {
   readonly created: Revision | null;
-  readonly deadline: EpochMs | null;
+  readonly expiresAt: EpochMs | null;
 }
 
-export class Hash implements Changed {
-  readonly place: KeyRef;
-  readonly #rows: VisibleRows;
+export class Hash implements DirtyCollection {
+  readonly keyRef: KeyRef;
+  readonly #keyspace: Keyspace;
   readonly #generation: number;
   readonly #created: Revision;
-  readonly #deadline: EpochMs | null;
+  readonly #expiresAt: EpochMs | null;
   #count: number;
-  #wake: EpochMs | null;
-  #dueRevision: Revision;
+  #nextFieldExpiry: EpochMs | null;
+  #expiryRevision: Revision;
   #changed = false;
 
-  private constructor(rows: VisibleRows, place: KeyRef, head: KeyRecord | null, kept: Kept) {
-    this.place = place;
-    this.#rows = rows;
-    const next = (rows.revision + 1) as Revision;
-    this.#created = kept.created ?? next;
-    this.#deadline = kept.deadline;
-    const own = head === null ? { count: 0, dueRevision: next } : decodeHashHead(head.value);
-    this.#generation = head === null ? next : head.generation;
-    this.#count = own.count;
-    this.#dueRevision = own.dueRevision;
-    this.#wake = head?.stats?.nextElementExpiry ?? null;
+  private constructor(
+    keyspace: Keyspace,
+    keyRef: KeyRef,
+    keyMeta: KeyRecord | null,
+    inherited: InheritedMeta,
+  ) {
+    this.keyRef = keyRef;
+    this.#keyspace = keyspace;
+    const next = (keyspace.revision + 1) as Revision;
+    this.#created = inherited.created ?? next;
+    this.#expiresAt = inherited.expiresAt;
+    const hashMeta =
+      keyMeta === null ? { count: 0, dueRevision: next } : decodeHashMeta(keyMeta.value);
+    this.#generation = keyMeta === null ? next : keyMeta.generation;
+    this.#count = hashMeta.count;
+    this.#expiryRevision = hashMeta.expiryRevision;
+    this.#nextFieldExpiry = keyMeta?.stats?.nextElementExpiry ?? null;
   }
 
   /** Returns null if the key holds another type. */
-  static open(rows: VisibleRows, place: KeyRef): Hash | null {
-    const left = rows.openAt(place);
-    if (left instanceof Hash && !left.isDue({ deadline: left.#deadline })) return left;
-    const head = rows.head(place);
-    if (head !== null && head.type !== HASH) return null;
-    const { created = null, expiresAt = null } = head ?? {};
-    return new Hash(rows, place, head, { created, deadline: expiresAt });
+  static open(keyspace: Keyspace, keyRef: KeyRef): Hash | null {
+    const dirty = keyspace.dirtyCollection(keyRef);
+    if (dirty instanceof Hash && !dirty.isExpired({ expiresAt: dirty.#expiresAt })) return dirty;
+    const keyMeta = keyspace.keyMeta(keyRef);
+    if (keyMeta !== null && keyMeta.type !== HASH) return null;
+    const { created = null, expiresAt = null } = keyMeta ?? {};
+    return new Hash(keyspace, keyRef, keyMeta, { created, expiresAt });
   }
 
   /** Creates an empty hash that replaces `old` on commit. */
-  static begin(
-    rows: VisibleRows,
-    place: KeyRef,
+  static create(
+    keyspace: Keyspace,
+    keyRef: KeyRef,
     old: KeyMeta | null,
-    deadline: EpochMs | null,
+    expiresAt: EpochMs | null,
   ): Hash {
-    const hash = new Hash(rows, place, null, { created: old?.created ?? null, deadline });
+    const hash = new Hash(keyspace, keyRef, null, { created: old?.created ?? null, expiresAt });
     hash.#changed = old !== null;
     return hash;
   }
@@ -83,109 +89,110 @@ export class Hash implements Changed {
     return this.#generation;
   }
 
-  get dueRevision(): Revision {
-    return this.#dueRevision;
+  get expiryRevision(): Revision {
+    return this.#expiryRevision;
   }
 
   get(field: Uint8Array): Field | null {
-    const found = this.#row(memberName(field));
-    return found === null || this.isDue(found) ? null : found;
+    const found = this.#readField(memberName(field));
+    return found === null || this.isExpired(found) ? null : found;
   }
 
   has(field: Uint8Array): boolean {
-    const found = this.timed(field);
-    return found !== null && !this.isDue(found);
+    const found = this.peek(field);
+    return found !== null && !this.isExpired(found);
   }
 
   /** Returns null if the field is missing or has no expiry. */
-  deadlineOf(field: Uint8Array): EpochMs | null {
-    const found = this.timed(field);
-    return found === null || this.isDue(found) ? null : found.deadline;
+  getExpiry(field: Uint8Array): EpochMs | null {
+    const found = this.peek(field);
+    return found === null || this.isExpired(found) ? null : found.expiresAt;
   }
 
-  isDue({ deadline }: Timed): boolean {
-    return deadline !== null && deadline <= this.#rows.time;
+  isExpired({ expiresAt }: FieldExpiry): boolean {
+    return expiresAt !== null && expiresAt <= this.#keyspace.time;
   }
 
   /** Returns true if the field is new. Pass `name`, the element name, if it is already computed. */
   set(
     field: Uint8Array,
     value: Uint8Array,
-    deadline: EpochMs | null,
+    expiresAt: EpochMs | null,
     name = memberName(field),
   ): boolean {
-    const old: Timed | null = this.#row(name, 'start');
-    const elements = this.#rows.elements;
+    const old: FieldExpiry | null = this.#readField(name, 'start');
+    const elements = this.#keyspace.elements;
     if (old === null) this.#count++;
-    if (old !== null && old.deadline !== null && old.deadline !== deadline) {
-      this.#deleteDue(old.deadline, field);
+    if (old !== null && old.expiresAt !== null && old.expiresAt !== expiresAt) {
+      this.#unindexExpiry(old.expiresAt, field);
     }
-    if (deadline !== null && old?.deadline !== deadline) this.#putDue(deadline, field);
-    elements.putElement(this.place, this.#generation, name, encodeField({ value, deadline }));
+    if (expiresAt !== null && old?.expiresAt !== expiresAt) this.#indexExpiry(expiresAt, field);
+    elements.putElement(this.keyRef, this.#generation, name, encodeField({ value, expiresAt }));
     this.#changed = true;
-    return old === null || this.isDue(old);
+    return old === null || this.isExpired(old);
   }
 
   /** Returns whether the field existed. An expired field is deleted but reported as missing. */
   delete(field: Uint8Array, name = memberName(field)): boolean {
-    const old: Timed | null = this.#row(name, 'start');
+    const old: FieldExpiry | null = this.#readField(name, 'start');
     if (old === null) return false;
-    if (old.deadline !== null) this.#deleteDue(old.deadline, field);
-    this.#rows.elements.deleteElement(this.place, this.#generation, name);
+    if (old.expiresAt !== null) this.#unindexExpiry(old.expiresAt, field);
+    this.#keyspace.elements.deleteElement(this.keyRef, this.#generation, name);
     this.#count--;
     this.#changed = true;
-    return !this.isDue(old);
+    return !this.isExpired(old);
   }
 
   /** Sets the lower bound of all field expiries. */
-  setWake(wake: EpochMs | null): void {
-    if (wake === this.#wake) return;
-    this.#wake = wake;
+  setNextFieldExpiry(nextFieldExpiry: EpochMs | null): void {
+    if (nextFieldExpiry === this.#nextFieldExpiry) return;
+    this.#nextFieldExpiry = nextFieldExpiry;
     this.#changed = true;
   }
 
   /** Looks up a field, even an expired one, without loading its value. */
-  timed(field: Uint8Array): Timed | null {
-    return this.#row(memberName(field), 'start');
+  peek(field: Uint8Array): FieldExpiry | null {
+    return this.#readField(memberName(field), 'start');
   }
 
   /** Writes the key metadata, or deletes the key if the hash is empty. */
   commit(): void {
     if (!this.#changed) return;
     this.#changed = false;
-    if (this.#count === 0) this.#rows.remove(this.place);
-    else this.#rows.putCollection(this);
+    if (this.#count === 0) this.#keyspace.remove(this.keyRef);
+    else this.#keyspace.putCollection(this);
   }
 
-  headAt(revision: Revision): NewKeyRecord {
+  buildMeta(revision: Revision): NewKeyRecord {
     return {
       type: HASH,
       flags: 0,
       revision,
       created: this.#created,
-      expiresAt: this.#deadline,
+      expiresAt: this.#expiresAt,
       generation: this.#generation,
-      value: encodeHashHead({ count: this.#count, dueRevision: this.#dueRevision }),
-      nextElementExpiry: this.#wake,
+      value: encodeHashMeta({ count: this.#count, expiryRevision: this.#expiryRevision }),
+      nextElementExpiry: this.#nextFieldExpiry,
     };
   }
 
-  #row(name: string, part?: 'start'): Field | null {
-    const payload = this.#rows.element(this.place, this.#generation, name, part);
+  #readField(name: string, part?: 'start'): Field | null {
+    const payload = this.#keyspace.element(this.keyRef, this.#generation, name, part);
     return payload === null ? null : decodeField(payload);
   }
 
-  #putDue(deadline: EpochMs, field: Uint8Array): void {
-    const name = dueName(deadline, toByteKey(field));
-    this.#rows.elements.cacheElement(this.place, this.#generation, name, null);
-    this.#rows.elements.putElement(this.place, this.#generation, name, EMPTY_BYTES);
-    if (this.#wake === null || deadline < this.#wake) this.#wake = deadline;
-    this.#dueRevision = (this.#rows.revision + 1) as Revision;
+  #indexExpiry(expiresAt: EpochMs, field: Uint8Array): void {
+    const name = expiryIndexName(expiresAt, toByteKey(field));
+    this.#keyspace.elements.cacheElement(this.keyRef, this.#generation, name, null);
+    this.#keyspace.elements.putElement(this.keyRef, this.#generation, name, EMPTY_BYTES);
+    if (this.#nextFieldExpiry === null || expiresAt < this.#nextFieldExpiry)
+      this.#nextFieldExpiry = expiresAt;
+    this.#expiryRevision = (this.#keyspace.revision + 1) as Revision;
   }
 
-  #deleteDue(deadline: EpochMs, field: Uint8Array): void {
-    const name = dueName(deadline, toByteKey(field));
-    this.#rows.elements.cacheElement(this.place, this.#generation, name, EMPTY_BYTES);
-    this.#rows.elements.deleteElement(this.place, this.#generation, name);
+  #unindexExpiry(expiresAt: EpochMs, field: Uint8Array): void {
+    const name = expiryIndexName(expiresAt, toByteKey(field));
+    this.#keyspace.elements.cacheElement(this.keyRef, this.#generation, name, EMPTY_BYTES);
+    this.#keyspace.elements.deleteElement(this.keyRef, this.#generation, name);
   }
 }

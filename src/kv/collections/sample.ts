@@ -2,23 +2,23 @@
 import { createPrng, type Prng } from '../../common/prng.js';
 
 /** A generator from a 64-bit seed. */
-export const prngOf = (seed: bigint): Prng =>
+export const seededPrng = (seed: bigint): Prng =>
   createPrng(Number(BigInt.asUintN(32, seed ^ (seed >> 32n))));
 
 /** Returns up to `count` distinct items in random order (partial Fisher-Yates shuffle). */
-export function withoutRepetition<T>(items: readonly T[], count: number, prng: Prng): T[] {
+export function sampleWithoutReplacement<T>(items: readonly T[], count: number, prng: Prng): T[] {
   const pool = [...items];
-  const taken = Math.min(count, pool.length);
-  for (let at = 0; at < taken; at++) {
-    const other = at + prng.below(pool.length - at);
-    const swapped = pool[at] as T;
-    pool[at] = pool[other] as T;
+  const size = Math.min(count, pool.length);
+  for (let i = 0; i < size; i++) {
+    const other = i + prng.below(pool.length - i);
+    const swapped = pool[i] as T;
+    pool[i] = pool[other] as T;
     pool[other] = swapped;
   }
-  return pool.slice(0, taken);
+  return pool.slice(0, size);
 }
 
-export function withRepetition<T>(items: readonly T[], count: number, prng: Prng): T[] {
+export function sampleWithReplacement<T>(items: readonly T[], count: number, prng: Prng): T[] {
   if (items.length === 0) return [];
   return Array.from({ length: count }, () => items[prng.below(items.length)] as T);
 }
@@ -41,7 +41,7 @@ export class Reservoir<T> {
       this.items.push(item);
       return;
     }
-    const at = this.#prng.below(this.#seen);
-    if (at < this.#count) this.items[at] = item;
+    const i = this.#prng.below(this.#seen);
+    if (i < this.#count) this.items[i] = item;
   }
 }

@@ -9,12 +9,12 @@ import { MAX_VALUE_BYTES } from '../../common/limits.js';
 import type { Reply } from '../../common/reply.js';
 import type { KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
-import type { VisibleRows } from '../apply/visible-rows.js';
+import type { Keyspace } from '../apply/visible-rows.js';
 import { grown, stringOf } from './bits.js';
 import { failed, integer, NULL } from './replies.js';
 
 /** Execution budget steps per argument; an operation has three or four arguments. */
-const STEPS_OF_A_WORD = 64;
+const STEPS_PER_ARGUMENT = 64;
 
 type Write = Exclude<BitfieldOp, { kind: 'get' }>;
 
@@ -69,24 +69,24 @@ function read(value: Uint8Array, ops: readonly BitfieldOp[]): Reply {
   return { kind: 'list', items: ops.map((op) => integer(readField(value, op.type, op.offset))) };
 }
 
-const mayRun = (rows: VisibleRows, { command }: Call): boolean =>
-  rows.effort.mayTake(command.args.length * STEPS_OF_A_WORD);
+const mayRun = (keyspace: Keyspace, { command }: Call): boolean =>
+  keyspace.budget.reserveSteps(command.args.length * STEPS_PER_ARGUMENT);
 
-export function bitfieldro(rows: VisibleRows, call: Call): Reply {
-  if (!mayRun(rows, call)) return failed('TOO_LARGE');
+export function bitfieldro(keyspace: Keyspace, call: Call): Reply {
+  if (!mayRun(keyspace, call)) return failed('TOO_LARGE');
   const ops = parseBitfield(call.command.args.slice(1));
   if (typeof ops === 'string' || ops.some((op) => op.kind !== 'get')) return failed('SYNTAX');
-  const value = stringOf(rows.head(call.wants[0] as KeyRef));
+  const value = stringOf(keyspace.keyMeta(call.prefetches[0] as KeyRef));
   return value === null ? failed('WRONG_TYPE') : read(value, ops);
 }
 
 /** The value grows to the end of the furthest field that is written, even if that write fails. */
-export function bitfield(rows: VisibleRows, call: Call): Reply {
-  if (!mayRun(rows, call)) return failed('TOO_LARGE');
-  const place = call.wants[0] as KeyRef;
+export function bitfield(keyspace: Keyspace, call: Call): Reply {
+  if (!mayRun(keyspace, call)) return failed('TOO_LARGE');
+  const keyRef = call.prefetches[0] as KeyRef;
   const ops = parseBitfield(call.command.args.slice(1));
   if (typeof ops === 'string') return failed('SYNTAX');
-  const old = rows.head(place);
+  const old = keyspace.keyMeta(keyRef);
   const before = stringOf(old);
   if (before === null) return failed('WRONG_TYPE');
   let bits = 0;
@@ -94,11 +94,12 @@ export function bitfield(rows: VisibleRows, call: Call): Reply {
   if (bits === 0) return read(before, ops);
   const length = Math.ceil(bits / 8);
   if (length > MAX_VALUE_BYTES) return failed('TOO_LARGE');
-  if (!rows.effort.mayMake(old, Math.max(before.length, length))) return failed('TOO_LARGE');
+  if (!keyspace.budget.reserveValueBytes(old, Math.max(before.length, length)))
+    return failed('TOO_LARGE');
   const value = grown(before, length);
   const items = ops.map((op) =>
     op.kind === 'get' ? integer(readField(value, op.type, op.offset)) : write(value, op),
   );
-  rows.putString(place, old, { value, deadline: old?.expiresAt ?? null });
+  keyspace.putString(keyRef, old, { value, expiresAt: old?.expiresAt ?? null });
   return { kind: 'list', items };
 }

@@ -4,7 +4,7 @@ import { BIT_OPERATIONS } from '../../common/commands/bits.js';
 import type { Reply } from '../../common/reply.js';
 import type { KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
-import type { VisibleRows } from '../apply/visible-rows.js';
+import type { Keyspace } from '../apply/visible-rows.js';
 import { stringOf } from './bits.js';
 import { failed, integer, ZERO } from './replies.js';
 
@@ -92,7 +92,7 @@ function combine(operation: Operation, sources: readonly Uint8Array[], length: n
 }
 
 /** So many are put together in the time of a step of `ExecutionBudget`. */
-const BYTES_OF_A_STEP = 16;
+const BYTES_PER_STEP = 16;
 
 const OPERATIONS: readonly string[] = BIT_OPERATIONS;
 
@@ -104,26 +104,26 @@ const fits = (operation: string, sources: number): operation is Operation => {
   return sources >= (many ? 2 : 1);
 };
 
-export function bitop(rows: VisibleRows, call: Call): Reply {
-  const [target, ...places] = call.wants as readonly KeyRef[];
+export function bitop(keyspace: Keyspace, call: Call): Reply {
+  const [target, ...keyRefs] = call.prefetches as readonly KeyRef[];
   const operation = toByteKey(call.command.args[1] as Uint8Array).toUpperCase();
-  if (target === undefined || !fits(operation, places.length)) return failed('SYNTAX');
+  if (target === undefined || !fits(operation, keyRefs.length)) return failed('SYNTAX');
   const sources: Uint8Array[] = [];
-  for (const place of places) {
-    const source = stringOf(rows.head(place));
+  for (const keyRef of keyRefs) {
+    const source = stringOf(keyspace.keyMeta(keyRef));
     if (source === null) return failed('WRONG_TYPE');
     sources.push(source);
   }
   const length = sources.reduce((most, source) => Math.max(most, source.length), 0);
-  const old = rows.header(target);
+  const old = keyspace.header(target);
   if (length === 0) {
-    if (old !== null) rows.remove(target);
+    if (old !== null) keyspace.remove(target);
     return ZERO;
   }
-  const steps = (length * sources.length) / BYTES_OF_A_STEP;
-  if (!rows.effort.mayTake(steps)) return failed('TOO_LARGE');
-  if (!rows.effort.mayMake(old, length)) return failed('TOO_LARGE');
+  const steps = (length * sources.length) / BYTES_PER_STEP;
+  if (!keyspace.budget.reserveSteps(steps)) return failed('TOO_LARGE');
+  if (!keyspace.budget.reserveValueBytes(old, length)) return failed('TOO_LARGE');
   const value = Buffer.from(combine(operation, sources, length).buffer, 0, length);
-  rows.putString(target, old, { value, deadline: null });
+  keyspace.putString(target, old, { value, expiresAt: null });
   return integer(length);
 }

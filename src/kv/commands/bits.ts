@@ -7,20 +7,20 @@ import { MAX_VALUE_BYTES } from '../../common/limits.js';
 import type { Reply } from '../../common/reply.js';
 import type { KeyRecord, KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
-import type { VisibleRows } from '../apply/visible-rows.js';
+import type { Keyspace } from '../apply/visible-rows.js';
 import { STRING } from '../value-type.js';
 import { failed, integer, ONE, ZERO } from './replies.js';
 
 const MINUS_ONE = integer(-1);
 /** So many are looked at in the time of a step of `ExecutionBudget`. */
-const BYTES_OF_A_STEP = 4;
+const BYTES_PER_STEP = 4;
 const ONES = Uint8Array.from({ length: 256 }, (_, byte) => {
   let count = 0;
   for (let rest = byte; rest > 0; rest &= rest - 1) count++;
   return count;
 });
 
-const keyOf = (call: Call): KeyRef => call.wants[0] as KeyRef;
+const keyOf = (call: Call): KeyRef => call.prefetches[0] as KeyRef;
 
 /** A bit by its words, 0 or 1; null for anything else. */
 function bitArg(call: Call, at: number): 0 | 1 | null {
@@ -29,9 +29,9 @@ function bitArg(call: Call, at: number): 0 | 1 | null {
 }
 
 /** The string, empty when the key is not there; null for another type. */
-export function stringOf(head: KeyRecord | null): Uint8Array | null {
-  if (head === null) return EMPTY_BYTES;
-  return head.type === STRING ? head.value : null;
+export function stringOf(keyMeta: KeyRecord | null): Uint8Array | null {
+  if (keyMeta === null) return EMPTY_BYTES;
+  return keyMeta.type === STRING ? keyMeta.value : null;
 }
 
 /** A copy of at least so many bytes, zeros behind what was there. */
@@ -41,29 +41,30 @@ export function grown(value: Uint8Array, length: number): Buffer {
   return copy;
 }
 
-export function setbit(rows: VisibleRows, call: Call): Reply {
-  const place = keyOf(call);
+export function setbit(keyspace: Keyspace, call: Call): Reply {
+  const keyRef = keyOf(call);
   const offset = bitOffset(call.command.args[1] as Uint8Array);
   const bit = bitArg(call, 2);
   if (offset === null || bit === null) return failed('OUT_OF_RANGE');
-  const old = rows.head(place);
+  const old = keyspace.keyMeta(keyRef);
   const before = stringOf(old);
   if (before === null) return failed('WRONG_TYPE');
   const at = Math.floor(offset / 8);
   if (at >= MAX_VALUE_BYTES) return failed('TOO_LARGE');
   const mask = 0x80 >> (offset % 8);
-  if (!rows.effort.mayMake(old, Math.max(before.length, at + 1))) return failed('TOO_LARGE');
+  if (!keyspace.budget.reserveValueBytes(old, Math.max(before.length, at + 1)))
+    return failed('TOO_LARGE');
   const value = grown(before, at + 1);
   const was = ((value[at] as number) & mask) !== 0;
   value[at] = bit === 1 ? (value[at] as number) | mask : (value[at] as number) & ~mask;
-  rows.putString(place, old, { value, deadline: old?.expiresAt ?? null });
+  keyspace.putString(keyRef, old, { value, expiresAt: old?.expiresAt ?? null });
   return was ? ONE : ZERO;
 }
 
-export function getbit(rows: VisibleRows, call: Call): Reply {
+export function getbit(keyspace: Keyspace, call: Call): Reply {
   const offset = bitOffset(call.command.args[1] as Uint8Array);
   if (offset === null) return failed('OUT_OF_RANGE');
-  const value = stringOf(rows.head(keyOf(call)));
+  const value = stringOf(keyspace.keyMeta(keyOf(call)));
   if (value === null) return failed('WRONG_TYPE');
   const byte = value[Math.floor(offset / 8)] ?? 0;
   return (byte & (0x80 >> (offset % 8))) === 0 ? ZERO : ONE;
@@ -97,13 +98,13 @@ function maskOf(at: number, from: number, to: number): number {
   return mask;
 }
 
-export function bitcount(rows: VisibleRows, call: Call): Reply {
-  const value = stringOf(rows.head(keyOf(call)));
+export function bitcount(keyspace: Keyspace, call: Call): Reply {
+  const value = stringOf(keyspace.keyMeta(keyOf(call)));
   if (value === null) return failed('WRONG_TYPE');
   const range = endsCrossed(call) ? null : bitRange(call, value.length);
   if (range === null) return ZERO;
   const { from, to } = range;
-  if (!rows.effort.mayTake((to - from) / 8 / BYTES_OF_A_STEP)) return failed('TOO_LARGE');
+  if (!keyspace.budget.reserveSteps((to - from) / 8 / BYTES_PER_STEP)) return failed('TOO_LARGE');
   const first = Math.floor(from / 8);
   const last = Math.floor(to / 8);
   let count = 0;
@@ -115,17 +116,17 @@ export function bitcount(rows: VisibleRows, call: Call): Reply {
 }
 
 /** Beyond the end of a value, and without END, all bits are 0. */
-export function bitpos(rows: VisibleRows, call: Call): Reply {
+export function bitpos(keyspace: Keyspace, call: Call): Reply {
   const bit = bitArg(call, 1);
   if (bit === null) return failed('OUT_OF_RANGE');
-  const head = rows.head(keyOf(call));
-  if (head === null) return bit === 1 ? MINUS_ONE : ZERO;
-  const value = stringOf(head);
+  const keyMeta = keyspace.keyMeta(keyOf(call));
+  if (keyMeta === null) return bit === 1 ? MINUS_ONE : ZERO;
+  const value = stringOf(keyMeta);
   if (value === null) return failed('WRONG_TYPE');
   const range = bitRange(call, value.length);
   if (range === null) return MINUS_ONE;
   const { from, to } = range;
-  if (!rows.effort.mayTake((to - from) / 8 / BYTES_OF_A_STEP)) return failed('TOO_LARGE');
+  if (!keyspace.budget.reserveSteps((to - from) / 8 / BYTES_PER_STEP)) return failed('TOO_LARGE');
   const last = Math.floor(to / 8);
   for (let at = Math.floor(from / 8); at <= last; at++) {
     const byte = bit === 1 ? (value[at] as number) : ~(value[at] as number);

@@ -22,14 +22,16 @@ import type { Handler } from './table.js';
 const TOO_LARGE = failed('TOO_LARGE');
 
 /** What a field takes to be looked up and written, in steps of `ExecutionBudget`. */
-const STEPS_OF_A_FIELD = 128;
+const STEPS_PER_FIELD = 128;
 
 /** A command may name hundreds of thousands of fields, and its shard would wait for all of them. */
 const bounded =
   (handler: Handler): Handler =>
-  (rows, call) => {
-    const fields = call.wants[0]?.elements?.length ?? 0;
-    return rows.effort.mayTake(fields * STEPS_OF_A_FIELD) ? handler(rows, call) : TOO_LARGE;
+  (keyspace, call) => {
+    const fields = call.prefetches[0]?.elements?.length ?? 0;
+    return keyspace.budget.reserveSteps(fields * STEPS_PER_FIELD)
+      ? handler(keyspace, call)
+      : TOO_LARGE;
   };
 
 const HANDLERS: Readonly<Record<string, Handler>> = {

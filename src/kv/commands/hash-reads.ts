@@ -8,10 +8,14 @@ import { MAX_REPLY_ELEMENTS } from '../../common/limits.js';
 import type { Reply } from '../../common/reply.js';
 import type { ElementPage, KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
-import type { VisibleRows } from '../apply/visible-rows.js';
+import type { Keyspace } from '../apply/visible-rows.js';
 import { decodeField, type Field } from '../collections/field-codec.js';
-import { hashOf, MEMBERS_FROM, MEMBERS_TO, memberOf } from '../collections/names.js';
-import { prngOf, withoutRepetition, withRepetition } from '../collections/sample.js';
+import { decodeHashCode, decodeMember, MEMBERS_FROM, MEMBERS_TO } from '../collections/names.js';
+import {
+  sampleWithoutReplacement,
+  sampleWithReplacement,
+  seededPrng,
+} from '../collections/sample.js';
 import { HASH } from '../value-type.js';
 import { dumpHash } from '../values/dump.js';
 import { failed, integer, NULL } from './replies.js';
@@ -22,7 +26,7 @@ export interface NamedField extends Field {
 }
 
 /** What a field of a whole hash takes to be read, in steps of `ExecutionBudget`. */
-const STEPS_OF_A_FIELD = 32;
+const STEPS_PER_FIELD = 32;
 
 const DEFAULT_SCAN_COUNT = 10;
 const MAX_SCAN_COUNT = 10_000;
@@ -30,7 +34,7 @@ const MAX_SCAN_COUNT = 10_000;
 const EMPTY: Reply = { kind: 'list', items: [] };
 const END = integer(0);
 
-const fieldReply = ({ name }: NamedField): Reply => ({ kind: 'bytes', bytes: memberOf(name) });
+const fieldReply = ({ name }: NamedField): Reply => ({ kind: 'bytes', bytes: decodeMember(name) });
 const valueReply = ({ value }: NamedField): Reply => ({ kind: 'bytes', bytes: value });
 const both = (field: NamedField): readonly Reply[] => [fieldReply(field), valueReply(field)];
 
@@ -45,8 +49,8 @@ export function namedFields(items: ElementPage['items']): NamedField[] {
 }
 
 /** Answers of the rows that want every field. */
-export function answerAll(call: Call, fields: readonly NamedField[]): Reply {
-  switch (call.row.name) {
+export function allFieldsReply(call: Call, fields: readonly NamedField[]): Reply {
+  switch (call.spec.name) {
     case 'hkeys':
       return { kind: 'list', items: fields.map(fieldReply) };
     case 'hvals':
@@ -57,7 +61,7 @@ export function answerAll(call: Call, fields: readonly NamedField[]): Reply {
 }
 
 /** How many fields are asked for; without COUNT one, that is no list. */
-export interface Wish {
+export interface SampleRequest {
   readonly alone: boolean;
   readonly count: number;
   readonly repeats: boolean;
@@ -65,7 +69,7 @@ export interface Wish {
   readonly seed: bigint;
 }
 
-export function wishOf({ command, options }: Call): Wish {
+export function parseSampleRequest({ command, options }: Call): SampleRequest {
   const count = integerOption(options, 'COUNT');
   return {
     alone: count === undefined,
@@ -76,17 +80,20 @@ export function wishOf({ command, options }: Call): Wish {
   };
 }
 
-export function answerRandom(wish: Wish, fields: readonly NamedField[]): Reply {
-  if (wish.alone) return fields[0] === undefined ? NULL : fieldReply(fields[0]);
-  return { kind: 'list', items: wish.withValues ? fields.flatMap(both) : fields.map(fieldReply) };
+export function sampleReply(request: SampleRequest, fields: readonly NamedField[]): Reply {
+  if (request.alone) return fields[0] === undefined ? NULL : fieldReply(fields[0]);
+  return {
+    kind: 'list',
+    items: request.withValues ? fields.flatMap(both) : fields.map(fieldReply),
+  };
 }
 
 /** Draws from all fields. */
-export function drawFrom(wish: Wish, fields: readonly NamedField[]): Reply {
-  if (wish.repeats && wish.count > MAX_REPLY_ELEMENTS) return failed('REPLY_TOO_LARGE');
-  const prng = prngOf(wish.seed);
-  const draw = wish.repeats ? withRepetition : withoutRepetition;
-  return answerRandom(wish, draw(fields, wish.count, prng));
+export function sampleFields(request: SampleRequest, fields: readonly NamedField[]): Reply {
+  if (request.repeats && request.count > MAX_REPLY_ELEMENTS) return failed('REPLY_TOO_LARGE');
+  const prng = seededPrng(request.seed);
+  const draw = request.repeats ? sampleWithReplacement : sampleWithoutReplacement;
+  return sampleReply(request, draw(fields, request.count, prng));
 }
 
 export const scanCount = ({ options }: Call): number =>
@@ -98,7 +105,7 @@ export const scanFrom = ({ options }: Call): number => integerOption(options, 'C
  * A page of a scan: fields in the order of their hashes, those of one hash never apart. `next` is
  * the hash that the next page begins with, null at the end.
  */
-export function answerScan(call: Call, fields: readonly NamedField[], next: number | null): Reply {
+export function scanReply(call: Call, fields: readonly NamedField[], next: number | null): Reply {
   const cursor = next === null ? END : integer(next);
   const items = fields.flatMap(call.options.has('NOVALUES') ? (one) => [fieldReply(one)] : both);
   return { kind: 'list', items: [cursor, ...items] };
@@ -106,57 +113,59 @@ export function answerScan(call: Call, fields: readonly NamedField[], next: numb
 
 function scanWhole(call: Call, fields: readonly NamedField[]): Reply {
   const from = scanFrom(call);
-  const rest = fields.filter(({ name }) => hashOf(name) >= from);
+  const rest = fields.filter(({ name }) => decodeHashCode(name) >= from);
   let end = Math.min(scanCount(call), rest.length);
-  const hashAt = (at: number): number => hashOf((rest[at] as NamedField).name);
+  const hashAt = (at: number): number => decodeHashCode((rest[at] as NamedField).name);
   while (end < rest.length && hashAt(end) === hashAt(end - 1)) end++;
-  return answerScan(call, rest.slice(0, end), end === rest.length ? null : hashAt(end));
+  return scanReply(call, rest.slice(0, end), end === rest.length ? null : hashAt(end));
 }
 
 /** DUMP; a hash of which all fields are due is not there any more. */
-export function answerDump(fields: readonly NamedField[]): Reply {
+export function dumpReply(fields: readonly NamedField[]): Reply {
   if (fields.length === 0) return NULL;
-  const named = fields.map(({ name, value, deadline }) => ({
-    field: memberOf(name),
+  const named = fields.map(({ name, value, expiresAt }) => ({
+    field: decodeMember(name),
     value,
-    deadline,
+    deadline: expiresAt,
   }));
   return { kind: 'bytes', bytes: dumpHash(named) };
 }
 
 /** Of a hash that is not there. */
-export function answerAbsent(call: Call): Reply {
-  switch (call.row.name) {
+export function missingKeyReply(call: Call): Reply {
+  switch (call.spec.name) {
     case 'hscan':
-      return answerScan(call, [], null);
+      return scanReply(call, [], null);
     case 'dump':
       return NULL;
     default:
-      return call.row.name === 'hrandfield' && wishOf(call).alone ? NULL : EMPTY;
+      return call.spec.name === 'hrandfield' && parseSampleRequest(call).alone ? NULL : EMPTY;
   }
 }
 
 /** Runs on the whole hash, inside an entry. */
 function inMemory(answer: (call: Call, fields: readonly NamedField[]) => Reply): Handler {
-  return (rows: VisibleRows, call: Call): Reply => {
-    const place = call.wants[0] as KeyRef;
-    const header = rows.header(place);
-    if (header === null) return answerAbsent(call);
+  return (keyspace: Keyspace, call: Call): Reply => {
+    const keyRef = call.prefetches[0] as KeyRef;
+    const header = keyspace.header(keyRef);
+    if (header === null) return missingKeyReply(call);
     if (header.type !== HASH) return failed('WRONG_TYPE');
-    const items = rows.whole(place, header.generation);
-    if (items === null || !rows.effort.mayTake(items.length * STEPS_OF_A_FIELD)) {
+    const items = keyspace.allElements(keyRef, header.generation);
+    if (items === null || !keyspace.budget.reserveSteps(items.length * STEPS_PER_FIELD)) {
       return failed('REPLY_TOO_LARGE');
     }
     const alive = namedFields(items).filter(
-      ({ deadline }) => deadline === null || deadline > rows.time,
+      ({ expiresAt }) => expiresAt === null || expiresAt > keyspace.time,
     );
     return answer(call, alive);
   };
 }
 
-export const hgetall = inMemory(answerAll);
-export const hkeys = inMemory(answerAll);
-export const hvals = inMemory(answerAll);
+export const hgetall = inMemory(allFieldsReply);
+export const hkeys = inMemory(allFieldsReply);
+export const hvals = inMemory(allFieldsReply);
 export const hscan = inMemory(scanWhole);
-export const hrandfield = inMemory((call, fields) => drawFrom(wishOf(call), fields));
-export const dumpWhole = inMemory((_call, fields) => answerDump(fields));
+export const hrandfield = inMemory((call, fields) =>
+  sampleFields(parseSampleRequest(call), fields),
+);
+export const dumpWhole = inMemory((_call, fields) => dumpReply(fields));

@@ -1,14 +1,14 @@
 /** Handlers that set and report the expiry of hash fields. */
 
-import { elementsOf } from '../../common/commands/elements.js';
+import { elementArgs } from '../../common/commands/elements.js';
 import type { EpochMs } from '../../common/ids.js';
 import type { Reply } from '../../common/reply.js';
 import type { KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
-import type { VisibleRows } from '../apply/visible-rows.js';
+import type { Keyspace } from '../apply/visible-rows.js';
 import type { Field } from '../collections/field-codec.js';
 import { Hash } from '../collections/hash.js';
-import { bytesOf, deadlineAt, putDeadline, wordAt } from './hashes.js';
+import { bytesOf, expiryAt, putExpiry, tokenAt } from './hashes.js';
 import { failed, integer, ONE, ZERO } from './replies.js';
 
 const ABSENT = integer(-2);
@@ -17,16 +17,17 @@ const DELETED = integer(2);
 
 /** One answer per field; those of a hash that is not there are not there. */
 function eachField(
-  rows: VisibleRows,
+  keyspace: Keyspace,
   call: Call,
   answer: (field: Uint8Array, found: Field, hash: Hash) => Reply,
 ): Reply {
-  const hash = Hash.open(rows, call.wants[0] as KeyRef);
+  const hash = Hash.open(keyspace, call.prefetches[0] as KeyRef);
   if (hash === null) return failed('WRONG_TYPE');
-  const fields = elementsOf(call.row, call.command.args);
+  const fields = elementArgs(call.spec, call.command.args);
   // A new deadline is a new row of the whole field.
-  const isWrite = call.row.access === 'write';
-  if (isWrite && !rows.effort.mayMake(null, bytesOf(hash, fields))) return failed('TOO_LARGE');
+  const isWrite = call.spec.access === 'write';
+  if (isWrite && !keyspace.budget.reserveValueBytes(null, bytesOf(hash, fields)))
+    return failed('TOO_LARGE');
   const items = fields.map((field) => {
     const found = hash.get(field);
     return found === null ? ABSENT : answer(field, found, hash);
@@ -51,29 +52,31 @@ function mayExpire(condition: string, before: EpochMs | null, wanted: EpochMs): 
   }
 }
 
-export function hexpire(rows: VisibleRows, call: Call): Reply {
-  const condition = wordAt(call, 1);
-  const wanted = deadlineAt(call, 2);
+export function hexpire(keyspace: Keyspace, call: Call): Reply {
+  const condition = tokenAt(call, 1);
+  const wanted = expiryAt(call, 2);
   if (wanted === null) return failed('SYNTAX');
-  return eachField(rows, call, (field, found, hash) => {
-    if (!mayExpire(condition, found.deadline, wanted)) return ZERO;
-    putDeadline(rows, hash, field, found, wanted);
-    return wanted <= rows.time ? DELETED : ONE;
+  return eachField(keyspace, call, (field, found, hash) => {
+    if (!mayExpire(condition, found.expiresAt, wanted)) return ZERO;
+    putExpiry(keyspace, hash, field, found, wanted);
+    return wanted <= keyspace.time ? DELETED : ONE;
   });
 }
 
 /** Counted from the reader's clock; a field that is still there has at least a millisecond. */
-export const hpttl = (rows: VisibleRows, call: Call): Reply =>
-  eachField(rows, call, (_field, { deadline }) =>
-    deadline === null ? NEVER : integer(Math.max(deadline - rows.now, 1)),
+export const hpttl = (keyspace: Keyspace, call: Call): Reply =>
+  eachField(keyspace, call, (_field, { expiresAt }) =>
+    expiresAt === null ? NEVER : integer(Math.max(expiresAt - keyspace.now, 1)),
   );
 
-export const hpexpiretime = (rows: VisibleRows, call: Call): Reply =>
-  eachField(rows, call, (_field, { deadline }) => (deadline === null ? NEVER : integer(deadline)));
+export const hpexpiretime = (keyspace: Keyspace, call: Call): Reply =>
+  eachField(keyspace, call, (_field, { expiresAt }) =>
+    expiresAt === null ? NEVER : integer(expiresAt),
+  );
 
-export const hpersist = (rows: VisibleRows, call: Call): Reply =>
-  eachField(rows, call, (field, found, hash) => {
-    if (found.deadline === null) return NEVER;
-    putDeadline(rows, hash, field, found, null);
+export const hpersist = (keyspace: Keyspace, call: Call): Reply =>
+  eachField(keyspace, call, (field, found, hash) => {
+    if (found.expiresAt === null) return NEVER;
+    putExpiry(keyspace, hash, field, found, null);
     return ONE;
   });

@@ -2,17 +2,17 @@
 import type { FailureCode, Reply } from '../../common/reply.js';
 import type { KeyRecord, KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
-import type { VisibleRows } from '../apply/visible-rows.js';
+import type { Keyspace } from '../apply/visible-rows.js';
 import { STRING } from '../value-type.js';
 import { REGISTERS } from '../values/hll-sparse.js';
 import {
+  decodeRegisters,
   emptyHyperLogLog,
   estimate,
-  forgetCount,
+  hashElement,
+  invalidateCardinality,
   isHyperLogLog,
-  placeOfElement,
   raiseRegister,
-  registersOf,
   toDense,
 } from '../values/hyperloglog.js';
 import { failed, integer, ONE, ZERO } from './replies.js';
@@ -25,47 +25,48 @@ const STEPS_OF_A_SOURCE = REGISTERS;
 const STEPS_OF_A_MERGE = 4 * REGISTERS;
 
 /** What is wrong with what a key holds; null: it is a HyperLogLog. */
-function problemOf(head: KeyRecord): FailureCode | null {
-  if (head.type !== STRING) return 'WRONG_TYPE';
-  return isHyperLogLog(head.value) ? null : 'NOT_HLL';
+function problemOf(keyMeta: KeyRecord): FailureCode | null {
+  if (keyMeta.type !== STRING) return 'WRONG_TYPE';
+  return isHyperLogLog(keyMeta.value) ? null : 'NOT_HLL';
 }
 
 /** A copy that may be changed in place. */
-const own = (head: KeyRecord | null): Buffer =>
-  head === null ? emptyHyperLogLog() : Buffer.from(head.value);
+const own = (keyMeta: KeyRecord | null): Buffer =>
+  keyMeta === null ? emptyHyperLogLog() : Buffer.from(keyMeta.value);
 
-export function pfadd(rows: VisibleRows, call: Call): Reply {
-  const place = call.wants[0] as KeyRef;
-  const old = rows.head(place);
+export function pfadd(keyspace: Keyspace, call: Call): Reply {
+  const keyRef = call.prefetches[0] as KeyRef;
+  const old = keyspace.keyMeta(keyRef);
   const problem = old === null ? null : problemOf(old);
   if (problem !== null) return failed(problem);
   const elements = call.command.args.slice(1);
-  if (!rows.effort.mayTake(elements.length * STEPS_OF_AN_ELEMENT)) return failed('TOO_LARGE');
-  if (!rows.effort.mayMake(old, old?.size ?? 0)) return failed('TOO_LARGE');
+  if (!keyspace.budget.reserveSteps(elements.length * STEPS_OF_AN_ELEMENT))
+    return failed('TOO_LARGE');
+  if (!keyspace.budget.reserveValueBytes(old, old?.size ?? 0)) return failed('TOO_LARGE');
   let value = own(old);
   let changed = old === null;
   for (const element of elements) {
-    const { register, count } = placeOfElement(element);
+    const { register, count } = hashElement(element);
     const raised = raiseRegister(value, register, count);
     if (raised === null) return failed('CORRUPT_HLL');
     if (raised !== value) changed = true;
     value = raised;
   }
   if (!changed) return ZERO;
-  forgetCount(value);
-  rows.putString(place, old, { value, deadline: old?.expiresAt ?? null });
+  invalidateCardinality(value);
+  keyspace.putString(keyRef, old, { value, expiresAt: old?.expiresAt ?? null });
   return ONE;
 }
 
 /** The largest of each register over all that are there, or what is wrong with one of them. */
-function union(rows: VisibleRows, places: readonly KeyRef[]): Uint8Array | FailureCode {
+function union(keyspace: Keyspace, keyRefs: readonly KeyRef[]): Uint8Array | FailureCode {
   const largest = new Uint8Array(REGISTERS);
-  for (const place of places) {
-    const head = rows.head(place);
-    if (head === null) continue;
-    const problem = problemOf(head);
+  for (const keyRef of keyRefs) {
+    const keyMeta = keyspace.keyMeta(keyRef);
+    if (keyMeta === null) continue;
+    const problem = problemOf(keyMeta);
     if (problem !== null) return problem;
-    const registers = registersOf(head.value);
+    const registers = decodeRegisters(keyMeta.value);
     if (registers === null) return 'CORRUPT_HLL';
     for (let i = 0; i < REGISTERS; i++) {
       if ((registers[i] as number) > (largest[i] as number)) largest[i] = registers[i] as number;
@@ -74,22 +75,25 @@ function union(rows: VisibleRows, places: readonly KeyRef[]): Uint8Array | Failu
   return largest;
 }
 
-export function pfcount(rows: VisibleRows, call: Call): Reply {
-  const steps = call.wants.length * STEPS_OF_A_SOURCE;
-  if (!rows.effort.mayTake(steps)) return failed('TOO_LARGE');
-  const registers = union(rows, call.wants);
+export function pfcount(keyspace: Keyspace, call: Call): Reply {
+  const steps = call.prefetches.length * STEPS_OF_A_SOURCE;
+  if (!keyspace.budget.reserveSteps(steps)) return failed('TOO_LARGE');
+  const registers = union(keyspace, call.prefetches);
   return typeof registers === 'string' ? failed(registers) : integer(estimate(registers));
 }
 
-export function pfmerge(rows: VisibleRows, call: Call): Reply {
-  const target = call.wants[0] as KeyRef;
-  const steps = call.wants.length * STEPS_OF_A_SOURCE + STEPS_OF_A_MERGE;
-  if (!rows.effort.mayTake(steps)) return failed('TOO_LARGE');
-  if (!rows.effort.mayMake(rows.header(target), REGISTERS)) return failed('TOO_LARGE');
-  const registers = union(rows, call.wants);
+export function pfmerge(keyspace: Keyspace, call: Call): Reply {
+  const target = call.prefetches[0] as KeyRef;
+  const steps = call.prefetches.length * STEPS_OF_A_SOURCE + STEPS_OF_A_MERGE;
+  if (!keyspace.budget.reserveSteps(steps)) return failed('TOO_LARGE');
+  if (!keyspace.budget.reserveValueBytes(keyspace.header(target), REGISTERS))
+    return failed('TOO_LARGE');
+  const registers = union(keyspace, call.prefetches);
   if (typeof registers === 'string') return failed(registers);
-  const heads = call.wants.map((place) => rows.head(place));
-  const anyDense = heads.some((head) => head !== null && head.value[FORM_AT] === DENSE_FORM);
+  const heads = call.prefetches.map((keyRef) => keyspace.keyMeta(keyRef));
+  const anyDense = heads.some(
+    (keyMeta) => keyMeta !== null && keyMeta.value[FORM_AT] === DENSE_FORM,
+  );
   const old = heads[0] ?? null;
   let value = own(old);
   if (anyDense) value = toDense(value) ?? value;
@@ -97,7 +101,7 @@ export function pfmerge(rows: VisibleRows, call: Call): Reply {
     const count = registers[register] as number;
     if (count > 0) value = raiseRegister(value, register, count) ?? value;
   }
-  forgetCount(value);
-  rows.putString(target, old, { value, deadline: old?.expiresAt ?? null });
+  invalidateCardinality(value);
+  keyspace.putString(target, old, { value, expiresAt: old?.expiresAt ?? null });
   return ONE;
 }

@@ -5,36 +5,36 @@ import type { EpochMs } from '../../common/ids.js';
 import type { Reply } from '../../common/reply.js';
 import type { KeyMeta, KeyRecord, KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
-import type { VisibleRows } from '../apply/visible-rows.js';
+import type { Keyspace } from '../apply/visible-rows.js';
 import { typeName } from '../value-type.js';
 import { failed, integer, ONE, ZERO } from './replies.js';
 
 const NEVER = integer(-1);
 const ABSENT = integer(-2);
 
-const keyOf = (call: Call): KeyRef => call.wants[0] as KeyRef;
+const keyOf = (call: Call): KeyRef => call.prefetches[0] as KeyRef;
 
 /** An expired key counts as not there; its row is left to the `expire` entry that names it. */
-export function del(rows: VisibleRows, call: Call): Reply {
-  const place = keyOf(call);
-  if (rows.header(place) === null) return ZERO;
-  rows.remove(place);
+export function del(keyspace: Keyspace, call: Call): Reply {
+  const keyRef = keyOf(call);
+  if (keyspace.header(keyRef) === null) return ZERO;
+  keyspace.remove(keyRef);
   return ONE;
 }
 
-export function mdel(rows: VisibleRows, call: Call): Reply {
+export function mdel(keyspace: Keyspace, call: Call): Reply {
   let count = 0;
-  for (const place of call.wants) {
-    if (rows.header(place) === null) continue;
-    rows.remove(place);
+  for (const keyRef of call.prefetches) {
+    if (keyspace.header(keyRef) === null) continue;
+    keyspace.remove(keyRef);
     count++;
   }
   return integer(count);
 }
 
-export function exists(rows: VisibleRows, call: Call): Reply {
+export function exists(keyspace: Keyspace, call: Call): Reply {
   let count = 0;
-  for (const place of call.wants) if (rows.header(place) !== null) count++;
+  for (const keyRef of call.prefetches) if (keyspace.header(keyRef) !== null) count++;
   return integer(count);
 }
 
@@ -47,86 +47,97 @@ function mayExpire({ options }: Call, before: EpochMs | null, wanted: EpochMs): 
 }
 
 /** A deadline that has passed already makes the key absent from here on. */
-export function expire(rows: VisibleRows, call: Call): Reply {
-  const place = keyOf(call);
-  const old = rows.head(place);
+export function expire(keyspace: Keyspace, call: Call): Reply {
+  const keyRef = keyOf(call);
+  const old = keyspace.keyMeta(keyRef);
   if (old === null) return ZERO;
   const wanted = integerOption(call.options, 'PXAT') as EpochMs;
   if (!mayExpire(call, old.expiresAt, wanted)) return ZERO;
-  if (!rows.effort.mayMake(old, old.size)) return failed('TOO_LARGE');
-  rows.putDeadline(place, old, wanted);
+  if (!keyspace.budget.reserveValueBytes(old, old.size)) return failed('TOO_LARGE');
+  keyspace.putExpiry(keyRef, old, wanted);
   return ONE;
 }
 
-export function persist(rows: VisibleRows, call: Call): Reply {
-  const place = keyOf(call);
-  const old = rows.head(place);
+export function persist(keyspace: Keyspace, call: Call): Reply {
+  const keyRef = keyOf(call);
+  const old = keyspace.keyMeta(keyRef);
   if (old === null || old.expiresAt === null) return ZERO;
-  if (!rows.effort.mayMake(old, old.size)) return failed('TOO_LARGE');
-  rows.putDeadline(place, old, null);
+  if (!keyspace.budget.reserveValueBytes(old, old.size)) return failed('TOO_LARGE');
+  keyspace.putExpiry(keyRef, old, null);
   return ONE;
 }
 
 /** Counted from the reader's clock; a key that is still there has at least a millisecond. */
-export function ttl(rows: VisibleRows, call: Call): Reply {
-  const header = rows.header(keyOf(call));
+export function ttl(keyspace: Keyspace, call: Call): Reply {
+  const header = keyspace.header(keyOf(call));
   if (header === null) return ABSENT;
-  return header.expiresAt === null ? NEVER : integer(Math.max(header.expiresAt - rows.now, 1));
+  return header.expiresAt === null ? NEVER : integer(Math.max(header.expiresAt - keyspace.now, 1));
 }
 
-export function expiretime(rows: VisibleRows, call: Call): Reply {
-  const header = rows.header(keyOf(call));
+export function expiretime(keyspace: Keyspace, call: Call): Reply {
+  const header = keyspace.header(keyOf(call));
   if (header === null) return ABSENT;
   return header.expiresAt === null ? NEVER : integer(header.expiresAt);
 }
 
-export function type(rows: VisibleRows, call: Call): Reply {
-  const header = rows.header(keyOf(call));
+export function type(keyspace: Keyspace, call: Call): Reply {
+  const header = keyspace.header(keyOf(call));
   return { kind: 'bytes', bytes: Buffer.from(header === null ? 'none' : typeName(header.type)) };
 }
 
-export function rev(rows: VisibleRows, call: Call): Reply {
-  return { kind: 'list', items: call.wants.map((one) => integer(rows.mark(one))) };
+export function rev(keyspace: Keyspace, call: Call): Reply {
+  return {
+    kind: 'list',
+    items: call.prefetches.map((one) => integer(keyspace.watchRevision(one))),
+  };
 }
 
-const twoKeys = ({ wants }: Call): [KeyRef, KeyRef] => [wants[0] as KeyRef, wants[1] as KeyRef];
+const twoKeys = ({ prefetches }: Call): [KeyRef, KeyRef] => [
+  prefetches[0] as KeyRef,
+  prefetches[1] as KeyRef,
+];
 
 /** The value of `from` goes to `to`. False: it is too much, and nothing was done. */
-function moveValue(rows: VisibleRows, call: Call, head: KeyRecord, old: KeyMeta | null): boolean {
+function moveValue(
+  keyspace: Keyspace,
+  call: Call,
+  keyMeta: KeyRecord,
+  old: KeyMeta | null,
+): boolean {
   const [from, to] = twoKeys(call);
-  const revision = call.takes
-    ? rows.putTaken(to, old, head, from)
-    : rows.putCopy(to, old, head, from);
+  const revision = call.reusesElements
+    ? keyspace.putRenamed(to, old, keyMeta, from)
+    : keyspace.putCopy(to, old, keyMeta, from);
   if (revision === null) return false;
-  rows.remove(from);
+  keyspace.remove(from);
   return true;
 }
 
 /** To its own name: it stays as it is. */
-export function rename(rows: VisibleRows, call: Call): Reply {
+export function rename(keyspace: Keyspace, call: Call): Reply {
   const [from, to] = twoKeys(call);
-  const head = rows.head(from);
-  if (head === null) return failed('NO_SUCH_KEY');
-  const old = rows.header(to);
+  const keyMeta = keyspace.keyMeta(from);
+  if (keyMeta === null) return failed('NO_SUCH_KEY');
+  const old = keyspace.header(to);
   if (call.options.has('NX') && old !== null) return ZERO;
   if (from.key === to.key) return ONE;
-  return moveValue(rows, call, head, old) ? ONE : failed('TOO_LARGE');
+  return moveValue(keyspace, call, keyMeta, old) ? ONE : failed('TOO_LARGE');
 }
 
 /** Neither there nor gone from here when the other key is there. */
-export function move(rows: VisibleRows, call: Call): Reply {
+export function move(keyspace: Keyspace, call: Call): Reply {
   const [from, to] = twoKeys(call);
-  const head = rows.head(from);
-  if (head === null || rows.header(to) !== null) return ZERO;
-  return moveValue(rows, call, head, null) ? ONE : failed('TOO_LARGE');
+  const keyMeta = keyspace.keyMeta(from);
+  if (keyMeta === null || keyspace.header(to) !== null) return ZERO;
+  return moveValue(keyspace, call, keyMeta, null) ? ONE : failed('TOO_LARGE');
 }
 
 /** Copying a key onto itself returns 0; the RESP server rejects it earlier. */
-export function copy(rows: VisibleRows, call: Call): Reply {
+export function copy(keyspace: Keyspace, call: Call): Reply {
   const [from, to] = twoKeys(call);
-  const head = rows.head(from);
-  if (head === null || (from.key === to.key && from.database === to.database)) return ZERO;
-  const old = rows.header(to);
+  const keyMeta = keyspace.keyMeta(from);
+  if (keyMeta === null || (from.key === to.key && from.database === to.database)) return ZERO;
+  const old = keyspace.header(to);
   if (old !== null && !call.options.has('REPLACE')) return ZERO;
-  return rows.putCopy(to, old, head, from) === null ? failed('TOO_LARGE') : ONE;
+  return keyspace.putCopy(to, old, keyMeta, from) === null ? failed('TOO_LARGE') : ONE;
 }

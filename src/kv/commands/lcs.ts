@@ -6,7 +6,7 @@ import { integerOption } from '../../common/commands/grammar.js';
 import type { Reply } from '../../common/reply.js';
 import type { KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
-import type { VisibleRows } from '../apply/visible-rows.js';
+import type { Keyspace } from '../apply/visible-rows.js';
 import { STRING } from '../value-type.js';
 import { failed, integer } from './replies.js';
 
@@ -21,12 +21,14 @@ function lengths(a: Uint8Array, b: Uint8Array): Uint32Array {
   const table = new Uint32Array((a.length + 1) * width);
   for (let i = 1; i <= a.length; i++) {
     const byte = a[i - 1];
-    const row = i * width;
+    const spec = i * width;
     for (let j = 1; j <= b.length; j++) {
-      const above = table[row - width + j] as number;
-      const left = table[row + j - 1] as number;
-      table[row + j] =
-        byte === b[j - 1] ? (table[row - width + j - 1] as number) + 1 : Math.max(above, left);
+      const above = table[spec - width + j] as number;
+      const remaining = table[spec + j - 1] as number;
+      table[spec + j] =
+        byte === b[j - 1]
+          ? (table[spec - width + j - 1] as number) + 1
+          : Math.max(above, remaining);
     }
   }
   return table;
@@ -55,8 +57,8 @@ function walkBack(a: Uint8Array, b: Uint8Array, table: Uint32Array) {
     } else {
       close();
       const up = table[(i - 1) * width + j] as number;
-      const left = table[i * width + j - 1] as number;
-      if (up > left) i--;
+      const remaining = table[i * width + j - 1] as number;
+      if (up > remaining) i--;
       else j--;
     }
   }
@@ -76,12 +78,16 @@ function shapeOf({ a, b }: Match): Reply {
  * The subsequence (bytes); with LEN its length (integer); with IDX a list of the runs, each a list
  * of its place in both and its length, and of the length of the whole.
  */
-export function lcs(rows: VisibleRows, call: Call): Reply {
-  const heads = call.wants.map((place: KeyRef) => rows.head(place));
-  if (heads.some((head) => head !== null && head.type !== STRING)) return failed('WRONG_TYPE');
-  const [a, b] = heads.map((head) => head?.value ?? new Uint8Array(0)) as [Uint8Array, Uint8Array];
+export function lcs(keyspace: Keyspace, call: Call): Reply {
+  const heads = call.prefetches.map((keyRef: KeyRef) => keyspace.keyMeta(keyRef));
+  if (heads.some((keyMeta) => keyMeta !== null && keyMeta.type !== STRING))
+    return failed('WRONG_TYPE');
+  const [a, b] = heads.map((keyMeta) => keyMeta?.value ?? new Uint8Array(0)) as [
+    Uint8Array,
+    Uint8Array,
+  ];
   // Pairs of places that are looked at; each also takes four bytes.
-  if (!rows.effort.mayTake((a.length + 1) * (b.length + 1))) return failed('TOO_LARGE');
+  if (!keyspace.budget.reserveSteps((a.length + 1) * (b.length + 1))) return failed('TOO_LARGE');
   const table = lengths(a, b);
   const length = table[table.length - 1] ?? 0;
   if (call.options.has('LEN')) return integer(length);

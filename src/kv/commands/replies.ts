@@ -34,9 +34,9 @@ export const unchanged = (revision: Revision, previous: Uint8Array | null = null
   previous,
 });
 
-export const item = (head: KeyRecord): Reply => ({
+export const item = (keyMeta: KeyRecord): Reply => ({
   kind: 'item',
-  value: head.value,
-  revision: head.revision,
-  expiresAt: head.expiresAt,
+  value: keyMeta.value,
+  revision: keyMeta.revision,
+  expiresAt: keyMeta.expiresAt,
 });

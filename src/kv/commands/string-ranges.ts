@@ -5,7 +5,7 @@ import { MAX_VALUE_BYTES } from '../../common/limits.js';
 import type { Reply } from '../../common/reply.js';
 import type { KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
-import type { VisibleRows } from '../apply/visible-rows.js';
+import type { Keyspace } from '../apply/visible-rows.js';
 import { STRING } from '../value-type.js';
 import { failed, integer, ZERO } from './replies.js';
 
@@ -13,10 +13,10 @@ import { failed, integer, ZERO } from './replies.js';
 const integerArg = (call: Call, at: number): number =>
   Number(parseInteger(call.command.args[at] as Uint8Array) ?? 0n);
 
-export function getrange(rows: VisibleRows, call: Call): Reply {
-  const head = rows.head(call.wants[0] as KeyRef);
-  if (head !== null && head.type !== STRING) return failed('WRONG_TYPE');
-  const value = head?.value ?? EMPTY_BYTES;
+export function getrange(keyspace: Keyspace, call: Call): Reply {
+  const keyMeta = keyspace.keyMeta(call.prefetches[0] as KeyRef);
+  if (keyMeta !== null && keyMeta.type !== STRING) return failed('WRONG_TYPE');
+  const value = keyMeta?.value ?? EMPTY_BYTES;
   const { length } = value;
   let start = integerArg(call, 1);
   let end = integerArg(call, 2);
@@ -30,21 +30,22 @@ export function getrange(rows: VisibleRows, call: Call): Reply {
 }
 
 /** An empty text makes no key; a hole is filled with zeros. */
-export function setrange(rows: VisibleRows, call: Call): Reply {
-  const place = call.wants[0] as KeyRef;
+export function setrange(keyspace: Keyspace, call: Call): Reply {
+  const keyRef = call.prefetches[0] as KeyRef;
   const offset = integerArg(call, 1);
   const text = call.command.args[2] as Uint8Array;
   if (offset < 0) return failed('OUT_OF_RANGE');
-  const old = rows.head(place);
+  const old = keyspace.keyMeta(keyRef);
   if (old !== null && old.type !== STRING) return failed('WRONG_TYPE');
   const before = old?.value ?? EMPTY_BYTES;
   if (text.length === 0) return old === null ? ZERO : integer(before.length);
   const end = offset + text.length;
   if (end > MAX_VALUE_BYTES) return failed('TOO_LARGE');
-  if (!rows.effort.mayMake(old, Math.max(before.length, end))) return failed('TOO_LARGE');
+  if (!keyspace.budget.reserveValueBytes(old, Math.max(before.length, end)))
+    return failed('TOO_LARGE');
   const value = Buffer.alloc(Math.max(before.length, end));
   asBuffer(before).copy(value);
   asBuffer(text).copy(value, offset);
-  rows.putString(place, old, { value, deadline: old?.expiresAt ?? null });
+  keyspace.putString(keyRef, old, { value, expiresAt: old?.expiresAt ?? null });
   return integer(value.length);
 }

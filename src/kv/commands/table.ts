@@ -1,9 +1,9 @@
 /** Maps each command to its handler. Range reads are in `kv/scan.ts`. */
 import { assert, must } from '../../common/assert.js';
-import { CATALOG } from '../../common/commands/catalog.js';
+import { COMMAND_TABLE } from '../../common/commands/catalog.js';
 import type { Reply } from '../../common/reply.js';
 import type { Call } from '../apply/call.js';
-import type { VisibleRows } from '../apply/visible-rows.js';
+import type { Keyspace } from '../apply/visible-rows.js';
 import { bitfield, bitfieldro } from './bitfield.js';
 import { bitop } from './bitop.js';
 import { bitcount, bitpos, getbit, setbit } from './bits.js';
@@ -18,7 +18,7 @@ import { execWith } from './transaction.js';
 import * as values from './values.js';
 
 /** Synchronous and deterministic; all rows of the call are in memory. */
-export type Handler = (rows: VisibleRows, call: Call) => Reply;
+export type Handler = (keyspace: Keyspace, call: Call) => Reply;
 
 const HANDLERS = new Map<string, Handler>(
   Object.entries<Handler>({
@@ -38,16 +38,16 @@ const HANDLERS = new Map<string, Handler>(
     bitfieldro,
     ...hyperloglog,
     ...HASH_HANDLERS,
-    exec: execWith((call) => handlerOf(call)),
+    exec: execWith((call) => getHandler(call)),
   }),
 );
 
 const byCode: (Handler | undefined)[] = [];
-for (const row of CATALOG) {
-  const handler = HANDLERS.get(row.name);
-  const atReader = row.reads === 'range' || row.reads === 'counts';
-  assert((handler === undefined) === atReader, `${row.name} has no handler`);
-  byCode[row.code] = handler;
+for (const spec of COMMAND_TABLE) {
+  const handler = HANDLERS.get(spec.name);
+  const atReader = spec.reads === 'range' || spec.reads === 'counts';
+  assert((handler === undefined) === atReader, `${spec.name} has no handler`);
+  byCode[spec.code] = handler;
 }
 
-export const handlerOf = (call: Call): Handler => must(byCode[call.row.code], call.row.name);
+export const getHandler = (call: Call): Handler => must(byCode[call.spec.code], call.spec.name);

@@ -7,8 +7,8 @@ import type { Reply } from '../../common/reply.js';
 import { storedBytes } from '../../storage/store/stored-bytes.js';
 import type { KeyRecord, KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
-import type { VisibleRows } from '../apply/visible-rows.js';
-import { decodeHashHead } from '../collections/field-codec.js';
+import type { Keyspace } from '../apply/visible-rows.js';
+import { decodeHashMeta } from '../collections/field-codec.js';
 import { Hash } from '../collections/hash.js';
 import { HASH, STRING, typeName } from '../value-type.js';
 import { dumpString, type Restored, restoreValue } from '../values/dump.js';
@@ -25,30 +25,31 @@ const PACKED_ENTRIES = 512;
 /** So many are summed up in the time of a step of `ExecutionBudget`. */
 const DUMPED_BYTES_OF_A_STEP = 4;
 
-const keyOf = (call: Call): KeyRef => call.wants[0] as KeyRef;
+const keyOf = (call: Call): KeyRef => call.prefetches[0] as KeyRef;
 const text = (value: string): Reply => ({ kind: 'bytes', bytes: Buffer.from(value, 'latin1') });
 
-export function dump(rows: VisibleRows, call: Call): Reply {
-  const head = rows.head(keyOf(call));
-  if (head === null) return NULL;
-  if (head.type !== STRING) return dumpWhole(rows, call);
-  const steps = head.value.length / DUMPED_BYTES_OF_A_STEP;
-  if (!rows.effort.mayTake(steps)) return failed('REPLY_TOO_LARGE');
-  return { kind: 'bytes', bytes: dumpString(head.value) };
+export function dump(keyspace: Keyspace, call: Call): Reply {
+  const keyMeta = keyspace.keyMeta(keyOf(call));
+  if (keyMeta === null) return NULL;
+  if (keyMeta.type !== STRING) return dumpWhole(keyspace, call);
+  const steps = keyMeta.value.length / DUMPED_BYTES_OF_A_STEP;
+  if (!keyspace.budget.reserveSteps(steps)) return failed('REPLY_TOO_LARGE');
+  return { kind: 'bytes', bytes: dumpString(keyMeta.value) };
 }
 
-export function restore(rows: VisibleRows, call: Call): Reply {
-  const place = keyOf(call);
-  const old = rows.header(place);
+export function restore(keyspace: Keyspace, call: Call): Reply {
+  const keyRef = keyOf(call);
+  const old = keyspace.header(keyRef);
   if (old !== null && !call.options.has('REPLACE')) return failed('BUSY_KEY');
   const payload = call.command.args[1] as Uint8Array;
-  if (!rows.effort.mayTake(payload.length / DUMPED_BYTES_OF_A_STEP)) return failed('TOO_LARGE');
+  if (!keyspace.budget.reserveSteps(payload.length / DUMPED_BYTES_OF_A_STEP))
+    return failed('TOO_LARGE');
   const found = restoreValue(payload);
   if (typeof found === 'string') return failed(found);
-  if (!rows.effort.mayMake(old, bytesOf(found))) return failed('TOO_LARGE');
-  const deadline = (integerOption(call.options, 'PXAT') ?? null) as EpochMs | null;
-  if (found.kind === 'string') rows.putString(place, old, { value: found.value, deadline });
-  else putHash(rows, Hash.begin(rows, place, old, deadline), found.fields);
+  if (!keyspace.budget.reserveValueBytes(old, bytesOf(found))) return failed('TOO_LARGE');
+  const expiresAt = (integerOption(call.options, 'PXAT') ?? null) as EpochMs | null;
+  if (found.kind === 'string') keyspace.putString(keyRef, old, { value: found.value, expiresAt });
+  else putHash(keyspace, Hash.create(keyspace, keyRef, old, expiresAt), found.fields);
   return ONE;
 }
 
@@ -59,42 +60,42 @@ const bytesOf = (found: Restored): number =>
     : found.fields.reduce((sum, { field, value }) => sum + field.length + value.length, 0);
 
 /** Fields that are due by now do not come back; without any other there is no key. */
-function putHash(rows: VisibleRows, hash: Hash, fields: readonly DumpedField[]): void {
-  for (const { field, value, deadline } of fields) {
-    if (deadline === null || deadline > rows.time) hash.set(field, value, deadline);
+function putHash(keyspace: Keyspace, hash: Hash, fields: readonly DumpedField[]): void {
+  for (const { field, value, expiresAt } of fields) {
+    if (expiresAt === null || expiresAt > keyspace.time) hash.set(field, value, expiresAt);
   }
   hash.commit();
 }
 
 /** As Redis would keep such a value when it is set as a whole. */
-function encodingOf(head: KeyRecord): string {
-  if (head.type === HASH) {
-    return decodeHashHead(head.value).count <= PACKED_ENTRIES ? 'listpack' : 'hashtable';
+function encodingOf(keyMeta: KeyRecord): string {
+  if (keyMeta.type === HASH) {
+    return decodeHashMeta(keyMeta.value).count <= PACKED_ENTRIES ? 'listpack' : 'hashtable';
   }
-  const { value } = head;
+  const { value } = keyMeta;
   if (value.length <= LONGEST_INTEGER && parseInteger(value) !== null) return 'int';
   return value.length <= EMBEDDED_BYTES ? 'embstr' : 'raw';
 }
 
 /** Type, encoding, bytes of the value with its elements, bytes of all its rows. */
-export function object(rows: VisibleRows, call: Call): Reply {
-  const place = keyOf(call);
-  const head = rows.head(place);
-  if (head === null) return NULL;
-  const bytes = head.size + (head.stats?.bytes ?? 0);
-  const kinds = [text(typeName(head.type)), text(encodingOf(head))];
-  return { kind: 'list', items: [...kinds, integer(bytes), integer(storedBytes(place, head))] };
+export function object(keyspace: Keyspace, call: Call): Reply {
+  const keyRef = keyOf(call);
+  const keyMeta = keyspace.keyMeta(keyRef);
+  if (keyMeta === null) return NULL;
+  const bytes = keyMeta.size + (keyMeta.stats?.bytes ?? 0);
+  const kinds = [text(typeName(keyMeta.type)), text(encodingOf(keyMeta))];
+  return { kind: 'list', items: [...kinds, integer(bytes), integer(storedBytes(keyRef, keyMeta))] };
 }
 
 /** Lists and sets are not there yet, so nothing but nothing can be sorted. */
-export function sort(rows: VisibleRows, call: Call): Reply {
-  return rows.header(keyOf(call)) === null ? { kind: 'list', items: [] } : failed('WRONG_TYPE');
+export function sort(keyspace: Keyspace, call: Call): Reply {
+  return keyspace.header(keyOf(call)) === null ? { kind: 'list', items: [] } : failed('WRONG_TYPE');
 }
 
 /** Nothing sorted is stored: the target goes. */
-export function sortstore(rows: VisibleRows, call: Call): Reply {
-  if (rows.header(keyOf(call)) !== null) return failed('WRONG_TYPE');
-  const target = call.wants[1] as KeyRef;
-  if (rows.header(target) !== null) rows.remove(target);
+export function sortstore(keyspace: Keyspace, call: Call): Reply {
+  if (keyspace.header(keyOf(call)) !== null) return failed('WRONG_TYPE');
+  const target = call.prefetches[1] as KeyRef;
+  if (keyspace.header(target) !== null) keyspace.remove(target);
   return ZERO;
 }

@@ -10,19 +10,20 @@ import { replyBytes } from '../../common/reply.js';
 import { decodeReply, encodeReply } from '../../rpc/codec/entry/reply.js';
 
 /** Approximate memory overhead per record and per reply item. */
-const RECORD_BYTES = 128;
+const RECORD_OVERHEAD_BYTES = 128;
 
 /** The size charged against the session table's byte limit. */
-export const recordBytes = (reply: Reply): number => RECORD_BYTES + replyBytes(reply, RECORD_BYTES);
+export const recordBytes = (reply: Reply): number =>
+  RECORD_OVERHEAD_BYTES + replyBytes(reply, RECORD_OVERHEAD_BYTES);
 
 const APPLIED: Reply = { kind: 'applied' };
 
 /** @param full - Whether the session table is over its byte limit. */
-export function keptReply(reply: Reply, full: boolean): Reply {
-  const bytes = replyBytes(reply, RECORD_BYTES);
+export function retainReply(reply: Reply, full: boolean): Reply {
+  const bytes = replyBytes(reply, RECORD_OVERHEAD_BYTES);
   if (bytes === 0) return reply;
-  const most = reply.kind === 'list' ? MAX_CACHED_LIST_REPLY_BYTES : MAX_VALUE_BYTES;
-  if (full || bytes > most) return APPLIED;
+  const maxBytes = reply.kind === 'list' ? MAX_CACHED_LIST_REPLY_BYTES : MAX_VALUE_BYTES;
+  if (full || bytes > maxBytes) return APPLIED;
   if (reply.kind !== 'written' || reply.previous === null) return decodeReply(encodeReply(reply));
   return { ...reply, previous: copyBytes(reply.previous) };
 }

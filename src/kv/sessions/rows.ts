@@ -16,14 +16,14 @@ import { ByteWriter } from '../../rpc/codec/entry/writer.js';
 const VERSION = 1;
 const SEQUENCE_BYTES = 8;
 
-export const markKey = (session: string): ByteKey => session;
+export const watermarkKey = (session: string): ByteKey => session;
 
-const ofUint32 = (value: number): ByteKey =>
+const encodeUint32 = (value: number): ByteKey =>
   String.fromCharCode(value >>> 24, (value >>> 16) & 0xff, (value >>> 8) & 0xff, value & 0xff);
 
 /** Called twice per flushed record, so it concatenates strings instead of allocating a buffer. */
 export function recordKey(session: string, sequence: number): ByteKey {
-  return session + ofUint32(Math.floor(sequence / 2 ** 32)) + ofUint32(sequence % 2 ** 32);
+  return session + encodeUint32(Math.floor(sequence / 2 ** 32)) + encodeUint32(sequence % 2 ** 32);
 }
 
 /** `sequence` is null for a watermark key. */
@@ -44,20 +44,20 @@ function open(bytes: Uint8Array): ByteReader {
   return reader;
 }
 
-export function encodeMark(mark: number, time: EpochMs): Buffer {
+export function encodeWatermark(watermark: number, time: EpochMs): Buffer {
   writer.restart();
   writer.byte(VERSION);
-  writer.varint(mark);
+  writer.varint(watermark);
   writer.varint(time);
   return writer.finish();
 }
 
-export function decodeMark(bytes: Uint8Array): { mark: number; time: EpochMs } {
+export function decodeWatermark(bytes: Uint8Array): { watermark: number; time: EpochMs } {
   const reader = open(bytes);
-  const mark = reader.varint();
+  const watermark = reader.varint();
   const time = epochMs(reader.varint());
   reader.end();
-  return { mark, time };
+  return { watermark, time };
 }
 
 export function encodeRecord(firstAttempt: EpochMs, reply: Reply): Buffer {

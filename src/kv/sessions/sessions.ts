@@ -17,9 +17,9 @@ import { SESSION_WINDOW_MS } from '../../common/limits.js';
 import type { Reply } from '../../common/reply.js';
 import type { RequestId } from '../../common/request.js';
 import type { ShardState } from '../../storage/store/types.js';
-import { keptReply } from './kept.js';
+import { retainReply } from './kept.js';
 import type { Session } from './session.js';
-import { copyMarks, finishLoading, loadRow, storeSessions } from './storage.js';
+import { copyWatermarks, finishLoading, loadRecord, storeSessions } from './storage.js';
 import { SessionTable, slotOfTime, type TableCounts, timeOfSlot } from './table.js';
 
 /**
@@ -44,9 +44,9 @@ export const SESSION_LIMITS: SessionLimits = {
 };
 
 /** At this multiple of `maxBytes`, even the current second is evicted. */
-const MAX_MEMORY = 4;
+const HARD_LIMIT_FACTOR = 4;
 /** Approximate memory per session, excluding its records. */
-const SESSION_BYTES = 1024;
+const SESSION_OVERHEAD_BYTES = 1024;
 
 export class Sessions {
   readonly #state: ShardState;
@@ -58,8 +58,8 @@ export class Sessions {
   /** Whether the table was over its byte limit when the current request was admitted. */
   #isFull = false;
   /** Lets all buckets of one request share a single retained copy of the reply. */
-  #given: Reply | null = null;
-  #kept: Reply | null = null;
+  #lastReply: Reply | null = null;
+  #lastRetained: Reply | null = null;
 
   private constructor(
     state: ShardState,
@@ -77,11 +77,11 @@ export class Sessions {
   static async open(state: ShardState, limits: SessionLimits): Promise<Sessions> {
     const table = new SessionTable(state);
     const { sessionHorizon } = state.descriptor;
-    for await (const row of state.records('s')) loadRow(table, row);
-    return Sessions.#loaded(state, table, limits, sessionHorizon);
+    for await (const record of state.records('s')) loadRecord(table, record);
+    return Sessions.#fromTable(state, table, limits, sessionHorizon);
   }
 
-  static #loaded(
+  static #fromTable(
     state: ShardState,
     table: SessionTable,
     limits: SessionLimits,
@@ -112,47 +112,47 @@ export class Sessions {
    * attempt more than one window ahead of log time is also `expired`, since its record could not be
    * evicted in time.
    */
-  admit(stamp: RequestId, time: EpochMs): Session | 'settled' | 'expired' {
-    const { firstAttempt, ackWatermark } = stamp;
+  admit(requestId: RequestId, time: EpochMs): Session | 'settled' | 'expired' {
+    const { firstAttempt, ackWatermark } = requestId;
     if (firstAttempt < this.#horizon || firstAttempt > time + SESSION_WINDOW_MS) return 'expired';
     const table = this.#table;
     this.#isFull = table.counts.bytes > this.#limits.maxBytes;
-    let session = table.get(stamp.session);
+    let session = table.get(requestId.session);
     if (session === undefined) {
-      session = table.create(stamp.session, ackWatermark, firstAttempt);
-      table.list(session, firstAttempt);
-      table.touch(session);
-    } else if (ackWatermark > session.mark) {
-      this.#raiseMark(session, ackWatermark, firstAttempt);
+      session = table.create(requestId.session, ackWatermark, firstAttempt);
+      table.scheduleExpiry(session, firstAttempt);
+      table.markDirty(session);
+    } else if (ackWatermark > session.watermark) {
+      this.#raiseWatermark(session, ackWatermark, firstAttempt);
     }
-    return stamp.sequence < session.mark ? 'settled' : session;
+    return requestId.sequence < session.watermark ? 'settled' : session;
   }
 
   /** Records one bucket's reply. Call `finishRequest` after the last bucket. */
-  record(session: Session, stamp: RequestId, bucket: number, reply: Reply): void {
-    const { sequence, firstAttempt } = stamp;
+  record(session: Session, requestId: RequestId, bucket: number, reply: Reply): void {
+    const { sequence, firstAttempt } = requestId;
     const next = session.get(sequence) ?? null;
-    const part = { bucket, firstAttempt, reply: this.#keep(reply), saved: false, next };
-    this.#table.add(session, sequence, part);
-    this.#table.touch(session);
+    const record = { bucket, firstAttempt, reply: this.#retain(reply), saved: false, next };
+    this.#table.add(session, sequence, record);
+    this.#table.markDirty(session);
   }
 
   /** Saves all session state and copies the watermarks to the child's first bucket. */
-  beforeSplit(at: number): void {
+  beforeSplit(firstBucket: number): void {
     storeSessions(this.#state, this.#table);
-    copyMarks(this.#state, this.#table, at);
+    copyWatermarks(this.#state, this.#table, firstBucket);
   }
 
   /** Builds the split child's sessions from memory. Equivalent to calling `open` on the child. */
-  heir(state: ShardState, at: number): Sessions {
+  forSplitChild(state: ShardState, firstBucket: number): Sessions {
     const table = new SessionTable(state);
-    table.takeOver(this.#table, at);
-    return Sessions.#loaded(state, table, this.#limits, this.#horizon);
+    table.importBucketsFrom(this.#table, firstBucket);
+    return Sessions.#fromTable(state, table, this.#limits, this.#horizon);
   }
 
   /** Drops the records that now belong to the child. */
-  afterSplit(at: number): void {
-    this.#table.handOver(at, this.#horizon);
+  afterSplit(firstBucket: number): void {
+    this.#table.dropBucketsFrom(firstBucket, this.#horizon);
   }
 
   /** Saves the session state of both shards. */
@@ -163,38 +163,38 @@ export class Sessions {
 
   /** Imports the source's sessions, combining those that exist on both shards. */
   afterMerge(other: Sessions, time: EpochMs): void {
-    this.#table.takeOver(other.#table, 0);
+    this.#table.importBucketsFrom(other.#table, 0);
     if (other.#horizon > this.#horizon) this.#horizon = other.#horizon;
     finishLoading(this.#table, this.#horizon);
     this.advance(time);
-    this.settle();
+    this.finishRequest();
   }
 
   /** Ends the current request and enforces the table's limits. */
-  settle(): void {
-    this.#given = null;
-    this.#kept = null;
-    const last = timeOfSlot(slotOfTime(this.#time) - 1);
-    while (this.#isOver()) {
+  finishRequest(): void {
+    this.#lastReply = null;
+    this.#lastRetained = null;
+    const maxHorizon = timeOfSlot(slotOfTime(this.#time) - 1);
+    while (this.#isOverLimit()) {
       const horizon = timeOfSlot(this.#table.oldestSlot + 1);
-      if (horizon > last && !this.#isOutOfMemory()) {
+      if (horizon > maxHorizon && !this.#isOutOfMemory()) {
         // Use a deterministic horizon: which slots exist depends on when this replica restarted.
-        if (last > this.#horizon) this.#raiseHorizon(last);
+        if (maxHorizon > this.#horizon) this.#raiseHorizon(maxHorizon);
         return;
       }
       this.#raiseHorizon(horizon);
     }
   }
 
-  #keep(reply: Reply): Reply {
-    if (this.#kept === null || reply !== this.#given) {
-      this.#given = reply;
-      this.#kept = keptReply(reply, this.#isFull);
+  #retain(reply: Reply): Reply {
+    if (this.#lastRetained === null || reply !== this.#lastReply) {
+      this.#lastReply = reply;
+      this.#lastRetained = retainReply(reply, this.#isFull);
     }
-    return this.#kept;
+    return this.#lastRetained;
   }
 
-  #isOver(): boolean {
+  #isOverLimit(): boolean {
     const { maxRecords, maxBytes, maxSessions } = this.#limits;
     const { records, bytes, sessions } = this.#table.counts;
     return records > maxRecords || bytes > maxBytes || sessions > maxSessions;
@@ -202,7 +202,7 @@ export class Sessions {
 
   #isOutOfMemory(): boolean {
     const { bytes, sessions } = this.#table.counts;
-    return bytes + SESSION_BYTES * sessions > MAX_MEMORY * this.#limits.maxBytes;
+    return bytes + SESSION_OVERHEAD_BYTES * sessions > HARD_LIMIT_FACTOR * this.#limits.maxBytes;
   }
 
   #raiseHorizon(horizon: EpochMs): void {
@@ -213,17 +213,17 @@ export class Sessions {
   /**
    * Watermarks usually advance by one or two. For a large jump, iterate over the records instead.
    */
-  #raiseMark(session: Session, mark: number, firstAttempt: EpochMs): void {
-    const from = session.mark;
-    session.mark = mark;
-    session.markSaved = false;
-    if (firstAttempt > session.markTime) session.markTime = firstAttempt;
-    this.#table.list(session, session.markTime);
-    this.#table.touch(session);
-    if (mark - from > session.size) {
-      this.#table.dropBelow(session, mark);
+  #raiseWatermark(session: Session, watermark: number, firstAttempt: EpochMs): void {
+    const from = session.watermark;
+    session.watermark = watermark;
+    session.watermarkSaved = false;
+    if (firstAttempt > session.watermarkTime) session.watermarkTime = firstAttempt;
+    this.#table.scheduleExpiry(session, session.watermarkTime);
+    this.#table.markDirty(session);
+    if (watermark - from > session.size) {
+      this.#table.dropBelow(session, watermark);
       return;
     }
-    for (let sequence = from; sequence < mark; sequence++) this.#table.drop(session, sequence);
+    for (let sequence = from; sequence < watermark; sequence++) this.#table.drop(session, sequence);
   }
 }

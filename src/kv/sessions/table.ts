@@ -10,8 +10,8 @@ import { assert } from '../../common/assert.js';
 import type { EpochMs } from '../../common/ids.js';
 import type { ShardState } from '../../storage/store/types.js';
 import { recordBytes } from './kept.js';
-import { markKey, recordKey } from './rows.js';
-import { type RecordPart, Session } from './session.js';
+import { recordKey, watermarkKey } from './rows.js';
+import { type DedupRecord, Session } from './session.js';
 
 /** The horizon moves in whole seconds. */
 const SLOT_MS = 1000;
@@ -48,10 +48,10 @@ export class SessionTable {
   }
 
   /** Number of entries in the expiry schedule. For tests. */
-  get listed(): number {
-    let listed = 0;
-    for (const slot of this.#slots.values()) listed += slot.size;
-    return listed;
+  get scheduledCount(): number {
+    let scheduledCount = 0;
+    for (const slot of this.#slots.values()) scheduledCount += slot.size;
+    return scheduledCount;
   }
 
   get(name: string): Session | undefined {
@@ -62,57 +62,59 @@ export class SessionTable {
     return this.#sessions.values();
   }
 
-  create(name: string, mark: number, markTime: EpochMs): Session {
-    const session = new Session(name, mark, markTime);
+  create(name: string, watermark: number, watermarkTime: EpochMs): Session {
+    const session = new Session(name, watermark, watermarkTime);
     this.#sessions.set(name, session);
     return session;
   }
 
   /** Ensures that the session is checked no later than when the horizon passes `time`. */
-  list(session: Session, time: EpochMs): void {
-    const number = slotOfTime(time);
-    if (session.listedSlot <= number) return;
-    this.#unlist(session);
-    session.listedSlot = number;
-    const slot = this.#slots.get(number);
-    if (slot === undefined) this.#slots.set(number, new Set([session]));
+  scheduleExpiry(session: Session, time: EpochMs): void {
+    const slotIndex = slotOfTime(time);
+    if (session.expirySlot <= slotIndex) return;
+    this.#unschedule(session);
+    session.expirySlot = slotIndex;
+    const slot = this.#slots.get(slotIndex);
+    if (slot === undefined) this.#slots.set(slotIndex, new Set([session]));
     else slot.add(session);
   }
 
-  touch(session: Session): void {
+  markDirty(session: Session): void {
     if (session.dirty) return;
     session.dirty = true;
     this.#dirty.push(session);
   }
 
   /** Returns the live sessions modified since the last call. */
-  takeTouched(): readonly Session[] {
-    const touched = this.#dirty.filter((one) => this.#sessions.get(one.name) === one);
-    for (const session of touched) session.dirty = false;
+  takeDirty(): readonly Session[] {
+    const dirty = this.#dirty.filter(
+      (candidate) => this.#sessions.get(candidate.name) === candidate,
+    );
+    for (const session of dirty) session.dirty = false;
     this.#dirty = [];
-    return touched;
+    return dirty;
   }
 
-  add(session: Session, sequence: number, part: RecordPart): void {
-    const records = part.saved ? session.stored : session.young;
-    if (part.next !== null && !part.saved) session.stored.delete(sequence);
-    records.set(sequence, part);
+  add(session: Session, sequence: number, record: DedupRecord): void {
+    const records = record.saved ? session.stored : session.unsaved;
+    if (record.next !== null && !record.saved) session.stored.delete(sequence);
+    records.set(sequence, record);
     this.#records++;
-    this.#bytes += recordBytes(part.reply);
-    this.list(session, part.firstAttempt);
+    this.#bytes += recordBytes(record.reply);
+    this.scheduleExpiry(session, record.firstAttempt);
   }
 
   drop(session: Session, sequence: number): void {
-    let part: RecordPart | null = session.get(sequence) ?? null;
-    if (part === null) return;
-    if (!session.young.delete(sequence)) session.stored.delete(sequence);
-    for (; part !== null; part = part.next) this.#forget(session, sequence, part);
+    let record: DedupRecord | null = session.get(sequence) ?? null;
+    if (record === null) return;
+    if (!session.unsaved.delete(sequence)) session.stored.delete(sequence);
+    for (; record !== null; record = record.next) this.#deleteRecord(session, sequence, record);
   }
 
-  dropBelow(session: Session, mark: number): void {
-    for (const records of [session.young, session.stored]) {
+  dropBelow(session: Session, watermark: number): void {
+    for (const records of [session.unsaved, session.stored]) {
       for (const sequence of records.keys()) {
-        if (sequence < mark) this.drop(session, sequence);
+        if (sequence < watermark) this.drop(session, sequence);
       }
     }
   }
@@ -120,10 +122,10 @@ export class SessionTable {
   /** Drops the records first attempted, and the sessions last active, before `horizon`. */
   dropOlder(horizon: EpochMs): void {
     const first = slotOfTime(horizon);
-    for (const [number, sessions] of this.#slots) {
+    for (const [slotIndex, sessions] of this.#slots) {
       // Survivors are rescheduled at or after the horizon, so this loop terminates.
-      if (number >= first) continue;
-      this.#slots.delete(number);
+      if (slotIndex >= first) continue;
+      this.#slots.delete(slotIndex);
       for (const session of sessions) this.#expire(session, horizon);
     }
   }
@@ -131,23 +133,23 @@ export class SessionTable {
   /**
    * Forgets the buckets that moved to a split child. Their stored records now belong to the child.
    */
-  handOver(at: number, horizon: EpochMs): void {
+  dropBucketsFrom(firstBucket: number, horizon: EpochMs): void {
     for (const session of this.#sessions.values()) {
       for (const [sequence, first] of session.stored) {
-        if (first.next === null && first.bucket < at) continue;
-        let kept: RecordPart | null = null;
-        for (let part: RecordPart | null = first; part !== null; part = part.next) {
-          if (part.bucket < at) kept = { ...part, next: kept };
-          else this.#uncount(part);
+        if (first.next === null && first.bucket < firstBucket) continue;
+        let remaining: DedupRecord | null = null;
+        for (let record: DedupRecord | null = first; record !== null; record = record.next) {
+          if (record.bucket < firstBucket) remaining = { ...record, next: remaining };
+          else this.#subtractUsage(record);
         }
-        if (kept === null) session.stored.delete(sequence);
-        else session.stored.set(sequence, kept);
+        if (remaining === null) session.stored.delete(sequence);
+        else session.stored.set(sequence, remaining);
       }
-      session.markBuckets = session.markBuckets.filter((bucket) => bucket < at);
-      if (session.markBuckets.length === 0) {
+      session.watermarkBuckets = session.watermarkBuckets.filter((bucket) => bucket < firstBucket);
+      if (session.watermarkBuckets.length === 0) {
         // The only stored watermark came from a merge, in a bucket that has now split off again.
-        session.markSaved = false;
-        this.touch(session);
+        session.watermarkSaved = false;
+        this.markDirty(session);
       }
       // Records may have been all that kept it alive.
       if (session.size === 0) this.#expire(session, horizon);
@@ -158,68 +160,75 @@ export class SessionTable {
    * Imports another shard's sessions for buckets whose stored records this shard now owns. The
    * higher watermark wins.
    */
-  takeOver(other: SessionTable, at: number): void {
-    for (const { name, mark, markTime, markBuckets, stored } of other.#sessions.values()) {
-      const known = this.get(name);
-      const session = known ?? this.create(name, mark, markTime);
-      session.markSaved = known === undefined;
+  importBucketsFrom(other: SessionTable, firstBucket: number): void {
+    for (const {
+      name,
+      watermark,
+      watermarkTime,
+      watermarkBuckets,
+      stored,
+    } of other.#sessions.values()) {
+      const existing = this.get(name);
+      const session = existing ?? this.create(name, watermark, watermarkTime);
+      session.watermarkSaved = existing === undefined;
       // Save the combined watermark: a later split could separate the two partial records.
-      if (known !== undefined) this.touch(session);
-      session.mark = Math.max(session.mark, mark);
-      if (markTime > session.markTime) session.markTime = markTime;
-      session.markBuckets.push(...markBuckets.filter((bucket) => bucket >= at));
-      this.list(session, session.markTime);
+      if (existing !== undefined) this.markDirty(session);
+      session.watermark = Math.max(session.watermark, watermark);
+      if (watermarkTime > session.watermarkTime) session.watermarkTime = watermarkTime;
+      session.watermarkBuckets.push(...watermarkBuckets.filter((bucket) => bucket >= firstBucket));
+      this.scheduleExpiry(session, session.watermarkTime);
       for (const [sequence, first] of stored) {
-        for (let part: RecordPart | null = first; part !== null; part = part.next) {
-          if (part.bucket < at) continue;
-          this.add(session, sequence, { ...part, next: session.stored.get(sequence) ?? null });
+        for (let record: DedupRecord | null = first; record !== null; record = record.next) {
+          if (record.bucket < firstBucket) continue;
+          this.add(session, sequence, { ...record, next: session.stored.get(sequence) ?? null });
         }
       }
     }
   }
 
   /** An empty slot remains until the horizon passes it. */
-  #unlist(session: Session): void {
-    this.#slots.get(session.listedSlot)?.delete(session);
-    session.listedSlot = Infinity;
+  #unschedule(session: Session): void {
+    this.#slots.get(session.expirySlot)?.delete(session);
+    session.expirySlot = Infinity;
   }
 
   /** Drops old records, then reschedules the session, or deletes it if nothing is live. */
   #expire(session: Session, horizon: EpochMs): void {
-    this.#unlist(session);
+    this.#unschedule(session);
     this.#expireRecords(session, session.stored, horizon);
-    this.#expireRecords(session, session.young, horizon);
-    if (session.markTime >= horizon) this.list(session, session.markTime);
-    if (session.listedSlot < Infinity) return;
+    this.#expireRecords(session, session.unsaved, horizon);
+    if (session.watermarkTime >= horizon) this.scheduleExpiry(session, session.watermarkTime);
+    if (session.expirySlot < Infinity) return;
     this.#sessions.delete(session.name);
-    for (const bucket of session.markBuckets) {
-      this.#state.deleteRecord('s', bucket, markKey(session.name));
+    for (const bucket of session.watermarkBuckets) {
+      this.#state.deleteRecord('s', bucket, watermarkKey(session.name));
     }
   }
 
-  #expireRecords(session: Session, records: Map<number, RecordPart>, horizon: EpochMs): void {
+  #expireRecords(session: Session, records: Map<number, DedupRecord>, horizon: EpochMs): void {
     for (const [sequence, first] of records) {
-      let kept: RecordPart | null = null;
-      for (let part: RecordPart | null = first; part !== null; part = part.next) {
-        if (part.firstAttempt < horizon) {
-          this.#forget(session, sequence, part);
+      let remaining: DedupRecord | null = null;
+      for (let record: DedupRecord | null = first; record !== null; record = record.next) {
+        if (record.firstAttempt < horizon) {
+          this.#deleteRecord(session, sequence, record);
         } else {
-          kept = { ...part, next: kept };
-          this.list(session, part.firstAttempt);
+          remaining = { ...record, next: remaining };
+          this.scheduleExpiry(session, record.firstAttempt);
         }
       }
-      if (kept === null) records.delete(sequence);
-      else records.set(sequence, kept);
+      if (remaining === null) records.delete(sequence);
+      else records.set(sequence, remaining);
     }
   }
 
-  #uncount(part: RecordPart): void {
+  #subtractUsage(record: DedupRecord): void {
     this.#records--;
-    this.#bytes -= recordBytes(part.reply);
+    this.#bytes -= recordBytes(record.reply);
   }
 
-  #forget(session: Session, sequence: number, part: RecordPart): void {
-    this.#uncount(part);
-    if (part.saved) this.#state.deleteRecord('s', part.bucket, recordKey(session.name, sequence));
+  #deleteRecord(session: Session, sequence: number, record: DedupRecord): void {
+    this.#subtractUsage(record);
+    if (record.saved)
+      this.#state.deleteRecord('s', record.bucket, recordKey(session.name, sequence));
   }
 }

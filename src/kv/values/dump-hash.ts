@@ -13,54 +13,59 @@ import { encodeLength, encodeString, type RdbReader } from './rdb-strings.js';
 export interface DumpedField {
   readonly field: Uint8Array;
   readonly value: Uint8Array;
-  readonly deadline: EpochMs | null;
+  readonly expiresAt: EpochMs | null;
 }
 
 /** RDB object types, stored in the first byte of a dump. */
 const PLAIN = 4;
-const PACKED = 16;
-const WITH_DEADLINES = 24;
-const PACKED_WITH_DEADLINES = 25;
+const LISTPACK = 16;
+const WITH_EXPIRIES = 24;
+const LISTPACK_WITH_DEADLINES = 25;
 
 const TIME_BYTES = 8;
 
-export const HASH_FORMS: readonly number[] = [PLAIN, PACKED, WITH_DEADLINES, PACKED_WITH_DEADLINES];
+export const HASH_RDB_TYPES: readonly number[] = [
+  PLAIN,
+  LISTPACK,
+  WITH_EXPIRIES,
+  LISTPACK_WITH_DEADLINES,
+];
 
 /** Returns the RDB type byte followed by the encoded hash. */
 export function encodeHash(fields: readonly DumpedField[]): readonly Uint8Array[] {
-  const deadlines = fields.flatMap(({ deadline }) => deadline ?? []);
-  const first = deadlines.reduce<number>((least, one) => Math.min(least, one), Infinity);
-  const parts: Uint8Array[] = [Buffer.of(deadlines.length === 0 ? PLAIN : WITH_DEADLINES)];
-  if (deadlines.length > 0) {
+  const expiries = fields.flatMap(({ expiresAt }) => expiresAt ?? []);
+  const minExpiry = expiries.reduce<number>((min, expiry) => Math.min(min, expiry), Infinity);
+  const chunks: Uint8Array[] = [Buffer.of(expiries.length === 0 ? PLAIN : WITH_EXPIRIES)];
+  if (expiries.length > 0) {
     const time = Buffer.alloc(TIME_BYTES);
-    time.writeBigInt64LE(BigInt(first));
-    parts.push(time);
+    time.writeBigInt64LE(BigInt(minExpiry));
+    chunks.push(time);
   }
-  parts.push(encodeLength(fields.length));
-  for (const { field, value, deadline } of fields) {
+  chunks.push(encodeLength(fields.length));
+  for (const { field, value, expiresAt } of fields) {
     // 0 means no expiry; otherwise the offset from the earliest expiry, plus one.
-    if (deadlines.length > 0)
-      parts.push(encodeLength(deadline === null ? 0 : deadline - first + 1));
-    parts.push(...encodeString(field), ...encodeString(value));
+    if (expiries.length > 0)
+      chunks.push(encodeLength(expiresAt === null ? 0 : expiresAt - minExpiry + 1));
+    chunks.push(...encodeString(field), ...encodeString(value));
   }
-  return parts;
+  return chunks;
 }
 
 /** Collects and validates decoded fields. */
-class Gathering {
+class FieldCollector {
   readonly fields: DumpedField[] = [];
   readonly #names = new Set<string>();
   #bytes = 0;
 
   /** Returns false for a malformed or duplicate field, or an invalid expiry. */
-  add(field: Uint8Array | null, value: Uint8Array | null, deadline: number | null): boolean {
+  add(field: Uint8Array | null, value: Uint8Array | null, expiresAt: number | null): boolean {
     if (field === null || value === null) return false;
-    if (deadline !== null && !(Number.isSafeInteger(deadline) && deadline >= 0)) return false;
+    if (expiresAt !== null && !(Number.isSafeInteger(expiresAt) && expiresAt >= 0)) return false;
     const name = toByteKey(field);
     if (this.#names.has(name)) return false;
     this.#names.add(name);
     this.#bytes += field.length + value.length;
-    this.fields.push({ field, value, deadline: deadline as EpochMs | null });
+    this.fields.push({ field, value, expiresAt: expiresAt as EpochMs | null });
     return true;
   }
 
@@ -71,46 +76,46 @@ class Gathering {
   }
 }
 
-type Found = readonly DumpedField[] | 'BAD_FORMAT' | 'TOO_LARGE';
+type DecodeResult = readonly DumpedField[] | 'BAD_FORMAT' | 'TOO_LARGE';
 
-function readPlain(reader: RdbReader, withDeadlines: boolean): Found {
-  const time = withDeadlines ? reader.take(TIME_BYTES) : null;
-  if (withDeadlines && time === null) return 'BAD_FORMAT';
-  const first = time === null ? 0 : Number(time.readBigInt64LE());
+function readPlain(reader: RdbReader, withExpiries: boolean): DecodeResult {
+  const time = withExpiries ? reader.take(TIME_BYTES) : null;
+  if (withExpiries && time === null) return 'BAD_FORMAT';
+  const minExpiry = time === null ? 0 : Number(time.readBigInt64LE());
   const count = reader.number();
   if (count === null) return 'BAD_FORMAT';
-  const gathering = new Gathering();
+  const collector = new FieldCollector();
   for (let i = 0; i < count; i++) {
-    const behind = withDeadlines ? reader.number() : 0;
-    if (behind === null) return 'BAD_FORMAT';
-    const deadline = behind === 0 ? null : first + behind - 1;
-    if (!gathering.add(reader.string(), reader.string(), deadline)) return 'BAD_FORMAT';
-    if (gathering.tooLarge) return 'TOO_LARGE';
+    const delta = withExpiries ? reader.number() : 0;
+    if (delta === null) return 'BAD_FORMAT';
+    const expiresAt = delta === 0 ? null : minExpiry + delta - 1;
+    if (!collector.add(reader.string(), reader.string(), expiresAt)) return 'BAD_FORMAT';
+    if (collector.tooLarge) return 'TOO_LARGE';
   }
-  return gathering.fields;
+  return collector.fields;
 }
 
-function readPacked(reader: RdbReader, withDeadlines: boolean): Found {
+function readListpack(reader: RdbReader, withExpiries: boolean): DecodeResult {
   // Skip the minimum expiry, which can be derived from the fields.
-  if (withDeadlines && reader.take(TIME_BYTES) === null) return 'BAD_FORMAT';
+  if (withExpiries && reader.take(TIME_BYTES) === null) return 'BAD_FORMAT';
   const pack = reader.string();
   const elements = pack === null ? null : decodeListpack(pack);
-  const width = withDeadlines ? 3 : 2;
+  const width = withExpiries ? 3 : 2;
   if (elements === null || elements.length % width !== 0) return 'BAD_FORMAT';
-  const gathering = new Gathering();
+  const collector = new FieldCollector();
   for (let i = 0; i < elements.length; i += width) {
     const [field = null, value = null, time] = elements.slice(i, i + width);
-    const at = time === undefined ? 0 : Number(parseInteger(time) ?? Number.NaN);
-    if (!gathering.add(field, value, at === 0 ? null : at)) return 'BAD_FORMAT';
-    if (gathering.tooLarge) return 'TOO_LARGE';
+    const expiry = time === undefined ? 0 : Number(parseInteger(time) ?? Number.NaN);
+    if (!collector.add(field, value, expiry === 0 ? null : expiry)) return 'BAD_FORMAT';
+    if (collector.tooLarge) return 'TOO_LARGE';
   }
-  return gathering.fields;
+  return collector.fields;
 }
 
 /** Decodes a non-empty hash and advances the reader past it. */
-export function decodeHash(form: number, reader: RdbReader): Found {
-  const withDeadlines = form === WITH_DEADLINES || form === PACKED_WITH_DEADLINES;
-  const isPacked = form === PACKED || form === PACKED_WITH_DEADLINES;
-  const found = isPacked ? readPacked(reader, withDeadlines) : readPlain(reader, withDeadlines);
+export function decodeHash(rdbType: number, reader: RdbReader): DecodeResult {
+  const withExpiries = rdbType === WITH_EXPIRIES || rdbType === LISTPACK_WITH_DEADLINES;
+  const isListpack = rdbType === LISTPACK || rdbType === LISTPACK_WITH_DEADLINES;
+  const found = isListpack ? readListpack(reader, withExpiries) : readPlain(reader, withExpiries);
   return found.length === 0 ? 'BAD_FORMAT' : found;
 }

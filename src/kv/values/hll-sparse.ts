@@ -13,7 +13,7 @@ export const MAX_SPARSE_VALUE = 32;
 const MAX_VALUE_RUN = 4;
 const MAX_SHORT_ZEROS = 64;
 /** Number of runs considered for merging, starting at the run before the change. */
-const JOIN_REACH = 5;
+const MAX_RUNS_TO_MERGE = 5;
 
 interface Run {
   readonly value: number;
@@ -21,13 +21,13 @@ interface Run {
   readonly bytes: number;
 }
 
-export function runAt(bytes: Uint8Array, at: number): Run {
-  const first = bytes[at] as number;
+export function runAt(bytes: Uint8Array, offset: number): Run {
+  const first = bytes[offset] as number;
   if ((first & 0x80) !== 0) {
     return { value: ((first >> 2) & 0x1f) + 1, length: (first & 3) + 1, bytes: 1 };
   }
   if ((first & 0x40) === 0) return { value: 0, length: (first & 0x3f) + 1, bytes: 1 };
-  return { value: 0, length: (((first & 0x3f) << 8) | (bytes[at + 1] ?? 0)) + 1, bytes: 2 };
+  return { value: 0, length: (((first & 0x3f) << 8) | (bytes[offset + 1] ?? 0)) + 1, bytes: 2 };
 }
 
 function encodeRun(value: number, length: number): number[] {
@@ -40,38 +40,38 @@ function encodeRun(value: number, length: number): number[] {
 export const emptySparse = (): Buffer => Buffer.from(encodeRun(0, REGISTERS));
 
 /** Locates a register's run and the previous run. Returns null if the encoding is corrupt. */
-function find(sparse: Uint8Array, register: number) {
-  let at = 0;
+function findRun(sparse: Uint8Array, register: number) {
+  let offset = 0;
   let first = 0;
-  let before = 0;
-  while (at < sparse.length) {
-    const run = runAt(sparse, at);
-    if (register < first + run.length) return { at, first, before, run };
-    before = at;
-    at += run.bytes;
+  let previousOffset = 0;
+  while (offset < sparse.length) {
+    const run = runAt(sparse, offset);
+    if (register < first + run.length) return { at: offset, first, before: previousOffset, run };
+    previousOffset = offset;
+    offset += run.bytes;
     first += run.length;
   }
   return null;
 }
 
 /** Merges adjacent runs of equal value while the result fits in one byte. */
-function join(sparse: Buffer, from: number): Buffer {
+function mergeRuns(sparse: Buffer, from: number): Buffer {
   let bytes = sparse;
-  let at = from;
-  for (let left = JOIN_REACH; left > 0 && at < bytes.length; left--) {
-    const run = runAt(bytes, at);
+  let offset = from;
+  for (let remaining = MAX_RUNS_TO_MERGE; remaining > 0 && offset < bytes.length; remaining--) {
+    const run = runAt(bytes, offset);
     if (run.value === 0) {
-      at += run.bytes;
+      offset += run.bytes;
       continue;
     }
-    const next = at + 1 < bytes.length ? runAt(bytes, at + 1) : null;
+    const next = offset + 1 < bytes.length ? runAt(bytes, offset + 1) : null;
     const length = run.length + (next?.length ?? 0);
     if (next === null || next.value !== run.value || length > MAX_VALUE_RUN) {
-      at++;
+      offset++;
       continue;
     }
     const joined = Buffer.from(encodeRun(run.value, length));
-    bytes = Buffer.concat([bytes.subarray(0, at), joined, bytes.subarray(at + 2)]);
+    bytes = Buffer.concat([bytes.subarray(0, offset), joined, bytes.subarray(offset + 2)]);
   }
   return bytes;
 }
@@ -82,24 +82,27 @@ function join(sparse: Buffer, from: number): Buffer {
  * @returns The new encoding, the same buffer if unchanged, `dense` if the result needs the dense
  *   encoding, or null if the input is corrupt.
  */
-export function raise(
+export function raiseSparseRegister(
   sparse: Buffer,
   register: number,
   value: number,
   maxBytes: number,
 ): Buffer | 'dense' | null {
   if (value > MAX_SPARSE_VALUE) return 'dense';
-  const found = find(sparse, register);
+  const found = findRun(sparse, register);
   if (found === null) return null;
-  const { at, first, before, run } = found;
+  const { at: offset, first, before: previousOffset, run } = found;
   if (run.value >= value) return sparse;
-  const cut = [
+  const replacement = [
     ...encodeRun(run.value, register - first),
     ...encodeRun(value, 1),
     ...encodeRun(run.value, first + run.length - 1 - register),
   ];
-  const growth = cut.length - run.bytes;
+  const growth = replacement.length - run.bytes;
   if (growth > 0 && sparse.length + growth > maxBytes) return 'dense';
-  const rest = sparse.subarray(at + run.bytes);
-  return join(Buffer.concat([sparse.subarray(0, at), Buffer.from(cut), rest]), before);
+  const rest = sparse.subarray(offset + run.bytes);
+  return mergeRuns(
+    Buffer.concat([sparse.subarray(0, offset), Buffer.from(replacement), rest]),
+    previousOffset,
+  );
 }

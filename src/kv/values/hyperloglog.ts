@@ -7,13 +7,13 @@
  * HyperLogLog sketches", 2017, section 4.
  */
 import { asBuffer } from '../../common/bytes.js';
-import { emptySparse, REGISTERS, raise, runAt } from './hll-sparse.js';
+import { emptySparse, REGISTERS, raiseSparseRegister, runAt } from './hll-sparse.js';
 import { murmur64 } from './murmur.js';
 
 const MAGIC = Buffer.from('HYLL', 'latin1');
 const HEADER_BYTES = 16;
-const FORM_AT = 4;
-const COUNT_TOP_AT = 15;
+const ENCODING_OFFSET = 4;
+const CARDINALITY_MSB_OFFSET = 15;
 const DENSE = 0;
 const SPARSE = 1;
 const REGISTER_BITS = 6;
@@ -29,65 +29,65 @@ const ALPHA = 0.7213475204444817;
 /** Checks the header and length only. */
 export function isHyperLogLog(value: Uint8Array): boolean {
   if (value.length < HEADER_BYTES || !asBuffer(value).subarray(0, 4).equals(MAGIC)) return false;
-  const form = value[FORM_AT] as number;
-  return form === SPARSE || (form === DENSE && value.length === DENSE_BYTES);
+  const encoding = value[ENCODING_OFFSET] as number;
+  return encoding === SPARSE || (encoding === DENSE && value.length === DENSE_BYTES);
 }
 
 export function emptyHyperLogLog(): Buffer {
   const header = Buffer.alloc(HEADER_BYTES);
   MAGIC.copy(header);
-  header[FORM_AT] = SPARSE;
+  header[ENCODING_OFFSET] = SPARSE;
   return Buffer.concat([header, emptySparse()]);
 }
 
 /** Marks the cached cardinality as stale, in place. */
-export function forgetCount(value: Buffer): void {
-  value[COUNT_TOP_AT] = (value[COUNT_TOP_AT] as number) | 0x80;
+export function invalidateCardinality(value: Buffer): void {
+  value[CARDINALITY_MSB_OFFSET] = (value[CARDINALITY_MSB_OFFSET] as number) | 0x80;
 }
 
 function denseAt(value: Uint8Array, register: number): number {
   const bit = register * REGISTER_BITS;
-  const at = HEADER_BYTES + Math.floor(bit / 8);
-  const pair = (value[at] as number) | ((value[at + 1] ?? 0) << 8);
+  const offset = HEADER_BYTES + Math.floor(bit / 8);
+  const pair = (value[offset] as number) | ((value[offset + 1] ?? 0) << 8);
   return (pair >> (bit % 8)) & 0x3f;
 }
 
 function putDense(value: Buffer, register: number, count: number): void {
   const bit = register * REGISTER_BITS;
-  const at = HEADER_BYTES + Math.floor(bit / 8);
+  const offset = HEADER_BYTES + Math.floor(bit / 8);
   const shift = bit % 8;
-  const pair = (value[at] as number) | ((value[at + 1] ?? 0) << 8);
+  const pair = (value[offset] as number) | ((value[offset + 1] ?? 0) << 8);
   const next = (pair & ~(0x3f << shift)) | (count << shift);
-  value[at] = next & 0xff;
-  if (at + 1 < value.length) value[at + 1] = next >> 8;
+  value[offset] = next & 0xff;
+  if (offset + 1 < value.length) value[offset + 1] = next >> 8;
 }
 
 /** Returns one byte per register, or null if the sparse encoding is corrupt. */
-export function registersOf(value: Uint8Array): Uint8Array | null {
+export function decodeRegisters(value: Uint8Array): Uint8Array | null {
   const registers = new Uint8Array(REGISTERS);
-  if (value[FORM_AT] === DENSE) {
+  if (value[ENCODING_OFFSET] === DENSE) {
     for (let i = 0; i < REGISTERS; i++) registers[i] = denseAt(value, i);
     return registers;
   }
   let register = 0;
-  for (let at = HEADER_BYTES; at < value.length; ) {
-    const run = runAt(value, at);
+  for (let offset = HEADER_BYTES; offset < value.length; ) {
+    const run = runAt(value, offset);
     if (register + run.length > REGISTERS) return null;
     registers.fill(run.value, register, register + run.length);
     register += run.length;
-    at += run.bytes;
+    offset += run.bytes;
   }
   return register === REGISTERS ? registers : null;
 }
 
 /** Converts to the dense encoding. Returns null if the input is corrupt. */
 export function toDense(value: Buffer): Buffer | null {
-  if (value[FORM_AT] === DENSE) return value;
-  const registers = registersOf(value);
+  if (value[ENCODING_OFFSET] === DENSE) return value;
+  const registers = decodeRegisters(value);
   if (registers === null) return null;
   const dense = Buffer.alloc(DENSE_BYTES);
   value.copy(dense, 0, 0, HEADER_BYTES);
-  dense[FORM_AT] = DENSE;
+  dense[ENCODING_OFFSET] = DENSE;
   registers.forEach((count, register) => {
     if (count > 0) putDense(dense, register, count);
   });
@@ -99,9 +99,9 @@ export function toDense(value: Buffer): Buffer | null {
  * dense value is modified in place and returned as a new view.
  */
 export function raiseRegister(value: Buffer, register: number, count: number): Buffer | null {
-  if (value[FORM_AT] === SPARSE) {
+  if (value[ENCODING_OFFSET] === SPARSE) {
     const sparse = value.subarray(HEADER_BYTES);
-    const raised = raise(sparse, register, count, MAX_SPARSE_BYTES - HEADER_BYTES);
+    const raised = raiseSparseRegister(sparse, register, count, MAX_SPARSE_BYTES - HEADER_BYTES);
     if (raised === null) return null;
     if (raised === sparse) return value;
     if (raised !== 'dense') return Buffer.concat([value.subarray(0, HEADER_BYTES), raised]);
@@ -114,7 +114,7 @@ export function raiseRegister(value: Buffer, register: number, count: number): B
 }
 
 /** Returns the register that an element maps to, and its value for that register. */
-export function placeOfElement(element: Uint8Array): { register: number; count: number } {
+export function hashElement(element: Uint8Array): { register: number; count: number } {
   const hash = murmur64(element, SEED);
   const register = Number(hash & (BigInt(REGISTERS) - 1n));
   let rest = hash >> INDEX_BITS;
@@ -126,9 +126,9 @@ export function placeOfElement(element: Uint8Array): { register: number; count: 
   return { register, count };
 }
 
-function sigma(share: number): number {
-  if (share === 1) return Number.POSITIVE_INFINITY;
-  let x = share;
+function sigma(fraction: number): number {
+  if (fraction === 1) return Number.POSITIVE_INFINITY;
+  let x = fraction;
   let y = 1;
   let z = x;
   for (let before = Number.NaN; z !== before; ) {
@@ -140,9 +140,9 @@ function sigma(share: number): number {
   return z;
 }
 
-function tau(share: number): number {
-  if (share === 0 || share === 1) return 0;
-  let x = share;
+function tau(fraction: number): number {
+  if (fraction === 0 || fraction === 1) return 0;
+  let x = fraction;
   let y = 1;
   let z = 1 - x;
   for (let before = Number.NaN; z !== before; ) {

@@ -6,7 +6,7 @@ import { formatInteger } from '../../common/commands/integer.js';
 const HEADER_BYTES = 6;
 const END = 0xff;
 /** Header value used when the element count is too large or unknown. */
-const UNCOUNTED = 0xffff;
+const UNKNOWN_COUNT = 0xffff;
 
 const STRING_32 = 0xf0;
 const INT_16 = 0xf1;
@@ -20,39 +20,41 @@ interface Element {
   readonly bytes: number;
 }
 
-function stringAt(pack: Buffer, at: number, header: number, length: number): Element | null {
-  const end = at + header + length;
+function stringAt(pack: Buffer, offset: number, header: number, length: number): Element | null {
+  const end = offset + header + length;
   return end > pack.length
     ? null
-    : { value: pack.subarray(at + header, end), bytes: header + length };
+    : { value: pack.subarray(offset + header, end), bytes: header + length };
 }
 
-function integerAt(pack: Buffer, at: number, size: number): Element | null {
-  if (at + 1 + size > pack.length) return null;
-  const number = size === 8 ? pack.readBigInt64LE(at + 1) : pack.readIntLE(at + 1, size);
+function integerAt(pack: Buffer, offset: number, size: number): Element | null {
+  if (offset + 1 + size > pack.length) return null;
+  const number = size === 8 ? pack.readBigInt64LE(offset + 1) : pack.readIntLE(offset + 1, size);
   return { value: formatInteger(number), bytes: 1 + size };
 }
 
 /** Decodes the element at an in-bounds offset. Returns null if it is malformed. */
-function elementAt(pack: Buffer, at: number): Element | null {
-  const first = pack[at] as number;
-  const second = pack[at + 1] ?? 0;
+function elementAt(pack: Buffer, offset: number): Element | null {
+  const first = pack[offset] as number;
+  const second = pack[offset + 1] ?? 0;
   if (first < 0x80) return { value: formatInteger(first), bytes: 1 };
-  if (first < 0xc0) return stringAt(pack, at, 1, first & 0x3f);
+  if (first < 0xc0) return stringAt(pack, offset, 1, first & 0x3f);
   if (first < 0xe0) {
     const number = ((first & 0x1f) << 8) | second;
     return { value: formatInteger(number < 4096 ? number : number - 8192), bytes: 2 };
   }
-  if (first < STRING_32) return stringAt(pack, at, 2, ((first & 0x0f) << 8) | second);
+  if (first < STRING_32) return stringAt(pack, offset, 2, ((first & 0x0f) << 8) | second);
   if (first === STRING_32) {
-    return at + 5 > pack.length ? null : stringAt(pack, at, 5, pack.readUInt32LE(at + 1));
+    return offset + 5 > pack.length
+      ? null
+      : stringAt(pack, offset, 5, pack.readUInt32LE(offset + 1));
   }
   if (first < INT_16 || first > INT_64) return null;
-  return integerAt(pack, at, INTEGER_BYTES[first - INT_16] as number);
+  return integerAt(pack, offset, INTEGER_BYTES[first - INT_16] as number);
 }
 
 /** Encodes the length that trails each element to allow backward traversal. */
-function lengthBehind(bytes: number): number[] {
+function encodeBacklen(bytes: number): number[] {
   if (bytes <= 127) return [bytes];
   const groups: number[] = [];
   // As in Redis, the thresholds are one lower than the bit widths allow.
@@ -67,16 +69,18 @@ function lengthBehind(bytes: number): number[] {
 export function decodeListpack(pack: Buffer): Buffer[] | null {
   if (pack.length < HEADER_BYTES + 1 || pack.readUInt32LE(0) !== pack.length) return null;
   if (pack[pack.length - 1] !== END) return null;
-  const counted = pack.readUInt16LE(4);
-  const found: Buffer[] = [];
-  let at = HEADER_BYTES;
-  while (at < pack.length - 1) {
-    const element = elementAt(pack, at);
+  const declaredCount = pack.readUInt16LE(4);
+  const elements: Buffer[] = [];
+  let offset = HEADER_BYTES;
+  while (offset < pack.length - 1) {
+    const element = elementAt(pack, offset);
     if (element === null) return null;
-    at += element.bytes;
-    for (const byte of lengthBehind(element.bytes)) if (pack[at++] !== byte) return null;
-    found.push(element.value);
+    offset += element.bytes;
+    for (const byte of encodeBacklen(element.bytes)) if (pack[offset++] !== byte) return null;
+    elements.push(element.value);
   }
-  const isRight = at === pack.length - 1 && (counted === UNCOUNTED || counted === found.length);
-  return isRight ? found : null;
+  const isValid =
+    offset === pack.length - 1 &&
+    (declaredCount === UNKNOWN_COUNT || declaredCount === elements.length);
+  return isValid ? elements : null;
 }

@@ -5,22 +5,22 @@
  */
 export function decompress(input: Uint8Array, length: number): Buffer | null {
   const out = Buffer.alloc(length);
-  let at = 0;
+  let offset = 0;
   let to = 0;
-  while (at < input.length) {
-    const control = input[at++] as number;
+  while (offset < input.length) {
+    const control = input[offset++] as number;
     if (control < 32) {
-      const end = at + control + 1;
+      const end = offset + control + 1;
       if (end > input.length || to + control + 1 > length) return null;
-      out.set(input.subarray(at, end), to);
+      out.set(input.subarray(offset, end), to);
       to += control + 1;
-      at = end;
+      offset = end;
       continue;
     }
     let run = control >> 5;
-    if (run === 7) run += input[at++] ?? 0;
-    const from = to - ((control & 0x1f) << 8) - (input[at++] ?? 0) - 1;
-    if (at > input.length || from < 0 || to + run + 2 > length) return null;
+    if (run === 7) run += input[offset++] ?? 0;
+    const from = to - ((control & 0x1f) << 8) - (input[offset++] ?? 0) - 1;
+    if (offset > input.length || from < 0 || to + run + 2 > length) return null;
     for (let i = 0; i < run + 2; i++) out[to + i] = out[from + i] as number;
     to += run + 2;
   }

@@ -8,19 +8,19 @@ const u64 = (value: bigint): bigint => BigInt.asUintN(64, value);
 
 export function murmur64(bytes: Uint8Array, seed: bigint): bigint {
   const input = asBuffer(bytes);
-  const whole = input.length - (input.length % 8);
+  const alignedLength = input.length - (input.length % 8);
   let hash = seed ^ u64(BigInt(input.length) * M);
-  for (let at = 0; at < whole; at += 8) {
-    let block = u64(input.readBigUInt64LE(at) * M);
+  for (let offset = 0; offset < alignedLength; offset += 8) {
+    let block = u64(input.readBigUInt64LE(offset) * M);
     block ^= block >> SHIFT;
     hash = u64((hash ^ u64(block * M)) * M);
   }
-  if (whole < input.length) {
-    let rest = 0n;
-    for (let at = input.length - 1; at >= whole; at--) {
-      rest = (rest << 8n) | BigInt(input[at] as number);
+  if (alignedLength < input.length) {
+    let tail = 0n;
+    for (let offset = input.length - 1; offset >= alignedLength; offset--) {
+      tail = (tail << 8n) | BigInt(input[offset] as number);
     }
-    hash = u64((hash ^ rest) * M);
+    hash = u64((hash ^ tail) * M);
   }
   hash = u64((hash ^ (hash >> SHIFT)) * M);
   return hash ^ (hash >> SHIFT);

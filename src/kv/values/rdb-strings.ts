@@ -8,10 +8,10 @@ import { MAX_VALUE_BYTES } from '../../common/limits.js';
 import { decompress } from './lzf.js';
 
 // Length prefixes. If the top two bits are `ENCODED`, the other six select a string encoding.
-const SHORT = 0;
-const MIDDLE = 1;
-const LONG = 0x80;
-const LONG_64 = 0x81;
+const LENGTH_6_BIT = 0;
+const LENGTH_14_BIT = 1;
+const LENGTH_32_BIT = 0x80;
+const LENGTH_64_BIT = 0x81;
 const ENCODED = 3;
 const INT8 = 0;
 const INT16 = 1;
@@ -25,12 +25,12 @@ export function encodeLength(length: number): Buffer {
   if (length < 16_384) return Buffer.of(0x40 | (length >> 8), length & 0xff);
   if (length < 2 ** 32) {
     const bytes = Buffer.alloc(5);
-    bytes[0] = LONG;
+    bytes[0] = LENGTH_32_BIT;
     bytes.writeUInt32BE(length, 1);
     return bytes;
   }
   const bytes = Buffer.alloc(9);
-  bytes[0] = LONG_64;
+  bytes[0] = LENGTH_64_BIT;
   bytes.writeBigUInt64BE(BigInt(length), 1);
   return bytes;
 }
@@ -55,38 +55,38 @@ export function encodeString(value: Uint8Array): readonly Uint8Array[] {
 
 export class RdbReader {
   readonly #bytes: Buffer;
-  #at = 0;
-  #unpacked = 0;
+  #offset = 0;
+  #decompressedBytes = 0;
 
   constructor(bytes: Buffer) {
     this.#bytes = bytes;
   }
 
   get ended(): boolean {
-    return this.#at === this.#bytes.length;
+    return this.#offset === this.#bytes.length;
   }
 
   /** Consumes `count` bytes. Returns null if fewer remain. */
   take(count: number): Buffer | null {
-    if (count > this.#bytes.length - this.#at) return null;
-    this.#at += count;
-    return this.#bytes.subarray(this.#at - count, this.#at);
+    if (count > this.#bytes.length - this.#offset) return null;
+    this.#offset += count;
+    return this.#bytes.subarray(this.#offset - count, this.#offset);
   }
 
   /** Reads a length-encoded number. Returns null if it is malformed or not a safe integer. */
   number(): number | null {
-    const found = this.#length();
-    return found !== null && 'length' in found && Number.isSafeInteger(found.length)
-      ? found.length
+    const header = this.#length();
+    return header !== null && 'length' in header && Number.isSafeInteger(header.length)
+      ? header.length
       : null;
   }
 
   /** Reads a string in any encoding. Returns null if it is malformed. */
   string(): Buffer | null {
-    const found = this.#length();
-    if (found === null) return null;
-    if ('length' in found) return this.take(found.length);
-    switch (found.encoding) {
+    const header = this.#length();
+    if (header === null) return null;
+    if ('length' in header) return this.take(header.length);
+    switch (header.encoding) {
       case INT8:
         return this.#integer(1);
       case INT16:
@@ -103,13 +103,14 @@ export class RdbReader {
   #length(): { readonly length: number } | { readonly encoding: number } | null {
     const first = this.take(1)?.[0];
     if (first === undefined) return null;
-    if (first >> 6 === SHORT) return { length: first };
+    if (first >> 6 === LENGTH_6_BIT) return { length: first };
     if (first >> 6 === ENCODED) return { encoding: first & 0x3f };
-    if (first >> 6 === MIDDLE) {
+    if (first >> 6 === LENGTH_14_BIT) {
       const low = this.take(1)?.[0];
       return low === undefined ? null : { length: ((first & 0x3f) << 8) | low };
     }
-    const bytes = first === LONG ? this.take(4) : first === LONG_64 ? this.take(8) : null;
+    const bytes =
+      first === LENGTH_32_BIT ? this.take(4) : first === LENGTH_64_BIT ? this.take(8) : null;
     if (bytes === null) return null;
     return { length: bytes.length === 4 ? bytes.readUInt32BE() : Number(bytes.readBigUInt64BE()) };
   }
@@ -120,11 +121,11 @@ export class RdbReader {
   }
 
   #compressed(): Buffer | null {
-    const packed = this.number();
+    const compressedLength = this.number();
     const length = this.number();
-    const input = packed === null ? null : this.take(packed);
+    const input = compressedLength === null ? null : this.take(compressedLength);
     if (input === null || length === null) return null;
-    this.#unpacked += length;
-    return this.#unpacked > MAX_VALUE_BYTES ? null : decompress(input, length);
+    this.#decompressedBytes += length;
+    return this.#decompressedBytes > MAX_VALUE_BYTES ? null : decompress(input, length);
   }
 }

@@ -5,10 +5,10 @@
  */
 import { assert } from '../../common/assert.js';
 import type { LogIndex, MonoMs } from '../../common/ids.js';
-import type { AppliedEntry, CommittedEntry, Machine } from '../../kv/types.js';
+import type { AppliedEntry, CommittedEntry, StateMachine } from '../../kv/types.js';
 
 export interface ApplierHost {
-  machine(): Machine | null;
+  machine(): StateMachine | null;
   /** The entry from memory; undefined: it has to be fetched. */
   entry(index: LogIndex): CommittedEntry | undefined;
   /** Brings entries from `from` on into memory, at least one. */
@@ -144,12 +144,12 @@ export class Applier {
     );
   }
 
-  #applyAlone(machine: Machine, entry: CommittedEntry): void {
+  #applyAlone(machine: StateMachine, entry: CommittedEntry): void {
     this.#apply(machine, entry);
     this.#host.onRun(this.#applied);
   }
 
-  #apply(machine: Machine, entry: CommittedEntry): number {
+  #apply(machine: StateMachine, entry: CommittedEntry): number {
     assert(entry.index === this.#applied + 1, 'entries are applied one after the other');
     const applied = machine.apply(entry);
     this.#applied = entry.index;

@@ -5,11 +5,11 @@
 
 import { isBatchLargeEnough } from '../../common/adaptive-batcher.js';
 import { growsData } from '../../common/commands/route.js';
-import { resolveTimes } from '../../common/commands/times.js';
+import { resolveRelativeExpiry } from '../../common/commands/times.js';
 import type { GroupId, LogIndex, MonoMs } from '../../common/ids.js';
 import type { ShardWrite } from '../../common/request.js';
 import { LoadSampler } from '../../common/shard/load-sampler.js';
-import type { AppliedEntry, CommittedEntry, Machine } from '../../kv/types.js';
+import type { AppliedEntry, CommittedEntry, StateMachine } from '../../kv/types.js';
 import type { Raft, ReadState } from '../../raft/types.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
 import { Housekeeping } from './housekeeping.js';
@@ -29,7 +29,7 @@ export interface Standing {
   /** Stopped, fenced or without a machine: nothing is answered from here. */
   readonly silent: boolean;
   readonly applied: LogIndex;
-  readonly machine: Machine | null;
+  readonly machine: StateMachine | null;
 }
 
 export interface CallersParts {
@@ -104,10 +104,10 @@ export class Callers {
   }
 
   /** Relative times become deadlines before they are proposed, so that the log holds a fact. */
-  #settleTimes(write: ShardWrite, machine: Machine): ShardWrite {
+  #settleTimes(write: ShardWrite, machine: StateMachine): ShardWrite {
     const now = this.#parts.host.clusterLatest();
     const from = now > machine.clusterTime ? now : machine.clusterTime;
-    const command = resolveTimes(write.command, from);
+    const command = resolveRelativeExpiry(write.command, from);
     return command === write.command ? write : { ...write, command };
   }
 
@@ -184,7 +184,7 @@ export class Callers {
 
   onEntry({ index, term }: CommittedEntry, applied: AppliedEntry): void {
     this.#writes.onApplied(index, term, applied.outcomes);
-    this.#house.onMeta(index, term, applied.meta ?? []);
+    this.#house.onMeta(index, term, applied.metadataReplies ?? []);
   }
 
   /** Applied moved on: reads whose index is reached run. */

@@ -5,14 +5,14 @@
  */
 import { assert, must } from '../../common/assert.js';
 import type { GroupId, LogIndex, ReplicaId } from '../../common/ids.js';
-import type { Machine } from '../../kv/types.js';
+import type { StateMachine } from '../../kv/types.js';
 import type { LogRecord } from '../../storage/wal/log.js';
 import type { ReplicaHost } from './types.js';
 
 export interface Received {
   readonly record: Extract<LogRecord, { readonly kind: 'snapshot' }>;
   /** Switches the store to it and opens the machine on it. */
-  install(): Promise<Machine>;
+  install(): Promise<StateMachine>;
   /** One of these is called, once. Refused: nothing of it is durable, it may be deleted. */
   refused(reason: string): void;
   installed(): void;
@@ -29,7 +29,7 @@ export interface InstallationParts {
   /** Nothing is read from here on. */
   readonly begin: () => void;
   /** The machine stands at `index`. */
-  readonly done: (machine: Machine, index: LogIndex) => void;
+  readonly done: (machine: StateMachine, index: LogIndex) => void;
 }
 
 export class Installation {

@@ -8,7 +8,7 @@
 import { RkvError } from '../../common/errors.js';
 import type { EpochMs, LogIndex, MonoMs } from '../../common/ids.js';
 import { LINEARIZABLE } from '../../common/request.js';
-import type { Machine, ReadResult } from '../../kv/types.js';
+import type { ReadResult, StateMachine } from '../../kv/types.js';
 import type { ReadState } from '../../raft/types.js';
 import type { PendingRead, ReplicaLimits } from './types.js';
 
@@ -28,7 +28,7 @@ interface Round {
 
 /** What the reads need of their replica. */
 export interface ReadHost {
-  machine(): Machine | null;
+  machine(): StateMachine | null;
   applied(): LogIndex;
   monotonic(): MonoMs;
   clusterNow(): EpochMs;
@@ -46,7 +46,7 @@ export interface ReadHost {
 }
 
 /** It waits to become part of a neighbour, which may have its keys already, and newer values. */
-export const isFrozen = (machine: Machine | null): boolean =>
+export const isFrozen = (machine: StateMachine | null): boolean =>
   machine?.state.descriptor.pact.kind === 'frozen';
 
 export class ReadQueue {

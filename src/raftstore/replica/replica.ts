@@ -9,7 +9,7 @@ import type { Descriptor } from '../../common/shard/descriptor.js';
 import { emptyDescriptor } from '../../common/shard/descriptor.js';
 import type { LoadSampler } from '../../common/shard/load-sampler.js';
 import { type ReplicaLocation, toRaftMembers } from '../../common/shard/members.js';
-import type { AppliedEntry, CommittedEntry, Machine } from '../../kv/types.js';
+import type { AppliedEntry, CommittedEntry, StateMachine } from '../../kv/types.js';
 import type {
   ConfChange,
   EntryId,
@@ -51,7 +51,7 @@ export class Replica implements Standing {
   };
   readonly where = new Whereabouts(() => this.descriptor);
   readonly #readys: Readys;
-  #machine: Machine | null;
+  #machine: StateMachine | null;
   /** What the machine stood on before it was given up for a snapshot; empty before the first. */
   #standing: Descriptor | null = null;
   #leads = false;
@@ -132,7 +132,7 @@ export class Replica implements Standing {
     return this.#machine?.state.descriptor ?? must(this.#standing, 'descriptor');
   }
 
-  get machine(): Machine | null {
+  get machine(): StateMachine | null {
     return this.#machine;
   }
 
@@ -275,7 +275,7 @@ export class Replica implements Standing {
     else this.#installation.complete().then(durable, rotten).catch(this.#fail);
   }
 
-  #onInstalled(machine: Machine, index: LogIndex): void {
+  #onInstalled(machine: StateMachine, index: LogIndex): void {
     this.#machine = machine;
     this.#cache.trim(index);
     this.#fenced = false;

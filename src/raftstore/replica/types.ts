@@ -13,7 +13,7 @@ import type {
 import type { Command, ReadConsistency, ShardWrite } from '../../common/request.js';
 import type { Descriptor, Member } from '../../common/shard/descriptor.js';
 import type { AppliedMerge } from '../../common/shard/merge.js';
-import type { AppliedSplit, CommittedEntry, Machine } from '../../kv/types.js';
+import type { AppliedSplit, CommittedEntry, StateMachine } from '../../kv/types.js';
 import type { EntryId, Message, Raft, SoftState } from '../../raft/types.js';
 import type { LogRecord } from '../../storage/wal/log.js';
 import type { ReadLog, RecentLog } from './shipping.js';
@@ -129,7 +129,7 @@ export interface ReplicaParts {
   readonly self: ReplicaId;
   readonly core: Raft;
   /** Null: an empty replica; a snapshot brings one. */
-  readonly machine: Machine | null;
+  readonly machine: StateMachine | null;
   readonly host: ReplicaHost;
   readonly limits: ReplicaLimits;
   readonly readLog: ReadLog;

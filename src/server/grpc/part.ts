@@ -1,7 +1,7 @@
 /** Which buckets a scan of a client's is of: a scan in any order takes them part after part. */
 
 import type { RoutedRequest } from '../../cluster/router/types.js';
-import { rowByCode } from '../../common/commands/catalog.js';
+import { specByCode } from '../../common/commands/catalog.js';
 import { BUCKETS } from '../../common/shard/slot.js';
 
 const isBucket = (word: string): boolean => /^\d{1,3}$/.test(word) && Number(word) < BUCKETS;
@@ -14,7 +14,7 @@ const isBucket = (word: string): boolean => /^\d{1,3}$/.test(word) && Number(wor
 export function withPart(request: RoutedRequest): RoutedRequest {
   const { command } = request;
   // Elsewhere these words are keys and values.
-  if (rowByCode(command.code)?.routing !== 'shards') return request;
+  if (specByCode(command.code)?.routing !== 'shards') return request;
   const words = command.args.slice(-4).map((arg) => (arg.length > 5 ? '' : `${Buffer.from(arg)}`));
   const [first, from = '', last, to = ''] = words;
   const isPart = first === 'FIRST' && last === 'LAST' && isBucket(from) && isBucket(to);

@@ -6,7 +6,7 @@
  * router may hold them until it has answered, what it keeps longer it copies.
  */
 
-import { rowByCode } from '../../common/commands/catalog.js';
+import { specByCode } from '../../common/commands/catalog.js';
 import { requestBytes } from '../../common/commands/grammar.js';
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/ids.js';
@@ -154,7 +154,7 @@ export class SessionStream {
     }
     const size = sizeOfAnswer(answer);
     const isTooLarge = size > this.#limits.replyBytes;
-    if (rowByCode(code)?.access === 'write') {
+    if (specByCode(code)?.access === 'write') {
       // It ran, whatever becomes of the reply.
       this.#reply(id, isTooLarge ? { kind: 'applied' } : answer);
     } else if (isTooLarge) {

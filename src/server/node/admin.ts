@@ -6,7 +6,7 @@ import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import type { Router } from '../../cluster/router/types.js';
 import { must } from '../../common/assert.js';
 import { type Clock, sleep } from '../../common/clock.js';
-import { codeOf } from '../../common/commands/catalog.js';
+import { commandCode } from '../../common/commands/catalog.js';
 import { RkvError } from '../../common/errors.js';
 import { META_GROUP, type MonoMs, type NodeId, nodeId, shardId } from '../../common/ids.js';
 import { PROBE_DATABASE } from '../../common/limits.js';
@@ -177,12 +177,12 @@ async function probe(parts: AdminParts, timeoutMs: number) {
       const key = probeKey(shard.range.first, shard.range.last, token);
       const value = Buffer.from(token);
       const args = [key, value, ...PROBE_OPTIONS];
-      await run({ code: codeOf('set'), database: PROBE_DATABASE, args });
-      const read = await run({ code: codeOf('get'), database: PROBE_DATABASE, args: [key] });
+      await run({ code: commandCode('set'), database: PROBE_DATABASE, args });
+      const read = await run({ code: commandCode('get'), database: PROBE_DATABASE, args: [key] });
       if (read.kind !== 'item' || !value.equals(read.value)) {
         throw new RkvError('INTERNAL', `shard ${shard.id} did not return what was written`);
       }
-      await run({ code: codeOf('del'), database: PROBE_DATABASE, args: [key] });
+      await run({ code: commandCode('del'), database: PROBE_DATABASE, args: [key] });
     }),
   );
   return { shards: shards.map((shard) => shard.id) };
@@ -208,7 +208,7 @@ async function localRead(
   if (replica === undefined || replica.machine === null || replica.fenced) {
     throw new RkvError('NOT_FOUND', `no readable replica of shard ${shard.id} is on this node`);
   }
-  const command: Command = { code: codeOf('get'), database, args: [key] };
+  const command: Command = { code: commandCode('get'), database, args: [key] };
   const result = await replica.machine.read(command, parts.host.clusterClock.now(), true);
   if (result.kind !== 'reply') throw new RkvError('MOVED', 'the key has left this shard');
   return result.reply.kind === 'item' ? result.reply.value : null;

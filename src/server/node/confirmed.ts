@@ -6,7 +6,7 @@
 import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
 import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import { type Clock, sleep } from '../../common/clock.js';
-import { codeOf } from '../../common/commands/catalog.js';
+import { commandCode } from '../../common/commands/catalog.js';
 import { RkvError } from '../../common/errors.js';
 import type { RouteResult } from '../../common/forward.js';
 import { type GroupId, META_GROUP, type MonoMs, type NodeId } from '../../common/ids.js';
@@ -27,7 +27,7 @@ const LEADER_MS = 1_000;
 
 /** Any read will do: once it is answered, all that was acknowledged before it is applied there. */
 const ANY_READ = {
-  command: { code: codeOf('dbsize'), database: 0, args: [] },
+  command: { code: commandCode('dbsize'), database: 0, args: [] },
   mode: LINEARIZABLE,
 } as const;
 

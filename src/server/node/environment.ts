@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { type Clock, systemClock } from '../../common/clock.js';
 import type { GroupId } from '../../common/ids.js';
 import type { Options } from '../../config/options.js';
-import type { Machine } from '../../kv/types.js';
+import type { StateMachine } from '../../kv/types.js';
 import type { TraceEvent } from '../../raft/types.js';
 import type { Host } from '../../raftstore/host.js';
 import { type GrpcTransport, openGrpcTransport } from '../../rpc/transport/grpc-transport.js';
@@ -35,7 +35,7 @@ export interface Witness {
   /** Before its replicas are opened. */
   host(host: Host): void;
   log(log: Log): Log;
-  machine(group: GroupId, machine: Machine): Machine;
+  machine(group: GroupId, machine: StateMachine): StateMachine;
 }
 
 export interface Environment {

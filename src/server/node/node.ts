@@ -12,8 +12,8 @@ import { groupId, META_GROUP, nodeId } from '../../common/ids.js';
 import { type Logger, silentLogger } from '../../common/logging/logger.js';
 import { immutableOptions, inheritStoredOptions } from '../../config/options.js';
 import { validateAdvertisedAddresses, validateListenAddresses } from '../../config/validate.js';
-import { createMachine, type MachineOptions } from '../../kv/machine.js';
-import type { Machine, MetaContext } from '../../kv/types.js';
+import { createStateMachine, type StateMachineOptions } from '../../kv/machine.js';
+import type { MetadataApplyContext, StateMachine } from '../../kv/types.js';
 import { Host } from '../../raftstore/host.js';
 import type { Transport } from '../../rpc/transport/transport.js';
 import { createGate } from '../gate.js';
@@ -234,8 +234,8 @@ function createHost(
     spareBytes: (shrinks) => space.spareBytes(shrinks),
     clusterVersion: () => meta.metadata.clusterVersion,
     openMachine: (group, state) => {
-      const partner = (of: GroupId) => host.replicas.get(of)?.machine ?? undefined;
-      return openMachine({ group, state, meta, witness, partner });
+      const mergeSource = (of: GroupId) => host.replicas.get(of)?.machine ?? undefined;
+      return openMachine({ group, state, meta, witness, mergeSource });
     },
     bornMachine: (group, machine) => witness?.machine(group, machine) ?? machine,
     say: (line, fields) => logger.info(fields ?? {}, line),
@@ -327,18 +327,24 @@ async function stop({ clock, dataDir }: Assembly, parts: Stopping): Promise<void
   await dataDir.release();
 }
 
-interface MachineParts extends Required<Pick<MachineOptions, 'state' | 'partner'>> {
+interface MachineParts extends Required<Pick<StateMachineOptions, 'state' | 'partner'>> {
   readonly group: GroupId;
   readonly meta: MetadataState;
   readonly witness: Witness | null;
 }
 
-async function openMachine(parts: MachineParts): Promise<Machine> {
-  const { group, state, meta, witness, partner } = parts;
+async function openMachine(parts: MachineParts): Promise<StateMachine> {
+  const { group, state, meta, witness, mergeSource } = parts;
   if (group === META_GROUP) await meta.restore(state);
   const runner = {
-    meta: { apply: (command: Uint8Array, { state }: MetaContext) => meta.apply(command, state) },
+    meta: {
+      apply: (command: Uint8Array, { state }: MetadataApplyContext) => meta.apply(command, state),
+    },
   };
-  const machine = await createMachine({ state, partner, ...(group === META_GROUP ? runner : {}) });
+  const machine = await createStateMachine({
+    state,
+    mergeSource,
+    ...(group === META_GROUP ? runner : {}),
+  });
   return witness?.machine(group, machine) ?? machine;
 }

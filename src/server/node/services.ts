@@ -1,7 +1,7 @@
 /** What this node does when a peer calls: see `peer-calls.ts` for the table. */
 
 import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
-import { rowByCode } from '../../common/commands/catalog.js';
+import { specByCode } from '../../common/commands/catalog.js';
 import { groupId, type MonoMs, nodeId, replicaId } from '../../common/ids.js';
 import type { Host } from '../../raftstore/host.js';
 import type { MetaClient } from './meta-client.js';
@@ -27,7 +27,7 @@ export function peerServices(parts: ServiceParts): PeerServices {
       if (forward.kind === 'write' && forward.relay && leader !== null && leader !== host.node) {
         const { relay: _handedOn, ...write } = forward;
         parts.forward(leader, write, deadline - parts.now(), done);
-      } else if (replica === undefined || rowByCode(command.code) === undefined) {
+      } else if (replica === undefined || specByCode(command.code) === undefined) {
         done({ kind: 'not-leader' });
       } else if (forward.kind === 'write') {
         replica.write({ write: forward.write, deadline, done });

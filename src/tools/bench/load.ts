@@ -4,7 +4,7 @@
  * time, which avoids coordinated omission.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import { codeOf } from '../../common/commands/catalog.js';
+import { commandCode } from '../../common/commands/catalog.js';
 import { RkvError } from '../../common/errors.js';
 import { createPrng } from '../../common/prng.js';
 import type { Reply } from '../../common/reply.js';
@@ -26,8 +26,8 @@ const OPEN_LOOP_STEP_MS = 1;
 const ERROR_BACKOFF_MS = 5;
 const RATIO_SCALE = 1_000_000;
 
-const GET = codeOf('get');
-const SET = codeOf('set');
+const GET = commandCode('get');
+const SET = commandCode('set');
 
 export class LoadRun {
   readonly #target: Target;

@@ -5,7 +5,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Client } from '../../client/client.js';
 import { must } from '../../common/assert.js';
-import { codeOf } from '../../common/commands/catalog.js';
+import { commandCode } from '../../common/commands/catalog.js';
 import { RkvError, toRkvError } from '../../common/errors.js';
 import { MAX_VALUE_BYTES } from '../../common/limits.js';
 import type { Command, ReadMode } from '../../common/request.js';
@@ -149,7 +149,7 @@ class Bench {
   async prefill(): Promise<number> {
     const { keys, valueBytes, seed } = this.#options;
     const values = createValueGenerator(valueBytes, seed, this.#runId);
-    const set = codeOf('set');
+    const set = commandCode('set');
     const writes = new Map<Command, Pick<Operation, 'key' | 'id' | 'callUs'>>();
     let lastId = 0;
     const write = (key: number): Command => {
@@ -226,7 +226,7 @@ class Bench {
     onValue: (key: number, value: Uint8Array | null) => void,
   ): Promise<void> {
     const keyByCommand = new Map<Command, number>();
-    const get = codeOf('get');
+    const get = commandCode('get');
     let next = 0;
     await this.#bulk({
       next: () => {
@@ -248,7 +248,7 @@ class Bench {
 
   /** Deletes the written keys. Resolves with an error message, or null on success. */
   async cleanUp(): Promise<string | null> {
-    const mdel = codeOf('mdel');
+    const mdel = commandCode('mdel');
     let key = 0;
     const next = (): Command | undefined => {
       const args: Buffer[] = [];

@@ -4,7 +4,7 @@ import type { RoutedRequest, RoutedResponse, Router } from '../../../src/cluster
 import { toByteKey } from '../../../src/common/bytes.js';
 import { systemClock } from '../../../src/common/clock.js';
 import type { Buckets } from '../../../src/common/commands/buckets.js';
-import { rowByCode } from '../../../src/common/commands/catalog.js';
+import { specByCode } from '../../../src/common/commands/catalog.js';
 import { RkvError } from '../../../src/common/errors.js';
 import type { EpochMs, Revision } from '../../../src/common/ids.js';
 import type { Reply } from '../../../src/common/reply.js';
@@ -74,7 +74,7 @@ export class FakeStore {
     const [key, second, third] = args as [Uint8Array, Uint8Array, Uint8Array];
     const old = key === undefined ? undefined : this.data.get(toByteKey(key));
     const tokens = args.slice(2).map((token) => toByteKey(token));
-    switch (rowByCode(code)?.name) {
+    switch (specByCode(code)?.name) {
       case 'get':
         return this.#item(key);
       case 'set': {

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { chunkParts, MAX_CHUNK_KEYS } from '../../../src/cluster/router/chunks.js';
 import type { Part } from '../../../src/cluster/router/partition.js';
-import { codeOf } from '../../../src/common/commands/catalog.js';
+import { commandCode } from '../../../src/common/commands/catalog.js';
 import { keyBucket } from '../../../src/common/shard/slot.js';
 import { ok, setup } from './support.js';
 
@@ -11,7 +11,7 @@ const partOf = (keys: readonly string[]): Part => ({
   bucket: 0,
   otherBuckets: [],
   command: {
-    code: codeOf('mset'),
+    code: commandCode('mset'),
     database: 0,
     args: keys.flatMap((key, i) => [Buffer.from(key), Buffer.from(String(i))]),
   },

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { RoutedResponse } from '../../../src/cluster/router/types.js';
-import { codeOf } from '../../../src/common/commands/catalog.js';
+import { commandCode } from '../../../src/common/commands/catalog.js';
 import { encodeExec } from '../../../src/common/commands/exec.js';
 import { RkvError } from '../../../src/common/errors.js';
 import type { RouteResult } from '../../../src/common/forward.js';
@@ -330,7 +330,7 @@ describe('several shards', () => {
     expect(state.local).toHaveLength(1);
     expect(state.forwarded).toHaveLength(1);
     const commands = [FIRST, SECOND].map((key) => ({
-      code: codeOf('get'),
+      code: commandCode('get'),
       database: 0,
       args: [Buffer.from(key)],
     }));

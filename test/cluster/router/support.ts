@@ -6,7 +6,7 @@ import type {
   RoutedResponse,
   RouterDeps,
 } from '../../../src/cluster/router/types.js';
-import { codeOf } from '../../../src/common/commands/catalog.js';
+import { commandCode } from '../../../src/common/commands/catalog.js';
 import type { ForwardRequest, RouteResult } from '../../../src/common/forward.js';
 import type { EpochMs, GroupId, MonoMs, NodeId } from '../../../src/common/ids.js';
 import { epoch, groupId, nodeId } from '../../../src/common/ids.js';
@@ -104,7 +104,11 @@ export function setup() {
   ) =>
     router.execute(
       {
-        command: { code: codeOf(name), database: 0, args: args.map((arg) => Buffer.from(arg)) },
+        command: {
+          code: commandCode(name),
+          database: 0,
+          args: args.map((arg) => Buffer.from(arg)),
+        },
         requestId: null,
         read,
         deadline: (clock.monotonic() + timeoutMs) as MonoMs,

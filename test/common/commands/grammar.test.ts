@@ -1,6 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { CATALOG, codeOf, rowByCode, rowByName } from '../../../src/common/commands/catalog.js';
+import {
+  COMMAND_TABLE,
+  commandCode,
+  specByCode,
+  specByName,
+} from '../../../src/common/commands/catalog.js';
 import {
   checkArgs,
   checkCommand,
@@ -9,7 +14,7 @@ import {
   parseOptions,
 } from '../../../src/common/commands/grammar.js';
 import { parseInteger, parseSafeInteger } from '../../../src/common/commands/integer.js';
-import { relativeTimeAt, resolveTimes } from '../../../src/common/commands/times.js';
+import { relativeTimeAt, resolveRelativeExpiry } from '../../../src/common/commands/times.js';
 import type { EpochMs } from '../../../src/common/ids.js';
 import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../../src/common/limits.js';
 import type { Command } from '../../../src/common/request.js';
@@ -17,7 +22,7 @@ import { dumpString } from '../../../src/kv/values/dump.js';
 
 const bytes = (text: string): Uint8Array => Buffer.from(text, 'latin1');
 const command = (name: string, ...args: (string | Uint8Array)[]): Command => ({
-  code: codeOf(name),
+  code: commandCode(name),
   database: 0,
   args: args.map((arg) => (typeof arg === 'string' ? bytes(arg) : arg)),
 });
@@ -27,18 +32,18 @@ const check = (name: string, ...args: (string | Uint8Array)[]): string | null =>
 
 describe('catalogue', () => {
   it('finds each row by name in any case and by code', () => {
-    expect(new Set(CATALOG.map((row) => row.name)).size).toBe(CATALOG.length);
-    for (const row of CATALOG) {
-      expect(rowByCode(row.code)).toBe(row);
-      expect(rowByName(row.name.toUpperCase())).toBe(row);
-      expect(codeOf(row.name)).toBe(row.code);
+    expect(new Set(COMMAND_TABLE.map((row) => row.name)).size).toBe(COMMAND_TABLE.length);
+    for (const row of COMMAND_TABLE) {
+      expect(specByCode(row.code)).toBe(row);
+      expect(specByName(row.name.toUpperCase())).toBe(row);
+      expect(commandCode(row.name)).toBe(row.code);
     }
-    expect(rowByName('__proto__')).toBeUndefined();
-    expect(rowByCode(9999)).toBeUndefined();
+    expect(specByName('__proto__')).toBeUndefined();
+    expect(specByCode(9999)).toBeUndefined();
   });
 
   it('never changes a code that logs hold', () => {
-    const codes = Object.fromEntries(CATALOG.map((row) => [row.code, row.name]));
+    const codes = Object.fromEntries(COMMAND_TABLE.map((row) => [row.code, row.name]));
     expect(codes).toMatchObject({
       1: 'get',
       2: 'set',
@@ -156,7 +161,7 @@ describe('grammar', () => {
   });
 
   it('reads options without caring for case', () => {
-    const row = rowByCode(codeOf('set'));
+    const row = specByCode(commandCode('set'));
     if (row === undefined) throw new Error('no set');
     const options = parseOptions(row, command('set', 'k', 'v', 'get', 'IfRev', '7').args);
     expect(isProblem(options)).toBe(false);
@@ -170,10 +175,14 @@ describe('grammar', () => {
     const words = fc.constantFrom('NX', 'GET', 'PX', 'PXAT', '5', 'LIMIT', 'PREFIX', '__proto__');
     const arg = fc.oneof(words.map(bytes), fc.uint8Array({ maxLength: 20 }));
     fc.assert(
-      fc.property(fc.constantFrom(...CATALOG), fc.array(arg, { maxLength: 8 }), (row, args) => {
-        const problem = checkArgs(row, args);
-        if (problem === null) expect(fitsArity(row, args)).toBe(true);
-      }),
+      fc.property(
+        fc.constantFrom(...COMMAND_TABLE),
+        fc.array(arg, { maxLength: 8 }),
+        (row, args) => {
+          const problem = checkArgs(row, args);
+          if (problem === null) expect(fitsArity(row, args)).toBe(true);
+        },
+      ),
       { numRuns: 2000 },
     );
   });
@@ -198,24 +207,24 @@ describe('integers', () => {
 describe('relative times', () => {
   it('become absolute, once', () => {
     const now = 1_000 as EpochMs;
-    const set = resolveTimes(command('set', 'k', 'v', 'GET', 'px', '50'), now);
+    const set = resolveRelativeExpiry(command('set', 'k', 'v', 'GET', 'px', '50'), now);
     expect(text(set)).toEqual(['k', 'v', 'GET', 'PXAT', '1050']);
-    expect(resolveTimes(set, 9_999 as EpochMs)).toBe(set);
-    expect(text(resolveTimes(command('expire', 'k', 'PX', '1'), now))).toEqual([
+    expect(resolveRelativeExpiry(set, 9_999 as EpochMs)).toBe(set);
+    expect(text(resolveRelativeExpiry(command('expire', 'k', 'PX', '1'), now))).toEqual([
       'k',
       'PXAT',
       '1001',
     ]);
-    const far = resolveTimes(command('expire', 'k', 'PX', '9007199254740991'), now);
+    const far = resolveRelativeExpiry(command('expire', 'k', 'PX', '9007199254740991'), now);
     expect(text(far)[2]).toBe('9007199254740991');
   });
 
   it('are not seen where PX is a value or an option’s argument', () => {
     for (const one of [command('set', 'PX', 'PX'), command('cas', 'k', 'PX', '5')]) {
       expect(relativeTimeAt(one)).toBe(-1);
-      expect(resolveTimes(one, 5 as EpochMs)).toBe(one);
+      expect(resolveRelativeExpiry(one, 5 as EpochMs)).toBe(one);
     }
     const scan = command('scan', '', '', 'PREFIX', 'PX');
-    expect(resolveTimes(scan, 5 as EpochMs)).toBe(scan);
+    expect(resolveRelativeExpiry(scan, 5 as EpochMs)).toBe(scan);
   });
 });

@@ -3,8 +3,8 @@
  */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { codeOf } from '../../../src/common/commands/catalog.js';
-import { mergeReplies, type ReplyPart, rowOf } from '../../../src/common/commands/route.js';
+import { commandCode } from '../../../src/common/commands/catalog.js';
+import { getSpec, mergeReplies, type ReplyPart } from '../../../src/common/commands/route.js';
 import type { Revision } from '../../../src/common/ids.js';
 import {
   MAX_FORWARDED_REPLY_BYTES,
@@ -33,7 +33,7 @@ const LARGEST = Buffer.alloc(MAX_VALUE_BYTES);
 const MAX_BYTES = Math.min(DEFAULT_GRPC_LIMITS.replyBytes, MAX_FORWARDED_REPLY_BYTES);
 
 const scanOf = (...words: readonly (string | Uint8Array)[]) => ({
-  code: codeOf('scan'),
+  code: commandCode('scan'),
   database: 0,
   args: ['', '', ...words].map((word) => Buffer.from(word)),
 });
@@ -80,7 +80,7 @@ function pagesOf(stored: readonly Stored[], { limit, reverse }: Scan): Page[] {
         limit,
       ),
     );
-    const page = mergeReplies(rowOf(command), command, parts);
+    const page = mergeReplies(getSpec(command), command, parts);
     if (page.kind !== 'page') throw new Error(page.kind);
     pages.push(page);
     next = page.next;
@@ -137,7 +137,7 @@ it('a count takes no room: its page is not cut', () => {
   const item = itemOf({ key: Buffer.alloc(MAX_KEY_BYTES), size: 0, shard: 0 });
   const items = Array.from({ length: 1000 }, () => item);
   const parts = [{ positions: null, reply: { kind: 'page' as const, items, next: null } }];
-  expect(mergeReplies(rowOf(command), command, parts)).toEqual({
+  expect(mergeReplies(getSpec(command), command, parts)).toEqual({
     kind: 'list',
     items: [{ kind: 'integer', value: 1000n }, { kind: 'null' }],
   });

@@ -1,14 +1,19 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { codeOf } from '../../../src/common/commands/catalog.js';
-import { keysOf, mergeReplies, rowOf, splitCommand } from '../../../src/common/commands/route.js';
+import { commandCode } from '../../../src/common/commands/catalog.js';
+import {
+  commandKeys,
+  getSpec,
+  mergeReplies,
+  splitCommand,
+} from '../../../src/common/commands/route.js';
 import type { Revision } from '../../../src/common/ids.js';
 import type { PageItem, Reply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
 
 const bytes = (text: string): Uint8Array => Buffer.from(text, 'latin1');
 const command = (name: string, ...args: string[]): Command => ({
-  code: codeOf(name),
+  code: commandCode(name),
   database: 3,
   args: args.map(bytes),
 });
@@ -20,29 +25,29 @@ const group = (key: Uint8Array): number => (key[0] ?? 0) % 3;
 describe('split by key', () => {
   it('leaves a command of one key, or of one group, as it is', () => {
     const get = command('get', 'a');
-    expect(splitCommand(rowOf(get), get, group)).toEqual([
+    expect(splitCommand(getSpec(get), get, group)).toEqual([
       { group: group(bytes('a')), command: get, positions: null },
     ]);
     const mget = command('mget', 'a', 'a', 'd');
-    expect(splitCommand(rowOf(mget), mget, () => 7)[0]?.command).toBe(mget);
+    expect(splitCommand(getSpec(mget), mget, () => 7)[0]?.command).toBe(mget);
   });
 
   it('keeps pairs together and says where each key stood', () => {
     const mset = command('mset', 'a', '1', 'b', '2', 'a', '3');
-    const parts = splitCommand(rowOf(mset), mset, group);
+    const parts = splitCommand(getSpec(mset), mset, group);
     expect(parts.map((part) => [part.group, texts(part.command.args), part.positions])).toEqual([
       [1, ['a', '1', 'a', '3'], [0, 2]],
       [2, ['b', '2'], [1]],
     ]);
     expect(parts[0]?.command.database).toBe(3);
-    expect(texts(keysOf(rowOf(mset), mset.args))).toEqual(['a', 'b', 'a']);
+    expect(texts(commandKeys(getSpec(mset), mset.args))).toEqual(['a', 'b', 'a']);
   });
 
   it('merges lists into the order of the keys, however they were split', () => {
     fc.assert(
       fc.property(fc.array(fc.string({ minLength: 1, maxLength: 3 }), { minLength: 1 }), (keys) => {
         const mget = command('mget', ...keys);
-        const row = rowOf(mget);
+        const row = getSpec(mget);
         const parts = splitCommand(row, mget, group).map((part) => ({
           positions: part.positions,
           reply: {
@@ -62,7 +67,7 @@ describe('split by key', () => {
 describe('merge', () => {
   it('adds counts, and hands a failure on', () => {
     const mdel = command('mdel', 'a', 'b');
-    const row = rowOf(mdel);
+    const row = getSpec(mdel);
     const parts = [
       { reply: integer(2), positions: [0] },
       { reply: integer(3), positions: [1] },
@@ -94,7 +99,7 @@ describe('merge', () => {
     ];
   };
   const merge = (scan: Command, ...parts: ReturnType<typeof page>[]) =>
-    shown(mergeReplies(rowOf(scan), scan, parts));
+    shown(mergeReplies(getSpec(scan), scan, parts));
 
   it('ends a page where the slowest shard stopped', () => {
     expect(merge(command('scan', '', ''), page('adg', 'g'), page('bchx', null))).toEqual([
@@ -160,7 +165,7 @@ describe('merge', () => {
                 },
               };
             });
-            const merged = mergeReplies(rowOf(scan), scan, parts);
+            const merged = mergeReplies(getSpec(scan), scan, parts);
             if (merged.kind !== 'page') throw new Error('no page');
             expect(merged.items.length).toBeLessThanOrEqual(limit);
             seen.push(...texts(merged.items.map((one) => one.key)));

@@ -1,12 +1,12 @@
 /** What the sample says of a load that is known. */
 import { describe, expect, it } from 'vitest';
-import { codeOf } from '../../../src/common/commands/catalog.js';
+import { commandCode } from '../../../src/common/commands/catalog.js';
 import { LoadSampler } from '../../../src/common/shard/load-sampler.js';
 import { BUCKETS, keyBucket } from '../../../src/common/shard/slot.js';
 
 const all = { first: 0, last: BUCKETS - 1 };
 const get = (key: string, database = 0) => ({
-  code: codeOf('get'),
+  code: commandCode('get'),
   database,
   args: [Buffer.from(key)],
 });
@@ -56,7 +56,11 @@ describe('the heat of a shard', () => {
 
   it('samples commands of many keys, and lets those without one pass', () => {
     const heat = new LoadSampler(3);
-    const mget = { code: codeOf('mget'), database: 0, args: ['a', 'b'].map((k) => Buffer.from(k)) };
+    const mget = {
+      code: commandCode('mget'),
+      database: 0,
+      args: ['a', 'b'].map((k) => Buffer.from(k)),
+    };
     for (let i = 0; i < 100_000; i++) heat.record(mget);
     expect(
       heat
@@ -64,6 +68,6 @@ describe('the heat of a shard', () => {
         .map(({ key }) => key)
         .sort(),
     ).toEqual(['a', 'b']);
-    expect(() => heat.record({ code: codeOf('dbsize'), database: 0, args: [] })).not.toThrow();
+    expect(() => heat.record({ code: commandCode('dbsize'), database: 0, args: [] })).not.toThrow();
   });
 });

@@ -1,6 +1,6 @@
 /** Bits of strings; test/server/resp/commands/differential.test.ts holds them against a real Redis. */
 import { describe, expect, it } from 'vitest';
-import { BIT_ROWS } from '../../../src/common/commands/bits.js';
+import { BIT_SPECS } from '../../../src/common/commands/bits.js';
 import { MAX_VALUE_BYTES } from '../../../src/common/limits.js';
 import { noting } from './noting.js';
 
@@ -101,4 +101,4 @@ describe.each([false, true])('bits, rows read slowly: %s', (slow) => {
   });
 });
 
-coverage(BIT_ROWS);
+coverage(BIT_SPECS);

@@ -1,8 +1,8 @@
 /** What each command on hashes answers and leaves behind, as Redis documents it. */
 import { describe, expect, it, vi } from 'vitest';
-import { HASH_ROWS } from '../../../src/common/commands/hashes.js';
+import { HASH_SPECS } from '../../../src/common/commands/hashes.js';
 import { revision } from '../../../src/common/ids.js';
-import { encodeHashHead } from '../../../src/kv/collections/field-codec.js';
+import { encodeHashMeta } from '../../../src/kv/collections/field-codec.js';
 import { noting } from './noting.js';
 
 const { open, coverage } = noting();
@@ -67,7 +67,7 @@ describe('fields of hashes', () => {
       hvals: [],
       hscan: [],
     };
-    for (const { name, access } of HASH_ROWS) {
+    for (const { name, access } of HASH_SPECS) {
       const args = ['string', ...(fits[name] ?? ['f'])];
       const run = access === 'read' ? driver.read(name, ...args) : driver.write(name, ...args);
       expect(await run, name).toBe('WRONG_TYPE');
@@ -151,7 +151,7 @@ describe('a whole hash', () => {
     expect(await driver.read('hmget', 'third', 'a', 'b', 'gone')).toBe('[1, 2, null]');
     expect(await driver.read('hpttl', 'third', 'a', 'b')).toBe('[100, -1]');
     driver.time = now + 100;
-    await driver.apply((await driver.machine.due(driver.time as never, 10)) as never);
+    await driver.apply((await driver.machine.nextExpiryEntry(driver.time as never, 10)) as never);
     expect(await driver.read('exists', 'other')).toBe('0');
     expect(await driver.read('hlen', 'third')).toBe('1');
   });
@@ -187,7 +187,7 @@ describe('a whole hash', () => {
     vi.spyOn(state, 'head').mockImplementation((place) => {
       const found = head(place);
       if (!found || place.key !== 'fields') return found;
-      return { ...found, value: encodeHashHead({ count: 250_001, dueRevision: revision(0) }) };
+      return { ...found, value: encodeHashMeta({ count: 250_001, expiryRevision: revision(0) }) };
     });
     const reads = vi.spyOn(state, 'elements');
     for (const name of ['hgetall', 'hkeys', 'hvals']) {
@@ -242,7 +242,7 @@ describe('deadlines of fields', () => {
       (
         await driver.machine.read(
           {
-            code: (await import('../../../src/common/commands/catalog.js')).codeOf(name),
+            code: (await import('../../../src/common/commands/catalog.js')).commandCode(name),
             database: 0,
             args: args.map((one) => Buffer.from(one)),
           },
@@ -261,7 +261,7 @@ describe('deadlines of fields', () => {
     expect(await driver.write('hsetnx', 'h', 'a', 'again')).toBe('1');
     expect(await driver.read('hget', 'h', 'a')).toBe('again');
     expect(await driver.read('hlen', 'h')).toBe('3');
-    const early = await driver.machine.due(driver.time as never, 10);
+    const early = await driver.machine.nextExpiryEntry(driver.time as never, 10);
     expect(early).toMatchObject({
       kind: 'expireFields',
       hashes: [{ fields: [], next: now + 300 }],
@@ -269,7 +269,7 @@ describe('deadlines of fields', () => {
     await driver.apply(early as never);
     expect(driver.state.nextExpiry()).toBe(now + 300);
     driver.time = now + 300;
-    const due = await driver.machine.due(driver.time as never, 10);
+    const due = await driver.machine.nextExpiryEntry(driver.time as never, 10);
     expect(due).toMatchObject({ hashes: [{ next: null, fields: [{ deadline: now + 300 }] }] });
     await driver.apply(due as never);
     expect(await driver.read('hlen', 'h')).toBe('2');
@@ -282,17 +282,17 @@ describe('deadlines of fields', () => {
     await driver.write('hset', 'h', 'a', '1');
     await driver.write('hexpire', 'h', 'ANY', 'PXAT', now + 100, 'a');
     driver.time = now + 100;
-    const due = await driver.machine.due(driver.time as never, 10);
+    const due = await driver.machine.nextExpiryEntry(driver.time as never, 10);
     driver.time = now + 50;
     await driver.write('hexpire', 'h', 'ANY', 'PXAT', now + 200, 'a');
     driver.time = now + 100;
     await driver.apply(due as never);
     expect(await driver.read('hget', 'h', 'a')).toBe('1');
     expect(driver.state.nextExpiry()).toBe(now + 100);
-    await driver.apply((await driver.machine.due(driver.time as never, 10)) as never);
+    await driver.apply((await driver.machine.nextExpiryEntry(driver.time as never, 10)) as never);
     expect(driver.state.nextExpiry()).toBe(now + 200);
     driver.time = now + 200;
-    await driver.apply((await driver.machine.due(driver.time as never, 10)) as never);
+    await driver.apply((await driver.machine.nextExpiryEntry(driver.time as never, 10)) as never);
     expect(await driver.read('exists', 'h')).toBe('0');
   });
 
@@ -304,8 +304,8 @@ describe('deadlines of fields', () => {
     await driver.write('expire', 'h', 'PXAT', now + 101);
     await driver.write('set', 'k', 'v', 'PXAT', now + 102);
     driver.time = now + 200;
-    await driver.apply((await driver.machine.due(driver.time as never, 1)) as never);
-    await driver.apply((await driver.machine.due(driver.time as never, 1)) as never);
+    await driver.apply((await driver.machine.nextExpiryEntry(driver.time as never, 1)) as never);
+    await driver.apply((await driver.machine.nextExpiryEntry(driver.time as never, 1)) as never);
     expect(driver.state.counts().keys).toBe(0);
     expect(driver.state.nextExpiry()).toBeNull();
   });
@@ -349,4 +349,4 @@ describe('deadlines of fields', () => {
   });
 });
 
-coverage(HASH_ROWS);
+coverage(HASH_SPECS);

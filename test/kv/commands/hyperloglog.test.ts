@@ -1,13 +1,13 @@
 /** HyperLogLogs; test/server/resp/commands/differential.test.ts holds their bytes against a real Redis. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { HYPERLOGLOG_ROWS } from '../../../src/common/commands/hyperloglog.js';
-import { emptySparse, raise } from '../../../src/kv/values/hll-sparse.js';
+import { HYPERLOGLOG_SPECS } from '../../../src/common/commands/hyperloglog.js';
+import { emptySparse, raiseSparseRegister } from '../../../src/kv/values/hll-sparse.js';
 import {
+  decodeRegisters,
   emptyHyperLogLog,
   estimate,
   raiseRegister,
-  registersOf,
 } from '../../../src/kv/values/hyperloglog.js';
 import { noting } from './noting.js';
 
@@ -47,16 +47,16 @@ describe('hyperloglog', () => {
           value = raised as Buffer;
           expected[register] = Math.max(expected[register] as number, count);
         }
-        expect(registersOf(value)).toEqual(expected);
+        expect(decodeRegisters(value)).toEqual(expected);
       }),
       { numRuns: 60 },
     );
   });
 
   it('leaves the sparse form when it grows too long or a register too high', () => {
-    expect(raise(emptySparse(), 5, 33, 3000)).toBe('dense');
-    expect(raise(emptySparse(), 5, 32, 3)).toBe('dense');
-    expect(raise(Buffer.from([0]), 5, 1, 3000)).toBeNull();
+    expect(raiseSparseRegister(emptySparse(), 5, 33, 3000)).toBe('dense');
+    expect(raiseSparseRegister(emptySparse(), 5, 32, 3)).toBe('dense');
+    expect(raiseSparseRegister(Buffer.from([0]), 5, 1, 3000)).toBeNull();
   });
 
   it('is off by about one percent', async () => {
@@ -68,8 +68,8 @@ describe('hyperloglog', () => {
     const count = Number(await one.read('pfcount', 'k'));
     expect(Math.abs(count - 20_000)).toBeLessThan(500);
     value = raiseRegister(value, 3, 51) as Buffer;
-    expect(estimate(registersOf(value) as Uint8Array)).toBe(1);
+    expect(estimate(decodeRegisters(value) as Uint8Array)).toBe(1);
   });
 });
 
-coverage(HYPERLOGLOG_ROWS);
+coverage(HYPERLOGLOG_SPECS);

@@ -1,6 +1,6 @@
 /** Rows of keys beyond the first ones (those are in test/kv/commands.test.ts). */
 import { describe, expect, it } from 'vitest';
-import { KEY_ROWS } from '../../../src/common/commands/keys.js';
+import { KEY_SPECS } from '../../../src/common/commands/keys.js';
 import { command } from '../driver.js';
 import { noting } from './noting.js';
 
@@ -104,4 +104,4 @@ describe.each([false, true])('keys, rows read slowly: %s', (slow) => {
   });
 });
 
-coverage(KEY_ROWS);
+coverage(KEY_SPECS);

@@ -1,6 +1,6 @@
 /** Rows of all keys of a database; walks have test/kv/walk.test.ts. */
 import { describe, expect, it } from 'vitest';
-import { KEYSPACE_ROWS } from '../../../src/common/commands/keyspace.js';
+import { KEYSPACE_SPECS } from '../../../src/common/commands/keyspace.js';
 import { command } from '../driver.js';
 import { noting } from './noting.js';
 
@@ -41,4 +41,4 @@ describe.each([false, true])('keyspace, rows read slowly: %s', (slow) => {
   });
 });
 
-coverage(KEYSPACE_ROWS);
+coverage(KEYSPACE_SPECS);

@@ -1,13 +1,13 @@
 /** Drivers that note which rows ran, so that each family's test can say that it left none out. */
 import { expect, it } from 'vitest';
-import type { CommandRow } from '../../../src/common/commands/row.js';
+import type { CommandSpec } from '../../../src/common/commands/row.js';
 import { type Arg, Driver } from '../driver.js';
 
 export interface Noting {
   /** A driver of an empty shard. */
   open(slow?: boolean): Promise<Driver>;
   /** Call last: a test that every one of these rows ran. */
-  coverage(rows: readonly CommandRow[]): void;
+  coverage(rows: readonly CommandSpec[]): void;
 }
 
 export function noting(): Noting {

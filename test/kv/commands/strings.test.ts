@@ -1,6 +1,6 @@
 /** Rows of strings beyond the first ones (those are in test/kv/commands.test.ts). */
 import { describe, expect, it } from 'vitest';
-import { STRING_ROWS } from '../../../src/common/commands/strings.js';
+import { STRING_SPECS } from '../../../src/common/commands/strings.js';
 import { MAX_VALUE_BYTES } from '../../../src/common/limits.js';
 import { noting } from './noting.js';
 
@@ -153,4 +153,4 @@ describe('the first strings', () => {
   });
 });
 
-coverage(STRING_ROWS);
+coverage(STRING_SPECS);

@@ -2,8 +2,8 @@
 import { describe, expect, it } from 'vitest';
 import { decodeExec, encodeExec, type Transaction } from '../../../src/common/commands/exec.js';
 import { checkCommand } from '../../../src/common/commands/grammar.js';
-import { growsData, keysOf, rowOf } from '../../../src/common/commands/route.js';
-import { resolveTimes } from '../../../src/common/commands/times.js';
+import { commandKeys, getSpec, growsData } from '../../../src/common/commands/route.js';
+import { resolveRelativeExpiry } from '../../../src/common/commands/times.js';
 import type { EpochMs } from '../../../src/common/ids.js';
 import type { Command } from '../../../src/common/request.js';
 import { keyBucket } from '../../../src/common/shard/slot.js';
@@ -28,7 +28,7 @@ describe('exec', () => {
     const made = exec(commands, watched);
     expect(decodeExec(made.args)).toEqual({ watched, commands });
     expect(checkCommand(made)).toBeNull();
-    expect(keysOf(rowOf(made), made.args)).toHaveLength(2 + 1 + 200 + 1);
+    expect(commandKeys(getSpec(made), made.args)).toHaveLength(2 + 1 + 200 + 1);
     for (const args of [
       [],
       [new Uint8Array(0)],
@@ -57,11 +57,11 @@ describe('exec', () => {
 
   it('resolves relative times inside', () => {
     const made = exec([command('get', 'k'), command('set', 'k', 'v', 'PX', 50)]);
-    const resolved = resolveTimes(made, 1000 as EpochMs);
+    const resolved = resolveRelativeExpiry(made, 1000 as EpochMs);
     expect(decodeExec(resolved.args)?.commands[1]).toEqual(
       command('set', 'k', 'v', 'PXAT', '1050'),
     );
-    expect(resolveTimes(resolved, 2000 as EpochMs)).toBe(resolved);
+    expect(resolveRelativeExpiry(resolved, 2000 as EpochMs)).toBe(resolved);
   });
 
   it('runs all, in order, each seeing the ones before', async () => {

@@ -1,7 +1,7 @@
 /** DUMP, RESTORE, OBJECT, SORT; dumps are exchanged with a real Redis in the differential test. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { VALUE_ROWS } from '../../../src/common/commands/values.js';
+import { VALUE_SPECS } from '../../../src/common/commands/values.js';
 import { crc64 } from '../../../src/common/crc64.js';
 import type { EpochMs } from '../../../src/common/ids.js';
 import { MAX_MATERIALIZED_BYTES } from '../../../src/common/limits.js';
@@ -56,7 +56,7 @@ describe.each([false, true])('values, rows read slowly: %s', (slow) => {
     await one.advance();
     expect(await one.write('restore', 'late', payload)).toBe('1');
     expect(await one.read('hlen', 'late')).toBe('2');
-    const due = dumpHash([{ field: bytes('f'), value: bytes('v'), deadline: time as EpochMs }]);
+    const due = dumpHash([{ field: bytes('f'), value: bytes('v'), expiresAt: time as EpochMs }]);
     expect(await one.write('restore', 'none', due)).toBe('1');
     expect(await one.read('exists', 'none')).toBe('0');
     expect(await one.write('restore', 's', due, 'REPLACE')).toBe('1');
@@ -131,7 +131,7 @@ const anyField: fc.Arbitrary<DumpedField> = fc.record({
     fc.integer().map((number) => bytes(number)),
   ),
   deadline: fc.option(fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER })) as fc.Arbitrary<
-    DumpedField['deadline']
+    DumpedField['expiresAt']
   >,
 });
 const anyHash = fc.uniqueArray(anyField, {
@@ -258,7 +258,7 @@ describe('dumps', () => {
 const text = (value: Uint8Array): string => Buffer.from(value).toString('latin1');
 
 function plain(fields: readonly DumpedField[]) {
-  return fields.map(({ field, value, deadline }) => [text(field), text(value), deadline]);
+  return fields.map(({ field, value, expiresAt }) => [text(field), text(value), expiresAt]);
 }
 
 function plainOf(found: ReturnType<typeof restoreValue>) {
@@ -266,4 +266,4 @@ function plainOf(found: ReturnType<typeof restoreValue>) {
   return { kind: 'hash', fields: plain(found.fields) };
 }
 
-coverage(VALUE_ROWS);
+coverage(VALUE_SPECS);

@@ -1,14 +1,14 @@
 /** What a shard's table of sessions holds in memory, and who goes when the horizon passes. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { RecordPart } from '../../../src/kv/sessions/session.js';
+import type { DedupRecord } from '../../../src/kv/sessions/session.js';
 import { SessionTable, slotOfTime, timeOfSlot } from '../../../src/kv/sessions/table.js';
 import { descriptorWith } from '../../support/descriptor.js';
 import { at, session } from '../driver.js';
 import { FakeState } from '../fake-state.js';
 
 const open = (): SessionTable => new SessionTable(new FakeState(descriptorWith()));
-const partAt = (firstAttempt: number): RecordPart => ({
+const partAt = (firstAttempt: number): DedupRecord => ({
   bucket: 0,
   firstAttempt: at(firstAttempt),
   reply: { kind: 'null' },
@@ -28,7 +28,7 @@ describe('the list of seconds', () => {
         table.drop(client, second - 1);
       }
     }
-    expect(table.listed).toBe(clients.length);
+    expect(table.scheduledCount).toBe(clients.length);
   });
 
   it('finds all that the horizon passes, and nothing else', () => {
@@ -54,8 +54,8 @@ describe('the list of seconds', () => {
             signs.push({ name, time, isRecord: true });
           } else {
             const sender = table.get(name) ?? table.create(name, 0, at(0));
-            sender.markTime = at(Math.max(sender.markTime, time));
-            table.list(sender, sender.markTime);
+            sender.watermarkTime = at(Math.max(sender.watermarkTime, time));
+            table.scheduleExpiry(sender, sender.watermarkTime);
             table.dropBelow(sender, sequence);
             signs = signs.filter((one) => one.name !== name || !one.isRecord);
             signs.push({ name, time, isRecord: false });
@@ -63,7 +63,7 @@ describe('the list of seconds', () => {
           const sessions = new Set(signs.map((one) => one.name)).size;
           const records = signs.filter((one) => one.isRecord).length;
           expect(table.counts).toMatchObject({ sessions, records });
-          expect(table.listed).toBe(sessions);
+          expect(table.scheduledCount).toBe(sessions);
         }
       }),
       { numRuns: 500 },

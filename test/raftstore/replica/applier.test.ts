@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { type LogIndex, logIndex, type MonoMs, term } from '../../../src/common/ids.js';
-import type { AppliedEntry, CommittedEntry, Machine } from '../../../src/kv/types.js';
+import type { AppliedEntry, CommittedEntry, StateMachine } from '../../../src/kv/types.js';
 import { Applier } from '../../../src/raftstore/replica/applier.js';
 
 interface Setup {
@@ -58,7 +58,7 @@ function setup(loads: (index: number) => boolean = () => false): Setup {
       state.now += state.takes;
       return EMPTY;
     },
-  } as unknown as Machine;
+  } as unknown as StateMachine;
   const applier = new Applier(
     {
       machine: () => machine,

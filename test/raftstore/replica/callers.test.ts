@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { codeOf } from '../../../src/common/commands/catalog.js';
+import { commandCode } from '../../../src/common/commands/catalog.js';
 import { encodeExec } from '../../../src/common/commands/exec.js';
 import {
   type EpochMs,
@@ -12,7 +12,7 @@ import {
 import { PROBE_DATABASE } from '../../../src/common/limits.js';
 import type { Command } from '../../../src/common/request.js';
 import { NOT_MERGING } from '../../../src/common/shard/descriptor.js';
-import type { Machine } from '../../../src/kv/types.js';
+import type { StateMachine } from '../../../src/kv/types.js';
 import { dumpString } from '../../../src/kv/values/dump.js';
 import type { Raft } from '../../../src/raft/types.js';
 import { Callers } from '../../../src/raftstore/replica/callers.js';
@@ -33,7 +33,7 @@ function leader(trusted: boolean, spaceLow = false, clusterVersion = 1) {
     logBusy: () => false,
   } as unknown as ReplicaHost;
   const state = { descriptor: { pact: NOT_MERGING } };
-  const machine = { clusterTime: 0 as EpochMs, state } as unknown as Machine;
+  const machine = { clusterTime: 0 as EpochMs, state } as unknown as StateMachine;
   let last = 10;
   const propose = () => ({ ok: true, index: logIndex(++last), term: term(1) });
   return new Callers({
@@ -66,7 +66,7 @@ function answerTo(
   callers.write({
     write: {
       command: {
-        code: codeOf(name),
+        code: commandCode(name),
         database,
         args: args.map((arg) => Buffer.from(arg as string)),
       },
@@ -108,7 +108,7 @@ describe('a write that reaches a leader', () => {
     const late = Buffer.from('00036162630e00abf7e8421241b693', 'hex');
     const early = dumpString(Buffer.from('abc'));
     const restore = (payload: Uint8Array): Command => {
-      return { code: codeOf('restore'), database: 0, args: [Buffer.from('k'), payload] };
+      return { code: commandCode('restore'), database: 0, args: [Buffer.from('k'), payload] };
     };
     const exec = (payload: Uint8Array): readonly Uint8Array[] =>
       encodeExec({ watched: [], commands: [restore(payload)] }, 0).args;

@@ -4,7 +4,7 @@ import type { EpochMs, LogIndex, MonoMs } from '../../../src/common/ids.js';
 import { logIndex, shardId, term } from '../../../src/common/ids.js';
 import { LINEARIZABLE, type ReadConsistency } from '../../../src/common/request.js';
 import { type MergeState, NOT_MERGING } from '../../../src/common/shard/descriptor.js';
-import type { Machine, ReadResult } from '../../../src/kv/types.js';
+import type { ReadResult, StateMachine } from '../../../src/kv/types.js';
 import { ReadQueue } from '../../../src/raftstore/replica/reads.js';
 import type { PendingRead, ReplicaLimits } from '../../../src/raftstore/replica/types.js';
 
@@ -38,7 +38,7 @@ function setup() {
         return descriptor();
       },
     },
-  } as unknown as Machine;
+  } as unknown as StateMachine;
   const queue = new ReadQueue(limits, {
     machine: () => machine,
     applied: () => state.applied,

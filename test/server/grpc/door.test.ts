@@ -10,7 +10,7 @@ import {
   status,
 } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from 'vitest';
-import { codeOf } from '../../../src/common/commands/catalog.js';
+import { commandCode } from '../../../src/common/commands/catalog.js';
 import { RkvError } from '../../../src/common/errors.js';
 import { MAX_REQUEST_BYTES } from '../../../src/common/limits.js';
 import { KV_SESSION_PATH } from '../../../src/rpc/codec/client-codec/admin.js';
@@ -74,7 +74,7 @@ async function until(condition: () => boolean): Promise<void> {
 
 const request = (id: number, name: string, args: readonly Uint8Array[]): WireRequest => ({
   id,
-  command: { code: codeOf(name), database: 0, args },
+  command: { code: commandCode(name), database: 0, args },
   sequence: 0,
   mark: 0,
   firstAttempt: 0 as WireRequest['firstAttempt'],

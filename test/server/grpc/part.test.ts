@@ -1,12 +1,12 @@
 /** Buckets that a client names are the router's business; elsewhere the words are data. */
 import { describe, expect, it } from 'vitest';
-import { codeOf } from '../../../src/common/commands/catalog.js';
+import { commandCode } from '../../../src/common/commands/catalog.js';
 import type { MonoMs } from '../../../src/common/ids.js';
 import { LINEARIZABLE } from '../../../src/common/request.js';
 import { withPart } from '../../../src/server/grpc/part.js';
 
 const request = (name: string, ...words: string[]) => ({
-  command: { code: codeOf(name), database: 0, args: words.map((word) => Buffer.from(word)) },
+  command: { code: commandCode(name), database: 0, args: words.map((word) => Buffer.from(word)) },
   stamp: null,
   read: LINEARIZABLE,
   deadline: 1 as MonoMs,

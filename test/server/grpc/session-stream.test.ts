@@ -1,6 +1,6 @@
 /** What one client's stream runs in a turn: a frame can hold more than a node may do at once. */
 import { describe, expect, it } from 'vitest';
-import { codeOf } from '../../../src/common/commands/catalog.js';
+import { commandCode } from '../../../src/common/commands/catalog.js';
 import type { RkvError } from '../../../src/common/errors.js';
 import {
   encodeClientFrame,
@@ -18,7 +18,7 @@ import { manualClock } from '../../support/manual-clock.js';
 
 const get = (id: number): WireRequest => ({
   id,
-  command: { code: codeOf('get'), database: 0, args: [Buffer.from(`${id}`)] },
+  command: { code: commandCode('get'), database: 0, args: [Buffer.from(`${id}`)] },
   sequence: 0,
   mark: 0,
   firstAttempt: 0 as WireRequest['firstAttempt'],

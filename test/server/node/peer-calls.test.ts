@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Clock } from '../../../src/common/clock.js';
-import { codeOf } from '../../../src/common/commands/catalog.js';
+import { commandCode } from '../../../src/common/commands/catalog.js';
 import type { ForwardRequest, RouteResult } from '../../../src/common/forward.js';
 import { type EpochMs, epoch, groupId, nodeId } from '../../../src/common/ids.js';
 import { MAX_VALUE_BYTES } from '../../../src/common/limits.js';
@@ -15,7 +15,7 @@ import {
   serveCall,
 } from '../../../src/server/node/peer-calls.js';
 
-const command = { code: codeOf('get'), database: 0, args: [Buffer.from('k')] };
+const command = { code: commandCode('get'), database: 0, args: [Buffer.from('k')] };
 const stamp = { session: 's'.repeat(16), sequence: 1, mark: 1, firstAttempt: 1 as EpochMs };
 const group = groupId(1);
 const READ: ForwardRequest = { kind: 'read', group, command, mode: LINEARIZABLE };

@@ -1,7 +1,7 @@
 /** Commands on all keys over a machine that has them: what clients make of cursors and counts. */
 import { afterEach, describe, expect, it } from 'vitest';
 import type { Router } from '../../../src/cluster/router/types.js';
-import { naming } from '../../../src/common/commands/buckets.js';
+import { withBucketRange } from '../../../src/common/commands/buckets.js';
 import { encodePosition, keyHash } from '../../../src/common/commands/walk.js';
 import { RkvError } from '../../../src/common/errors.js';
 import type { Revision } from '../../../src/common/ids.js';
@@ -23,7 +23,7 @@ afterEach(async () => {
 /** One shard has all keys, whichever node of the three is asked. */
 const routerOver = (driver: Driver): Router => ({
   execute({ command, buckets }, done) {
-    const one = buckets === undefined ? command : naming(command, buckets);
+    const one = buckets === undefined ? command : withBucketRange(command, buckets);
     void driver.readRaw(one).then((result) => {
       done(result.kind === 'reply' ? result.reply : new RkvError('INTERNAL', result.kind));
     });

@@ -1,7 +1,7 @@
 /** Order of one connection's commands: scenario 88, as far as the door keeps it. */
 import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
-import { transactionOf } from '../../../src/common/commands/exec.js';
+import { parseTransaction } from '../../../src/common/commands/exec.js';
 import { RkvError } from '../../../src/common/errors.js';
 import type { Command } from '../../../src/common/request.js';
 import { type Answering, type FakeDoor, Strings, startFakeDoor } from './support/fake-door.js';
@@ -151,7 +151,7 @@ describe('a pipeline', () => {
     await until(() => fake.router.held.length === 1);
     fake.router.held[0]?.finish();
     const [together] = fake.router.held;
-    const { commands } = transactionOf(together?.command as Command);
+    const { commands } = parseTransaction(together?.command as Command);
     const done = commands.slice(0, 3).map((one) => fake.router.strings.run(one));
     const noRoom = commands.slice(3).map(() => ({ kind: 'failed', code: 'TOO_LARGE' }) as const);
     together?.answer({ kind: 'list', items: [...done, ...noRoom] });

@@ -4,7 +4,7 @@
  * waits for its moment on any node and strikes there, between the next few effects.
  */
 
-import { codeOf } from '../../../src/common/commands/catalog.js';
+import { commandCode } from '../../../src/common/commands/catalog.js';
 import type { GroupId, NodeId } from '../../../src/common/ids.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
 import type { LogRecord } from '../../../src/storage/wal/log.js';
@@ -61,7 +61,7 @@ const ALONE: readonly Moment[] = [
   'a flush is over',
 ];
 
-const FLUSH = codeOf('flush');
+const FLUSH = commandCode('flush');
 
 /** Sees the moments as they come, and tells whoever waits for one. */
 export class Moments implements Watcher {

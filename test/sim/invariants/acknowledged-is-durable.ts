@@ -4,7 +4,7 @@
  * Source: Ongaro 2014 (thesis), section 3.8 and 10.2.1; issue 3, "acknowledged is durable".
  */
 import type { GroupId, NodeId } from '../../../src/common/ids.js';
-import type { Machine } from '../../../src/kv/types.js';
+import type { StateMachine } from '../../../src/kv/types.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
 import type { Log } from '../../../src/storage/wal/log.js';
 import type { Outcome } from '../load/client.js';
@@ -51,7 +51,7 @@ export class AcknowledgedIsDurable implements Invariant {
     this.#voting.onStart(node);
   }
 
-  onOpened(node: NodeId, group: GroupId, machine: Machine): void {
+  onOpened(node: NodeId, group: GroupId, machine: StateMachine): void {
     this.#voting.onOpened(node, group, machine);
   }
 

@@ -5,7 +5,7 @@
  * large scale and low latency" (RIFL).
  */
 
-import { rowOf } from '../../../src/common/commands/route.js';
+import { getSpec } from '../../../src/common/commands/route.js';
 import type { GroupId, NodeId } from '../../../src/common/ids.js';
 import type { Reply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
@@ -66,7 +66,7 @@ export class AtMostOnce implements Invariant {
  * that is another range in every epoch.
  */
 function partOf(command: Command, group: GroupId, epoch: number): string {
-  const { routing } = rowOf(command);
+  const { routing } = getSpec(command);
   const words = routing === 'one' ? command.args.slice(0, 1) : command.args;
   const part = words.map((word) => Buffer.from(word).toString('hex')).join(' ');
   if (routing === 'one') return part;

@@ -7,8 +7,13 @@
  * Source: DESIGN section 6 (collections are deleted by generation and cleaned up behind).
  */
 import type { ByteKey } from '../../../src/common/bytes.js';
-import { decodeField, decodeHashHead } from '../../../src/kv/collections/field-codec.js';
-import { DUE_FROM, dueDeadline, dueMember, memberOf } from '../../../src/kv/collections/names.js';
+import { decodeField, decodeHashMeta } from '../../../src/kv/collections/field-codec.js';
+import {
+  decodeMember,
+  EXPIRY_INDEX_FROM,
+  expiryIndexMember,
+  expiryIndexTime,
+} from '../../../src/kv/collections/names.js';
 import { HASH } from '../../../src/kv/value-type.js';
 import {
   decodeElement,
@@ -123,7 +128,7 @@ class Look {
     const home = header.stats.origin ?? { database, key: name };
     this.collections.set(bucketName(key) + generationName(home, header.generation), {
       rows: header.stats.records,
-      count: header.type === HASH ? decodeHashHead(keyRecordValue(value)).count : null,
+      count: header.type === HASH ? decodeHashMeta(keyRecordValue(value)).count : null,
       members: new Map(),
       dues: new Map(),
     });
@@ -155,14 +160,14 @@ class Look {
     const collection = this.collections.get(owner);
     if (collection === undefined) return `an element of ${JSON.stringify(owner)}, which is gone`;
     if (collection.count === null) return null;
-    if (name >= DUE_FROM) {
-      collection.dues.set(dueMember(name), dueDeadline(name));
+    if (name >= EXPIRY_INDEX_FROM) {
+      collection.dues.set(expiryIndexMember(name), expiryIndexTime(name));
       return null;
     }
     const element = decodeElement(key, value);
     if (element === null) return `a field of ${JSON.stringify(owner)} is not what was written`;
-    const member = memberOf(name).toString('latin1');
-    collection.members.set(member, decodeField(element.payload).deadline);
+    const member = decodeMember(name).toString('latin1');
+    collection.members.set(member, decodeField(element.payload).expiresAt);
     return null;
   }
 }

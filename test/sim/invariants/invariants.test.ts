@@ -1,6 +1,6 @@
 /** Each invariant is shown what must not be, and has to name itself. */
 import { describe, expect, it } from 'vitest';
-import { codeOf } from '../../../src/common/commands/catalog.js';
+import { commandCode } from '../../../src/common/commands/catalog.js';
 import {
   type GroupId,
   groupId,
@@ -105,7 +105,7 @@ const commandsOf = (sequence: number, value: bigint): Partial<Applied['result']>
       commands: [
         {
           stamp: { session: 's', sequence },
-          command: { code: codeOf('incr'), database: 0, args: [Buffer.from('k')] },
+          command: { code: commandCode('incr'), database: 0, args: [Buffer.from('k')] },
         },
       ],
     },

@@ -5,7 +5,7 @@
 import type { GroupId, NodeId } from '../../../src/common/ids.js';
 import { META_GROUP } from '../../../src/common/ids.js';
 import { BUCKETS } from '../../../src/common/shard/slot.js';
-import type { Machine } from '../../../src/kv/types.js';
+import type { StateMachine } from '../../../src/kv/types.js';
 import type { Applied } from '../node/observer.js';
 import { type Invariant, mustHold } from './invariant.js';
 
@@ -15,7 +15,7 @@ export class SlotsOwnedOnce implements Invariant {
   readonly #owners = new Map<string, GroupId>();
   readonly #seen = new Set<string>();
 
-  onOpened(_node: NodeId, group: GroupId, { state }: Pick<Machine, 'state'>): void {
+  onOpened(_node: NodeId, group: GroupId, { state }: Pick<StateMachine, 'state'>): void {
     this.#check(group, state);
   }
 
@@ -23,7 +23,7 @@ export class SlotsOwnedOnce implements Invariant {
     this.#check(group, machine.state);
   }
 
-  #check(group: GroupId, { descriptor }: Machine['state']): void {
+  #check(group: GroupId, { descriptor }: StateMachine['state']): void {
     if (group === META_GROUP) return;
     const { range, rangeEpoch } = descriptor;
     const seen = `${group}/${rangeEpoch}/${range.first}-${range.last}`;

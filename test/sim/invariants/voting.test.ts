@@ -9,7 +9,7 @@ import {
   replicaId,
   type Term,
 } from '../../../src/common/ids.js';
-import type { Machine } from '../../../src/kv/types.js';
+import type { StateMachine } from '../../../src/kv/types.js';
 import type { ConfState, TraceEvent } from '../../../src/raft/types.js';
 import { isQuorum, VotingHistory } from './voting.js';
 
@@ -23,7 +23,7 @@ const [one, two, three, four, five] = [1, 2, 3, 4, 5].map(nodeId) as [
 ];
 
 /** Replica n lives on node n. */
-const opened = (): Machine =>
+const opened = (): StateMachine =>
   ({
     state: {
       descriptor: {
@@ -37,7 +37,7 @@ const opened = (): Machine =>
         autoLeave: false,
       },
     },
-  }) as unknown as Machine;
+  }) as unknown as StateMachine;
 
 const leads: TraceEvent = { kind: 'role', role: 'leader', term: 7 as Term, at: 0 as never };
 const commits = (index: number): TraceEvent => ({

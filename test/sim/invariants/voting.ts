@@ -5,7 +5,7 @@
  */
 import type { GroupId, NodeId, ReplicaId } from '../../../src/common/ids.js';
 import { type ReplicaLocation, toRaftMembers } from '../../../src/common/shard/members.js';
-import type { Machine } from '../../../src/kv/types.js';
+import type { StateMachine } from '../../../src/kv/types.js';
 import type { ConfState, TraceEvent } from '../../../src/raft/types.js';
 import type { Watcher } from '../node/observer.js';
 
@@ -46,7 +46,7 @@ export class VotingHistory implements Watcher {
     for (const key of [...this.#leads]) if (key.startsWith(`${node}/`)) this.#leads.delete(key);
   }
 
-  onOpened(node: NodeId, group: GroupId, machine: Machine): void {
+  onOpened(node: NodeId, group: GroupId, machine: StateMachine): void {
     const { descriptor } = machine.state;
     const { nodes } = this.#of(group);
     for (const member of descriptor.members) nodes.set(member.replica, member.node);

@@ -2,7 +2,7 @@
  * One operation of a client in the simulation: the command, and what its answer says to each judge.
  * Every value is unique in its run, so that a reader's answer names the one write it comes from.
  */
-import { codeOf } from '../../../src/common/commands/catalog.js';
+import { commandCode } from '../../../src/common/commands/catalog.js';
 import { encodeExec, type Watched } from '../../../src/common/commands/exec.js';
 import type { Reply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
@@ -97,7 +97,7 @@ export const latin1 = (text: string): Buffer => Buffer.from(text, 'latin1');
 export const textOf = (value: Uint8Array): string => Buffer.from(value).toString('latin1');
 
 export const commandOf = (name: string, args: readonly string[], database = 0): Command => ({
-  code: codeOf(name),
+  code: commandCode(name),
   database,
   args: args.map(latin1),
 });

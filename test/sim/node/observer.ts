@@ -3,7 +3,7 @@
  * those around them, and tells what it sees to the invariants. It changes nothing.
  */
 import { type GroupId, type NodeId, replicaId } from '../../../src/common/ids.js';
-import type { AppliedEntry, CommittedEntry, Machine } from '../../../src/kv/types.js';
+import type { AppliedEntry, CommittedEntry, StateMachine } from '../../../src/kv/types.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
 import type { Host } from '../../../src/raftstore/host.js';
 import type { Witness } from '../../../src/server/node/environment.js';
@@ -28,7 +28,7 @@ export interface Watcher {
   onReleased?(node: NodeId, group: GroupId, index: number): void;
   /** A segment of the log has got its name. */
   onSegment?(node: NodeId): void;
-  onOpened?(node: NodeId, group: GroupId, machine: Machine): void;
+  onOpened?(node: NodeId, group: GroupId, machine: StateMachine): void;
   /** Its store has come a step further behind collections that are gone. */
   onCleanUp?(node: NodeId, step: CleanUpStep): void;
 }
@@ -36,7 +36,7 @@ export interface Watcher {
 export interface Applied {
   readonly entry: CommittedEntry;
   readonly result: AppliedEntry;
-  readonly machine: Machine;
+  readonly machine: StateMachine;
   readonly host: Host | null;
 }
 
@@ -133,7 +133,7 @@ export class Observer {
     });
   }
 
-  #machine(node: NodeId, group: GroupId, machine: Machine, running: Running): Machine {
+  #machine(node: NodeId, group: GroupId, machine: StateMachine, running: Running): StateMachine {
     this.#tell('onOpened', (watcher) => watcher.onOpened?.(node, group, machine));
     const { coverage } = this.#parts;
     if (hasWiped(machine.state)) coverage.hit('clean-up: a start finds flushed rows');
@@ -159,7 +159,7 @@ export class Observer {
         return result;
       },
       read: (command, now, settled) => machine.read(command, now, settled),
-      due: (now, count) => machine.due(now, count),
+      nextExpiryEntry: (now, count) => machine.nextExpiryEntry(now, count),
     };
   }
 

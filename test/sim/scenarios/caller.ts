@@ -4,7 +4,7 @@
  */
 
 import type { RoutedResponse } from '../../../src/cluster/router/types.js';
-import { codeOf } from '../../../src/common/commands/catalog.js';
+import { commandCode } from '../../../src/common/commands/catalog.js';
 import { RkvError } from '../../../src/common/errors.js';
 import type { EpochMs, MonoMs } from '../../../src/common/ids.js';
 import type { Reply } from '../../../src/common/reply.js';
@@ -22,7 +22,7 @@ const ATTEMPT_MS = 5_000;
 export const CALLER = 100;
 
 export const command = (name: string, ...args: readonly string[]): Command => ({
-  code: codeOf(name),
+  code: commandCode(name),
   database: 0,
   args: args.map((arg) => Buffer.from(arg, 'latin1')),
 });

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { systemClock } from '../../../src/common/clock.js';
 import type { Epoch, EpochMs, LogIndex, Term } from '../../../src/common/ids.js';
-import { createMachine } from '../../../src/kv/machine.js';
+import { createStateMachine } from '../../../src/kv/machine.js';
 import { encodeEntry } from '../../../src/rpc/codec/entry/codec.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { PrefetchRequest } from '../../../src/storage/store/types.js';
@@ -134,7 +134,7 @@ it('an entry comes to the same whatever was read ahead for it', async () => {
     const shard = state.create(descriptorOf(state.allocatePrefix(), { applied }));
     const load = shard.load.bind(shard);
     shard.load = (wants) => load(wants, room);
-    const machine = await createMachine({ state: shard });
+    const machine = await createStateMachine({ state: shard });
     const replies = [];
     let sequence = 0;
     for (const [name, ...args] of [

@@ -10,7 +10,7 @@ import {
   type MergeStepRequest,
 } from '../../../src/common/shard/merge.js';
 import { createSplitRequest } from '../../../src/common/shard/split.js';
-import { createMachine, type ShardMachine } from '../../../src/kv/machine.js';
+import { createStateMachine, type ShardStateMachine } from '../../../src/kv/machine.js';
 import { SESSION_LIMITS, type SessionLimits } from '../../../src/kv/sessions/sessions.js';
 import type { AppliedEntry } from '../../../src/kv/types.js';
 import { encodeEntry } from '../../../src/rpc/codec/entry/codec.js';
@@ -50,7 +50,7 @@ function lagging(store: OrderedStore, turns: () => number): OrderedStore {
 
 /** The node that writes the logs has no second life and no flush: what others are held against. */
 export class ReshardedNode {
-  readonly machines = new Map<GroupId, ShardMachine>();
+  readonly machines = new Map<GroupId, ShardStateMachine>();
   readonly logs: Logs;
   readonly limits: SessionLimits;
   node: Awaited<ReturnType<typeof openState>>['state'];
@@ -94,7 +94,7 @@ export class ReshardedNode {
     return all;
   }
 
-  machine(group: GroupId): ShardMachine {
+  machine(group: GroupId): ShardStateMachine {
     const machine = this.machines.get(group);
     if (machine === undefined) throw new Error(`no shard ${group}`);
     return machine;
@@ -122,7 +122,8 @@ export class ReshardedNode {
     const applied = machine.apply(entry);
     if (applied.merge !== undefined) this.machines.delete(applied.merge.request.source);
     const { split } = applied;
-    if (split?.machine) this.machines.set(split.child.shard, split.machine as ShardMachine);
+    if (split?.stateMachine)
+      this.machines.set(split.child.shard, split.stateMachine as ShardStateMachine);
     return applied;
   }
 
@@ -153,10 +154,10 @@ export class ReshardedNode {
   private async openMachines(): Promise<void> {
     for (const group of this.node.descriptors.keys()) {
       if (this.machines.has(group)) continue;
-      const machine = await createMachine({
+      const machine = await createStateMachine({
         state: this.node.shard(group),
         sessions: this.limits,
-        partner: (other) => this.machines.get(other),
+        mergeSource: (other) => this.machines.get(other),
       });
       this.machines.set(group, machine);
     }

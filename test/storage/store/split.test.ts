@@ -12,7 +12,7 @@ import {
   type Term,
 } from '../../../src/common/ids.js';
 import { createSplitRequest } from '../../../src/common/shard/split.js';
-import { createMachine, type ShardMachine } from '../../../src/kv/machine.js';
+import { createStateMachine, type ShardStateMachine } from '../../../src/kv/machine.js';
 import type { AppliedEntry } from '../../../src/kv/types.js';
 import { encodeEntry } from '../../../src/rpc/codec/entry/codec.js';
 import type { EntryPayload } from '../../../src/rpc/codec/entry/types.js';
@@ -39,8 +39,8 @@ type OpenState = Awaited<ReturnType<typeof openState>>['state'];
 /** A replica and its child, driven by one list of entries; the child has a log of its own. */
 class Pair {
   node: OpenState;
-  parent: ShardMachine;
-  child: ShardMachine | null = null;
+  parent: ShardStateMachine;
+  child: ShardStateMachine | null = null;
   split: AppliedEntry | null = null;
 
   readonly store: OrderedStore;
@@ -60,11 +60,11 @@ class Pair {
     const rows = state.create(descriptorOf(state.allocatePrefix()));
     await state.flush();
     const pair = new Pair(store, life, state);
-    pair.parent = await createMachine({ state: rows, sessions: LIMITS });
+    pair.parent = await createStateMachine({ state: rows, sessions: LIMITS });
     return pair;
   }
 
-  async apply(machine: ShardMachine, one: EntryPayload): Promise<AppliedEntry> {
+  async apply(machine: ShardStateMachine, one: EntryPayload): Promise<AppliedEntry> {
     const index = (machine.state.descriptor.applied.index + 1) as LogIndex;
     const bytes = encodeEntry(one);
     const entry = { index, term: 5 as Term, kind: 'normal' as const, bytes };
@@ -83,13 +83,13 @@ class Pair {
     if (order === null) throw new Error('no such split');
     if (expected) this.node.expectSplitChild(CHILD);
     this.split = await this.apply(this.parent, { kind: 'split', stamp: 0 as never, order });
-    this.child = (this.split.split?.machine as ShardMachine | null) ?? null;
+    this.child = (this.split.split?.stateMachine as ShardStateMachine | null) ?? null;
   }
 
   /** From its rows: must be what the split has made. */
   async openChild(): Promise<void> {
     if (!this.node.descriptors.has(CHILD)) return;
-    this.child = await createMachine({ state: this.node.shard(CHILD), sessions: LIMITS });
+    this.child = await createStateMachine({ state: this.node.shard(CHILD), sessions: LIMITS });
   }
 
   /** The process dies, with whatever it was writing, and another one starts. */
@@ -97,12 +97,12 @@ class Pair {
     await this.life.kill();
     this.life = mortal(this.store);
     this.node = (await openState({ store: this.life.store })).state;
-    this.parent = await createMachine({ state: this.node.shard(GROUP), sessions: LIMITS });
+    this.parent = await createStateMachine({ state: this.node.shard(GROUP), sessions: LIMITS });
     this.child = null;
     await this.openChild();
   }
 
-  get all(): readonly ShardMachine[] {
+  get all(): readonly ShardStateMachine[] {
     return this.child === null ? [this.parent] : [this.parent, this.child];
   }
 
@@ -205,7 +205,7 @@ describe('the split of a replica', () => {
     await pair.node.flush();
     for (const key of NAMES.slice(3)) await pair.both(set(key));
     await pair.cut(128, false);
-    expect(pair.split?.split?.machine).toBeNull();
+    expect(pair.split?.split?.stateMachine).toBeNull();
     const left = (await scanAll(pair.parent.state)).map(([key]) => key);
     expect(left).toEqual(NAMES.filter((key) => placeOf(key).bucket < 128));
     await pair.node.close();

@@ -1,6 +1,6 @@
 /** A store in memory whose answers come a turn later, and which can be made to misbehave. */
 import { toByteKey } from '../../../src/common/bytes.js';
-import { codeOf } from '../../../src/common/commands/catalog.js';
+import { commandCode } from '../../../src/common/commands/catalog.js';
 import type { RkvError } from '../../../src/common/errors.js';
 import { revision } from '../../../src/common/ids.js';
 import type { Reply } from '../../../src/common/reply.js';
@@ -27,7 +27,7 @@ export class MemoryTarget implements Target {
     this.submitted += 1;
     this.onTheWay += 1;
     this.most = Math.max(this.most, this.onTheWay);
-    const deletes = code === codeOf('mdel') ? 1 : 0;
+    const deletes = code === commandCode('mdel') ? 1 : 0;
     this.deletions += deletes;
     this.mostDeletions = Math.max(this.mostDeletions, this.deletions);
     setImmediate(() => {
@@ -39,12 +39,12 @@ export class MemoryTarget implements Target {
 
   #run(code: number, args: readonly Uint8Array[]): Reply {
     const key = toByteKey(args[0] as Uint8Array);
-    if (code === codeOf('get')) {
+    if (code === commandCode('get')) {
       const found = this.data.get(key);
       if (found === undefined) return { kind: 'null' };
       return { kind: 'item', value: found, revision: revision(1), expiresAt: null };
     }
-    if (code === codeOf('mdel')) {
+    if (code === commandCode('mdel')) {
       for (const one of args) this.data.delete(toByteKey(one));
       return { kind: 'integer', value: BigInt(args.length) };
     }

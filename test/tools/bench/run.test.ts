@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import type { Client } from '../../../src/client/client.js';
-import { codeOf } from '../../../src/common/commands/catalog.js';
+import { commandCode } from '../../../src/common/commands/catalog.js';
 import { RkvError } from '../../../src/common/errors.js';
 import type { ClusterStatus } from '../../../src/common/status.js';
 import { formatBenchReport } from '../../../src/tools/bench/report.js';
@@ -147,7 +147,7 @@ describe('runBench', () => {
     target.loseEvery = loseEvery;
     const submit = target.submit.bind(target);
     target.submit = (command, done) => {
-      if (command.code !== codeOf(name)) submit(command, done);
+      if (command.code !== commandCode(name)) submit(command, done);
       else setImmediate(() => done(new RkvError('NO_LEADER', 'nobody leads')));
     };
     return target;
@@ -187,7 +187,7 @@ describe('runBench', () => {
       const submit = target.submit.bind(target);
       let begun = 0;
       target.submit = (command, done) => {
-        if (command.code !== codeOf('mdel')) begun += 1;
+        if (command.code !== commandCode('mdel')) begun += 1;
         if (begun === 100) stop.abort();
         submit(command, done);
       };

@@ -6,7 +6,7 @@ import {
   parseBitfield,
 } from '../../../common/commands/bitfield.js';
 import { BIT_OPERATIONS } from '../../../common/commands/bits.js';
-import { codeOf } from '../../../common/commands/catalog.js';
+import { commandCode } from '../../../common/commands/catalog.js';
 import { formatInteger, parseInteger } from '../../../common/commands/integer.js';
 import type { Command } from '../../../common/request.js';
 import { TOO_MUCH } from '../errors.js';
@@ -15,13 +15,13 @@ import { READ, READ_AND_UPDATE } from './key-positions.js';
 import { NOT_AN_INTEGER, optionWord, SYNTAX_ERROR, safeInteger } from './parse.js';
 import type { Args, DataRow, ProperReply, ReplyOut } from './row.js';
 
-const SETBIT = codeOf('setbit');
-const GETBIT = codeOf('getbit');
-const BITCOUNT = codeOf('bitcount');
-const BITPOS = codeOf('bitpos');
-const BITOP = codeOf('bitop');
-const BITFIELD = codeOf('bitfield');
-const BITFIELDRO = codeOf('bitfieldro');
+const SETBIT = commandCode('setbit');
+const GETBIT = commandCode('getbit');
+const BITCOUNT = commandCode('bitcount');
+const BITPOS = commandCode('bitpos');
+const BITOP = commandCode('bitop');
+const BITFIELD = commandCode('bitfield');
+const BITFIELDRO = commandCode('bitfieldro');
 
 const START = Buffer.from('START');
 const END = Buffer.from('END');

@@ -1,17 +1,17 @@
 /** CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT: a walk over the slot's bucket, page by page. */
-import { codeOf } from '../../../common/commands/catalog.js';
+import { commandCode } from '../../../common/commands/catalog.js';
 import { formatInteger, parseInteger } from '../../../common/commands/integer.js';
 import {
   decodePosition,
   encodePosition,
-  type WalkPosition,
+  type ScanPosition,
 } from '../../../common/commands/walk.js';
 import { RkvError } from '../../../common/errors.js';
 import { SLOTS, SLOTS_PER_BUCKET } from '../../../common/shard/slot.js';
 import type { LocalCall } from './local-call.js';
 import { NOT_AN_INTEGER } from './parse.js';
 
-const WALK = codeOf('walk');
+const WALK = commandCode('walk');
 const LIMIT = Buffer.from('LIMIT');
 const SLOT = Buffer.from('SLOT');
 const PAGE = 1000;
@@ -26,7 +26,7 @@ function slotOfArgument(arg: Uint8Array | undefined): number | null {
 async function keysIn(call: LocalCall, slot: number, most: number): Promise<Uint8Array[]> {
   const bucket = Math.floor(slot / SLOTS_PER_BUCKET);
   const found: Uint8Array[] = [];
-  let from: WalkPosition | null = { bucket, after: null };
+  let from: ScanPosition | null = { bucket, after: null };
   while (from !== null && from.bucket === bucket && found.length < most) {
     const args = [encodePosition(from), LIMIT, formatInteger(PAGE), SLOT, formatInteger(slot)];
     const answer = await call.execute({ code: WALK, database: 0, args });

@@ -1,6 +1,6 @@
 /** DEBUG, as far as test suites of Redis need it, and only when the node was started for it. */
 import { toByteKey } from '../../../common/bytes.js';
-import { codeOf } from '../../../common/commands/catalog.js';
+import { commandCode } from '../../../common/commands/catalog.js';
 import { RkvError } from '../../../common/errors.js';
 import { glob } from '../glob.js';
 import { ok } from './answers.js';
@@ -9,7 +9,7 @@ import type { LocalCall } from './local-call.js';
 import { optionWord } from './parse.js';
 import type { LocalRow } from './row.js';
 
-const OBJECT = codeOf('object');
+const OBJECT = commandCode('object');
 const NOT_ENABLED =
   'ERR DEBUG command not allowed. Start the node with --enable-debug-command if this is a test.';
 const MAX_SLEEP_SECONDS = 60;

@@ -1,6 +1,6 @@
 /** Commands on the expiry of keys (Redis documentation, group "generic"). */
 
-import { codeOf } from '../../../common/commands/catalog.js';
+import { commandCode } from '../../../common/commands/catalog.js';
 import { formatInteger } from '../../../common/commands/integer.js';
 import type { Command } from '../../../common/request.js';
 import { answerInteger, unexpected } from './answers.js';
@@ -8,10 +8,10 @@ import { READ, UPDATE } from './key-positions.js';
 import { isRelative, optionWord, parseTime, type TimeUnit } from './parse.js';
 import type { Args, DataRow, ProperReply, ReplyOut } from './row.js';
 
-const EXPIRE = codeOf('expire');
-const PERSIST = codeOf('persist');
-const TTL = codeOf('ttl');
-const EXPIRETIME = codeOf('expiretime');
+const EXPIRE = commandCode('expire');
+const PERSIST = commandCode('persist');
+const TTL = commandCode('ttl');
+const EXPIRETIME = commandCode('expiretime');
 
 const PX = Buffer.from('PX');
 const PXAT = Buffer.from('PXAT');

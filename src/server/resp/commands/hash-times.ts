@@ -1,6 +1,6 @@
 /** Commands on deadlines of single fields (Redis 7.4), and those that read, set and end them. */
 
-import { codeOf } from '../../../common/commands/catalog.js';
+import { commandCode } from '../../../common/commands/catalog.js';
 import { formatInteger, parseInteger } from '../../../common/commands/integer.js';
 import type { Command } from '../../../common/request.js';
 import { TOO_MUCH } from '../errors.js';
@@ -43,7 +43,7 @@ function onFields(name: string) {
   return (args: Args, database: number): Command | string => {
     const fields = fieldsAt(args, 1);
     if (typeof fields === 'string') return fields;
-    return { code: codeOf(name), database, args: [args[0] as Uint8Array, ...fields] };
+    return { code: commandCode(name), database, args: [args[0] as Uint8Array, ...fields] };
   };
 }
 
@@ -71,7 +71,7 @@ function expireWith(name: string, unit: TimeUnit) {
     if (typeof fields === 'string') return fields;
     const condition = conditional ? (args[2] as Uint8Array) : ANY;
     const plan = [args[0] as Uint8Array, condition, unitOf(unit), time];
-    return { code: codeOf('hexpire'), database, args: [...plan, ...fields] };
+    return { code: commandCode('hexpire'), database, args: [...plan, ...fields] };
   };
 }
 
@@ -115,8 +115,8 @@ function getEx(args: Args, database: number): Command | string {
   if (typeof fields === 'string') return fields;
   const key = args[0] as Uint8Array;
   const { expiry } = found.words;
-  if (expiry === null) return { code: codeOf('hmget'), database, args: [key, ...fields] };
-  return { code: codeOf('hgetex'), database, args: [key, ...expiry, ...fields] };
+  if (expiry === null) return { code: commandCode('hmget'), database, args: [key, ...fields] };
+  return { code: commandCode('hgetex'), database, args: [key, ...expiry, ...fields] };
 }
 
 const NO_EXPIRY = [Buffer.from('NONE'), ZERO] as const;
@@ -129,7 +129,7 @@ function setEx(args: Args, database: number): Command | string {
   if (typeof pairs === 'string') return pairs;
   const { condition, expiry } = found.words;
   const plan = [args[0] as Uint8Array, condition ?? ANY, ...(expiry ?? NO_EXPIRY)];
-  return { code: codeOf('hsetex'), database, args: [...plan, ...pairs] };
+  return { code: commandCode('hsetex'), database, args: [...plan, ...pairs] };
 }
 
 function answerIntegers(unit: bigint) {

@@ -1,7 +1,7 @@
 /** Commands on hashes (Redis documentation, group "hash"); those on field deadlines stand apart. */
 
 import { toByteKey } from '../../../common/bytes.js';
-import { codeOf } from '../../../common/commands/catalog.js';
+import { commandCode } from '../../../common/commands/catalog.js';
 import { formatInteger, INT64_MIN, parseInteger } from '../../../common/commands/integer.js';
 import { parseLongDouble } from '../../../common/commands/long-double.js';
 import type { Reply } from '../../../common/reply.js';
@@ -14,11 +14,11 @@ import type { Args, Asked, CommandFlag, DataRow, ProperReply, ReplyOut } from '.
 import { parseScan } from './scan-words.js';
 import { drawSeed } from './seed.js';
 
-const HSET = codeOf('hset');
-const HINCRBY = codeOf('hincrby');
-const HINCRBYFLOAT = codeOf('hincrbyfloat');
-const HSCAN = codeOf('hscan');
-const HRANDFIELD = codeOf('hrandfield');
+const HSET = commandCode('hset');
+const HINCRBY = commandCode('hincrby');
+const HINCRBYFLOAT = commandCode('hincrbyfloat');
+const HSCAN = commandCode('hscan');
+const HRANDFIELD = commandCode('hrandfield');
 
 const CURSOR = Buffer.from('CURSOR');
 const COUNT = Buffer.from('COUNT');
@@ -48,7 +48,7 @@ const SLOW = { flags: ['readonly'] as readonly CommandFlag[], acl: ['@read', '@h
 
 const as =
   (name: string) =>
-  (args: Args, database: number): Command => ({ code: codeOf(name), database, args });
+  (args: Args, database: number): Command => ({ code: commandCode(name), database, args });
 
 function translateSet(name: string) {
   return (args: Args, database: number): Command | string =>

@@ -1,14 +1,14 @@
 /** HyperLogLogs (Redis documentation, group "hyperloglog"). */
 
-import { codeOf } from '../../../common/commands/catalog.js';
+import { commandCode } from '../../../common/commands/catalog.js';
 import { TOO_MUCH } from '../errors.js';
 import { answerInteger, ok } from './answers.js';
 import { ONE_KEY } from './key-positions.js';
 import type { DataRow } from './row.js';
 
-const PFADD = codeOf('pfadd');
-const PFCOUNT = codeOf('pfcount');
-const PFMERGE = codeOf('pfmerge');
+const PFADD = commandCode('pfadd');
+const PFCOUNT = commandCode('pfcount');
+const PFMERGE = commandCode('pfmerge');
 
 const DATA = { kind: 'data', group: 'hyperloglog', since: '2.8.9' } as const;
 const ONE_SHARD = 'All keys in one shard.';

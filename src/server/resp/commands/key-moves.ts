@@ -1,6 +1,6 @@
 /** Commands that say what a key holds, or give its value another key. */
 
-import { codeOf } from '../../../common/commands/catalog.js';
+import { commandCode } from '../../../common/commands/catalog.js';
 import type { Command } from '../../../common/request.js';
 import { MAX_USER_DATABASE } from '../../gate.js';
 import { answerInteger, ok, unexpected } from './answers.js';
@@ -14,10 +14,10 @@ import {
 } from './parse.js';
 import type { Args, DataRow } from './row.js';
 
-const TYPE = codeOf('type');
-const RENAME = codeOf('rename');
-const COPY = codeOf('copy');
-const MOVE = codeOf('move');
+const TYPE = commandCode('type');
+const RENAME = commandCode('rename');
+const COPY = commandCode('copy');
+const MOVE = commandCode('move');
 
 const NX = Buffer.from('NX');
 const DB = Buffer.from('DB');

@@ -1,14 +1,14 @@
 /** Commands on keys of any type (Redis documentation, group "generic"). */
-import { codeOf } from '../../../common/commands/catalog.js';
+import { commandCode } from '../../../common/commands/catalog.js';
 import type { Command } from '../../../common/request.js';
 import { answerInteger } from './answers.js';
 import { EXPIRY_DOOR_ROWS } from './expiry.js';
 import { KEY_MOVE_DOOR_ROWS } from './key-moves.js';
 import type { Args, DataRow, KeyPositions } from './row.js';
 
-const DEL = codeOf('del');
-const MDEL = codeOf('mdel');
-const EXISTS = codeOf('exists');
+const DEL = commandCode('del');
+const MDEL = commandCode('mdel');
+const EXISTS = commandCode('exists');
 
 const READ_ALL: KeyPositions = { first: 1, last: -1, step: 1, flags: ['RO'] };
 const DELETE_ALL: KeyPositions = { first: 1, last: -1, step: 1, flags: ['RM', 'DELETE'] };

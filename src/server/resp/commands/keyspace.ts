@@ -5,14 +5,14 @@
  */
 import { copyBytes, EMPTY_BYTES, toByteKey } from '../../../common/bytes.js';
 import type { Buckets } from '../../../common/commands/buckets.js';
-import { codeOf } from '../../../common/commands/catalog.js';
+import { commandCode } from '../../../common/commands/catalog.js';
 import { formatInteger } from '../../../common/commands/integer.js';
 import {
   decodeCursor,
   decodePosition,
   encodePosition,
   keyHash,
-  type WalkPosition,
+  type ScanPosition,
 } from '../../../common/commands/walk.js';
 import { RkvError } from '../../../common/errors.js';
 import { MAX_REPLY_BYTES } from '../../../common/limits.js';
@@ -30,10 +30,10 @@ import { isTaken, rememberCursor, rememberedKey } from './scan-cursors.js';
 import { parseScan, type ScanWords } from './scan-words.js';
 import { drawSeed } from './seed.js';
 
-const WALK = codeOf('walk');
-const DBSIZE = codeOf('dbsize');
-const RANDOMKEY = codeOf('randomkey');
-const FLUSH = codeOf('flush');
+const WALK = commandCode('walk');
+const DBSIZE = commandCode('dbsize');
+const RANDOMKEY = commandCode('randomkey');
+const FLUSH = commandCode('flush');
 
 const LIMIT = Buffer.from('LIMIT');
 const TYPE = Buffer.from('TYPE');
@@ -58,7 +58,7 @@ const READ_ACL = ['@keyspace', '@read', '@slow'];
 interface Found {
   readonly keys: readonly Uint8Array[];
   /** Null: that was all. */
-  readonly next: WalkPosition | null;
+  readonly next: ScanPosition | null;
 }
 
 /** What a command looks at: fixed as it begins, or a range that moves meanwhile would be missed. */
@@ -70,7 +70,7 @@ type Wanted = Pick<ScanWords, 'type' | 'prefix'>;
 const ANY_KEY: Wanted = { type: null, prefix: EMPTY_BYTES };
 
 interface Start {
-  readonly position: WalkPosition;
+  readonly position: ScanPosition;
   /** Of the last key seen, when it is not known itself; 0: none. */
   readonly hash: number;
 }
@@ -85,7 +85,7 @@ function startOf(cursor: number): Start | null {
 }
 
 /** The place itself, or the next one in these buckets; null: they are all behind it. */
-function placeIn(buckets: readonly Buckets[], position: WalkPosition): WalkPosition | null {
+function placeIn(buckets: readonly Buckets[], position: ScanPosition): ScanPosition | null {
   const { bucket } = position;
   const range = buckets.find(({ last }) => bucket <= last);
   if (range === undefined) return null;
@@ -170,7 +170,7 @@ async function pageFrom(call: LocalCall, cursor: number, words: ScanWords): Prom
 }
 
 /** Whether a node that does not remember the cursor of this place would begin before it. */
-async function leadsBack(walk: Walk, { bucket, after }: WalkPosition): Promise<boolean> {
+async function leadsBack(walk: Walk, { bucket, after }: ScanPosition): Promise<boolean> {
   if (after === null) return false;
   const start = { position: { bucket, after: null }, hash: keyHash(after) };
   const { next } = await pageOf(walk, start, 1);

@@ -1,5 +1,5 @@
 /** MEMORY: what a key takes in the store, and what this process takes. */
-import { codeOf } from '../../../common/commands/catalog.js';
+import { commandCode } from '../../../common/commands/catalog.js';
 import type { Command } from '../../../common/request.js';
 import { admin, container } from './admin.js';
 import { unexpected } from './answers.js';
@@ -8,7 +8,7 @@ import type { LocalCall } from './local-call.js';
 import { NOT_AN_INTEGER, optionWord, SYNTAX_ERROR, safeInteger } from './parse.js';
 import type { Args, ContainerRow, DataRow, ProperReply, ReplyOut } from './row.js';
 
-const OBJECT = codeOf('object');
+const OBJECT = commandCode('object');
 /** Where `object` says how many bytes the key takes. */
 const STORED_AT = 3;
 

@@ -5,7 +5,7 @@
  * of the process.
  */
 import { asBuffer, copyBytes } from '../../../common/bytes.js';
-import { cursorOf, type WalkPosition } from '../../../common/commands/walk.js';
+import { encodeCursor, type ScanPosition } from '../../../common/commands/walk.js';
 
 const MAX_CURSORS = 4096;
 const MAX_BYTES = 4 * 1024 * 1024;
@@ -20,8 +20,8 @@ function forget(cursor: number): void {
 }
 
 /** The cursor of this place. */
-export function rememberCursor(place: WalkPosition): number {
-  const cursor = cursorOf(place);
+export function rememberCursor(place: ScanPosition): number {
+  const cursor = encodeCursor(place);
   const { after } = place;
   if (after === null) return cursor;
   forget(cursor);
@@ -35,8 +35,8 @@ export function rememberCursor(place: WalkPosition): number {
 }
 
 /** Whether another key is remembered behind the cursor of this place. */
-export function isTaken(place: WalkPosition): boolean {
-  const known = keys.get(cursorOf(place));
+export function isTaken(place: ScanPosition): boolean {
+  const known = keys.get(encodeCursor(place));
   return known !== undefined && place.after !== null && !asBuffer(place.after).equals(known);
 }
 

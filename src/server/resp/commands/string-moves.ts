@@ -1,6 +1,6 @@
 /** Commands that read a string and change or delete its key, and those that compare it first. */
 
-import { codeOf } from '../../../common/commands/catalog.js';
+import { commandCode } from '../../../common/commands/catalog.js';
 import type { Command } from '../../../common/request.js';
 import { TOO_MUCH, wrongArity } from '../errors.js';
 import { answerInteger, answerValue } from './answers.js';
@@ -9,13 +9,13 @@ import { optionWord, SYNTAX_ERROR } from './parse.js';
 import type { Args, DataRow } from './row.js';
 import { comparisonWords, expiryWords, parseGetexOptions } from './set-options.js';
 
-const GET = codeOf('get');
-const GETDEL = codeOf('getdel');
-const GETEX = codeOf('getex');
-const INCRFLOAT = codeOf('incrfloat');
-const MSETNX = codeOf('msetnx');
-const DELEX = codeOf('delex');
-const DIGEST = codeOf('digest');
+const GET = commandCode('get');
+const GETDEL = commandCode('getdel');
+const GETEX = commandCode('getex');
+const INCRFLOAT = commandCode('incrfloat');
+const MSETNX = commandCode('msetnx');
+const DELEX = commandCode('delex');
+const DIGEST = commandCode('digest');
 
 const IFEQ = Buffer.from('IFEQ');
 

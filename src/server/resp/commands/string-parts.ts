@@ -1,6 +1,6 @@
 /** Commands on parts of strings, and on what two of them have in common. */
 
-import { codeOf } from '../../../common/commands/catalog.js';
+import { commandCode } from '../../../common/commands/catalog.js';
 import { parseInteger } from '../../../common/commands/integer.js';
 import type { Reply } from '../../../common/reply.js';
 import type { Command } from '../../../common/request.js';
@@ -10,10 +10,10 @@ import { LOOK, READ, UPDATE } from './key-positions.js';
 import { NOT_AN_INTEGER, optionWord, SYNTAX_ERROR, safeInteger } from './parse.js';
 import type { Args, DataRow, ProperReply, ReplyOut } from './row.js';
 
-const STRLEN = codeOf('strlen');
-const GETRANGE = codeOf('getrange');
-const SETRANGE = codeOf('setrange');
-const LCS = codeOf('lcs');
+const STRLEN = commandCode('strlen');
+const GETRANGE = commandCode('getrange');
+const SETRANGE = commandCode('setrange');
+const LCS = commandCode('lcs');
 
 const DATA = { kind: 'data', group: 'string', complexity: 'O(1)' } as const;
 const SLOW_READ_ACL = ['@read', '@string', '@slow'];

@@ -1,6 +1,6 @@
 /** Commands on strings (Redis documentation, group "string"). */
 
-import { codeOf } from '../../../common/commands/catalog.js';
+import { commandCode } from '../../../common/commands/catalog.js';
 import { formatInteger, INT64_MIN, parseInteger } from '../../../common/commands/integer.js';
 import type { Command } from '../../../common/request.js';
 import {
@@ -19,12 +19,12 @@ import { expiryWords, parseSetOptions, problemOf } from './set-options.js';
 import { STRING_MOVE_DOOR_ROWS } from './string-moves.js';
 import { STRING_PART_DOOR_ROWS } from './string-parts.js';
 
-const GET = codeOf('get');
-const SET = codeOf('set');
-const INCR = codeOf('incr');
-const APPEND = codeOf('append');
-const MGET = codeOf('mget');
-const MSET = codeOf('mset');
+const GET = commandCode('get');
+const SET = commandCode('set');
+const INCR = commandCode('incr');
+const APPEND = commandCode('append');
+const MGET = commandCode('mget');
+const MSET = commandCode('mset');
 
 const NX = Buffer.from('NX');
 const WITH_GET = Buffer.from('GET');

@@ -5,7 +5,7 @@
  */
 
 import { copyBytes, toByteKey } from '../../../common/bytes.js';
-import { codeOf } from '../../../common/commands/catalog.js';
+import { commandCode } from '../../../common/commands/catalog.js';
 import { encodeExec } from '../../../common/commands/exec.js';
 import { RkvError } from '../../../common/errors.js';
 import { MAX_REPLY_BYTES, MAX_REQUEST_BYTES } from '../../../common/limits.js';
@@ -21,7 +21,7 @@ import { ok } from './answers.js';
 import type { LocalCall } from './local-call.js';
 import type { LocalRow } from './row.js';
 
-const REV = codeOf('rev');
+const REV = commandCode('rev');
 
 const LOCAL = { kind: 'local', group: 'transactions' } as const;
 const FLAGS = ['noscript', 'loading', 'stale', 'fast', 'allow_busy'] as const;

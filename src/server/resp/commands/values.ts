@@ -1,6 +1,6 @@
 /** DUMP, RESTORE, OBJECT, SORT (Redis documentation, group "generic"). */
 
-import { codeOf } from '../../../common/commands/catalog.js';
+import { commandCode } from '../../../common/commands/catalog.js';
 import { formatInteger } from '../../../common/commands/integer.js';
 import type { Command } from '../../../common/request.js';
 import { answerValue, ok, unexpected } from './answers.js';
@@ -9,11 +9,11 @@ import { LOOK, OVERWRITE, READ } from './key-positions.js';
 import { NOT_AN_INTEGER, optionWord, SYNTAX_ERROR, safeInteger } from './parse.js';
 import type { Args, ContainerRow, DataRow, DoorRow, ProperReply, ReplyOut } from './row.js';
 
-const DUMP = codeOf('dump');
-const RESTORE = codeOf('restore');
-const OBJECT = codeOf('object');
-const SORT = codeOf('sort');
-const SORTSTORE = codeOf('sortstore');
+const DUMP = commandCode('dump');
+const RESTORE = commandCode('restore');
+const OBJECT = commandCode('object');
+const SORT = commandCode('sort');
+const SORTSTORE = commandCode('sortstore');
 
 const PX = Buffer.from('PX');
 const PXAT = Buffer.from('PXAT');

@@ -10,7 +10,7 @@ import {
 import { createPrng } from '../../../../src/common/prng.js';
 import type { Descriptor } from '../../../../src/common/shard/descriptor.js';
 import { emptyDescriptor } from '../../../../src/common/shard/descriptor.js';
-import type { CommittedEntry, Machine } from '../../../../src/kv/types.js';
+import type { CommittedEntry, StateMachine } from '../../../../src/kv/types.js';
 import { createRaft } from '../../../../src/raft/raw-node.js';
 import type { Message, MessageOf } from '../../../../src/raft/types.js';
 import { Replica } from '../../../../src/raftstore/replica/replica.js';
@@ -122,7 +122,7 @@ export class Follower {
     return this;
   }
 
-  #machineAt(index: LogIndex): Machine {
+  #machineAt(index: LogIndex): StateMachine {
     const state = {
       descriptor: {
         ...emptyDescriptor(GROUP, id(2)),
@@ -142,7 +142,7 @@ export class Follower {
       return { outcomes: [], payload: null };
     };
     const machine = { state, clusterTime: 0 as EpochMs, prefetch: () => undefined, apply };
-    return machine as unknown as Machine;
+    return machine as unknown as StateMachine;
   }
 
   #host(): ReplicaHost {

@@ -1,8 +1,8 @@
 /** The rows of the door over a state machine alone: words in, RESP2 out, no node in between. */
 
 import { checkCommand } from '../../../../src/common/commands/grammar.js';
-import { rowOf } from '../../../../src/common/commands/route.js';
-import { resolveTimes } from '../../../../src/common/commands/times.js';
+import { getSpec } from '../../../../src/common/commands/route.js';
+import { resolveRelativeExpiry } from '../../../../src/common/commands/times.js';
 import type { EpochMs } from '../../../../src/common/ids.js';
 import type { Reply } from '../../../../src/common/reply.js';
 import type { Command } from '../../../../src/common/request.js';
@@ -70,7 +70,7 @@ export class DoorMachine {
   async #run(command: Command): Promise<Reply> {
     const driver = this.#driver;
     const now = at(driver.time);
-    if (rowOf(command).access === 'read') {
+    if (getSpec(command).access === 'read') {
       await driver.advance();
       const result = await driver.readRaw(command);
       if (result.kind !== 'reply') throw new Error(result.kind);
@@ -81,7 +81,7 @@ export class DoorMachine {
       stamp: now,
       commands: [
         {
-          command: resolveTimes(command, now as EpochMs),
+          command: resolveRelativeExpiry(command, now as EpochMs),
           requestId: driver.stamp(),
           rangeEpoch: 1 as never,
         },

@@ -6,8 +6,8 @@
 import type { RoutedResponse, Router } from '../../../../src/cluster/router/types.js';
 import { toByteKey } from '../../../../src/common/bytes.js';
 import { systemClock } from '../../../../src/common/clock.js';
-import { rowByCode } from '../../../../src/common/commands/catalog.js';
-import { transactionOf } from '../../../../src/common/commands/exec.js';
+import { specByCode } from '../../../../src/common/commands/catalog.js';
+import { parseTransaction } from '../../../../src/common/commands/exec.js';
 import { formatInteger, parseInteger } from '../../../../src/common/commands/integer.js';
 import { RkvError } from '../../../../src/common/errors.js';
 import type { Revision } from '../../../../src/common/ids.js';
@@ -37,7 +37,7 @@ export class Strings {
   #revision = 0;
 
   run({ code, database, args }: Command): Reply {
-    const name = rowByCode(code)?.name;
+    const name = specByCode(code)?.name;
     const at = (i: number): Uint8Array => args[i] as Uint8Array;
     const key = `${database}:${toByteKey(args[0] ?? new Uint8Array(0))}`;
     const old = this.#keys.get(key);
@@ -95,7 +95,7 @@ export class Strings {
         return { kind: 'list', items };
       }
       case 'exec': {
-        const { watched, commands } = transactionOf({ code, database, args });
+        const { watched, commands } = parseTransaction({ code, database, args });
         const changed = watched.some(
           (one) =>
             (this.#keys.get(`${one.database}:${toByteKey(one.key)}`)?.revision ?? 0) !==
@@ -146,7 +146,7 @@ export class FakeRouter implements Router {
     this.executed++;
     const held: Held = {
       command,
-      name: rowByCode(command.code)?.name ?? '',
+      name: specByCode(command.code)?.name ?? '',
       read,
       finish: () => held.answer(this.strings.run(command)),
       answer: (answer) => {
