@@ -1,5 +1,5 @@
-import { COMMAND_TABLE } from '../../src/common/commands/catalog.js';
-import type { CommandSpec, Positional } from '../../src/common/commands/row.js';
+import type { CommandSpec, Positional } from '../../src/common/commands/spec.js';
+import { COMMAND_TABLE } from '../../src/common/commands/table.js';
 import { inlineCode, markdownTable } from '../lib/markdown.js';
 
 const formatArgument = (arg: Positional): string =>

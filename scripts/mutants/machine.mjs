@@ -40,7 +40,7 @@ export const MACHINE_MUTANTS = [
     name: 'expiry at read time',
     edits: [
       {
-        file: 'src/kv/apply/visible-rows.ts',
+        file: 'src/kv/apply/keyspace.ts',
         find: 'return header.deadline !== null && header.deadline <= this.#time;',
         replace: 'return header.deadline !== null && header.deadline <= this.#now;',
       },

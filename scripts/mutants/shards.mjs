@@ -139,7 +139,7 @@ const MERGE_MUTANTS = [
     name: 'session records left behind by a merge',
     edits: [
       {
-        file: 'src/kv/machine.ts',
+        file: 'src/kv/state-machine.ts',
         find: '    sessions.afterMerge(partner.sessions, this.#rows.time);\n',
         replace: '',
       },

@@ -6,9 +6,9 @@
  */
 import { randomInt } from 'node:crypto';
 import { type Clock, systemClock, type Timer } from '../common/clock.js';
-import { specByCode } from '../common/commands/catalog.js';
 import { checkCommand, requestBytes } from '../common/commands/grammar.js';
-import type { CommandSpec } from '../common/commands/row.js';
+import type { CommandSpec } from '../common/commands/spec.js';
+import { specByCode } from '../common/commands/table.js';
 import { RkvError } from '../common/errors.js';
 import type { EpochMs } from '../common/ids.js';
 import { SESSION_WINDOW_MS } from '../common/limits.js';

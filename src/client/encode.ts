@@ -2,7 +2,7 @@
 import { types } from 'node:util';
 import { copyBytes } from '../common/bytes.js';
 import { type Buckets, bucketRangeArgs } from '../common/commands/buckets.js';
-import { commandCode, specByName } from '../common/commands/catalog.js';
+import { commandCode, specByName } from '../common/commands/table.js';
 import { RkvError } from '../common/errors.js';
 import type { Command } from '../common/request.js';
 import type { Bytes, ScanOptions, SetOptions } from './types.js';

@@ -5,8 +5,8 @@
 
 import { unreachable } from '../common/assert.js';
 import { commandKeys } from '../common/commands/route.js';
-import type { CommandSpec } from '../common/commands/row.js';
-import { decodePosition } from '../common/commands/walk.js';
+import { decodePosition } from '../common/commands/scan-cursor.js';
+import type { CommandSpec } from '../common/commands/spec.js';
 import type { Command } from '../common/request.js';
 import { BUCKETS, keyBucket } from '../common/shard/slot.js';
 import type { Topology } from '../common/status.js';

@@ -10,8 +10,13 @@ import type { Reply } from '../common/reply.js';
 import type { ElementRange, KeyRecord, KeyRef, ShardState } from '../storage/store/types.js';
 import { fitsInMemory } from '../storage/store/whole.js';
 import type { Call } from './apply/call.js';
+import {
+  decodeHashCode,
+  MEMBERS_FROM,
+  MEMBERS_TO,
+  memberPosition,
+} from './collections/element-names.js';
 import { decodeHashMeta } from './collections/field-codec.js';
-import { decodeHashCode, MEMBERS_FROM, MEMBERS_TO, memberPosition } from './collections/names.js';
 import { Reservoir, seededPrng } from './collections/sample.js';
 import {
   allFieldsReply,
@@ -27,8 +32,7 @@ import {
   scanReply,
 } from './commands/hash-reads.js';
 import { failed } from './commands/replies.js';
-import type { ReadTime } from './read-time.js';
-import type { ReadResult } from './types.js';
+import type { ReadResult, ReadTime } from './types.js';
 
 const TWO_32 = 2 ** 32;
 const PAGE_BYTES = 1024 * 1024;

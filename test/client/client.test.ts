@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
 import { cursorAfter } from '../../src/client/unordered-scan.js';
-import { commandCode } from '../../src/common/commands/catalog.js';
+import { commandCode } from '../../src/common/commands/table.js';
 import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../src/common/limits.js';
 import { type FakeNode, startFakeNode } from './support/fake-node.js';
 

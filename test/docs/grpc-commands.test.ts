@@ -1,7 +1,7 @@
 /** Checks the grammar examples in the gRPC command reference against the parser. */
 import { describe, expect, it } from 'vitest';
-import { commandCode } from '../../src/common/commands/catalog.js';
 import { checkCommand } from '../../src/common/commands/grammar.js';
+import { commandCode } from '../../src/common/commands/table.js';
 import { read } from './pages.js';
 
 function errorCode(line: string): string | null {

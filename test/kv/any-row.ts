@@ -1,7 +1,7 @@
 /** Random arguments for any row of the catalogue, by its grammar, so that no row is left out. */
 import fc from 'fast-check';
-import { COMMAND_TABLE } from '../../src/common/commands/catalog.js';
-import type { CommandSpec, OptionSpec, Positional } from '../../src/common/commands/row.js';
+import type { CommandSpec, OptionSpec, Positional } from '../../src/common/commands/spec.js';
+import { COMMAND_TABLE } from '../../src/common/commands/table.js';
 import type { Command } from '../../src/common/request.js';
 import { type Arg, command } from './driver.js';
 

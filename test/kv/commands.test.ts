@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { COMMAND_TABLE } from '../../src/common/commands/catalog.js';
+import { COMMAND_TABLE } from '../../src/common/commands/table.js';
 import type { Revision } from '../../src/common/ids.js';
 import { MAX_VALUE_BYTES } from '../../src/common/limits.js';
 import { prefetchKey } from '../../src/kv/apply/call.js';

@@ -1,6 +1,6 @@
 /** Drives a machine as a replica would, one entry after the other, and speaks in texts. */
 
-import { commandCode } from '../../src/common/commands/catalog.js';
+import { commandCode } from '../../src/common/commands/table.js';
 import type { Epoch, EpochMs, LogIndex, Term } from '../../src/common/ids.js';
 import type { Reply } from '../../src/common/reply.js';
 import type { Command, RequestId } from '../../src/common/request.js';
@@ -9,7 +9,7 @@ import {
   createStateMachine,
   type ShardStateMachine,
   type StateMachineOptions,
-} from '../../src/kv/machine.js';
+} from '../../src/kv/state-machine.js';
 import type { AppliedEntry, CommittedEntry, Outcome, ReadResult } from '../../src/kv/types.js';
 import type { EntryKind } from '../../src/raft/types.js';
 import { encodeEntry } from '../../src/rpc/codec/entry/codec.js';

@@ -5,7 +5,7 @@
 import { expect, it } from 'vitest';
 import type { Epoch, EpochMs, LogIndex, Term } from '../../src/common/ids.js';
 import type { Command } from '../../src/common/request.js';
-import { createStateMachine } from '../../src/kv/machine.js';
+import { createStateMachine } from '../../src/kv/state-machine.js';
 import { encodeEntry } from '../../src/rpc/codec/entry/codec.js';
 import { openMemoryStore } from '../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../src/storage/engine/ordered-store.js';

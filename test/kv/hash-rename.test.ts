@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import { encodeExec } from '../../src/common/commands/exec.js';
 import type { Epoch, EpochMs, LogIndex, Term } from '../../src/common/ids.js';
 import type { Command } from '../../src/common/request.js';
-import { createStateMachine, type ShardStateMachine } from '../../src/kv/machine.js';
+import { createStateMachine, type ShardStateMachine } from '../../src/kv/state-machine.js';
 import { encodeEntry } from '../../src/rpc/codec/entry/codec.js';
 import type { EntryPayload } from '../../src/rpc/codec/entry/types.js';
 import { openMemoryStore } from '../../src/storage/engine/memory-store.js';

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import type { Epoch, EpochMs, LogIndex, Term } from '../../src/common/ids.js';
 import { createPrng } from '../../src/common/prng.js';
-import { createStateMachine } from '../../src/kv/machine.js';
+import { createStateMachine } from '../../src/kv/state-machine.js';
 import { encodeEntry } from '../../src/rpc/codec/entry/codec.js';
 import type { EntryPayload } from '../../src/rpc/codec/entry/types.js';
 import { openMemoryStore } from '../../src/storage/engine/memory-store.js';

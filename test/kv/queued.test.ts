@@ -7,7 +7,7 @@ import { expect, it, vi } from 'vitest';
 import { encodeExec } from '../../src/common/commands/exec.js';
 import type { Epoch, EpochMs, LogIndex, Term } from '../../src/common/ids.js';
 import type { Command } from '../../src/common/request.js';
-import { createStateMachine } from '../../src/kv/machine.js';
+import { createStateMachine } from '../../src/kv/state-machine.js';
 import { encodeEntry } from '../../src/rpc/codec/entry/codec.js';
 import { descriptorOf, openState } from '../storage/store/helpers.js';
 import { descriptorWith } from '../support/descriptor.js';

@@ -1,7 +1,7 @@
 /** Many reads of one turn, of rows that only the store has. */
 import { expect, it } from 'vitest';
 import type { Epoch, EpochMs, LogIndex, Term } from '../../src/common/ids.js';
-import { createStateMachine, type ShardStateMachine } from '../../src/kv/machine.js';
+import { createStateMachine, type ShardStateMachine } from '../../src/kv/state-machine.js';
 import { encodeEntry } from '../../src/rpc/codec/entry/codec.js';
 import { descriptorOf, openState } from '../storage/store/helpers.js';
 import { descriptorWith } from '../support/descriptor.js';

@@ -11,10 +11,10 @@ import {
   encodeCursor,
   encodePosition,
   keyHash,
-} from '../../src/common/commands/walk.js';
+} from '../../src/common/commands/scan-cursor.js';
 import type { PageItem } from '../../src/common/reply.js';
 import { keyBucket, keySlot } from '../../src/common/shard/slot.js';
-import { createStateMachine, type ShardStateMachine } from '../../src/kv/machine.js';
+import { createStateMachine, type ShardStateMachine } from '../../src/kv/state-machine.js';
 import { descriptorOf, openState, placeOf, put } from '../storage/store/helpers.js';
 import { type Arg, at, bytes, command, Driver } from './driver.js';
 

@@ -1,7 +1,7 @@
 /** Known? arity? size? allowed? One test a question. */
 import { describe, expect, it } from 'vitest';
-import { commandCode } from '../../src/common/commands/catalog.js';
 import { ARGUMENT_OVERHEAD_BYTES, requestBytes } from '../../src/common/commands/grammar.js';
+import { commandCode } from '../../src/common/commands/table.js';
 import { MAX_KEY_BYTES, MAX_REQUEST_BYTES, MAX_VALUE_BYTES } from '../../src/common/limits.js';
 import type { Command } from '../../src/common/request.js';
 import { createGate } from '../../src/server/gate.js';

@@ -5,7 +5,7 @@
  */
 
 import { getSpec } from '../../common/commands/route.js';
-import type { CommandSpec } from '../../common/commands/row.js';
+import type { CommandSpec } from '../../common/commands/spec.js';
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/ids.js';
 import { Semaphore, type SemaphoreLimits } from '../../common/semaphore.js';

@@ -1,6 +1,6 @@
 /** Sends the parts of a multi-shard command with bounded concurrency and merges their replies. */
 import { mergeReplies, type ReplyPart } from '../../common/commands/route.js';
-import type { CommandSpec } from '../../common/commands/row.js';
+import type { CommandSpec } from '../../common/commands/spec.js';
 import { RkvError } from '../../common/errors.js';
 import type { Reply } from '../../common/reply.js';
 import { chunkParts } from './chunks.js';

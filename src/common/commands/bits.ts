@@ -1,5 +1,5 @@
 /** Bitmap command specs. Bit 0 is the most significant bit of the first byte. */
-import type { CommandSpec, OptionSpec } from './row.js';
+import type { CommandSpec, OptionSpec } from './spec.js';
 
 const key = { name: 'key', type: 'key' } as const;
 const offset = { name: 'offset', type: 'integer' } as const;

@@ -1,5 +1,5 @@
 /** Extracts the arguments that name collection elements. */
-import type { CommandSpec, Positional } from './row.js';
+import type { CommandSpec, Positional } from './spec.js';
 
 const NONE: readonly Uint8Array[] = [];
 

@@ -7,12 +7,12 @@ import { toByteKey } from '../bytes.js';
 import { RkvError } from '../errors.js';
 import { MAX_KEY_BYTES, MAX_REQUEST_BYTES, MAX_VALUE_BYTES } from '../limits.js';
 import type { Command } from '../request.js';
-import { specByCode } from './catalog.js';
 import { decodeExec, parseTransaction } from './exec.js';
 import { parseInteger, parseSafeInteger } from './integer.js';
 import { parseLongDouble } from './long-double.js';
-import type { CommandSpec, OptionSpec, Positional } from './row.js';
-import { decodePosition } from './walk.js';
+import { decodePosition } from './scan-cursor.js';
+import type { CommandSpec, OptionSpec, Positional } from './spec.js';
+import { specByCode } from './table.js';
 
 /** Option words that were there, in capitals: true, or what they took. */
 export type Options = ReadonlyMap<string, true | number | Uint8Array>;

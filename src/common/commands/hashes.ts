@@ -1,5 +1,5 @@
 /** Hash command specs. A field expiry is a unit and a number; the leader converts PX to PXAT. */
-import type { CommandSpec, Positional } from './row.js';
+import type { CommandSpec, Positional } from './spec.js';
 
 const key = { name: 'key', type: 'key' } as const;
 const field = { name: 'field', type: 'element' } as const;

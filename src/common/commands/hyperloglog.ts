@@ -1,5 +1,5 @@
 /** HyperLogLog command specs. */
-import type { CommandSpec } from './row.js';
+import type { CommandSpec } from './spec.js';
 
 const key = { name: 'key', type: 'key' } as const;
 

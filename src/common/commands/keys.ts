@@ -1,6 +1,6 @@
 /** Specs of generic key commands and range scans. */
 import { BUCKET_OPTIONS } from './keyspace.js';
-import type { CommandSpec, OptionSpec } from './row.js';
+import type { CommandSpec, OptionSpec } from './spec.js';
 import { EXPIRY_OPTIONS } from './strings.js';
 
 const key = { name: 'key', type: 'key' } as const;

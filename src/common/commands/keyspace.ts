@@ -1,5 +1,5 @@
 /** Specs of keyspace-wide commands. */
-import type { CommandSpec, OptionSpec } from './row.js';
+import type { CommandSpec, OptionSpec } from './spec.js';
 
 /** For routers: see `buckets.ts`. */
 export const BUCKET_OPTIONS: readonly OptionSpec[] = [

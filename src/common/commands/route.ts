@@ -7,11 +7,11 @@ import { MAX_REPLY_BYTES, PROBE_DATABASE } from '../limits.js';
 import type { PageItem, Reply } from '../reply.js';
 import { ITEM_OVERHEAD_BYTES } from '../reply.js';
 import type { Command } from '../request.js';
-import { specByCode } from './catalog.js';
 import { decodeExec, parseTransaction } from './exec.js';
 import { integerOption, isProblem, parseOptions } from './grammar.js';
 import { parseInteger } from './integer.js';
-import type { CommandSpec, Positional } from './row.js';
+import type { CommandSpec, Positional } from './spec.js';
+import { specByCode } from './table.js';
 
 /** One part of a command: what goes to `group`, and which of the command's keys it has. */
 export interface CommandPart {

@@ -1,5 +1,5 @@
 /** String command specs. Integers are stored as decimal text, as in Redis. */
-import type { CommandSpec, OptionSpec } from './row.js';
+import type { CommandSpec, OptionSpec } from './spec.js';
 
 /** A relative time never reaches the log: the leader turns PX into PXAT (`expiry.ts`). */
 export const EXPIRY_OPTIONS: readonly OptionSpec[] = [

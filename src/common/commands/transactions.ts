@@ -1,6 +1,6 @@
 /** The spec of `exec`. Its encoding is in `exec.ts`. */
 import { EXEC_CODE } from './exec.js';
-import type { CommandSpec } from './row.js';
+import type { CommandSpec } from './spec.js';
 
 export const TRANSACTION_SPECS: readonly CommandSpec[] = [
   {

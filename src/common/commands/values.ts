@@ -1,6 +1,6 @@
 /** Specs of OBJECT, DUMP, RESTORE and SORT. */
 import { MAX_DUMP_BYTES } from '../limits.js';
-import type { CommandSpec } from './row.js';
+import type { CommandSpec } from './spec.js';
 import { EXPIRY_OPTIONS } from './strings.js';
 
 const key = { name: 'key', type: 'key' } as const;

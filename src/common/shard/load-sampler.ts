@@ -4,8 +4,8 @@
  * Counts decay exponentially as new samples arrive.
  */
 import { type ByteKey, toByteKey } from '../bytes.js';
-import { specByCode } from '../commands/catalog.js';
 import { commandKeys } from '../commands/route.js';
+import { specByCode } from '../commands/table.js';
 import { createPrng, type Prng } from '../prng.js';
 import type { Command } from '../request.js';
 import type { BucketRange } from './descriptor.js';

@@ -3,9 +3,9 @@
  * use the result.
  */
 import { toByteKey } from '../../common/bytes.js';
-import { specByCode } from '../../common/commands/catalog.js';
 import { elementArgs } from '../../common/commands/elements.js';
 import { decodeExec, type Watched } from '../../common/commands/exec.js';
+import { relativeTimeAt } from '../../common/commands/expiry.js';
 import {
   fitsArity,
   isProblem,
@@ -14,13 +14,15 @@ import {
   secondDatabase,
 } from '../../common/commands/grammar.js';
 import { commandKeys, keyAt, keyCount, splitCommand } from '../../common/commands/route.js';
-import type { CommandSpec } from '../../common/commands/row.js';
-import { relativeTimeAt } from '../../common/commands/times.js';
+import type { CommandSpec } from '../../common/commands/spec.js';
+import { specByCode } from '../../common/commands/table.js';
+import type { Reply } from '../../common/reply.js';
 import type { Command } from '../../common/request.js';
 import { keyBucket } from '../../common/shard/slot.js';
 import { UnknownEntry } from '../../rpc/codec/entry/unknown.js';
 import type { PrefetchRequest } from '../../storage/store/types.js';
-import { memberName } from '../collections/names.js';
+import { memberName } from '../collections/element-names.js';
+import type { Keyspace } from './keyspace.js';
 
 /** A parsed command, ready to execute. */
 export interface Call {
@@ -157,3 +159,6 @@ export function splitByBucket(call: Call): readonly BucketCall[] | null {
     wants: (positions ?? []).map((position) => prefetches[position] as PrefetchRequest),
   }));
 }
+
+/** Synchronous and deterministic; all rows of the call are in memory. */
+export type Handler = (keyspace: Keyspace, call: Call) => Reply;

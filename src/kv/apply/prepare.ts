@@ -3,7 +3,7 @@ import { type BucketRange, contains } from '../../common/shard/descriptor.js';
 import { decodeConfig, decodeEntry } from '../../rpc/codec/entry/codec.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
 import type { PrefetchRequest } from '../../storage/store/types.js';
-import { memberName } from '../collections/names.js';
+import { memberName } from '../collections/element-names.js';
 import type { CommittedEntry } from '../types.js';
 import { type Call, prefetchKey, prepareCall } from './call.js';
 

@@ -18,7 +18,7 @@ import type { Session } from '../sessions/session.js';
 import type { Sessions } from '../sessions/sessions.js';
 import type { Outcome } from '../types.js';
 import { type Call, splitByBucket } from './call.js';
-import type { Keyspace } from './visible-rows.js';
+import type { Keyspace } from './keyspace.js';
 
 export const MOVED: Outcome = { kind: 'moved' };
 export const SETTLED: Outcome = { kind: 'settled' };

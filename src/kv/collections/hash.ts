@@ -9,8 +9,9 @@
 import { EMPTY_BYTES, toByteKey } from '../../common/bytes.js';
 import type { EpochMs, Revision } from '../../common/ids.js';
 import type { KeyMeta, KeyRecord, KeyRef, NewKeyRecord } from '../../storage/store/types.js';
-import type { DirtyCollection, Keyspace } from '../apply/visible-rows.js';
+import type { DirtyCollection, Keyspace } from '../apply/keyspace.js';
 import { HASH } from '../value-type.js';
+import { expiryIndexName, memberName } from './element-names.js';
 import {
   decodeField,
   decodeHashMeta,
@@ -18,7 +19,6 @@ import {
   encodeHashMeta,
   type Field,
 } from './field-codec.js';
-import { expiryIndexName, memberName } from './names.js';
 
 type FieldExpiry = Pick<Field, 'deadline'>;
 

@@ -4,7 +4,7 @@ import { BIT_OPERATIONS } from '../../common/commands/bits.js';
 import type { Reply } from '../../common/reply.js';
 import type { KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
-import type { Keyspace } from '../apply/visible-rows.js';
+import type { Keyspace } from '../apply/keyspace.js';
 import { stringOf } from './bits.js';
 import { failed, integer, ZERO } from './replies.js';
 

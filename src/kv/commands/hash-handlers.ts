@@ -1,6 +1,8 @@
 /** The table of hash command handlers. */
+
+import type { Handler } from '../apply/call.js';
+import { hexpire, hpersist, hpexpiretime, hpttl } from './hash-expiry.js';
 import { hgetall, hkeys, hrandfield, hscan, hvals } from './hash-reads.js';
-import { hexpire, hpersist, hpexpiretime, hpttl } from './hash-times.js';
 import {
   hdel,
   hexists,
@@ -17,7 +19,6 @@ import {
   hstrlen,
 } from './hashes.js';
 import { failed } from './replies.js';
-import type { Handler } from './table.js';
 
 const TOO_LARGE = failed('TOO_LARGE');
 

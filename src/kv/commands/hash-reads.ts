@@ -7,10 +7,15 @@ import { parseInteger } from '../../common/commands/integer.js';
 import { MAX_REPLY_ELEMENTS } from '../../common/limits.js';
 import type { Reply } from '../../common/reply.js';
 import type { ElementPage, KeyRef } from '../../storage/store/types.js';
-import type { Call } from '../apply/call.js';
-import type { Keyspace } from '../apply/visible-rows.js';
+import type { Call, Handler } from '../apply/call.js';
+import type { Keyspace } from '../apply/keyspace.js';
+import {
+  decodeHashCode,
+  decodeMember,
+  MEMBERS_FROM,
+  MEMBERS_TO,
+} from '../collections/element-names.js';
 import { decodeField, type Field } from '../collections/field-codec.js';
-import { decodeHashCode, decodeMember, MEMBERS_FROM, MEMBERS_TO } from '../collections/names.js';
 import {
   sampleWithoutReplacement,
   sampleWithReplacement,
@@ -19,7 +24,6 @@ import {
 import { HASH } from '../value-type.js';
 import { dumpHash } from '../values/dump.js';
 import { failed, integer, NULL } from './replies.js';
-import type { Handler } from './table.js';
 
 export interface NamedField extends Field {
   readonly name: string;

@@ -2,7 +2,7 @@
 import type { FailureCode, Reply } from '../../common/reply.js';
 import type { KeyRecord, KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
-import type { Keyspace } from '../apply/visible-rows.js';
+import type { Keyspace } from '../apply/keyspace.js';
 import { STRING } from '../value-type.js';
 import { REGISTERS } from '../values/hll-sparse.js';
 import {

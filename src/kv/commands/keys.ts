@@ -5,7 +5,7 @@ import type { EpochMs } from '../../common/ids.js';
 import type { Reply } from '../../common/reply.js';
 import type { KeyMeta, KeyRecord, KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
-import type { Keyspace } from '../apply/visible-rows.js';
+import type { Keyspace } from '../apply/keyspace.js';
 import { typeName } from '../value-type.js';
 import { failed, integer, ONE, ZERO } from './replies.js';
 

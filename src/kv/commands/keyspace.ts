@@ -2,7 +2,7 @@
 import { requestedBuckets } from '../../common/commands/buckets.js';
 import type { Reply } from '../../common/reply.js';
 import type { Call } from '../apply/call.js';
-import type { Keyspace } from '../apply/visible-rows.js';
+import type { Keyspace } from '../apply/keyspace.js';
 import { integer } from './replies.js';
 
 export function flush(keyspace: Keyspace, call: Call): Reply {

@@ -6,7 +6,7 @@ import { integerOption } from '../../common/commands/grammar.js';
 import type { Reply } from '../../common/reply.js';
 import type { KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
-import type { Keyspace } from '../apply/visible-rows.js';
+import type { Keyspace } from '../apply/keyspace.js';
 import { STRING } from '../value-type.js';
 import { failed, integer } from './replies.js';
 

@@ -5,7 +5,7 @@ import { MAX_VALUE_BYTES } from '../../common/limits.js';
 import type { Reply } from '../../common/reply.js';
 import type { KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
-import type { Keyspace } from '../apply/visible-rows.js';
+import type { Keyspace } from '../apply/keyspace.js';
 import { STRING } from '../value-type.js';
 import { failed, integer, ZERO } from './replies.js';
 

@@ -19,7 +19,7 @@ import type { Reply } from '../../common/reply.js';
 import { xxh3 } from '../../common/xxh3.js';
 import type { KeyMeta, KeyRecord, KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
-import type { Keyspace } from '../apply/visible-rows.js';
+import type { Keyspace } from '../apply/keyspace.js';
 import { STRING } from '../value-type.js';
 import { failed, integer, item, NULL, ONE, unchanged, written, ZERO } from './replies.js';
 

@@ -1,9 +1,7 @@
 /** Maps each command to its handler. Range reads are in `kv/scan.ts`. */
 import { assert, must } from '../../common/assert.js';
-import { COMMAND_TABLE } from '../../common/commands/catalog.js';
-import type { Reply } from '../../common/reply.js';
-import type { Call } from '../apply/call.js';
-import type { Keyspace } from '../apply/visible-rows.js';
+import { COMMAND_TABLE } from '../../common/commands/table.js';
+import type { Call, Handler } from '../apply/call.js';
 import { bitfield, bitfieldro } from './bitfield.js';
 import { bitop } from './bitop.js';
 import { bitcount, bitpos, getbit, setbit } from './bits.js';
@@ -16,9 +14,6 @@ import { getrange, setrange } from './string-ranges.js';
 import * as strings from './strings.js';
 import { execWith } from './transaction.js';
 import * as values from './values.js';
-
-/** Synchronous and deterministic; all rows of the call are in memory. */
-export type Handler = (keyspace: Keyspace, call: Call) => Reply;
 
 const HANDLERS = new Map<string, Handler>(
   Object.entries<Handler>({

@@ -4,11 +4,10 @@
  */
 import type { Reply } from '../../common/reply.js';
 import type { KeyRef } from '../../storage/store/types.js';
-import type { Call } from '../apply/call.js';
-import { MAX_READ_BYTES } from '../apply/effort.js';
-import type { Keyspace } from '../apply/visible-rows.js';
+import type { Call, Handler } from '../apply/call.js';
+import { MAX_READ_BYTES } from '../apply/execution-budget.js';
+import type { Keyspace } from '../apply/keyspace.js';
 import { failed, NULL } from './replies.js';
-import type { Handler } from './table.js';
 
 const TOO_LARGE = failed('REPLY_TOO_LARGE');
 const TOO_MUCH = failed('TOO_LARGE');

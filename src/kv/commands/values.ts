@@ -7,7 +7,7 @@ import type { Reply } from '../../common/reply.js';
 import { storedBytes } from '../../storage/store/stored-bytes.js';
 import type { KeyRecord, KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
-import type { Keyspace } from '../apply/visible-rows.js';
+import type { Keyspace } from '../apply/keyspace.js';
 import { decodeHashMeta } from '../collections/field-codec.js';
 import { Hash } from '../collections/hash.js';
 import { HASH, STRING, typeName } from '../value-type.js';

@@ -17,7 +17,7 @@ import { SESSION_WINDOW_MS } from '../../common/limits.js';
 import type { Reply } from '../../common/reply.js';
 import type { RequestId } from '../../common/request.js';
 import type { ShardState } from '../../storage/store/types.js';
-import { retainReply } from './kept.js';
+import { retainReply } from './retained-reply.js';
 import type { Session } from './session.js';
 import { copyWatermarks, finishLoading, loadRecord, storeSessions } from './storage.js';
 import { SessionTable, slotOfTime, type TableCounts, timeOfSlot } from './table.js';

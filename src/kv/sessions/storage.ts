@@ -11,7 +11,7 @@ import {
   encodeWatermark,
   recordKey,
   watermarkKey,
-} from './rows.js';
+} from './codec.js';
 import type { DedupRecord, Session } from './session.js';
 import type { SessionTable } from './table.js';
 

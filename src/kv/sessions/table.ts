@@ -9,8 +9,8 @@
 import { assert } from '../../common/assert.js';
 import type { EpochMs } from '../../common/ids.js';
 import type { ShardState } from '../../storage/store/types.js';
-import { recordBytes } from './kept.js';
-import { recordKey, watermarkKey } from './rows.js';
+import { recordKey, watermarkKey } from './codec.js';
+import { recordBytes } from './retained-reply.js';
 import { type DedupRecord, Session } from './session.js';
 
 /** The horizon moves in whole seconds. */

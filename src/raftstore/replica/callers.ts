@@ -4,8 +4,8 @@
  */
 
 import { isBatchLargeEnough } from '../../common/adaptive-batcher.js';
+import { resolveRelativeExpiry } from '../../common/commands/expiry.js';
 import { growsData } from '../../common/commands/route.js';
-import { resolveRelativeExpiry } from '../../common/commands/times.js';
 import type { GroupId, LogIndex, MonoMs } from '../../common/ids.js';
 import type { ShardWrite } from '../../common/request.js';
 import { LoadSampler } from '../../common/shard/load-sampler.js';

@@ -1,7 +1,7 @@
 /** Which buckets a scan of a client's is of: a scan in any order takes them part after part. */
 
 import type { RoutedRequest } from '../../cluster/router/types.js';
-import { specByCode } from '../../common/commands/catalog.js';
+import { specByCode } from '../../common/commands/table.js';
 import { BUCKETS } from '../../common/shard/slot.js';
 
 const isBucket = (word: string): boolean => /^\d{1,3}$/.test(word) && Number(word) < BUCKETS;

@@ -6,8 +6,8 @@
  * router may hold them until it has answered, what it keeps longer it copies.
  */
 
-import { specByCode } from '../../common/commands/catalog.js';
 import { requestBytes } from '../../common/commands/grammar.js';
+import { specByCode } from '../../common/commands/table.js';
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/ids.js';
 import type { RequestId } from '../../common/request.js';

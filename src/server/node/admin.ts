@@ -6,7 +6,7 @@ import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import type { Router } from '../../cluster/router/types.js';
 import { must } from '../../common/assert.js';
 import { type Clock, sleep } from '../../common/clock.js';
-import { commandCode } from '../../common/commands/catalog.js';
+import { commandCode } from '../../common/commands/table.js';
 import { RkvError } from '../../common/errors.js';
 import { META_GROUP, type MonoMs, type NodeId, nodeId, shardId } from '../../common/ids.js';
 import { PROBE_DATABASE } from '../../common/limits.js';

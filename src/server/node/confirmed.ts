@@ -6,7 +6,7 @@
 import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
 import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import { type Clock, sleep } from '../../common/clock.js';
-import { commandCode } from '../../common/commands/catalog.js';
+import { commandCode } from '../../common/commands/table.js';
 import { RkvError } from '../../common/errors.js';
 import type { RouteResult } from '../../common/forward.js';
 import { type GroupId, META_GROUP, type MonoMs, type NodeId } from '../../common/ids.js';

@@ -12,7 +12,7 @@ import { groupId, META_GROUP, nodeId } from '../../common/ids.js';
 import { type Logger, silentLogger } from '../../common/logging/logger.js';
 import { immutableOptions, inheritStoredOptions } from '../../config/options.js';
 import { validateAdvertisedAddresses, validateListenAddresses } from '../../config/validate.js';
-import { createStateMachine, type StateMachineOptions } from '../../kv/machine.js';
+import { createStateMachine, type StateMachineOptions } from '../../kv/state-machine.js';
 import type { MetadataApplyContext, StateMachine } from '../../kv/types.js';
 import { Host } from '../../raftstore/host.js';
 import type { Transport } from '../../rpc/transport/transport.js';

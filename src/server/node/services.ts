@@ -1,7 +1,7 @@
 /** What this node does when a peer calls: see `peer-calls.ts` for the table. */
 
 import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
-import { specByCode } from '../../common/commands/catalog.js';
+import { specByCode } from '../../common/commands/table.js';
 import { groupId, type MonoMs, nodeId, replicaId } from '../../common/ids.js';
 import type { Host } from '../../raftstore/host.js';
 import type { MetaClient } from './meta-client.js';

@@ -4,7 +4,7 @@
  * time, which avoids coordinated omission.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import { commandCode } from '../../common/commands/catalog.js';
+import { commandCode } from '../../common/commands/table.js';
 import { RkvError } from '../../common/errors.js';
 import { createPrng } from '../../common/prng.js';
 import type { Reply } from '../../common/reply.js';

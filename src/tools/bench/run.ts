@@ -5,7 +5,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Client } from '../../client/client.js';
 import { must } from '../../common/assert.js';
-import { commandCode } from '../../common/commands/catalog.js';
+import { commandCode } from '../../common/commands/table.js';
 import { RkvError, toRkvError } from '../../common/errors.js';
 import { MAX_VALUE_BYTES } from '../../common/limits.js';
 import type { Command, ReadMode } from '../../common/request.js';

@@ -4,7 +4,7 @@ import type { RoutedRequest, RoutedResponse, Router } from '../../../src/cluster
 import { toByteKey } from '../../../src/common/bytes.js';
 import { systemClock } from '../../../src/common/clock.js';
 import type { Buckets } from '../../../src/common/commands/buckets.js';
-import { specByCode } from '../../../src/common/commands/catalog.js';
+import { specByCode } from '../../../src/common/commands/table.js';
 import { RkvError } from '../../../src/common/errors.js';
 import type { EpochMs, Revision } from '../../../src/common/ids.js';
 import type { Reply } from '../../../src/common/reply.js';

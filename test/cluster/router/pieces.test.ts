@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { chunkParts, MAX_CHUNK_KEYS } from '../../../src/cluster/router/chunks.js';
 import type { Part } from '../../../src/cluster/router/partition.js';
-import { commandCode } from '../../../src/common/commands/catalog.js';
+import { commandCode } from '../../../src/common/commands/table.js';
 import { keyBucket } from '../../../src/common/shard/slot.js';
 import { ok, setup } from './support.js';
 

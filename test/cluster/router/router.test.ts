@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { RoutedResponse } from '../../../src/cluster/router/types.js';
-import { commandCode } from '../../../src/common/commands/catalog.js';
 import { encodeExec } from '../../../src/common/commands/exec.js';
+import { commandCode } from '../../../src/common/commands/table.js';
 import { RkvError } from '../../../src/common/errors.js';
 import type { RouteResult } from '../../../src/common/forward.js';
 import { groupId, nodeId } from '../../../src/common/ids.js';

@@ -6,7 +6,7 @@ import type {
   RoutedResponse,
   RouterDeps,
 } from '../../../src/cluster/router/types.js';
-import { commandCode } from '../../../src/common/commands/catalog.js';
+import { commandCode } from '../../../src/common/commands/table.js';
 import type { ForwardRequest, RouteResult } from '../../../src/common/forward.js';
 import type { EpochMs, GroupId, MonoMs, NodeId } from '../../../src/common/ids.js';
 import { epoch, groupId, nodeId } from '../../../src/common/ids.js';

@@ -1,11 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import {
-  COMMAND_TABLE,
-  commandCode,
-  specByCode,
-  specByName,
-} from '../../../src/common/commands/catalog.js';
+import { relativeTimeAt, resolveRelativeExpiry } from '../../../src/common/commands/expiry.js';
 import {
   checkArgs,
   checkCommand,
@@ -14,7 +9,12 @@ import {
   parseOptions,
 } from '../../../src/common/commands/grammar.js';
 import { parseInteger, parseSafeInteger } from '../../../src/common/commands/integer.js';
-import { relativeTimeAt, resolveRelativeExpiry } from '../../../src/common/commands/times.js';
+import {
+  COMMAND_TABLE,
+  commandCode,
+  specByCode,
+  specByName,
+} from '../../../src/common/commands/table.js';
 import type { EpochMs } from '../../../src/common/ids.js';
 import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../../src/common/limits.js';
 import type { Command } from '../../../src/common/request.js';

@@ -3,8 +3,8 @@
  */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { commandCode } from '../../../src/common/commands/catalog.js';
 import { getSpec, mergeReplies, type ReplyPart } from '../../../src/common/commands/route.js';
+import { commandCode } from '../../../src/common/commands/table.js';
 import type { Revision } from '../../../src/common/ids.js';
 import {
   MAX_FORWARDED_REPLY_BYTES,
@@ -12,7 +12,7 @@ import {
   MAX_VALUE_BYTES,
 } from '../../../src/common/limits.js';
 import type { PageItem, Reply } from '../../../src/common/reply.js';
-import { SCAN_LIMITS } from '../../../src/kv/machine.js';
+import { SCAN_LIMITS } from '../../../src/kv/state-machine.js';
 import { sizeOfReply } from '../../../src/rpc/codec/client-codec/reply.js';
 import { DEFAULT_GRPC_LIMITS } from '../../../src/server/grpc/types.js';
 

@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { commandCode } from '../../../src/common/commands/catalog.js';
 import {
   commandKeys,
   getSpec,
   mergeReplies,
   splitCommand,
 } from '../../../src/common/commands/route.js';
+import { commandCode } from '../../../src/common/commands/table.js';
 import type { Revision } from '../../../src/common/ids.js';
 import type { PageItem, Reply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';

@@ -1,6 +1,6 @@
 /** What the sample says of a load that is known. */
 import { describe, expect, it } from 'vitest';
-import { commandCode } from '../../../src/common/commands/catalog.js';
+import { commandCode } from '../../../src/common/commands/table.js';
 import { LoadSampler } from '../../../src/common/shard/load-sampler.js';
 import { BUCKETS, keyBucket } from '../../../src/common/shard/slot.js';
 

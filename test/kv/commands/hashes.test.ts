@@ -242,7 +242,7 @@ describe('deadlines of fields', () => {
       (
         await driver.machine.read(
           {
-            code: (await import('../../../src/common/commands/catalog.js')).commandCode(name),
+            code: (await import('../../../src/common/commands/table.js')).commandCode(name),
             database: 0,
             args: args.map((one) => Buffer.from(one)),
           },

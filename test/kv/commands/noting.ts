@@ -1,6 +1,6 @@
 /** Drivers that note which rows ran, so that each family's test can say that it left none out. */
 import { expect, it } from 'vitest';
-import type { CommandSpec } from '../../../src/common/commands/row.js';
+import type { CommandSpec } from '../../../src/common/commands/spec.js';
 import { type Arg, Driver } from '../driver.js';
 
 export interface Noting {

@@ -1,9 +1,9 @@
 /** EXEC: watched revisions, commands that see each other, failures that stop nobody. */
 import { describe, expect, it } from 'vitest';
 import { decodeExec, encodeExec, type Transaction } from '../../../src/common/commands/exec.js';
+import { resolveRelativeExpiry } from '../../../src/common/commands/expiry.js';
 import { checkCommand } from '../../../src/common/commands/grammar.js';
 import { commandKeys, getSpec, growsData } from '../../../src/common/commands/route.js';
-import { resolveRelativeExpiry } from '../../../src/common/commands/times.js';
 import type { EpochMs } from '../../../src/common/ids.js';
 import type { Command } from '../../../src/common/request.js';
 import { keyBucket } from '../../../src/common/shard/slot.js';

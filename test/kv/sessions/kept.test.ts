@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { MAX_CACHED_LIST_REPLY_BYTES } from '../../../src/common/limits.js';
 import type { Reply } from '../../../src/common/reply.js';
-import { retainReply } from '../../../src/kv/sessions/kept.js';
+import { retainReply } from '../../../src/kv/sessions/retained-reply.js';
 
 const integers = (count: number): Reply => ({
   kind: 'list',

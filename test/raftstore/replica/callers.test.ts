@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { commandCode } from '../../../src/common/commands/catalog.js';
 import { encodeExec } from '../../../src/common/commands/exec.js';
+import { commandCode } from '../../../src/common/commands/table.js';
 import {
   type EpochMs,
   epoch,

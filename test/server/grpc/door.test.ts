@@ -10,7 +10,7 @@ import {
   status,
 } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from 'vitest';
-import { commandCode } from '../../../src/common/commands/catalog.js';
+import { commandCode } from '../../../src/common/commands/table.js';
 import { RkvError } from '../../../src/common/errors.js';
 import { MAX_REQUEST_BYTES } from '../../../src/common/limits.js';
 import { KV_SESSION_PATH } from '../../../src/rpc/codec/client-codec/admin.js';

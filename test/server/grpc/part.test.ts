@@ -1,6 +1,6 @@
 /** Buckets that a client names are the router's business; elsewhere the words are data. */
 import { describe, expect, it } from 'vitest';
-import { commandCode } from '../../../src/common/commands/catalog.js';
+import { commandCode } from '../../../src/common/commands/table.js';
 import type { MonoMs } from '../../../src/common/ids.js';
 import { LINEARIZABLE } from '../../../src/common/request.js';
 import { withPart } from '../../../src/server/grpc/part.js';

@@ -1,6 +1,6 @@
 /** What one client's stream runs in a turn: a frame can hold more than a node may do at once. */
 import { describe, expect, it } from 'vitest';
-import { commandCode } from '../../../src/common/commands/catalog.js';
+import { commandCode } from '../../../src/common/commands/table.js';
 import type { RkvError } from '../../../src/common/errors.js';
 import {
   encodeClientFrame,

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Clock } from '../../../src/common/clock.js';
-import { commandCode } from '../../../src/common/commands/catalog.js';
+import { commandCode } from '../../../src/common/commands/table.js';
 import type { ForwardRequest, RouteResult } from '../../../src/common/forward.js';
 import { type EpochMs, epoch, groupId, nodeId } from '../../../src/common/ids.js';
 import { MAX_VALUE_BYTES } from '../../../src/common/limits.js';

@@ -4,7 +4,7 @@
  * waits for its moment on any node and strikes there, between the next few effects.
  */
 
-import { commandCode } from '../../../src/common/commands/catalog.js';
+import { commandCode } from '../../../src/common/commands/table.js';
 import type { GroupId, NodeId } from '../../../src/common/ids.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
 import type { LogRecord } from '../../../src/storage/wal/log.js';

@@ -7,13 +7,13 @@
  * Source: DESIGN section 6 (collections are deleted by generation and cleaned up behind).
  */
 import type { ByteKey } from '../../../src/common/bytes.js';
-import { decodeField, decodeHashMeta } from '../../../src/kv/collections/field-codec.js';
 import {
   decodeMember,
   EXPIRY_INDEX_FROM,
   expiryIndexMember,
   expiryIndexTime,
-} from '../../../src/kv/collections/names.js';
+} from '../../../src/kv/collections/element-names.js';
+import { decodeField, decodeHashMeta } from '../../../src/kv/collections/field-codec.js';
 import { HASH } from '../../../src/kv/value-type.js';
 import {
   decodeElement,

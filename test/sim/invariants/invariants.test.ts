@@ -1,6 +1,6 @@
 /** Each invariant is shown what must not be, and has to name itself. */
 import { describe, expect, it } from 'vitest';
-import { commandCode } from '../../../src/common/commands/catalog.js';
+import { commandCode } from '../../../src/common/commands/table.js';
 import {
   type GroupId,
   groupId,

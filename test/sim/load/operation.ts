@@ -2,8 +2,9 @@
  * One operation of a client in the simulation: the command, and what its answer says to each judge.
  * Every value is unique in its run, so that a reader's answer names the one write it comes from.
  */
-import { commandCode } from '../../../src/common/commands/catalog.js';
+
 import { encodeExec, type Watched } from '../../../src/common/commands/exec.js';
+import { commandCode } from '../../../src/common/commands/table.js';
 import type { Reply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
 import type { HistoryOut } from '../../../src/tools/verify/history.js';

@@ -3,7 +3,7 @@
  * that was there when a scan began must be on one of its pages, whatever was split, merged, moved
  * or led by others between two of them.
  */
-import { encodePosition } from '../../../src/common/commands/walk.js';
+import { encodePosition } from '../../../src/common/commands/scan-cursor.js';
 import type { Reply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
 import type { Draft, Load } from './load.js';

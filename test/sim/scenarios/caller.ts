@@ -4,7 +4,7 @@
  */
 
 import type { RoutedResponse } from '../../../src/cluster/router/types.js';
-import { commandCode } from '../../../src/common/commands/catalog.js';
+import { commandCode } from '../../../src/common/commands/table.js';
 import { RkvError } from '../../../src/common/errors.js';
 import type { EpochMs, MonoMs } from '../../../src/common/ids.js';
 import type { Reply } from '../../../src/common/reply.js';

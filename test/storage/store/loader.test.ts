@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { systemClock } from '../../../src/common/clock.js';
 import type { Epoch, EpochMs, LogIndex, Term } from '../../../src/common/ids.js';
-import { createStateMachine } from '../../../src/kv/machine.js';
+import { createStateMachine } from '../../../src/kv/state-machine.js';
 import { encodeEntry } from '../../../src/rpc/codec/entry/codec.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { PrefetchRequest } from '../../../src/storage/store/types.js';

@@ -10,8 +10,8 @@ import {
   type MergeStepRequest,
 } from '../../../src/common/shard/merge.js';
 import { createSplitRequest } from '../../../src/common/shard/split.js';
-import { createStateMachine, type ShardStateMachine } from '../../../src/kv/machine.js';
 import { SESSION_LIMITS, type SessionLimits } from '../../../src/kv/sessions/sessions.js';
+import { createStateMachine, type ShardStateMachine } from '../../../src/kv/state-machine.js';
 import type { AppliedEntry } from '../../../src/kv/types.js';
 import { encodeEntry } from '../../../src/rpc/codec/entry/codec.js';
 import type { EntryPayload } from '../../../src/rpc/codec/entry/types.js';

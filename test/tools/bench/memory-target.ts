@@ -1,6 +1,6 @@
 /** A store in memory whose answers come a turn later, and which can be made to misbehave. */
 import { toByteKey } from '../../../src/common/bytes.js';
-import { commandCode } from '../../../src/common/commands/catalog.js';
+import { commandCode } from '../../../src/common/commands/table.js';
 import type { RkvError } from '../../../src/common/errors.js';
 import { revision } from '../../../src/common/ids.js';
 import type { Reply } from '../../../src/common/reply.js';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import type { Client } from '../../../src/client/client.js';
-import { commandCode } from '../../../src/common/commands/catalog.js';
+import { commandCode } from '../../../src/common/commands/table.js';
 import { RkvError } from '../../../src/common/errors.js';
 import type { ClusterStatus } from '../../../src/common/status.js';
 import { formatBenchReport } from '../../../src/tools/bench/report.js';

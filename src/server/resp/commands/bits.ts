@@ -6,8 +6,8 @@ import {
   parseBitfield,
 } from '../../../common/commands/bitfield.js';
 import { BIT_OPERATIONS } from '../../../common/commands/bits.js';
-import { commandCode } from '../../../common/commands/catalog.js';
 import { formatInteger, parseInteger } from '../../../common/commands/integer.js';
+import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
 import { TOO_MUCH } from '../errors.js';
 import { answerInteger, unexpected } from './answers.js';

@@ -1,11 +1,12 @@
 /** CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT: a walk over the slot's bucket, page by page. */
-import { commandCode } from '../../../common/commands/catalog.js';
+
 import { formatInteger, parseInteger } from '../../../common/commands/integer.js';
 import {
   decodePosition,
   encodePosition,
   type ScanPosition,
-} from '../../../common/commands/walk.js';
+} from '../../../common/commands/scan-cursor.js';
+import { commandCode } from '../../../common/commands/table.js';
 import { RkvError } from '../../../common/errors.js';
 import { SLOTS, SLOTS_PER_BUCKET } from '../../../common/shard/slot.js';
 import type { LocalCall } from './local-call.js';

@@ -1,6 +1,6 @@
 /** DEBUG, as far as test suites of Redis need it, and only when the node was started for it. */
 import { toByteKey } from '../../../common/bytes.js';
-import { commandCode } from '../../../common/commands/catalog.js';
+import { commandCode } from '../../../common/commands/table.js';
 import { RkvError } from '../../../common/errors.js';
 import { glob } from '../glob.js';
 import { ok } from './answers.js';

@@ -1,7 +1,7 @@
 /** Commands on the expiry of keys (Redis documentation, group "generic"). */
 
-import { commandCode } from '../../../common/commands/catalog.js';
 import { formatInteger } from '../../../common/commands/integer.js';
+import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
 import { answerInteger, unexpected } from './answers.js';
 import { READ, UPDATE } from './key-positions.js';

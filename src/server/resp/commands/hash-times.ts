@@ -1,7 +1,7 @@
 /** Commands on deadlines of single fields (Redis 7.4), and those that read, set and end them. */
 
-import { commandCode } from '../../../common/commands/catalog.js';
 import { formatInteger, parseInteger } from '../../../common/commands/integer.js';
+import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
 import { TOO_MUCH } from '../errors.js';
 import { answerInteger, answerValues, unexpected } from './answers.js';

@@ -1,9 +1,9 @@
 /** Commands on hashes (Redis documentation, group "hash"); those on field deadlines stand apart. */
 
 import { toByteKey } from '../../../common/bytes.js';
-import { commandCode } from '../../../common/commands/catalog.js';
 import { formatInteger, INT64_MIN, parseInteger } from '../../../common/commands/integer.js';
 import { parseLongDouble } from '../../../common/commands/long-double.js';
+import { commandCode } from '../../../common/commands/table.js';
 import type { Reply } from '../../../common/reply.js';
 import type { Command } from '../../../common/request.js';
 import { TOO_MUCH, wrongArity } from '../errors.js';

@@ -1,6 +1,6 @@
 /** HyperLogLogs (Redis documentation, group "hyperloglog"). */
 
-import { commandCode } from '../../../common/commands/catalog.js';
+import { commandCode } from '../../../common/commands/table.js';
 import { TOO_MUCH } from '../errors.js';
 import { answerInteger, ok } from './answers.js';
 import { ONE_KEY } from './key-positions.js';

@@ -1,6 +1,6 @@
 /** Commands that say what a key holds, or give its value another key. */
 
-import { commandCode } from '../../../common/commands/catalog.js';
+import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
 import { MAX_USER_DATABASE } from '../../gate.js';
 import { answerInteger, ok, unexpected } from './answers.js';

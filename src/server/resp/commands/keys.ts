@@ -1,5 +1,5 @@
 /** Commands on keys of any type (Redis documentation, group "generic"). */
-import { commandCode } from '../../../common/commands/catalog.js';
+import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
 import { answerInteger } from './answers.js';
 import { EXPIRY_DOOR_ROWS } from './expiry.js';

@@ -5,7 +5,6 @@
  */
 import { copyBytes, EMPTY_BYTES, toByteKey } from '../../../common/bytes.js';
 import type { Buckets } from '../../../common/commands/buckets.js';
-import { commandCode } from '../../../common/commands/catalog.js';
 import { formatInteger } from '../../../common/commands/integer.js';
 import {
   decodeCursor,
@@ -13,7 +12,8 @@ import {
   encodePosition,
   keyHash,
   type ScanPosition,
-} from '../../../common/commands/walk.js';
+} from '../../../common/commands/scan-cursor.js';
+import { commandCode } from '../../../common/commands/table.js';
 import { RkvError } from '../../../common/errors.js';
 import { MAX_REPLY_BYTES } from '../../../common/limits.js';
 import type { Command } from '../../../common/request.js';

@@ -1,5 +1,5 @@
 /** MEMORY: what a key takes in the store, and what this process takes. */
-import { commandCode } from '../../../common/commands/catalog.js';
+import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
 import { admin, container } from './admin.js';
 import { unexpected } from './answers.js';

@@ -5,7 +5,7 @@
  * of the process.
  */
 import { asBuffer, copyBytes } from '../../../common/bytes.js';
-import { encodeCursor, type ScanPosition } from '../../../common/commands/walk.js';
+import { encodeCursor, type ScanPosition } from '../../../common/commands/scan-cursor.js';
 
 const MAX_CURSORS = 4096;
 const MAX_BYTES = 4 * 1024 * 1024;

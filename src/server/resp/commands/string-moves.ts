@@ -1,6 +1,6 @@
 /** Commands that read a string and change or delete its key, and those that compare it first. */
 
-import { commandCode } from '../../../common/commands/catalog.js';
+import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
 import { TOO_MUCH, wrongArity } from '../errors.js';
 import { answerInteger, answerValue } from './answers.js';

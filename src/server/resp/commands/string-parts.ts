@@ -1,7 +1,7 @@
 /** Commands on parts of strings, and on what two of them have in common. */
 
-import { commandCode } from '../../../common/commands/catalog.js';
 import { parseInteger } from '../../../common/commands/integer.js';
+import { commandCode } from '../../../common/commands/table.js';
 import type { Reply } from '../../../common/reply.js';
 import type { Command } from '../../../common/request.js';
 import { TOO_MUCH } from '../errors.js';

@@ -1,7 +1,7 @@
 /** Commands on strings (Redis documentation, group "string"). */
 
-import { commandCode } from '../../../common/commands/catalog.js';
 import { formatInteger, INT64_MIN, parseInteger } from '../../../common/commands/integer.js';
+import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
 import {
   answerInteger,

@@ -5,8 +5,8 @@
  */
 
 import { copyBytes, toByteKey } from '../../../common/bytes.js';
-import { commandCode } from '../../../common/commands/catalog.js';
 import { encodeExec } from '../../../common/commands/exec.js';
+import { commandCode } from '../../../common/commands/table.js';
 import { RkvError } from '../../../common/errors.js';
 import { MAX_REPLY_BYTES, MAX_REQUEST_BYTES } from '../../../common/limits.js';
 import type { Reply } from '../../../common/reply.js';

@@ -1,7 +1,7 @@
 /** DUMP, RESTORE, OBJECT, SORT (Redis documentation, group "generic"). */
 
-import { commandCode } from '../../../common/commands/catalog.js';
 import { formatInteger } from '../../../common/commands/integer.js';
+import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
 import { answerValue, ok, unexpected } from './answers.js';
 import { withHelp } from './help.js';

@@ -1,8 +1,8 @@
 /** The rows of the door over a state machine alone: words in, RESP2 out, no node in between. */
 
+import { resolveRelativeExpiry } from '../../../../src/common/commands/expiry.js';
 import { checkCommand } from '../../../../src/common/commands/grammar.js';
 import { getSpec } from '../../../../src/common/commands/route.js';
-import { resolveRelativeExpiry } from '../../../../src/common/commands/times.js';
 import type { EpochMs } from '../../../../src/common/ids.js';
 import type { Reply } from '../../../../src/common/reply.js';
 import type { Command } from '../../../../src/common/request.js';

@@ -6,9 +6,9 @@
 import type { RoutedResponse, Router } from '../../../../src/cluster/router/types.js';
 import { toByteKey } from '../../../../src/common/bytes.js';
 import { systemClock } from '../../../../src/common/clock.js';
-import { specByCode } from '../../../../src/common/commands/catalog.js';
 import { parseTransaction } from '../../../../src/common/commands/exec.js';
 import { formatInteger, parseInteger } from '../../../../src/common/commands/integer.js';
+import { specByCode } from '../../../../src/common/commands/table.js';
 import { RkvError } from '../../../../src/common/errors.js';
 import type { Revision } from '../../../../src/common/ids.js';
 import type { Reply } from '../../../../src/common/reply.js';

@@ -12,7 +12,7 @@ import {
   encodePosition,
   keyHash,
   type ScanPosition,
-} from '../common/commands/walk.js';
+} from '../common/commands/scan-cursor.js';
 import type { MonoMs } from '../common/ids.js';
 import type { PageItem, Reply } from '../common/reply.js';
 import type { Command } from '../common/request.js';
@@ -20,10 +20,9 @@ import { type BucketRange, contains } from '../common/shard/descriptor.js';
 import { BUCKETS, keySlot } from '../common/shard/slot.js';
 import type { ScanPage, ShardState } from '../storage/store/types.js';
 import type { Call } from './apply/call.js';
-import type { Keyspace } from './apply/visible-rows.js';
-import type { ReadTime } from './read-time.js';
+import type { Keyspace } from './apply/keyspace.js';
 import { maxKey, prefixEnd, type ScanLimits } from './scan.js';
-import type { ReadResult } from './types.js';
+import type { ReadResult, ReadTime } from './types.js';
 import { parseTypeName } from './value-type.js';
 
 /** Page size when searching for a key hash or skipping keys. */

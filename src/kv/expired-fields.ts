@@ -6,13 +6,13 @@ import { fromByteKey } from '../common/bytes.js';
 import type { EpochMs } from '../common/ids.js';
 import type { DueFields } from '../rpc/codec/entry/types.js';
 import type { KeyRecord, KeyRef, ShardState } from '../storage/store/types.js';
-import { decodeHashMeta } from './collections/field-codec.js';
 import {
   EXPIRY_INDEX_FROM,
   EXPIRY_INDEX_TO,
   expiryIndexMember,
   expiryIndexTime,
-} from './collections/names.js';
+} from './collections/element-names.js';
+import { decodeHashMeta } from './collections/field-codec.js';
 import { HASH } from './value-type.js';
 
 /** Roughly the size limit of a `commands` entry. */

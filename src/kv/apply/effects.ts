@@ -4,6 +4,7 @@ import type { Term } from '../../common/ids.js';
 import { contains } from '../../common/shard/descriptor.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
 import type { PrefetchRequest } from '../../storage/store/types.js';
+import { Hash } from '../collections/hash.js';
 import type { Outcome } from '../types.js';
 import { type ApplyContext, admit, CONFLICT, MOVED } from './write.js';
 
@@ -64,5 +65,30 @@ export function applyExpire(
     const keyRef = keyRefs[i] as PrefetchRequest;
     if (deadline > keyspace.time || !contains(range, keyRef.bucket)) return;
     if (keyspace.storedExpiry(keyRef) === deadline) keyspace.remove(keyRef);
+  });
+}
+
+/**
+ * Deletes each hash field whose expiry is unchanged and has passed in log time. Advances the hash's
+ * next-expiry bound only if no field was given an expiry since the leader read it.
+ */
+export function applyExpireFields(
+  { keyspace, range }: ApplyContext,
+  payload: PayloadOf<'expireFields'>,
+  keyRefs: readonly PrefetchRequest[],
+): void {
+  assert(keyRefs.length === payload.hashes.length, 'expected one key reference per hash');
+  payload.hashes.forEach(({ generation, seen, next, fields }, i) => {
+    const keyRef = keyRefs[i] as PrefetchRequest;
+    if (!contains(range, keyRef.bucket)) return;
+    const header = keyspace.header(keyRef);
+    if (header?.generation !== generation) return;
+    const hash = Hash.open(keyspace, keyRef);
+    if (hash === null) return;
+    for (const { field, deadline } of fields) {
+      if (deadline <= keyspace.time && hash.peek(field)?.expiresAt === deadline) hash.delete(field);
+    }
+    if (hash.expiryRevision === seen) hash.setNextFieldExpiry(next);
+    hash.commit();
   });
 }

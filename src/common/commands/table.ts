@@ -8,7 +8,7 @@ import { HASH_SPECS } from './hashes.js';
 import { HYPERLOGLOG_SPECS } from './hyperloglog.js';
 import { KEY_SPECS, RANGE_SPECS } from './keys.js';
 import { KEYSPACE_SPECS } from './keyspace.js';
-import type { CommandSpec } from './row.js';
+import type { CommandSpec } from './spec.js';
 import { STRING_SPECS } from './strings.js';
 import { TRANSACTION_SPECS } from './transactions.js';
 import { VALUE_SPECS } from './values.js';

@@ -16,14 +16,13 @@ import {
 import { planSplit, type SplitRequest } from '../common/shard/split.js';
 import type { Due, EntryPayload } from '../rpc/codec/entry/types.js';
 import type { KeyRef, ShardState } from '../storage/store/types.js';
-import { MAX_ALLOCATED_BYTES, MAX_READ_BYTES } from './apply/effort.js';
-import { applyEffects, applyExpire } from './apply/evaluated.js';
-import { applyExpireFields } from './apply/expire-fields.js';
+import { applyEffects, applyExpire, applyExpireFields } from './apply/effects.js';
+import { MAX_ALLOCATED_BYTES, MAX_READ_BYTES } from './apply/execution-budget.js';
 import { frozenOutcomes, staysFrozen } from './apply/frozen.js';
+import { Keyspace } from './apply/keyspace.js';
 import { type PreparedEntry, prefetchRequests, prepareEntry } from './apply/prepare.js';
-import { Keyspace } from './apply/visible-rows.js';
 import { type ApplyContext, applyWrite } from './apply/write.js';
-import { findExpiredFields } from './due-hashes.js';
+import { findExpiredFields } from './expired-fields.js';
 import { Reader } from './reader.js';
 import type { ScanLimits } from './scan.js';
 import { SESSION_LIMITS, type SessionLimits, Sessions } from './sessions/sessions.js';

@@ -4,10 +4,10 @@
 import { toByteKey } from '../bytes.js';
 import type { EpochMs } from '../ids.js';
 import type { Command } from '../request.js';
-import { specByCode } from './catalog.js';
 import { encodeExec, parseTransaction } from './exec.js';
 import { formatInteger, parseSafeInteger } from './integer.js';
-import type { CommandSpec } from './row.js';
+import type { CommandSpec } from './spec.js';
+import { specByCode } from './table.js';
 
 const RELATIVE = 'PX';
 const ABSOLUTE = Buffer.from('PXAT', 'latin1');

@@ -18,7 +18,7 @@ import type {
 } from '../../storage/store/types.js';
 import { fitsInMemory } from '../../storage/store/whole.js';
 import { STRING } from '../value-type.js';
-import { ExecutionBudget, MAX_READ_BYTES } from './effort.js';
+import { ExecutionBudget, MAX_READ_BYTES } from './execution-budget.js';
 
 /** Identifies a collection across renames: generations are unique within a bucket. */
 const collectionId = ({ bucket }: KeyRef, generation: number): string => `${bucket}:${generation}`;

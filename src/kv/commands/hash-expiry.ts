@@ -5,7 +5,7 @@ import type { EpochMs } from '../../common/ids.js';
 import type { Reply } from '../../common/reply.js';
 import type { KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
-import type { Keyspace } from '../apply/visible-rows.js';
+import type { Keyspace } from '../apply/keyspace.js';
 import type { Field } from '../collections/field-codec.js';
 import { Hash } from '../collections/hash.js';
 import { bytesOf, expiryAt, putExpiry, tokenAt } from './hashes.js';
