@@ -26,7 +26,7 @@ export class AbortListeners {
     const listener = (): void => {
       for (const onAbort of [...callbacks]) onAbort();
     };
-    const subscription = { calls: callbacks, listener };
+    const subscription = { callbacks, listener };
     this.#subscriptions.set(signal, subscription);
     signal.addEventListener('abort', listener);
     return subscription;
