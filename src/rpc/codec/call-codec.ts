@@ -1,6 +1,6 @@
 /**
- * The call envelope: requests to a peer and answers to its requests. Coded by hand: a forwarded
- * command goes through here twice on either side.
+ * Codec for `CallEnvelope`: requests and responses between peers. Hand-written, because every
+ * forwarded command passes through it.
  */
 import { rkv } from './generated/peer.js';
 import {
@@ -17,7 +17,7 @@ import { bytesField, ProtoWriter, sizeOfBytes, sizeOfNumber, varintField } from 
 
 const { peer } = rkv;
 const NO_BYTES = Buffer.alloc(0);
-/** Sizes of the requests being written, so that none is worked out twice. */
+/** Scratch array that caches request sizes between the sizing and writing passes. */
 const sizes: number[] = [];
 
 export interface CallFrame {
@@ -94,7 +94,7 @@ function readAnswer(from: ProtoReader): CallFrame['answers'][number] {
   return { id, body };
 }
 
-/** Bodies are views of `bytes`: who keeps one beyond its request copies it. */
+/** Bodies are views of `bytes`; copy them to retain them beyond the request. */
 export function decodeCalls(bytes: Uint8Array): Received<CallFrame> {
   return read(bytes, (from): Received<CallFrame> => {
     const requests: CallFrame['requests'][number][] = [];

@@ -1,6 +1,6 @@
 /**
- * Forwards and their answers as bytes, for the call stream between nodes. Built from the same parts
- * as the entries, so a forwarded command costs what its entry costs.
+ * Encoding of requests forwarded between nodes and of their responses. Reuses the log entry
+ * encoding.
  */
 import { unreachable } from '../../common/assert.js';
 import { type ErrorCode, isErrorCode } from '../../common/errors.js';
@@ -54,7 +54,7 @@ function kindOf(forward: ForwardRequest): number {
   return READ_KINDS[forward.mode.kind];
 }
 
-/** `timeoutMs`: what is left of the caller's deadline. */
+/** `timeoutMs` is the time remaining until the client's deadline. */
 export function encodeForward(forward: ForwardRequest, timeoutMs: number): Buffer {
   writer.restart();
   writer.byte(kindOf(forward));
@@ -101,7 +101,7 @@ export function decodeForward(bytes: Uint8Array): { forward: ForwardRequest; tim
   }
 }
 
-/** Epochs begin at 1. */
+/** Epochs start at 1, so 0 means that no range epoch was given. */
 function readRead(from: ByteReader, group: GroupId, mode: ReadConsistency): ForwardRequest {
   const rangeEpoch = epoch(from.varint());
   const command = readCommand(from);
@@ -109,10 +109,7 @@ function readRead(from: ByteReader, group: GroupId, mode: ReadConsistency): Forw
   return rangeEpoch === 0 ? read : { ...read, rangeEpoch };
 }
 
-/**
- * Behind the reply, where nodes that do not know of types do not look: in a cluster of two builds
- * each reads the other's pages.
- */
+/** Appends the types of non-string page items, which the reply encoding does not include. */
 function writeTypes(out: ByteWriter, items: readonly PageItem[]): void {
   const count = items.reduce((sum, { type }) => (type === undefined ? sum : sum + 1), 0);
   if (count === 0) return;
@@ -131,7 +128,7 @@ function readTypes(from: ByteReader, reply: Reply): Reply {
   for (let i = 0; i < count; i++) {
     const at = from.varint();
     const item = items[at];
-    if (item === undefined) throw malformed(`a type of item ${at}`);
+    if (item === undefined) throw malformed(`type refers to missing page item ${at}`);
     items[at] = { ...item, type: from.bytes().toString('latin1') };
   }
   return { ...reply, items };
@@ -153,7 +150,7 @@ export function decodeAnswer(bytes: Uint8Array): RouteResult {
   const kind = ANSWERS[from.byte()];
   switch (kind) {
     case undefined:
-      throw malformed('answer kind');
+      throw malformed('response kind');
     case 'reply':
       return { kind, reply: readTypes(from, readReply(from)) };
     case 'refused':

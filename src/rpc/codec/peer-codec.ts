@@ -1,7 +1,6 @@
 /**
- * Envelopes between nodes: what rides on each stream of proto/peer.proto, as values of the domain.
- * Encoders trust their caller; decoders trust nobody: bytes in, a value with gated numbers or a
- * `WireError` out, whatever the bytes are.
+ * Codecs for the handshake and for the control and append envelopes of proto/peer.proto. Decoders
+ * treat input as untrusted: they return validated values or throw `WireError`.
  */
 import type { GroupId, NodeId, ReplicaId, Term } from '../../common/ids.js';
 import { groupId, nodeId, replicaId, term } from '../../common/ids.js';
@@ -16,7 +15,9 @@ const { peer } = rkv;
 
 export const PEER_MAGIC = 0x726b_7631;
 
-/** Who a node says it is, on every stream it opens and in every welcome. */
+/**
+ * A node's identity, sent when it opens or accepts a stream. Fields are documented in peer.proto.
+ */
 export interface HelloFrame {
   readonly versions: { readonly min: number; readonly max: number };
   readonly clusterId: string;
@@ -57,13 +58,13 @@ export interface AppendFrame {
   readonly acked: number;
 }
 
-/** Part of an encoded envelope that was too large for one message. */
+/** A fragment of an envelope that is too large for one gRPC message. */
 export interface PieceFrame {
   readonly piece: Uint8Array;
   readonly last: boolean;
 }
 
-/** What one message of a stream holds. */
+/** One decoded stream message. */
 export type Received<Frame> =
   | { readonly kind: 'welcome'; readonly welcome: WelcomeFrame }
   | { readonly kind: 'piece'; readonly piece: PieceFrame }
@@ -74,10 +75,10 @@ const NO_BYTES = Buffer.alloc(0);
 interface Writes {
   finish(): Uint8Array;
 }
-/** On Node the writer allocates Buffers; the type of protobufjs does not say so. */
+/** protobufjs returns a Buffer on Node.js, although it is typed as Uint8Array. */
 export const finish = (writer: Writes): Buffer => writer.finish() as Buffer;
 
-/** Runs a generated decoder; what it throws on malformed bytes becomes a `WireError`. */
+/** Runs a decoder and converts any exception to a `WireError`. */
 export function parse<T>(decode: (bytes: Uint8Array) => T, bytes: Uint8Array): T {
   try {
     return decode(bytes);
@@ -99,11 +100,11 @@ export function helloProperties(hello: HelloFrame): rkv.peer.Hello.$Properties {
 }
 
 export function helloFrom(wire: rkv.peer.Hello.$Properties): HelloFrame {
-  if (wire.magic !== PEER_MAGIC) throw new WireError('not a peer of rkv: wrong magic');
+  if (wire.magic !== PEER_MAGIC) throw new WireError('not an rkv peer: wrong magic number');
   const min = receivedCount('version', wire.minVersion);
   const max = receivedCount('version', wire.maxVersion);
-  if (min < 1 || max < min) throw new WireError(`no range of versions: ${min} to ${max}`);
-  if (!wire.bootId) throw new WireError('a hello without boot id');
+  if (min < 1 || max < min) throw new WireError(`invalid version range: ${min} to ${max}`);
+  if (!wire.bootId) throw new WireError('hello has no boot ID');
   return {
     versions: { min, max },
     clusterId: wire.clusterId ?? '',
@@ -114,7 +115,7 @@ export function helloFrom(wire: rkv.peer.Hello.$Properties): HelloFrame {
     bootCount: receivedCount('boot count', wire.bootCount),
     advertise: wire.advertise ?? '',
     link: receivedCount('link', wire.link),
-    metadataAt: receivedCount('index of a catalogue', wire.catalogueAt),
+    metadataAt: receivedCount('metadata index', wire.metadataAt),
     earlierBoots: wire.earlierBoots ?? [],
   };
 }
@@ -139,7 +140,7 @@ export function welcomeFrom(wire: rkv.peer.Welcome.$Properties): WelcomeFrame {
     const refuser = wire.refuser ? { refuser: helloFrom(wire.refuser) } : {};
     return { kind: 'refused', reason: wire.refused, ...refuser };
   }
-  throw new WireError('a welcome that says neither yes nor no');
+  throw new WireError('welcome has no outcome');
 }
 
 /** A welcome has the same field number in every envelope, so one encoder serves all streams. */
@@ -161,7 +162,8 @@ function beatProperties({
 function beatFrom(wire: rkv.peer.NodeBeat.$Properties): BeatFrame {
   const wallMs = wire.wallMs ?? 0;
   const clusterMs = wire.clusterMs ?? 0;
-  if (!Number.isFinite(wallMs) || !Number.isFinite(clusterMs)) throw new WireError('no time');
+  if (!Number.isFinite(wallMs) || !Number.isFinite(clusterMs))
+    throw new WireError('node heartbeat has an invalid timestamp');
   const leads = wire.leads?.leads ?? (wire.leads ? [] : null);
   return {
     node: received(nodeId, wire.node),
@@ -177,7 +179,7 @@ function beatFrom(wire: rkv.peer.NodeBeat.$Properties): BeatFrame {
   };
 }
 
-/** Fields of the two envelopes that carry Raft messages; both have these in common. */
+/** Field tags of `ControlEnvelope` and `AppendEnvelope`. */
 export const WELCOME = bytesField(1);
 const MESSAGES = bytesField(2);
 const BEAT = bytesField(3);
@@ -188,7 +190,7 @@ const ACKED = varintField(4);
 const PIECE = bytesField(5);
 const PIECE_LAST = varintField(6);
 
-/** Sizes of the messages being written, so that none is worked out twice. */
+/** Scratch array that caches message sizes between the sizing and writing passes. */
 const sizes: number[] = [];
 
 function sizeOfMessages(messages: readonly GroupMessage[]): number {
@@ -223,7 +225,7 @@ export function encodeControl({ messages, beat, offers }: ControlFrame): Buffer 
   return out.finish();
 }
 
-/** An offer of 0 is said too: each is one of a list. */
+/** Elements of a repeated field are written even when they are 0. */
 const sizeOfOffer = (offer: number): number => (offer === 0 ? 2 : sizeOfNumber(offer));
 
 function readOffers(from: ProtoReader, offers: number[]): void {
@@ -232,7 +234,7 @@ function readOffers(from: ProtoReader, offers: number[]): void {
   from.leave(outer);
 }
 
-/** Runs a reader; whatever it throws on bytes from a stranger is a `WireError`. */
+/** Runs a hand-written decoder and converts any exception to a `WireError`. */
 export function read<T>(bytes: Uint8Array, run: (from: ProtoReader) => T): T {
   return parse((all) => run(new ProtoReader(all)), bytes);
 }

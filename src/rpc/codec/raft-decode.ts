@@ -1,12 +1,11 @@
 /**
- * Raft messages on their way in: every number passes its gate, so that what the core sees is in
- * range, and what is not throws a `WireError` that ends the connection. Payloads are copied into
- * memory of their own (`slab.ts`). The objects made here have all their properties from the start
- * and in one order, so that the core meets one shape for each kind.
+ * Decoder for Raft messages (hot path, hand-written). Out-of-range values throw `WireError`, which
+ * closes the connection. Payloads are copied into slabs (`slab.ts`). Each message kind is built
+ * with a fixed property order, so that it has a single V8 hidden class.
  */
 import { unreachable } from '../../common/assert.js';
 import type { LogIndex, ReplicaId, Term } from '../../common/ids.js';
-import { groupId, logIndex, replicaId, term as termGate } from '../../common/ids.js';
+import { groupId, logIndex, replicaId, term as toTerm } from '../../common/ids.js';
 import type { ConfState, EntryKind, EntryMeta, Message, MessageOf } from '../../raft/types.js';
 import type { ProtoReader } from './proto/reader.js';
 import { BODY, type GroupMessage } from './raft-encode.js';
@@ -25,10 +24,10 @@ const NO_PAYLOADS: readonly Uint8Array[] = [];
 const LENGTHS = 2;
 const fieldOf = (tag: number): number => Math.floor(tag / 8);
 
-/** Numbers of a message, by field; the reader has let none through that is unsafe. */
+/** Scratch space for `readNumbers`, indexed by field number. */
 const fields = new Float64Array(16);
 
-/** Reads a message of numbers alone; returns the set of fields that were there, as bits. */
+/** Reads a varint-only message into `fields`. Returns a bitmask of the fields present. */
 function readNumbers(from: ProtoReader, highest: number): number {
   fields.fill(0, 0, highest + 1);
   let seen = 0;
@@ -47,11 +46,10 @@ const index = (value: number): LogIndex => received(logIndex, value);
 
 function entryKind(kind: number): EntryKind {
   const known = ENTRY_KINDS[kind];
-  if (known === undefined) throw new WireError(`unknown kind of entry: ${kind}`);
+  if (known === undefined) throw new WireError(`unknown entry kind: ${kind}`);
   return known;
 }
 
-/** What stands beside every body. */
 interface Head {
   readonly from: ReplicaId;
   readonly to: ReplicaId;
@@ -63,7 +61,7 @@ interface ReadBody {
   readonly payloads: readonly Uint8Array[];
 }
 
-/** An entry, put behind those read before. */
+/** Reads one entry and appends it to `entries` and `payloads`. */
 function readEntry(from: ProtoReader, entries: EntryMeta[], payloads: Uint8Array[]): void {
   let term = 0;
   let kind = 0;
@@ -79,7 +77,7 @@ function readEntry(from: ProtoReader, entries: EntryMeta[], payloads: Uint8Array
   const payload = bytes.length === 0 ? NO_BYTES : keep(bytes);
   entries.push({
     index: 0 as LogIndex,
-    term: received(termGate, term),
+    term: received(toTerm, term),
     kind: entryKind(kind),
     size: payload.length,
   });
@@ -103,7 +101,7 @@ function readAppend(head: Head, from: ProtoReader): ReadBody {
     else if (tag === 40) round = from.varint();
     else from.skip(tag);
   }
-  // Fields may come in any order, so the entries are numbered when all are there.
+  // Assign indexes last, because `prevIndex` may follow the entries on the wire.
   for (let i = 0; i < entries.length; i++) {
     (entries[i] as Numbered).index = index(prevIndex + 1 + i);
   }
@@ -113,7 +111,7 @@ function readAppend(head: Head, from: ProtoReader): ReadBody {
     to: head.to,
     term: head.term,
     prevIndex: index(prevIndex),
-    prevTerm: received(termGate, prevTerm),
+    prevTerm: received(toTerm, prevTerm),
     entries,
     commit: index(commit),
     round,
@@ -135,13 +133,13 @@ function readAppendReply(head: Head, from: ProtoReader): Message {
         ok: false,
         rejected: index(number(1)),
         hintIndex: index(number(2)),
-        hintTerm: received(termGate, number(3)),
+        hintTerm: received(toTerm, number(3)),
       };
     } else if (tag === 24) round = from.varint();
     else from.skip(tag);
   }
   if (rejection === null && match < 0) {
-    throw new WireError('a reply to an append says neither yes nor no');
+    throw new WireError('append reply has no result');
   }
   const { from: sender, to, term } = head;
   const result = rejection ?? { ok: true as const, match: index(match) };
@@ -197,11 +195,11 @@ function readSnapshot({ from: sender, to, term }: Head, from: ProtoReader): Mess
     else if (tag === 26) members = readMembers(from);
     else from.skip(tag);
   }
-  const floor = { index: index(floorIndex), term: received(termGate, floorTerm) };
+  const floor = { index: index(floorIndex), term: received(toTerm, floorTerm) };
   return { kind: 'snapshot', from: sender, to, term, floor, members };
 }
 
-/** Messages whose body is numbers alone. */
+/** Reads a message whose body has only varint fields. */
 function readPlain(
   kind: Exclude<Kind, 'append' | 'append-reply' | 'snapshot'>,
   { from: sender, to, term }: Head,
@@ -221,7 +219,7 @@ function readPlain(
     case 'pre-vote':
     case 'vote': {
       const lastIndex = index(number(1));
-      const lastTerm = received(termGate, number(2));
+      const lastTerm = received(toTerm, number(2));
       const flag = number(3) !== 0;
       if (kind === 'vote') return { kind, from, to, term, lastIndex, lastTerm, forced: flag };
       return { kind, from, to, term, lastIndex, lastTerm, hint: flag };
@@ -239,8 +237,8 @@ function readPlain(
 }
 
 /**
- * The message that `reader` stands before, its length first. Throws a `WireError` for what is out
- * of range, incomplete or of no known kind.
+ * Reads a length-prefixed `RaftMessage`. Throws `WireError` if it is malformed or of an unknown
+ * kind.
  */
 export function readMessage(reader: ProtoReader): GroupMessage {
   const outer = reader.enter();
@@ -262,14 +260,14 @@ export function readMessage(reader: ProtoReader): GroupMessage {
     } else reader.skip(tag);
   }
   reader.leave(outer);
-  if (kind === undefined) throw new WireError('a message of no known kind');
+  if (kind === undefined) throw new WireError('unknown Raft message kind');
   const head: Head = {
     from: received(replicaId, from),
     to: received(replicaId, to),
-    term: received(termGate, term),
+    term: received(toTerm, term),
   };
   const at = received(groupId, group);
-  // The body is read when the numbers beside it are known, wherever it stood.
+  // Fields may be in any order, so go back and decode the body now that the header is known.
   const after = reader.position;
   reader.position = body;
   const whole = reader.enter();

@@ -1,9 +1,7 @@
 /**
- * Raft messages on their way out, as proto/raft.proto lays them down. Written by hand: they are
- * most of what nodes say to each other, and one buffer of the right size with plain stores costs a
- * third of what a generated encoder does. `test/rpc/codec/raft-codec.test.ts` holds it against the
- * generated one. An append's entries follow `prevIndex` without a gap, so their indexes are not
- * sent; that they do is asserted here.
+ * Encoder for proto/raft.proto. Hand-written because Raft messages dominate peer traffic, and this
+ * costs a third as much as generated code. `test/rpc/codec/raft-codec.test.ts` compares the two.
+ * Entry indexes are not sent, since they follow `prevIndex` contiguously.
  */
 import { assert, must, unreachable } from '../../common/assert.js';
 import type { GroupId } from '../../common/ids.js';
@@ -17,14 +15,14 @@ import {
   varintField,
 } from './proto/writer.js';
 
-/** A Raft message between nodes; `payloads` are the bytes of an append's entries. */
+/** A Raft message addressed to a group. `payloads` has one element per entry of an append. */
 export interface GroupMessage {
   readonly group: GroupId;
   readonly message: Message;
   readonly payloads: readonly Uint8Array[];
 }
 
-/** Number of a message's body in `RaftMessage`. */
+/** Field number of each message kind in the `RaftMessage.body` oneof. */
 export const BODY = {
   'pre-vote': 5,
   'pre-vote-reply': 6,
@@ -51,7 +49,7 @@ function sizeOfEntry(entry: EntryMeta, payload: Uint8Array): number {
 
 function sizeOfAppend(message: MessageOf<'append'>, payloads: readonly Uint8Array[]): number {
   const { prevIndex, prevTerm, entries, commit, round } = message;
-  assert(payloads.length === entries.length, 'an append carries the bytes of its entries');
+  assert(payloads.length === entries.length, 'an append needs one payload per entry');
   let size = sizeOfNumber(prevIndex) + sizeOfNumber(prevTerm);
   size += sizeOfNumber(commit) + sizeOfNumber(round);
   for (let i = 0; i < entries.length; i++) {
@@ -71,7 +69,7 @@ function writeAppend(
   for (let i = 0; i < entries.length; i++) {
     const entry = entries[i] as EntryMeta;
     const payload = payloads[i] as Uint8Array;
-    assert(entry.index === prevIndex + 1 + i, 'entries of an append follow its previous index');
+    assert(entry.index === prevIndex + 1 + i, 'entries must follow prevIndex contiguously');
     out.tag(bytesField(3));
     out.varint(sizeOfEntry(entry, payload));
     out.number(varintField(1), entry.term);
@@ -83,7 +81,7 @@ function writeAppend(
 }
 
 function sizeOfAppendReply({ result, round }: MessageOf<'append-reply'>): number {
-  // `match` is said even when it is 0: a reply says yes or no.
+  // `match` is part of a oneof, so it is written even when it is 0.
   const size = result.ok ? 1 + sizeOfVarint(result.match) : sizeOfBytes(sizeOfRejection(result));
   return size + sizeOfNumber(round);
 }
@@ -223,7 +221,7 @@ function writeBody(out: ProtoWriter, { message, payloads }: GroupMessage): void 
   }
 }
 
-/** Bytes of the message itself, without what an envelope puts before it. */
+/** Encoded size in bytes, excluding the enclosing tag and length. */
 export function sizeOfMessage(one: GroupMessage): number {
   const { message } = one;
   const body = sizeOfBody(one);

@@ -1,17 +1,16 @@
 /**
- * Own memory for received payloads. A decoded bytes field is a view of the whole gRPC message,
- * which may in turn be a view of a pool shared with anything; log caches keep payloads for long. So
- * they are copied here, one behind the other into slabs that hold nothing else: what a payload pins
- * is its neighbours in time, which live about as long.
+ * Slab allocator for received entry payloads. A decoded field is a view that pins the whole gRPC
+ * message, and possibly a shared buffer pool, while the log cache retains payloads for a long time.
+ * In a slab, a payload pins only others with a similar lifetime.
  */
 const SLAB_BYTES = 64 * 1024;
-/** Larger ones get memory of their own; a slab wastes at most this at its end. */
+/** Larger payloads get their own allocation. This also bounds the waste per slab. */
 const LARGE_BYTES = 8 * 1024;
 
 let slab = Buffer.allocUnsafeSlow(SLAB_BYTES);
 let used = 0;
 
-/** A copy of `bytes` in memory that is never written again. */
+/** Copies `bytes` into memory that is never reused. */
 export function keep(bytes: Uint8Array): Buffer {
   const { length } = bytes;
   if (length > LARGE_BYTES) {

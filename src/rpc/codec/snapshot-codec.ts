@@ -1,4 +1,4 @@
-/** Messages of a snapshot stream: the receiver's (up) and the sender's (down). */
+/** Codecs for the snapshot stream. "Up" is receiver to sender; "down" is sender to receiver. */
 import type { GroupId, LogIndex, ReplicaId, Term } from '../../common/ids.js';
 import { groupId, logIndex, replicaId, term } from '../../common/ids.js';
 import { rkv } from './generated/peer.js';
@@ -25,7 +25,7 @@ export interface SnapshotHead {
   readonly indexTerm: Term;
   readonly formatVersion: number;
   readonly descriptor: Uint8Array;
-  /** About as much data follows; a peer of an older build says 0. */
+  /** Estimated size of the data, or 0 if unknown. */
   readonly dataBytes: number;
 }
 
@@ -33,7 +33,7 @@ export interface SnapshotTotals {
   readonly chunks: number;
   readonly rows: number;
   readonly digest: number;
-  /** Opaque here; a peer of an older build sends none. */
+  /** Deletion revisions for the receiving store. Opaque to the transport. */
   readonly removals: Uint8Array;
 }
 
@@ -46,7 +46,7 @@ export type SnapshotUp =
 export type SnapshotDown =
   | { readonly kind: 'welcome'; readonly welcome: WelcomeFrame }
   | { readonly kind: 'header'; readonly header: SnapshotHead }
-  /** `crc` covers the whole chunk and counts on its last piece only. */
+  /** `crc` covers the whole chunk and is set only on its last fragment. */
   | {
       readonly kind: 'chunk';
       readonly piece: Uint8Array;
@@ -80,7 +80,7 @@ export function decodeSnapshotUp(bytes: Uint8Array): SnapshotUp {
   if (wire.refused) return { kind: 'refused', reason: wire.refused };
   if (wire.installed) return { kind: 'installed' };
   const chunks = receivedCount('acked', wire.acked);
-  if (chunks === 0) throw new WireError('a snapshot message that says nothing');
+  if (chunks === 0) throw new WireError('empty snapshot message');
   return { kind: 'acked', chunks };
 }
 
@@ -120,7 +120,7 @@ export function encodeSnapshotDown(message: SnapshotDown): Buffer {
   }
 }
 
-/** A chunk's piece is a view of `bytes`, which belong to this message alone. */
+/** Chunk fragments are views of `bytes`, so the caller must not reuse that buffer. */
 export function decodeSnapshotDown(bytes: Uint8Array): SnapshotDown {
   const wire = parse((from) => peer.SnapshotDown.decode(from), bytes);
   if (wire.welcome) return { kind: 'welcome', welcome: welcomeFrom(wire.welcome) };
@@ -145,5 +145,5 @@ export function decodeSnapshotDown(bytes: Uint8Array): SnapshotDown {
     return { kind: 'finish', totals };
   }
   if (wire.abort) return { kind: 'abort', reason: wire.abort };
-  throw new WireError('a snapshot message that says nothing');
+  throw new WireError('empty snapshot message');
 }

@@ -1,9 +1,9 @@
-/** A message that no honest peer of a version we speak would send: the connection ends with it. */
+/** A malformed message or protocol violation. The receiver closes the connection. */
 export class WireError extends Error {
   override readonly name = 'WireError';
 }
 
-/** Runs a gate over a received number (0 when the field is absent); its refusal names the field. */
+/** Validates a decoded number (0 if absent) and rethrows a failure as a `WireError`. */
 export function received<T>(gate: (value: number) => T, value: number | null | undefined): T {
   try {
     return gate(value ?? 0);
@@ -12,11 +12,11 @@ export function received<T>(gate: (value: number) => T, value: number | null | u
   }
 }
 
-/** A whole number from 0 to 2^53 − 1 that has no brand of its own. */
+/** Validates that a decoded number (0 if absent) is a non-negative safe integer. */
 export function receivedCount(name: string, value: number | null | undefined): number {
   const count = value ?? 0;
   if (!Number.isSafeInteger(count) || count < 0) {
-    throw new WireError(`${name} must be a whole number from 0 to 2^53 - 1, not ${count}`);
+    throw new WireError(`${name} must be a non-negative safe integer, got ${count}`);
   }
   return count;
 }

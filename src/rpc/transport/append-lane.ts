@@ -1,17 +1,19 @@
 /**
- * Appends and their replies to one peer, and the window they go by: while two envelopes with
- * appends have no answer, further appends gather into the next, which goes at once when 256 KiB
- * have come together (up to 8 MiB without an answer). So batching follows load. Replies never wait.
+ * Send queue and flow control for the appends and append replies to one peer.
  *
- * The answer is an acknowledgement by the peer's transport: the count of envelopes it has handed
- * over, riding on its next envelope. Pure bookkeeping; the caller writes what `next` gives.
+ * With the default limits, two envelopes of appends may be unacknowledged. Further appends are
+ * batched until an ack arrives or 256 KiB accumulate (up to 8 MiB in flight), so batch size adapts
+ * to load. Replies are never delayed.
+ *
+ * Acks are at the transport level: each envelope carries the number of append-bearing ("counted")
+ * envelopes received so far. This class does no I/O; the caller writes what `next` returns.
  */
 import type { GroupId } from '../../common/ids.js';
 import type { AppendFrame } from '../codec/peer-codec.js';
 import type { TransportLimits } from './limits.js';
 import type { PeerMessage } from './transport.js';
 
-/** Estimates of encoded sizes; only their order of magnitude matters for the bounds. */
+/** Rough per-message and per-entry overhead, used only for queue limits. */
 const MESSAGE_BYTES = 48;
 const ENTRY_BYTES = 16;
 
@@ -31,12 +33,10 @@ export class AppendLane {
   private appends: Sized[] = [];
   private appendBytes = 0;
   private replies: PeerMessage[] = [];
-  /** Sizes of counted envelopes without an answer, oldest first. */
+  /** Sizes of unacknowledged envelopes, oldest first. */
   private unacked: number[] = [];
   private unackedBytes = 0;
-  /**
-   * Counted envelopes: sent, received and handed over, and what the peer was told of the latter.
-   */
+  /** Totals of counted envelopes on this connection. */
   private sent = 0;
   private handed = 0;
   private told = 0;
@@ -46,7 +46,7 @@ export class AppendLane {
     this.limits = limits;
   }
 
-  /** False: the queue is full (or the message larger than any may be) and it was dropped. */
+  /** Returns false if the message was dropped because it is too large or the queue is full. */
   push(message: PeerMessage): boolean {
     const { appendQueueBytes, maxEnvelopeBytes, controlQueueMessages } = this.limits;
     if (message.message.kind !== 'append') {
@@ -66,7 +66,7 @@ export class AppendLane {
     return true;
   }
 
-  /** The next envelope that may go now, or null. `ack`: also one that only acknowledges. */
+  /** Returns the next envelope to send, or null. With `flushAck`, it may contain only an ack. */
   next(ack: boolean): AppendFrame | null {
     const counted = this.mayAppend;
     if (!counted && this.replies.length === 0 && !(ack && this.owesAck)) return null;
@@ -78,8 +78,7 @@ export class AppendLane {
   }
 
   /**
-   * The peer has handed over so many counted envelopes since both connected. False: it speaks of
-   * envelopes that were never sent.
+   * Handles the peer's cumulative ack. Returns false if it exceeds the number of envelopes sent.
    */
   acknowledged(total: number): boolean {
     const outstanding = this.sent - total;
@@ -88,7 +87,7 @@ export class AppendLane {
     return true;
   }
 
-  /** A counted envelope of the peer was handed over: it is owed an acknowledgement. */
+  /** Records a counted envelope from the peer, which now needs an ack. */
   handedOver(): void {
     this.handed += 1;
   }
@@ -97,14 +96,14 @@ export class AppendLane {
     return this.handed > this.told;
   }
 
-  /** Groups that lost an append to a full queue since the last call. */
+  /** Returns the groups that had an append dropped since the last call. */
   takeDropped(): ReadonlySet<GroupId> | null {
     const groups = this.dropped;
     this.dropped = null;
     return groups;
   }
 
-  /** A new connection: nothing queued, nothing owed. */
+  /** Clears all state for a new connection. */
   reset(): void {
     this.appends = [];
     this.replies = [];
@@ -117,7 +116,7 @@ export class AppendLane {
     this.dropped = null;
   }
 
-  /** Appends wait and the window lets them go. */
+  /** Whether appends are queued and the window allows sending them. */
   get mayAppend(): boolean {
     const { appendWindowEnvelopes, appendWindowBytes, appendGatherBytes } = this.limits;
     if (this.appends.length === 0) return false;
@@ -125,7 +124,7 @@ export class AppendLane {
     return this.appendBytes >= appendGatherBytes && this.unackedBytes < appendWindowBytes;
   }
 
-  /** As many appends as fit into a piece, at least one. */
+  /** Dequeues as many appends as fit in one fragment, and at least one. */
   private takeAppends(messages: PeerMessage[]): void {
     let bytes = 0;
     let count = 0;

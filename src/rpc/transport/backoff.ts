@@ -1,10 +1,8 @@
-/**
- * Waiting times between attempts to dial: doubling, with jitter so that nodes do not march in step.
- */
+/** Exponential backoff with jitter for reconnects. */
 import type { Prng } from '../../common/prng.js';
 
 export interface Backoff {
-  /** Milliseconds until the next attempt: half fixed, half drawn, of a step that doubles. */
+  /** Returns the next delay in milliseconds, between half and all of the current step. */
   next(): number;
   reset(): void;
 }

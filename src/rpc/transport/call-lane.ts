@@ -1,7 +1,7 @@
 /**
- * Requests to one peer and answers to its requests. Requests are numbered; an answer finds its
- * request by number. What a lost connection means for a request depends on whether it had left:
- * still queued is `not-sent`, everything else `unknown`. Pure bookkeeping; time is an argument.
+ * Queues RPC requests and responses for one peer and matches responses by ID. On a timeout or
+ * disconnect, a request fails as `not-sent` if it was still queued, and as `unknown` otherwise.
+ * Does no I/O.
  */
 import type { MonoMs } from '../../common/ids.js';
 import type { CallFrame } from '../codec/call-codec.js';
@@ -29,7 +29,7 @@ interface Request extends Answer {
 
 const sizeOf = (body: Uint8Array): number => body.length + REQUEST_BYTES;
 
-/** Takes from the front what fits into `budget`, at least one. */
+/** Dequeues as many items as fit in `budget` bytes, and at least one. */
 function takeUpTo<T extends Answer>(queue: T[], budget: number): { taken: T[]; bytes: number } {
   let bytes = 0;
   let count = 0;
@@ -48,28 +48,29 @@ export class CallLane {
   private answers: Answer[] = [];
   private requestBytes = 0;
   private answerBytes = 0;
-  /** Never reset, so that an answer over a new connection cannot meet an old number. */
+  /** Never reset, so IDs are unique across reconnects. */
   private lastId = 0;
 
   constructor(limits: TransportLimits) {
     this.limits = limits;
   }
 
-  /** Requests without an answer. */
   get waiting(): number {
     return this.pending.size;
   }
 
-  /** Queues a request; `done` is called once, at once when there is no room. */
+  /**
+   * Queues a request. `done` is called exactly once, synchronously if the request cannot be queued.
+   */
   request(method: number, body: Uint8Array, deadline: MonoMs, done: CallDone): void {
     const { maxEnvelopeBytes, maxCalls, callQueueBytes } = this.limits;
     const bytes = sizeOf(body);
     if (bytes + OVERHEAD_BYTES > maxEnvelopeBytes) {
-      done(new CallError('not-sent', 'the request is larger than an envelope'), NO_BODY);
+      done(new CallError('not-sent', 'the request exceeds the maximum envelope size'), NO_BODY);
       return;
     }
     if (this.pending.size >= maxCalls || this.requestBytes + bytes > callQueueBytes) {
-      done(new CallError('not-sent', 'too many requests wait for this node'), NO_BODY);
+      done(new CallError('not-sent', 'too many pending requests to this node'), NO_BODY);
       return;
     }
     this.lastId += 1;
@@ -79,8 +80,8 @@ export class CallLane {
   }
 
   /**
-   * Queues an answer. Where it finds no room `otherwise`, a short one, goes in its place; without
-   * one its asker runs into its deadline.
+   * Queues a response. If it does not fit, the short `fallback` is sent instead; without one, the
+   * request times out.
    */
   answer(id: number, body: Uint8Array, otherwise: Uint8Array | null = null): void {
     const { maxEnvelopeBytes, callQueueBytes } = this.limits;
@@ -93,7 +94,7 @@ export class CallLane {
     this.answerBytes += sizeOf(given);
   }
 
-  /** As much as fits into a piece, at least one; or null. */
+  /** Returns the next envelope (about one fragment's worth), or null if nothing is queued. */
   next(): CallFrame | null {
     if (this.requests.length === 0 && this.answers.length === 0) return null;
     const answers = takeUpTo(this.answers, this.limits.pieceBytes);
@@ -104,7 +105,7 @@ export class CallLane {
     return { requests: requests.taken.filter(({ id }) => this.leaves(id)), answers: answers.taken };
   }
 
-  /** An answer came; one to a request that was given up is ignored. */
+  /** Completes a request. Responses to requests that already failed are ignored. */
   settle(id: number, body: Uint8Array): void {
     const entry = this.pending.get(id);
     if (entry === undefined) return;
@@ -112,14 +113,14 @@ export class CallLane {
     entry.done(null, body);
   }
 
-  /** Gives up what is past its deadline. */
+  /** Fails requests that are past their deadline. */
   sweep(now: MonoMs): void {
     for (const [id, entry] of this.pending) {
-      if (entry.deadline <= now) this.giveUp(id, entry, 'no answer in time');
+      if (entry.deadline <= now) this.giveUp(id, entry, 'timed out waiting for a response');
     }
   }
 
-  /** The connection is gone: every request ends, nothing stays queued. */
+  /** Fails all requests and clears the queues after a disconnect. */
   fail(why: string): void {
     this.requests = [];
     this.answers = [];
@@ -128,7 +129,7 @@ export class CallLane {
     for (const [id, entry] of [...this.pending]) this.giveUp(id, entry, why);
   }
 
-  /** A request that was given up while it waited is not sent after all. */
+  /** Returns false if the request timed out in the queue and must not be sent. */
   private leaves(id: number): boolean {
     const entry = this.pending.get(id);
     if (entry !== undefined) entry.sent = true;

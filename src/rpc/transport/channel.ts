@@ -1,7 +1,7 @@
 /**
- * How this node uses gRPC: its methods, and the options of channels and servers, all from the
- * limits. Messages go through as bytes; the codecs of src/rpc/codec make and read them, so that a
- * malformed message is ours to log and not an internal error of gRPC.
+ * gRPC service definition and channel options for peer connections. Messages pass through gRPC as
+ * raw bytes, so that decoding failures are logged by rkv rather than surfacing as internal gRPC
+ * errors.
  */
 import type { Socket } from 'node:net';
 import {
@@ -21,7 +21,7 @@ import { type Listener, listen } from '../../common/listener.js';
 import { jsonCodec } from '../codec/client-codec/admin.js';
 import type { TransportLimits } from './limits.js';
 
-/** The streams of a connection, besides those of snapshots. */
+/** The long-lived streams of a peer connection. Snapshots use separate connections. */
 export type StreamName = 'control' | 'append' | 'call';
 export const STREAM_NAMES: readonly StreamName[] = ['control', 'append', 'call'];
 
@@ -32,12 +32,12 @@ const PATHS = {
   snapshot: '/rkv.peer.Peer/Snapshot',
 } as const;
 
-/** For those who are no peers yet (knock.ts). */
+/** The pre-join RPC, which needs no handshake (see pre-join.ts). */
 export const JOIN_PATH = '/rkv.peer.Peer/Join';
 
-/** What a dialling node says before it is let in is small. */
+/** The dialing side sends only small messages, and may not be authenticated yet. */
 const MAX_UP_BYTES = 64 * 1024;
-/** Streams of one connection: three, and a few that are ending. */
+/** Per connection. Three are in use; the rest is headroom for streams that are closing. */
 const MAX_STREAMS = 64;
 
 const same = (bytes: Buffer): Buffer => bytes;
@@ -60,9 +60,10 @@ export function createPeerServer(limits: TransportLimits): Server {
 }
 
 /**
- * Hands the connections that come to `server`, after `onSocket` has seen them: gRPC's own listener
- * would tell nobody of one that calls nothing. Rejects with PORT_TAKEN, or USAGE when the address
- * is no good.
+ * Listens on `address` and passes each socket to `onSocket`, then to `server`. gRPC's own listener
+ * would not expose connections that never make a call.
+ *
+ * @throws {RkvError} `PORT_TAKEN`, or `USAGE` if the address is invalid.
  */
 export async function bindPeerServer(
   server: Server,
@@ -87,7 +88,7 @@ export function createPeerClient(address: string, limits: TransportLimits): Clie
     'grpc.max_receive_message_length': limits.maxMessageBytes,
     'grpc-node.flow_control_window': limits.flowWindowBytes,
     'grpc.keepalive_permit_without_calls': 1,
-    // A connection of its own for each attempt, straight to the peer, never tried again by gRPC.
+    // Use a fresh, direct connection for each attempt. The dialer handles retries.
     'grpc.use_local_subchannel_pool': 1,
     'grpc.enable_http_proxy': 0,
     'grpc.service_config_disable_resolution': 1,
@@ -113,7 +114,7 @@ const codecs = {
 const ask = jsonCodec.encode;
 const asked = (bytes: Buffer): Question => ({ question: jsonCodec.decode(bytes) });
 
-/** gRPC takes a message that is not truthy for a missing one. */
+/** Wraps the JSON value, because grpc-js treats a falsy message as missing. */
 interface Question {
   readonly question: unknown;
 }
@@ -139,14 +140,15 @@ export type SnapshotHandler = handleBidiStreamingCall<Buffer, Buffer>;
 
 interface PeerHandlers extends Readonly<Record<StreamName, StreamHandler>> {
   readonly snapshot: SnapshotHandler;
-  /** Answers who is no peer yet; null: this node is not up. */
+  /** Handles a pre-join RPC. Returns null if this node is not ready. */
   readonly join?: (question: unknown) => Promise<unknown> | null;
 }
 
 export function addPeerService(server: Server, handlers: PeerHandlers): void {
   const join: handleUnaryCall<Question, unknown> = ({ request }, callback) => {
     const answer = handlers.join?.(request.question) ?? null;
-    const fail = (code: status): void => callback({ code, details: 'no answer' });
+    const fail = (code: status): void =>
+      callback({ code, details: 'the join request could not be handled' });
     if (answer === null) fail(status.FAILED_PRECONDITION);
     else answer.then((given) => callback(null, given)).catch(() => fail(status.INTERNAL));
   };

@@ -1,7 +1,7 @@
 /**
- * Votes, heartbeats, read indexes, the node's beat and offers of snapshots to one peer. A heartbeat
- * that still waits is replaced by a newer one of the same replica; a beat likewise, but what it
- * said about leaders is kept until it was sent. Pure bookkeeping.
+ * Send queue for one peer's control traffic: votes, Raft heartbeats, ReadIndex, node heartbeats and
+ * snapshot offers. A newer heartbeat replaces a queued one; a replaced node heartbeat passes on its
+ * unsent leadership list. Does no I/O.
  */
 import type { GroupId } from '../../common/ids.js';
 import type { ControlFrame } from '../codec/peer-codec.js';
@@ -12,14 +12,14 @@ export class ControlLane {
   private messages: PeerMessage[] = [];
   private waitingBeat: NodeBeat | null = null;
   private offers: number[] = [];
-  /** Where each group's waiting heartbeat stands. */
+  /** Position in `messages` of each group's queued Raft heartbeat. */
   private readonly heartbeats = new Map<GroupId, number>();
 
   constructor(maxMessages: number) {
     this.maxMessages = maxMessages;
   }
 
-  /** False: the queue is full and the message was dropped. */
+  /** Returns false if the message was dropped because the queue is full. */
   push(message: PeerMessage): boolean {
     const isHeartbeat = message.message.kind === 'heartbeat';
     if (isHeartbeat && this.replace(message)) return true;
@@ -38,7 +38,7 @@ export class ControlLane {
     this.offers.push(snapshot);
   }
 
-  /** Everything that waits, or null. */
+  /** Drains the queue into one envelope, or returns null if it is empty. */
   next(): ControlFrame | null {
     const { messages, waitingBeat: beat, offers } = this;
     if (messages.length === 0 && beat === null && offers.length === 0) return null;

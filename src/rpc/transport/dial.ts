@@ -1,7 +1,7 @@
 /**
- * One attempt to dial a peer: a connection with the three streams this node receives on. Each is
- * opened with a hello and must answer with a welcome of the same process; then it is held (not
- * read) until the connection is up in both directions, so that no message comes before `onPeerUp`.
+ * One connection attempt to a peer, with the three streams this node receives on. Each stream sends
+ * a hello and must get a welcome from the same peer process. Streams stay paused until both
+ * directions are connected, so no message is delivered before `onPeerUp`.
  */
 import type { Client, ClientReadableStream } from '@grpc/grpc-js';
 import type { Clock, Timer } from '../../common/clock.js';
@@ -23,13 +23,15 @@ import { type Assembler, createAssembler } from './pieces.js';
 import type { PeerProcess } from './transport.js';
 
 export interface DialEvents {
-  /** A welcome came; the answer says why its sender is not talked to, null: go on. */
+  /** Validates the peer's identity. Returns a refusal reason, or null to accept. */
   welcomed(hello: HelloFrame): string | null;
-  /** The other side refuses this node, and says why, perhaps who it is; `broken` follows. */
+  /**
+   * The peer refused the handshake, possibly including its own identity. `onDisconnect` follows.
+   */
   turnedAway(reason: string, refuser: HelloFrame | null): void;
-  /** All three streams are welcomed, by one process. */
+  /** All three streams completed the handshake with the same process. */
   ready(): void;
-  /** Called once; nothing else is called after it. `refused` when either side said no. */
+  /** The final event, emitted once. `refused` is set if either side refused the handshake. */
   broken(why: string, refused: boolean): void;
   control(frame: ControlFrame): void;
   append(frame: AppendFrame): void;
@@ -43,7 +45,7 @@ export interface DialOptions {
   readonly clock: Clock;
 }
 
-/** Reads the messages of one stream up to whole envelopes. */
+/** Decodes one stream and reassembles fragmented envelopes. */
 class StreamReader<Frame> {
   private readonly decode: (bytes: Uint8Array) => Received<Frame>;
   private readonly assembler: Assembler;
@@ -54,23 +56,24 @@ class StreamReader<Frame> {
     this.assembler = createAssembler(maxEnvelopeBytes);
   }
 
-  /** A welcome, an envelope, or null in the middle of one. Throws a WireError. */
+  /** Returns a welcome, an envelope, or null if more fragments are needed. Throws `WireError`. */
   read(bytes: Uint8Array): WelcomeFrame | { readonly kind: 'frame'; readonly frame: Frame } | null {
     const got = this.decode(bytes);
     if (got.kind === 'welcome') {
-      if (this.welcomed) throw new WireError('a second welcome');
+      if (this.welcomed) throw new WireError('duplicate welcome');
       this.welcomed = true;
       return got.welcome;
     }
-    if (!this.welcomed) throw new WireError('a message before the welcome');
+    if (!this.welcomed) throw new WireError('message received before the welcome');
     if (got.kind === 'frame') {
-      if (this.assembler.busy) throw new WireError('an envelope in the middle of another');
+      if (this.assembler.busy)
+        throw new WireError('envelope received between fragments of another');
       return got;
     }
     const whole = this.assembler.add(got.piece.piece, got.piece.last);
     if (whole === null) return null;
     const inner = this.decode(whole);
-    if (inner.kind !== 'frame') throw new WireError('pieces of something else than an envelope');
+    if (inner.kind !== 'frame') throw new WireError('reassembled fragments are not an envelope');
     return inner;
   }
 }
@@ -92,31 +95,31 @@ export class Dial {
     this.limits = limits;
     this.on = on;
     this.client = createPeerClient(address, limits);
-    this.timer = clock.after(limits.handshakeTimeoutMs, () => this.break('no welcome in time'));
+    this.timer = clock.after(limits.handshakeTimeoutMs, () => this.break('handshake timed out'));
     const bytes = encodeHello(hello);
     this.open('control', bytes, decodeControl, (frame) => on.control(frame));
     this.open('append', bytes, decodeAppends, (frame) => on.append(frame));
     this.open('call', bytes, decodeCalls, (frame) => on.call(frame));
   }
 
-  /** The process that was reached; null until all streams are welcomed. */
+  /** The peer process, or null until all streams have completed the handshake. */
   get answered(): PeerProcess | null {
     return this.welcomes === STREAM_NAMES.length ? this.process : null;
   }
 
-  /** Something has answered. */
+  /** Whether at least one stream has completed the handshake. */
   get isWelcome(): boolean {
     return this.welcomes > 0;
   }
 
-  /** Lets messages through. */
+  /** Starts delivering messages. */
   start(): void {
     if (this.started) return;
     this.started = true;
     for (const stream of this.streams) stream.resume();
   }
 
-  /** Hangs up in silence. */
+  /** Closes the connection without emitting an event. */
   close(): void {
     if (this.closed) return;
     this.closed = true;
@@ -154,7 +157,7 @@ export class Dial {
     });
     stream.on('error', (error) => this.break(error.message));
     stream.on('end', () => this.break('the peer ended the stream'));
-    // A held stream does not reach its end.
+    // A paused stream never emits 'end'.
     stream.on('status', () => {
       if (reader.welcomed && !this.started) this.break('the peer ended the stream');
     });
@@ -170,7 +173,7 @@ export class Dial {
     const { hello } = welcome;
     const other = this.process !== null && this.process.bootId !== hello.bootId;
     const no = other ? null : this.on.welcomed(hello);
-    if (other) this.break('it has restarted');
+    if (other) this.break('the peer restarted');
     else if (no !== null) this.break(no, true);
     if (this.closed) return;
     this.process = hello;

@@ -1,6 +1,6 @@
 /**
- * Keeps one attempt to dial a peer going: where, when again, and what was said last. Attempts are
- * quick at first, so that a cluster starts quickly, and far apart after a refusal.
+ * Maintains the connection to one peer: picks the address and schedules retries. Backoff starts
+ * short so that clusters start quickly, and is much longer after a refused handshake.
  */
 import type { Timer } from '../../common/clock.js';
 import type { MonoMs } from '../../common/ids.js';
@@ -9,14 +9,14 @@ import { type Backoff, createBackoff } from './backoff.js';
 import { Dial, type DialEvents } from './dial.js';
 import type { GrpcTransportOptions } from './types.js';
 
-/** An attempt without an answer for so long goes nowhere: the peer that shows up is elsewhere. */
+/** An attempt with no response for this long is abandoned when the peer dials this node. */
 const PATIENCE_MS = 1000;
 
-export interface DialerEvents extends Omit<DialEvents, 'welcomed' | 'broken'> {
-  /** As in DialEvents; `attempt` is the dial it came on. */
+export interface DialerEvents extends Omit<DialEvents, 'onWelcome' | 'onDisconnect'> {
+  /** Like `DialEvents.onWelcome`, with the attempt that received the welcome. */
   welcomed(hello: HelloFrame, attempt: Dial): string | null;
   broken(why: string): void;
-  /** The hello of a new attempt. */
+  /** Builds the hello for a new attempt. */
   hello(): HelloFrame;
   refused(reason: string): void;
 }
@@ -28,13 +28,16 @@ export class Dialer {
   private readonly on: DialerEvents;
   private readonly backoff: Backoff;
   private configured: string | null = null;
-  /** Where the peer says it is; tried in turn with the configured address, which goes first. */
+  /**
+   * The address the peer advertises. Attempts alternate between the configured address and this
+   * one.
+   */
   private learned: string | null = null;
   private attempts = 0;
   private startedAt: MonoMs;
   private timer: Timer | null = null;
   private closed = false;
-  /** The attempt under way or the connection it became. */
+  /** The attempt in progress, or the established connection. */
   current: Dial | null = null;
 
   constructor(options: Options, on: DialerEvents) {
@@ -49,7 +52,7 @@ export class Dialer {
     return this.configured !== null;
   }
 
-  /** True when this changes where to dial. */
+  /** Sets the configured address. Returns whether it changed. */
   configure(address: string | null): boolean {
     if (address === this.configured) return false;
     this.configured = address;
@@ -62,8 +65,8 @@ export class Dialer {
   }
 
   /**
-   * The peer has just been heard of. Dials now, quick attempts to follow, unless one is connected
-   * or under way to where it says it is: another address may swallow what is sent there.
+   * Called when the peer is known to be alive. Dials immediately, unless already connected or a
+   * recent attempt targets its advertised address. Any other address may be a black hole.
    */
   hurry(): void {
     const { current, learned } = this;
@@ -77,8 +80,8 @@ export class Dialer {
   }
 
   /**
-   * Gives up what there is and dials anew, at the configured address first unless `attempts` is
-   * odd.
+   * Abandons the current attempt and dials immediately. An odd `attempts` tries the advertised
+   * address first.
    */
   restart(attempts = 0): void {
     this.drop();
@@ -87,13 +90,13 @@ export class Dialer {
     this.dial();
   }
 
-  /** Hangs up and dials again when the backoff is over. */
+  /** Closes the connection and redials after the backoff delay. */
   again(): void {
     this.drop();
     this.later(this.backoff.next());
   }
 
-  /** The connection is up: the next loss is answered quickly. */
+  /** Resets the backoff once the connection is up. */
   settled(): void {
     this.backoff.reset();
     this.attempts = 0;

@@ -1,19 +1,20 @@
 /**
- * Connections at the peers' port whose other end is not known yet. Strangers must neither use up
- * this node's descriptors nor keep a peer out, so nobody is refused here: a newcomer always has its
- * moment to say a hello, and where there are too many, one that has had it is closed. Of the
- * address with the most of them the oldest, so that whoever floods pushes out himself. Peers are
- * not counted: the first hello that is accepted takes a connection from here.
+ * Limits connections to the peer port that have not completed a handshake, so that they can neither
+ * exhaust file descriptors nor lock out real peers. New connections are always accepted. At the
+ * limit, the oldest one from the host with the most is closed, so a flooding host evicts itself.
  */
 import type { Socket } from 'node:net';
 import { peerAddress } from '../../common/listener.js';
 import { stripPort } from '../../common/logging/rate-limited-log.js';
 
-/** A cluster that starts meets at once; what open files leave beside clients is for more. */
+/**
+ * Enough for a whole cluster connecting at once, and within the file descriptors reserved for
+ * non-client use.
+ */
 export const MAX_STRANGERS = 64;
 
 export class Doorstep {
-  /** By the other end, oldest first. */
+  /** Keyed by remote `host:port`, oldest first. */
   private readonly waiting = new Map<string, Socket>();
 
   arrive(socket: Socket): void {
@@ -21,12 +22,12 @@ export class Doorstep {
     if (this.waiting.size >= MAX_STRANGERS) this.sendAway();
     this.waiting.set(from, socket);
     socket.on('close', () => {
-      // Its port may be another's by now.
+      // A newer connection may have reused the port.
       if (this.waiting.get(from) === socket) this.waiting.delete(from);
     });
   }
 
-  /** Who calls from there is a peer. */
+  /** Stops tracking a connection whose handshake succeeded. */
   letIn(from: string): void {
     this.waiting.delete(from);
   }

@@ -1,9 +1,11 @@
-/** What callers of a transport get to hear, by meaning. */
+/** Errors reported by a transport. */
 
-/** `not-sent`: the other node has surely not seen it. `unknown`: it may have acted on it. */
+/**
+ * `not-sent`: the peer definitely did not receive the request. `unknown`: it may have executed it.
+ */
 export type CallOutcome = 'not-sent' | 'unknown';
 
-/** A request to another node brought no answer. */
+/** A request to a peer failed without a response. */
 export class CallError extends Error {
   override readonly name = 'CallError';
   readonly outcome: CallOutcome;
@@ -15,8 +17,9 @@ export class CallError extends Error {
 }
 
 /**
- * A snapshot was not installed. `refused`: the receiver said no, asking again at once is useless.
- * `lost`: the stream broke or stalled; whether it was installed after its last byte is unknown.
+ * A snapshot transfer failed. `not-sent`: it never started. `refused`: the receiver rejected it, so
+ * an immediate retry is pointless. `lost`: the stream broke or stalled, and the snapshot may or may
+ * not be installed.
  */
 export class SnapshotError extends Error {
   override readonly name = 'SnapshotError';

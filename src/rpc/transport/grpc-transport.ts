@@ -1,12 +1,15 @@
 /**
- * The transport between nodes, over gRPC. The receiver dials: every node opens three streams to
- * every peer (control, appends, calls) and gets that peer's traffic on them, so that all bulk flows
- * from server to client; grpc-js lets only clients widen the flow-control window. Two nodes are
- * connected when each has dialled the other; there is no tie to break and nobody has to know the
- * other first: who is dialled by a peer dials it back at the address in its hello.
+ * The peer transport over gRPC.
  *
- * `send` queues, `flush` makes one envelope per peer and stream; calls and answers made outside a
- * flush go at the end of the turn by themselves.
+ * The receiver dials: each node opens three streams (control, append, call) to each peer and
+ * receives that peer's traffic on them. Bulk data thus flows from server to client, because grpc-js
+ * lets only clients enlarge the flow-control window.
+ *
+ * Two nodes are connected once each has dialed the other. Only one needs to know the other's
+ * address, since a node dials back the address in a hello.
+ *
+ * `send` queues messages and `flush` batches them per peer and stream. RPC requests and responses
+ * are flushed automatically at the end of the event-loop iteration.
  */
 import type { ServerWritableStream } from '@grpc/grpc-js';
 import { withPort } from '../../common/address.js';
@@ -31,7 +34,7 @@ import type { NodeBeat, PeerMessage, PeerProcess, SnapshotHeader, Transport } fr
 import type { GrpcTransportOptions, RefusalReason } from './types.js';
 
 export interface GrpcTransport extends Transport {
-  /** `host:port` that is really bound. */
+  /** The bound `host:port`. */
   readonly address: string;
 }
 
@@ -80,7 +83,7 @@ class GrpcNode implements PeerHost {
     return address;
   }
 
-  // What peers ask for (PeerHost).
+  // PeerContext implementation.
 
   hello(to: NodeId, link: 0 | null): HelloFrame {
     if (link === null) this.link += 1;
@@ -137,11 +140,11 @@ class GrpcNode implements PeerHost {
   onDown(peer: Peer): void {
     this.offers.drop(peer.node);
     for (const fetch of [...this.fetches]) {
-      if (fetch.from === peer.node) fetch.abort('the connection to the sender is gone');
+      if (fetch.from === peer.node) fetch.abort('lost the connection to the sender');
     }
   }
 
-  // The doors of the transport.
+  // Transport implementation.
 
   send(to: NodeId, message: PeerMessage): void {
     this.peers.get(to)?.lanes.send(message);
@@ -158,7 +161,7 @@ class GrpcNode implements PeerHost {
   request(to: NodeId, method: number, body: Uint8Array, timeoutMs: number, done: CallDone): void {
     const peer = this.peers.get(to);
     if (peer !== undefined) peer.lanes.request(method, body, timeoutMs, done);
-    else done(new CallError('not-sent', `node ${to} is no peer of this node`), Buffer.alloc(0));
+    else done(new CallError('not-sent', `node ${to} is not a known peer`), Buffer.alloc(0));
   }
 
   sendSnapshot(
@@ -181,7 +184,7 @@ class GrpcNode implements PeerHost {
       this.peerOf(node).configure(address);
     }
     for (const peer of [...this.peers.values()]) {
-      // One that came by itself and was never listed stays: it may be about to join.
+      // Keep peers that dialed in but were never configured: they may be joining.
       if (peers.has(peer.node) || !peer.isConfigured) continue;
       this.peers.delete(peer.node);
       peer.close();
@@ -196,13 +199,13 @@ class GrpcNode implements PeerHost {
     if (this.closed) return;
     this.closed = true;
     for (const peer of this.peers.values()) peer.close();
-    for (const fetch of [...this.fetches]) fetch.abort('the transport closes');
+    for (const fetch of [...this.fetches]) fetch.abort('the transport is closing');
     this.listener?.close();
     this.server.forceShutdown();
     this.strangers.flush();
   }
 
-  // Streams that peers dial.
+  // Inbound streams.
 
   private peerOf(node: NodeId): Peer {
     const known = this.peers.get(node);
@@ -217,7 +220,7 @@ class GrpcNode implements PeerHost {
   }
 
   private serve(name: StreamName, call: InCall): void {
-    // Without a listener an error of a stream that is refused would end the process.
+    // An unhandled 'error' event on a refused stream would crash the process.
     call.on('error', () => call.end());
     let hello: HelloFrame;
     try {
@@ -237,7 +240,8 @@ class GrpcNode implements PeerHost {
 
   private refuse(call: InCall, hello: HelloFrame | null, reason: string): void {
     const from = call.getPeer();
-    // Reasons are a closed list, but what is wrong with bytes that are no hello may be anything.
+    // The log is rate-limited by message, so keep arbitrary decoding errors out of the message
+    // text.
     const sentence = `connection refused: ${hello === null ? 'no hello' : reason}`;
     this.strangers.warn(from, { peer: hello?.node ?? null, from, reason }, sentence);
     const refuser = reason === 'old-boot' && hello && { refuser: this.hello(hello.node, null) };
@@ -246,14 +250,18 @@ class GrpcNode implements PeerHost {
   }
 }
 
-/** Binds `listen` and answers peers from then on. Rejects with PORT_TAKEN or USAGE if it cannot. */
+/**
+ * Starts the transport and listens for peers on `options.listen`.
+ *
+ * @throws {RkvError} `PORT_TAKEN`, or `USAGE` if the address is invalid.
+ */
 export async function openGrpcTransport(options: GrpcTransportOptions): Promise<GrpcTransport> {
   const node = new GrpcNode(options);
   const address = await node.listen();
   return {
     address,
     send(to, message) {
-      assert(to !== options.self, 'a node does not send to itself');
+      assert(to !== options.self, 'a node cannot send to itself');
       node.send(to, message);
     },
     beat: (to, beat) => node.beat(to, beat),

@@ -1,4 +1,4 @@
-/** Judges a hello: pure rules that hold on both sides of a stream, before the integrator's own. */
+/** Handshake validation, applied by both ends of a stream. */
 import type { NodeId } from '../../common/ids.js';
 import type { HelloFrame } from '../codec/peer-codec.js';
 import type { PeerProcess } from './transport.js';
@@ -15,13 +15,16 @@ export function toPeerHello(hello: HelloFrame): PeerHello {
   return rest;
 }
 
-/** The highest version both speak, or null. */
+/** The highest protocol version both sides support, or null. */
 export function commonVersion(a: Identity['versions'], b: Identity['versions']): number | null {
   const highest = Math.min(a.max, b.max);
   return highest >= Math.max(a.min, b.min) ? highest : null;
 }
 
-/** `met` is the process of that node that was reached last, null before the first. */
+/**
+ * Returns the reason to refuse a hello, or null. `lastSeen` is the peer's previously connected
+ * process, if any.
+ */
 export function judgeHello(
   judge: Judge,
   hello: HelloFrame,
@@ -31,7 +34,8 @@ export function judgeHello(
   if (hello.clusterId !== identity.clusterId) return 'wrong-cluster';
   if (hello.to !== self || hello.node === self) return 'wrong-node';
   if (commonVersion(identity.versions, hello.versions) === null) return 'no-common-version';
-  // The node's own rules first: another disk is a better reason than a boot count begun anew.
+  // Check identity first: a replaced disk also resets the boot count, and `wrong-disk` is the
+  // clearer reason.
   const no = judge.checkPeer(toPeerHello(hello));
   if (no !== null) return no;
   const isOther = met?.diskId === hello.diskId && met.bootId !== hello.bootId;

@@ -1,6 +1,6 @@
 /**
- * A question at a peer door by somebody who is no peer yet, and has no identity to show: one call
- * on a connection of its own. What is asked and answered is the node's business.
+ * Client for the pre-join RPC: a unary JSON call to the peer port from a node that has no cluster
+ * identity yet.
  */
 import type { LookupAddress } from 'node:dns';
 import { lookup } from 'node:dns/promises';
@@ -12,8 +12,9 @@ import { jsonCodec } from '../codec/client-codec/admin.js';
 import { JOIN_PATH } from './channel.js';
 
 /**
- * Resolves with the answer, unchecked. Rejects with UNREACHABLE, TIMEOUT, or NOT_READY when the
- * door is open and its node is not up yet.
+ * Sends a pre-join request on a new connection and returns the unvalidated response.
+ *
+ * @throws {RkvError} `UNREACHABLE`, `TIMEOUT`, or `NOT_READY` if the node is still starting.
  */
 export function knock(address: string, question: unknown, timeoutMs: number): Promise<unknown> {
   const client = new Client(address, credentials.createInsecure(), {
@@ -43,17 +44,20 @@ function failureOf(error: ServiceError, address: string): RkvError {
     case status.FAILED_PRECONDITION:
       return new RkvError('NOT_READY', `${address} is starting`);
     case status.DEADLINE_EXCEEDED:
-      return new RkvError('TIMEOUT', `${address} did not answer in time`);
+      return new RkvError('TIMEOUT', `${address} did not respond in time`);
     case status.UNIMPLEMENTED:
-      return new RkvError('UNREACHABLE', `${address} is no peer door of rkv (port base + 3)`);
+      return new RkvError(
+        'UNREACHABLE',
+        `${address} is not an rkv peer port; use the node's base port + 3`,
+      );
     default:
       return new RkvError('UNREACHABLE', `${address} could not be reached`);
   }
 }
 
 /**
- * Every address that the host of `host:port` has now; none when its name is not known, or nobody
- * says so within the time: the system's resolver may take half a minute to give up.
+ * Resolves `host:port` to all its `ip:port` addresses. Returns none on failure or after
+ * `timeoutMs`, since the system resolver can take 30 seconds to give up.
  */
 export async function recordsOf(
   address: string,

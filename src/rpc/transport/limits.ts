@@ -1,56 +1,57 @@
 /**
- * Limits of the transport, each with its plan for full, asserted against each other: a relation
- * that does not hold would show up as a stall or a refused message under load, never in a small
- * test.
+ * Transport limits. They are cross-checked at startup, because an inconsistency would otherwise
+ * appear only under load, as a stall or a rejected message.
  */
 import { assert } from '../../common/assert.js';
 
 export interface TransportLimits {
-  /** What one gRPC message carries at most of an envelope; larger envelopes are cut. */
+  /** Envelopes larger than this are split into fragments. */
   readonly pieceBytes: number;
-  /** gRPC's own bound of a message, sent and received. */
+  /** Maximum gRPC message size. */
   readonly maxMessageBytes: number;
-  /** An envelope put together from pieces: the largest entry or request. Beyond: refused. */
+  /** Maximum size of a reassembled envelope, which bounds the largest entry or request. */
   readonly maxEnvelopeBytes: number;
-  /** HTTP/2 window of a stream and of its connection; the protocol's default is 64 KiB. */
+  /** HTTP/2 flow-control window per stream and connection. The protocol default is 64 KiB. */
   readonly flowWindowBytes: number;
-  /** Bytes handed to a stream that have not reached the socket; beyond, queues hold. */
+  /** Bytes buffered in a stream before back-pressure applies. */
   readonly writeAheadBytes: number;
 
-  /** Append envelopes without an answer, below which the next goes at once. */
+  /** Unacknowledged append envelopes allowed before further appends are batched. */
   readonly appendWindowEnvelopes: number;
-  /** With so much gathered an envelope goes although the window of envelopes is full … */
+  /** A batch of this size is sent even if `appendWindowEnvelopes` is reached. */
   readonly appendGatherBytes: number;
-  /** … up to so many bytes without an answer. */
+  /** Unacknowledged append bytes at which even full batches wait. */
   readonly appendWindowBytes: number;
-  /** Waiting appends of one peer. Full: the newest is dropped. */
+  /** Queued append bytes per peer. When full, new appends are dropped. */
   readonly appendQueueBytes: number;
-  /** Waiting votes, heartbeats and read indexes of one peer. Full: the newest is dropped. */
+  /** Queued control messages per peer. When full, new messages are dropped. */
   readonly controlQueueMessages: number;
-  /** Waiting requests or answers of one peer. Full: requests are not sent, answers dropped. */
+  /**
+   * Queued request or response bytes per peer. When full, requests fail and responses are dropped.
+   */
   readonly callQueueBytes: number;
-  /** Requests to one peer without an answer. Full: not sent. */
+  /** Pending requests per peer. Further requests fail as `not-sent`. */
   readonly maxCalls: number;
-  /** How long an acknowledgement waits for an envelope to ride on; replies come after a sync. */
+  /** How long an ack waits to be piggybacked. Append replies normally follow within one fsync. */
   readonly ackDelayMs: number;
-  /** How often overdue requests are looked for. */
+  /** Interval between checks for timed-out requests. */
   readonly callSweepMs: number;
 
-  /** A connection without a sign of life is given up after both. */
+  /** A dead connection is detected within `keepaliveMs + keepaliveTimeoutMs`. */
   readonly keepaliveMs: number;
   readonly keepaliveTimeoutMs: number;
-  /** From dialling to all welcomes. */
+  /** Time allowed from dialing until all streams are accepted. */
   readonly handshakeTimeoutMs: number;
   readonly backoffMinMs: number;
   readonly backoffMaxMs: number;
-  /** After a refusal: its reason seldom goes away by itself. */
+  /** Backoff after a refused handshake, which is rarely transient. */
   readonly refusedBackoffMs: number;
 
   /** Shared by all snapshots this node sends. */
   readonly snapshotBytesPerSecond: number;
-  /** A chunk that is not acknowledged for so long ends the stream. */
+  /** A snapshot transfer fails if a chunk is not acknowledged within this time. */
   readonly snapshotStallMs: number;
-  /** Snapshots fetched from one peer at a time; further offers are left to time out. */
+  /** Concurrent snapshot fetches per peer. Further offers are ignored and time out. */
   readonly maxSnapshotFetches: number;
 }
 
@@ -83,32 +84,40 @@ export const DEFAULT_TRANSPORT_LIMITS: TransportLimits = {
   maxSnapshotFetches: 64,
 };
 
-/** Room for what surrounds the payload of a piece or envelope. */
+/** Allowance for the framing around a fragment or envelope payload. */
 export const OVERHEAD_BYTES = 64 * KIB;
 
-/** An AssertionError names the relation that does not hold. */
+/** Throws an assertion error if the limits are inconsistent. */
 export function checkTransportLimits(limits: TransportLimits): TransportLimits {
   for (const [name, value] of Object.entries(limits)) {
     assert(
       Number.isSafeInteger(value) && value >= 0,
-      `${name} must be a whole number, not ${value}`,
+      `${name} must be a non-negative integer, got ${value}`,
     );
   }
   const { pieceBytes, maxMessageBytes, maxEnvelopeBytes, appendWindowBytes } = limits;
-  assert(pieceBytes > 0, 'pieces hold something');
-  // An envelope is closed by the message that reaches pieceBytes, then cut: so a piece fits.
-  assert(pieceBytes + OVERHEAD_BYTES <= maxMessageBytes, 'a piece fits into a gRPC message');
-  assert(pieceBytes <= maxEnvelopeBytes, 'an envelope is at least a piece');
-  assert(limits.appendGatherBytes <= pieceBytes, 'what gathers fits into one piece');
-  assert(pieceBytes <= appendWindowBytes, 'the window takes a piece');
-  assert(appendWindowBytes <= limits.appendQueueBytes, 'the queue can fill the window');
-  assert(maxEnvelopeBytes <= limits.callQueueBytes, 'the queue takes the largest request');
-  assert(limits.flowWindowBytes >= pieceBytes, 'a piece fits into the flow-control window');
-  assert(limits.appendWindowEnvelopes >= 1, 'one append may always be on its way');
-  assert(limits.backoffMinMs >= 1, 'attempts to dial are apart');
-  assert(limits.refusedBackoffMs >= 1, 'attempts after a refusal are apart');
-  assert(limits.backoffMinMs <= limits.backoffMaxMs, 'backoff grows');
-  assert(limits.keepaliveTimeoutMs >= 1 && limits.keepaliveMs >= 1, 'connections are watched');
-  assert(limits.snapshotBytesPerSecond >= 1, 'snapshots move');
+  assert(pieceBytes > 0, 'fragmentBytes must be positive');
+  assert(pieceBytes + OVERHEAD_BYTES <= maxMessageBytes, 'a fragment must fit in maxMessageBytes');
+  assert(pieceBytes <= maxEnvelopeBytes, 'a fragment must fit in maxEnvelopeBytes');
+  assert(limits.appendGatherBytes <= pieceBytes, 'appendBatchBytes must not exceed fragmentBytes');
+  assert(pieceBytes <= appendWindowBytes, 'a fragment must fit in appendWindowBytes');
+  assert(
+    appendWindowBytes <= limits.appendQueueBytes,
+    'appendWindowBytes must not exceed appendQueueBytes',
+  );
+  assert(
+    maxEnvelopeBytes <= limits.callQueueBytes,
+    'maxEnvelopeBytes must not exceed callQueueBytes',
+  );
+  assert(limits.flowWindowBytes >= pieceBytes, 'a fragment must fit in flowWindowBytes');
+  assert(limits.appendWindowEnvelopes >= 1, 'appendWindowEnvelopes must be positive');
+  assert(limits.backoffMinMs >= 1, 'backoffMinMs must be positive');
+  assert(limits.refusedBackoffMs >= 1, 'refusedBackoffMs must be positive');
+  assert(limits.backoffMinMs <= limits.backoffMaxMs, 'backoffMinMs must not exceed backoffMaxMs');
+  assert(
+    limits.keepaliveTimeoutMs >= 1 && limits.keepaliveMs >= 1,
+    'keepalive times must be positive',
+  );
+  assert(limits.snapshotBytesPerSecond >= 1, 'snapshotBytesPerSecond must be positive');
   return limits;
 }

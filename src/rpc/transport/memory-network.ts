@@ -1,7 +1,7 @@
 /**
- * The twin of the gRPC transport for tests: nodes of one process, the same lanes and codecs,
- * streams that are arrays. Deliveries run at the end of a turn, in order per stream; tests can cut
- * pairs apart, lose messages in silence, hold deliveries back and hand them on one by one.
+ * In-process transport for tests, using the same queues and codecs as the gRPC transport. Envelopes
+ * are delivered in order at the end of the event-loop iteration. Tests can partition nodes, drop
+ * messages, and pause or single-step delivery.
  */
 import type { Clock } from '../../common/clock.js';
 import type { NodeId } from '../../common/ids.js';
@@ -22,30 +22,29 @@ export interface MemoryTransport extends Transport {
   request(to: NodeId, method: number, body: Uint8Array, timeoutMs: number, done: CallDone): void;
 }
 
-/** Loses a message (true) on its way; applications see what a lossy network does. */
+/** Returns true to drop a message silently. */
 export type LossRule = (from: NodeId, to: NodeId, message: PeerMessage) => boolean;
 
 type Delivery = () => void;
 
 export class MemoryNetwork {
-  /** Set: deliveries wait until `deliverOne` or `deliverAll`. */
+  /** While set, deliveries wait for `deliverOne` or `deliverAll`. */
   held = false;
-  /** Null: nothing is lost. */
   loses: LossRule | null = null;
   private readonly nodes = new Map<NodeId, MemoryNode>();
   private readonly cuts = new Set<string>();
   private queue: Delivery[] = [];
   private running = false;
 
-  /** Starts a process of node `self`; an earlier one must have been closed. */
+  /** Opens the transport of node `self`. Any previous one must be closed first. */
   open(options: MemoryNodeOptions): MemoryTransport {
-    if (this.nodes.has(options.self)) throw new Error(`node ${options.self} is open already`);
+    if (this.nodes.has(options.self)) throw new Error(`node ${options.self} is already open`);
     const node = new MemoryNode(this, options);
     this.nodes.set(options.self, node);
     return node;
   }
 
-  /** Breaks the connection of two nodes; both are told at once, as when a process dies. */
+  /** Partitions two nodes. Both see the disconnect immediately, as when a process dies. */
   cut(a: NodeId, b: NodeId): void {
     this.cuts.add(pairOf(a, b));
     this.nodes.get(a)?.lose(b, 'cut');
@@ -58,26 +57,27 @@ export class MemoryNetwork {
     if (node !== undefined) this.meet(node, b);
   }
 
-  /** How many deliveries wait. */
   get waiting(): number {
     return this.queue.length;
   }
 
-  /** Hands on the oldest, or the one at `index`; false when none waits. */
+  /**
+   * Runs the queued delivery at `index` (the oldest by default). Returns false if there is none.
+   */
   deliverOne(index = 0): boolean {
     const [next] = this.queue.splice(index, 1);
     next?.();
     return next !== undefined;
   }
 
-  /** Hands on what waits now; what that causes waits for the next call or the end of the turn. */
+  /** Runs the deliveries queued so far, but not those they trigger. */
   deliverAll(): void {
     const queue = this.queue;
     this.queue = [];
     for (const delivery of queue) delivery();
   }
 
-  // What nodes ask for.
+  // Used by MemoryNode.
 
   find(node: NodeId): MemoryNode | undefined {
     return this.nodes.get(node);
@@ -89,7 +89,10 @@ export class MemoryNetwork {
     for (const other of this.nodes.values()) other.lose(node.self, 'closed');
   }
 
-  /** Connects two nodes when both are there, one of them knows the other and nothing is cut. */
+  /**
+   * Connects two nodes if both are open, they are not partitioned, and one lists the other as a
+   * peer.
+   */
   meet(node: MemoryNode, to: NodeId): void {
     this.carry(node.clock, () => {
       const other = this.nodes.get(to);
@@ -102,7 +105,7 @@ export class MemoryNetwork {
     });
   }
 
-  /** Tells a newcomer's acquaintances, who keep dialling, that it is there. */
+  /** Connects a newly opened node to the nodes that list it as a peer. */
   announce(newcomer: MemoryNode): void {
     for (const node of this.nodes.values()) {
       if (node !== newcomer && node.knows(newcomer.self)) this.meet(node, newcomer.self);

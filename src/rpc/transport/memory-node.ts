@@ -19,7 +19,7 @@ import type { MemoryNetwork, MemoryNodeOptions, MemoryTransport } from './memory
 import { PeerLanes } from './peer-lanes.js';
 import type { NodeBeat, PeerMessage, SnapshotHeader } from './transport.js';
 
-/** One connection of two nodes; each connection is another object. */
+/** A connection between two nodes. Object identity distinguishes reconnects. */
 export interface MemoryLink {
   readonly ends: readonly [MemoryNode, MemoryNode];
 }
@@ -51,7 +51,7 @@ export class MemoryNode implements MemoryTransport {
     network.announce(this);
   }
 
-  // The doors of the transport.
+  // Transport implementation.
 
   send(to: NodeId, message: PeerMessage): void {
     this.acquaintances.get(to)?.lanes.send(message);
@@ -68,7 +68,7 @@ export class MemoryNode implements MemoryTransport {
   request(to: NodeId, method: number, body: Uint8Array, timeoutMs: number, done: CallDone): void {
     const lanes = this.acquaintances.get(to)?.lanes;
     if (lanes !== undefined) lanes.request(method, body, timeoutMs, done);
-    else done(new CallError('not-sent', `node ${to} is no peer of this node`), NO_BODY);
+    else done(new CallError('not-sent', `node ${to} is not a known peer`), NO_BODY);
   }
 
   call(to: NodeId, method: number, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
@@ -89,7 +89,7 @@ export class MemoryNode implements MemoryTransport {
     if (link === null) throw new SnapshotError('not-sent', `node ${to} is not connected`);
     const mustStand = (): void => {
       if (this.acquaintances.get(to)?.link !== link) {
-        throw new SnapshotError('lost', `the connection to node ${to} is gone`);
+        throw new SnapshotError('lost', `lost the connection to node ${to}`);
       }
     };
     const refusing = <T>(task: () => T | Promise<T>): Promise<T> =>
@@ -138,7 +138,7 @@ export class MemoryNode implements MemoryTransport {
     for (const node of this.acquaintances.keys()) this.lose(node, 'closed');
   }
 
-  // What the network and other nodes say.
+  // Used by MemoryNetwork and other nodes.
 
   knows(node: NodeId): boolean {
     return this.listed.has(node);
@@ -180,7 +180,7 @@ export class MemoryNode implements MemoryTransport {
     const lanes = new PeerLanes(node, this.options, {
       wantsFlush: () => this.wantsFlush(),
       wantsSweep: () => this.wantsSweep(),
-      // Snapshots need no offer here: the receiver's handler is asked directly.
+      // Snapshots bypass offers here and go straight to the receiver's handler.
       onOffer: () => undefined,
       onViolation: (why) => this.lose(node, why),
     });
@@ -189,7 +189,7 @@ export class MemoryNode implements MemoryTransport {
     return made;
   }
 
-  /** Through the codec, so that bytes and gates are those of the real thing. */
+  /** Delivers through the real codec, so that encoding and validation are exercised. */
   private carry<Frame extends ControlFrame | AppendFrame | CallFrame>(
     link: MemoryLink,
     bytes: Buffer,
@@ -199,14 +199,13 @@ export class MemoryNode implements MemoryTransport {
     const other = this.other(link);
     this.network.carry(this.clock, () => {
       const there = other.acquaintances.get(this.self);
-      // A connection that ended in between took its envelopes with it.
+      // Drop envelopes whose connection has closed in the meantime.
       if (there?.link !== link || this.acquaintances.get(other.self)?.link !== link) return;
       const got = decode(bytes);
       if (got.kind === 'frame') deliver(there.lanes, this.thinned(other.self, got.frame));
     });
   }
 
-  /** Without the messages that the network's rule loses. */
   private thinned<Frame extends ControlFrame | AppendFrame | CallFrame>(
     to: NodeId,
     frame: Frame,

@@ -1,6 +1,6 @@
 /**
- * The three streams a peer has dialled here, by one of its attempts: what this node sends to it
- * leaves on them. An envelope larger than a piece is cut.
+ * The three streams opened by one dial attempt of a peer. This node sends to the peer on them,
+ * fragmenting large envelopes.
  */
 import { type CallFrame, encodeCallPiece, encodeCalls } from '../codec/call-codec.js';
 import {
@@ -19,13 +19,13 @@ import { createOutlet, type OutCall, type Outlet } from './outlet.js';
 import { cut } from './pieces.js';
 
 export interface OutgoingEvents {
-  /** The stream takes bytes again. */
+  /** The stream is writable again. */
   drain(name: StreamName): void;
   broken(why: string): void;
 }
 
 export class Outgoing {
-  /** Number of the peer's attempt, and the process that made it. */
+  /** The peer's dial attempt number, unique within `bootId`. */
   readonly link: number;
   readonly bootId: string;
   private readonly limits: TransportLimits;
@@ -56,7 +56,7 @@ export class Outgoing {
     outlet.write(encodeWelcome({ kind: 'accepted', hello: own }));
   }
 
-  /** Whether the stream takes bytes; if not, `drain` will say when. */
+  /** After this returns false, `drain` fires when the stream is writable again. */
   open(name: StreamName): boolean {
     return this.outlets.get(name)?.open ?? false;
   }

@@ -1,7 +1,6 @@
 /**
- * The end of a stream that this node writes to. gRPC streams take whatever they are given and keep
- * it in memory, so bytes that have not reached the socket are counted here: while the outlet is
- * not `open`, its lane holds what it has, and `onDrain` says when to go on.
+ * Adds byte-based back-pressure to a gRPC stream, which would otherwise buffer without limit. Stop
+ * writing while `writable` is false and resume on `drain`.
  */
 import type { ServerWritableStream } from '@grpc/grpc-js';
 
@@ -13,11 +12,11 @@ export type OutCall = Pick<
 export interface Outlet {
   readonly open: boolean;
   write(bytes: Buffer): void;
-  /** Ends the stream; `onBroken` is not called any more. */
+  /** Ends the stream without emitting `onDisconnect`. */
   end(): void;
 }
 
-/** grpc-js hands messages on one at a time and keeps the rest; its own mark stands at 16. */
+/** Matches the object-mode high-water mark of grpc-js streams. */
 const MAX_PENDING_WRITES = 16;
 
 export function createOutlet(
@@ -43,8 +42,8 @@ export function createOutlet(
     ended = true;
     on.broken(why);
   };
-  call.on('cancelled', broken('the peer hung up'));
-  call.on('error', broken('the stream broke'));
+  call.on('cancelled', broken('the peer canceled the stream'));
+  call.on('error', broken('the stream failed'));
   call.on('close', broken('the stream closed'));
   return {
     get open() {

@@ -1,6 +1,6 @@
 /**
- * What waits for one peer and what comes from it, while connected: the three lanes, and the rules
- * of when what leaves. It knows nothing of connections: whoever has one gives it a way out.
+ * Owns the control, append and call queues of one peer, decides when to flush them, and dispatches
+ * incoming envelopes. Independent of the connection type, which is supplied as an `EnvelopeSink`.
  */
 import type { Clock, Timer } from '../../common/clock.js';
 import { monoMs, type NodeId } from '../../common/ids.js';
@@ -14,7 +14,7 @@ import { CallError } from './errors.js';
 import type { TransportLimits } from './limits.js';
 import type { NodeBeat, PeerMessage, TransportHandler } from './transport.js';
 
-/** The way out: takes envelopes while it is `open`, and says `onDrain` when it is again. */
+/** The sending side of a connection. Its owner calls `onDrain` when a stream is writable again. */
 export interface WayOut {
   open(name: StreamName): boolean;
   control(frame: ControlFrame): void;
@@ -29,12 +29,12 @@ export interface LaneOptions {
 }
 
 export interface LaneEvents {
-  /** Something waits for the end of the turn. */
+  /** Requests a flush at the end of the event-loop iteration. */
   wantsFlush(): void;
-  /** A request waits for its answer. */
+  /** Requests periodic checks for timed-out requests. */
   wantsSweep(): void;
   onOffer(offer: number): void;
-  /** No honest peer would have sent this. */
+  /** The peer violated the protocol. */
   onViolation(why: string): void;
 }
 
@@ -45,7 +45,7 @@ export class PeerLanes {
   private readonly control: ControlLane;
   private readonly append: AppendLane;
   private readonly calls: CallLane;
-  /** Null while not connected: nothing is queued for later. */
+  /** Null while disconnected, when messages are dropped rather than queued. */
   private out: WayOut | null = null;
   private ackTimer: Timer | null = null;
 
@@ -66,7 +66,7 @@ export class PeerLanes {
     this.out = out;
   }
 
-  /** Everything that waits is dropped, requests end. */
+  /** Drops queued messages and fails pending requests. */
   disconnect(why: string): void {
     this.out = null;
     this.ackTimer?.cancel();
@@ -119,7 +119,7 @@ export class PeerLanes {
 
   onDrain(name: StreamName): void {
     if (name === 'control') this.flushControl();
-    // The time for an acknowledgement may have come while nothing could leave.
+    // The delayed-ack timer may have fired while the stream was blocked.
     else if (name === 'append') this.flushAppends(true);
     else this.flushCalls();
   }
@@ -127,7 +127,7 @@ export class PeerLanes {
   onControl({ messages, beat, offers }: ControlFrame): void {
     const { handler } = this.options;
     if (beat !== null && beat.node !== this.node) {
-      this.on.onViolation('its beat names another node');
+      this.on.onViolation('node heartbeat has the wrong node ID');
       return;
     }
     if (beat !== null) handler.onBeat(this.node, beat);
@@ -138,7 +138,7 @@ export class PeerLanes {
   onAppend({ messages, counted, acked }: AppendFrame): void {
     const { append, options } = this;
     if (!append.acknowledged(acked)) {
-      this.on.onViolation('it acknowledges what was never sent');
+      this.on.onViolation('the peer acknowledged an envelope that was never sent');
       return;
     }
     if (counted) append.handedOver();
@@ -146,7 +146,7 @@ export class PeerLanes {
     if (append.owesAck && this.ackTimer === null) {
       this.ackTimer = options.clock.after(options.limits.ackDelayMs, () => this.ackAlone());
     }
-    // An answer may have opened the window for what waits.
+    // The ack may have opened the window for queued appends.
     if (append.mayAppend) this.on.wantsFlush();
   }
 
@@ -155,7 +155,7 @@ export class PeerLanes {
     const { out } = this;
     for (const { id, method, body } of requests) {
       this.options.handler.onCall(this.node, method, body, (answer, otherwise) => {
-        // An answer to an earlier connection goes nowhere.
+        // Drop the response if the request's connection has closed.
         if (out === null || this.out !== out) return;
         this.calls.answer(id, answer, otherwise);
         this.on.wantsFlush();
@@ -163,7 +163,7 @@ export class PeerLanes {
     }
   }
 
-  /** Nothing has come along to ride on: the acknowledgement goes by itself. */
+  /** Sends a standalone ack when there was no envelope to piggyback it on. */
   private ackAlone(): void {
     this.ackTimer = null;
     if (this.append.owesAck) this.flushAppends(true);

@@ -1,10 +1,10 @@
 /**
- * One peer as this node sees it: the streams it has dialled here (what is sent leaves on them) and
- * the attempt to dial it (what is received comes on that). It is up while both stand, between the
- * same two processes. When one breaks all is dropped and both sides dial again: a connection is
- * whole or it is not there.
+ * Connection state for one peer. This node sends on the streams the peer dialed, and receives on
+ * the streams it dialed itself.
  *
- *   down ──(its three streams here, ours there, one process)──▶ up ──(one ends, a new boot)──▶ down
+ * The peer is up while both directions are established between the same two processes. If any
+ * stream fails or the peer restarts, both directions are closed and both sides redial, so a
+ * connection is never half-open.
  */
 import type { NodeId } from '../../common/ids.js';
 import { encodeWelcome, type HelloFrame } from '../codec/peer-codec.js';
@@ -17,15 +17,17 @@ import { PeerLanes } from './peer-lanes.js';
 import type { PeerProcess } from './transport.js';
 import type { GrpcTransportOptions, RefusalReason } from './types.js';
 
-/** What a peer needs of the transport it belongs to. */
+/** Services the transport provides to its peers. */
 export interface PeerHost {
   readonly options: GrpcTransportOptions;
-  /** This node's hello; `link` 0 in a welcome, null takes the next number. */
+  /**
+   * Builds this node's hello. Pass 0 for a welcome, or null to allocate a new dial attempt number.
+   */
   hello(to: NodeId, link: 0 | null): HelloFrame;
   judge(hello: HelloFrame, met: PeerProcess | null): RefusalReason | null;
-  /** Something waits for the end of the turn. */
+  /** Requests a flush at the end of the event-loop iteration. */
   wantsFlush(): void;
-  /** A request waits for its answer. */
+  /** Requests periodic checks for timed-out requests. */
   wantsSweep(): void;
   onOffer(peer: Peer, offer: number): void;
   onDown(peer: Peer): void;
@@ -33,14 +35,14 @@ export interface PeerHost {
 
 export class Peer {
   readonly node: NodeId;
-  /** The last process that has spoken for it. */
+  /** The last process that sent a hello with this node ID. */
   met: PeerProcess | null = null;
   /**
-   * The last one that was up. The others only said hello, which anybody can: by their word no other
-   * is refused.
+   * The last process that was fully connected. Only this one is used to refuse stale boots, because
+   * a hello alone is easy to forge.
    */
   reached: PeerProcess | null = null;
-  /** Doors for what is sent; they drop, or refuse, what comes while it is not up. */
+  /** Send queues. While the peer is down they drop messages and fail requests. */
   readonly lanes: PeerLanes;
   private readonly host: PeerHost;
   private readonly options: GrpcTransportOptions;
@@ -82,7 +84,7 @@ export class Peer {
     return this.dialer.isConfigured;
   }
 
-  /** Where it was reached; null while down. */
+  /** The connected address, or null while down. */
   get address(): string | null {
     return this.isUp ? (this.dialer.current?.address ?? null) : null;
   }
@@ -91,7 +93,7 @@ export class Peer {
     if (this.dialer.configure(address) && !this.isUp) this.dialer.restart();
   }
 
-  /** A stream of its dial, whose hello was found good. */
+  /** Attaches a stream dialed by the peer. Its hello must already be validated. */
   attach(name: StreamName, hello: HelloFrame, call: OutCall): void {
     this.meet(hello);
     const held = this.outgoing;
@@ -101,9 +103,9 @@ export class Peer {
       return;
     }
     if (held !== null && hello.link > held.link) {
-      // It has given up what stands here, its half of the connection included.
+      // A newer attempt means the peer has abandoned both directions of the old connection.
       if (this.isUp) this.dialer.again();
-      this.disconnect('it has dialled anew');
+      this.disconnect('the peer reconnected');
       this.dropOutgoing();
     }
     this.outgoing ??= this.begin(hello);
@@ -114,7 +116,7 @@ export class Peer {
   close(): void {
     this.closed = true;
     this.dialer.close();
-    this.disconnect('the connection was closed here');
+    this.disconnect('the connection was closed locally');
     this.dropOutgoing();
   }
 
@@ -136,7 +138,7 @@ export class Peer {
     current.start();
   }
 
-  /** Ends being up. Who calls it sees to the dialling. */
+  /** Marks the peer as down. The caller is responsible for redialing. */
   private disconnect(why: string): void {
     if (!this.isUp) return;
     this.isUp = false;
@@ -159,7 +161,7 @@ export class Peer {
     this.outgoing = null;
   }
 
-  /** The first stream of an attempt: it reaches us, so it is worth dialling now. */
+  /** Handles the first stream of a new attempt. The peer is evidently alive, so dial back now. */
   private begin(hello: HelloFrame): Outgoing {
     const dialled = this.dialer.current?.answered?.bootId ?? hello.bootId;
     if (dialled === hello.bootId) this.dialer.hurry();
@@ -177,11 +179,11 @@ export class Peer {
     return outgoing;
   }
 
-  /** Adopts the process that speaks; what leads to an earlier one of this node ends. */
+  /** Records the peer's process, and closes connections to its predecessor if it restarted. */
   private meet({ bootId, bootCount, diskId, advertise }: HelloFrame): void {
     this.dialer.learn(advertise);
     if (this.met !== null && this.met.bootId !== bootId) {
-      this.disconnect('it has restarted');
+      this.disconnect('the peer restarted');
       this.dropOutgoing();
     }
     this.met = { bootId, bootCount, diskId };

@@ -1,12 +1,11 @@
 /**
- * Cuts what is larger than a piece and puts pieces together again. Nothing is allocated from a
- * declared length: the receiver keeps what has come, up to its bound, and copies at the end what
- * came in several pieces.
+ * Fragmentation and reassembly of large envelopes. The receiver buffers only bytes that have
+ * arrived, up to a limit, and never allocates from a declared length.
  */
 import { asBuffer } from '../../common/bytes.js';
 import { WireError } from '../codec/wire-error.js';
 
-/** `bytes` in pieces of at most `pieceBytes`, without copying. */
+/** Splits `bytes` into views of at most `fragmentBytes`. */
 export function cut(bytes: Buffer, pieceBytes: number): Buffer[] {
   const pieces: Buffer[] = [];
   for (let from = 0; from < bytes.length; from += pieceBytes) {
@@ -15,13 +14,16 @@ export function cut(bytes: Buffer, pieceBytes: number): Buffer[] {
   return pieces;
 }
 
-/** Honest pieces are large; a flood of tiny ones would cost more than the bytes it carries. */
+/** Bounds the overhead of a flood of tiny fragments. */
 const MAX_PIECES = 4096;
 
 export interface Assembler {
-  /** True while a cut envelope has begun and not ended. */
+  /** Whether an envelope is partially received. */
   readonly busy: boolean;
-  /** The whole when `last`, else null. Throws a WireError beyond the bound. */
+  /**
+   * Returns the reassembled bytes if `last`, otherwise null. Throws `WireError` if a limit is
+   * exceeded.
+   */
   add(piece: Uint8Array, last: boolean): Buffer | null;
 }
 
@@ -35,7 +37,7 @@ export function createAssembler(maxBytes: number): Assembler {
     add(piece, last) {
       total += piece.length;
       if (pieces.length >= MAX_PIECES) throw new WireError(`more than ${MAX_PIECES} pieces`);
-      if (total > maxBytes) throw new WireError(`an envelope of more than ${maxBytes} bytes`);
+      if (total > maxBytes) throw new WireError(`envelope exceeds ${maxBytes} bytes`);
       pieces.push(piece);
       if (!last) return null;
       const whole = pieces.length === 1 ? asBuffer(piece) : Buffer.concat(pieces, total);

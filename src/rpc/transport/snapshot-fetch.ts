@@ -1,7 +1,6 @@
 /**
- * Fetches one offered snapshot from a peer, over a channel of its own, into the sink the node gives
- * for it. A chunk is handed on when its checksum holds, the next is asked for when the sink says
- * so. Whatever ends the stream early aborts the sink, once.
+ * Receives one offered snapshot over a dedicated connection. Each chunk is checksummed, written to
+ * the sink, and then acknowledged. If the stream ends early, the sink is aborted exactly once.
  */
 import type { Client, ClientDuplexStream } from '@grpc/grpc-js';
 import { unreachable } from '../../common/assert.js';
@@ -27,9 +26,9 @@ export interface FetchOrder {
   readonly address: string;
   readonly offer: number;
   readonly hello: HelloFrame;
-  /** Why the welcoming process is not the one that offered, or null. */
+  /** Returns a refusal reason unless the hello is from the process that made the offer. */
   readonly refusal: (hello: HelloFrame) => string | null;
-  /** Called once, at the end. */
+  /** Called once when the fetch ends, whatever the outcome. */
   readonly done: (fetch: SnapshotFetch) => void;
 }
 
@@ -45,10 +44,10 @@ export class SnapshotFetch {
   private readonly assembler: Assembler;
   private welcomed = false;
   private sink: SnapshotSink | null = null;
-  /** The sink works on a chunk or on the end; nothing but an abort may come meanwhile. */
+  /** A sink operation is in progress. Only an abort may arrive until it completes. */
   private busy = false;
   private chunks = 0;
-  /** Set when the sender was told the outcome: it ends the stream then, and how is no news. */
+  /** Set once the outcome has been sent. From then on, the stream ending is not an error. */
   private leaving: Timer | null = null;
   private ended = false;
 
@@ -66,11 +65,11 @@ export class SnapshotFetch {
     this.stream.write(encodeSnapshotUp({ kind: 'hello', hello, offer }));
   }
 
-  /** Ends the fetch; the sink forgets what it has. */
+  /** Cancels the fetch and makes the sink discard its data. */
   abort(reason: string): void {
     if (this.ended) return;
     if (this.leaving === null) {
-      this.options.logger.warn({ peer: this.from, reason }, 'snapshot not received');
+      this.options.logger.warn({ peer: this.from, reason }, 'failed to receive snapshot');
       this.sink?.abort(reason);
     }
     this.end();
@@ -117,14 +116,14 @@ export class SnapshotFetch {
     }
   }
 
-  /** Messages come in one order only: welcome, header, chunks, end; an abort at any time. */
+  /** Enforces the order welcome, header, chunks, finish. An abort is valid at any time. */
   private mustFit({ kind }: SnapshotDown): void {
     if (kind === 'abort') return;
     if (this.welcomed !== (kind !== 'welcome')) throw new WireError(`${kind} out of order`);
     if (kind === 'welcome') return;
     if ((this.sink === null) !== (kind === 'header')) throw new WireError(`${kind} out of order`);
     if (kind === 'finish' && this.assembler.busy) {
-      throw new WireError('the end in the middle of a chunk');
+      throw new WireError('finish received in the middle of a chunk');
     }
     if (this.busy) throw new WireError(`${kind} before the last chunk was acknowledged`);
   }
@@ -147,7 +146,7 @@ export class SnapshotFetch {
     let whole: Buffer | null;
     try {
       whole = this.assembler.add(piece, last);
-      if (whole !== null && crc32(whole) !== crc) throw new WireError('a chunk was damaged');
+      if (whole !== null && crc32(whole) !== crc) throw new WireError('chunk checksum mismatch');
     } catch (error) {
       this.abort(error instanceof Error ? error.message : String(error));
       return;
@@ -162,7 +161,7 @@ export class SnapshotFetch {
 
   private onFinish(totals: SnapshotTotals): void {
     if (totals.chunks !== this.chunks) {
-      this.abort(`${totals.chunks} chunks were sent, ${this.chunks} have come`);
+      this.abort(`expected ${totals.chunks} chunks, received ${this.chunks}`);
       return;
     }
     this.work(this.sink?.finish(totals), () => this.leave({ kind: 'installed' }));
@@ -179,7 +178,7 @@ export class SnapshotFetch {
     );
   }
 
-  /** The sink said no: it has cleaned up, the sender is told why. */
+  /** Reports a sink failure to the sender. The sink has already cleaned up. */
   private refuse(error: unknown): void {
     if (this.ended) return;
     const reason = error instanceof Error ? error.message : String(error);
@@ -187,7 +186,7 @@ export class SnapshotFetch {
     this.leave({ kind: 'refused', reason });
   }
 
-  /** The last word to the sender, which has a while to take it and end the stream. */
+  /** Sends the outcome and gives the sender time to close the stream. */
   private leave(outcome: SnapshotUp): void {
     const { clock, limits } = this.options;
     this.leaving = clock.after(limits.handshakeTimeoutMs, () => this.end());

@@ -1,7 +1,6 @@
 /**
- * Snapshots on their way out. The sender offers a number on the control stream; the receiver dials
- * the snapshot stream on a channel of its own and fetches it. Each chunk waits for the one before
- * to be taken over there, and for its share of the rate.
+ * Tracks outgoing snapshots. The sender announces an offer ID on the control stream, and the
+ * receiver fetches it over a dedicated connection. All transfers share one rate limiter.
  */
 import type { Timer } from '../../common/clock.js';
 import type { NodeId } from '../../common/ids.js';
@@ -27,10 +26,10 @@ interface Offer extends SnapshotSource {
 
 export interface OfferHost {
   readonly options: GrpcTransportOptions;
-  /** Why the node behind this hello gets nothing, or null. */
+  /** Returns the reason to refuse the hello, or null. */
   refusal(hello: HelloFrame): string | null;
   welcome(to: NodeId): HelloFrame;
-  /** A peer fetches, on a connection of its own. */
+  /** Called when a snapshot connection passes the handshake. */
   accepted(call: SnapshotCall): void;
 }
 
@@ -48,8 +47,8 @@ export class SnapshotOffers {
   }
 
   /**
-   * `announce` tells the peer the offer's number. Rejects with a SnapshotError or what `chunks`
-   * threw.
+   * Offers a snapshot through `announce` and resolves once it is installed. Rejects with a
+   * `SnapshotError` or the source's error.
    */
   send(to: NodeId, source: SnapshotSource, announce: (offer: number) => void): Promise<void> {
     const { limits, clock } = this.host.options;
@@ -65,7 +64,7 @@ export class SnapshotOffers {
     });
   }
 
-  /** A peer dials to fetch; its first message says who it is and what it wants. */
+  /** Serves a fetch stream. Its first message identifies the peer and the offer. */
   serve(call: SnapshotCall): void {
     const replies = new SnapshotReplies(this.host.options);
     let begun = false;
@@ -82,23 +81,24 @@ export class SnapshotOffers {
       }
     });
     for (const event of ['cancelled', 'error', 'end']) {
-      call.on(event, () => replies.break('the receiver hung up'));
+      call.on(event, () => replies.break('the receiver closed the stream'));
     }
   }
 
-  /** The connection to a node is gone: what it was sent ends. */
+  /** Fails all offers and transfers to a disconnected node. */
   drop(node: NodeId): void {
     for (const [number, offer] of [...this.waiting]) {
       if (offer.to !== node) continue;
       this.waiting.delete(number);
       offer.timer.cancel();
-      offer.reject(new SnapshotError('not-sent', `node ${node} went away`));
+      offer.reject(new SnapshotError('not-sent', `node ${node} disconnected`));
     }
-    for (const [replies, to] of this.running) if (to === node) replies.break('the node went away');
+    for (const [replies, to] of this.running)
+      if (to === node) replies.break('the receiver disconnected');
   }
 
   private begin(call: SnapshotCall, message: SnapshotUp, replies: SnapshotReplies): void {
-    if (message.kind !== 'hello') throw new WireError('a snapshot stream without a hello');
+    if (message.kind !== 'hello') throw new WireError('snapshot stream did not start with a hello');
     const { hello, offer: number } = message;
     const offer = this.waiting.get(number);
     const known = offer !== undefined && offer.to === hello.node;

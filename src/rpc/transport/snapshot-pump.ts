@@ -1,4 +1,7 @@
-/** Sends one snapshot that is being fetched: header, chunks one by one, summary. */
+/**
+ * Streams one snapshot: the header, the chunks (each acknowledged before the next), then the
+ * summary.
+ */
 
 import type { ServerDuplexStream } from '@grpc/grpc-js';
 import { asBuffer } from '../../common/bytes.js';
@@ -20,11 +23,11 @@ export type SnapshotCall = ServerDuplexStream<Buffer, Buffer>;
 export interface SnapshotSource {
   readonly header: SnapshotHeader;
   readonly chunks: AsyncIterable<Uint8Array>;
-  /** Asked for when the last chunk is acknowledged. */
+  /** Called after the last chunk is acknowledged. */
   readonly summary: () => SnapshotTotals;
 }
 
-/** What the receiver has said so far, and who waits for it. */
+/** Tracks the receiver's replies and lets the sender await them, with a stall timeout. */
 export class SnapshotReplies {
   private readonly clock: Clock;
   private readonly stallMs: number;
@@ -42,16 +45,15 @@ export class SnapshotReplies {
     if (message.kind === 'acked') this.acked = message.chunks;
     else if (message.kind === 'installed') this.installed = true;
     else if (message.kind === 'refused') this.fail(new SnapshotError('refused', message.reason));
-    else this.break('a second hello');
+    else this.break('duplicate hello');
     this.wake?.();
   }
 
-  /** The stream is gone; what had not been said never will be. */
+  /** Fails the transfer unless the snapshot is already installed. */
   break(why: string): void {
     if (!this.installed) this.fail(new SnapshotError('lost', why));
   }
 
-  /** Throws what has ended the stream. */
   check(): void {
     if (this.failure !== null) throw this.failure;
   }
@@ -96,7 +98,7 @@ export interface Pump {
   readonly limits: TransportLimits;
 }
 
-/** Resolves when installed. Ends the stream in any case; an error of the source aborts it. */
+/** Resolves once the snapshot is installed. Sends an abort on error, and always ends the stream. */
 export async function pumpSnapshot(pump: Pump): Promise<void> {
   const { call, replies, source } = pump;
   try {
@@ -120,7 +122,7 @@ export async function pumpSnapshot(pump: Pump): Promise<void> {
   }
 }
 
-/** The next item is read while its taker works on this one. */
+/** Prefetches the next item while the consumer processes the current one. */
 async function* oneAhead<T>(items: AsyncIterable<T>): AsyncGenerator<T> {
   const iterator = items[Symbol.asyncIterator]();
   try {
@@ -129,7 +131,7 @@ async function* oneAhead<T>(items: AsyncIterable<T>): AsyncGenerator<T> {
       const { done, value } = await next;
       if (done) return;
       next = iterator.next();
-      // Thrown when its turn comes, if it comes.
+      // Avoid an unhandled rejection. The error is rethrown if this item is awaited.
       next.catch(() => undefined);
       yield value;
     }

@@ -1,66 +1,68 @@
 /**
- * What a replica (and the host of many) needs from outside: the shared log and the peers. Types
- * only; adapters live in log/ and transport/ and pass the suites in test/conformance.
+ * The interface between a node and its peers. Implementations must pass the suite in
+ * test/rpc/transport/conformance.
  */
 import type { GroupId, LogIndex, NodeId, ReplicaId, Term } from '../../common/ids.js';
 import type { Message } from '../../raft/types.js';
 
-/** A Raft message on its way between nodes; an append carries the bytes of its entries. */
+/** A Raft message addressed to a group on another node. */
 export interface PeerMessage {
   readonly group: GroupId;
   readonly message: Message;
-  /** As many as the message has entries; empty on other kinds. */
+  /** One payload per entry of an append. Empty for other messages. */
   readonly payloads: readonly Uint8Array[];
 }
 
-/** What rides on every control envelope: proof of life, clock, and who leads what. */
+/** A node-level heartbeat, carrying liveness, clock readings and leadership. */
 export interface NodeBeat {
   readonly node: NodeId;
   /** The sender's wall clock, for the cluster clock. */
   readonly wallMs: number;
-  /** The sender's cluster clock; 0 while it does not trust it. */
+  /** The sender's cluster time, or 0 if it is not synchronized yet. */
   readonly clusterMs: number;
-  /** Its disk hangs or is nearly full: it must not be given leadership. */
+  /** The sender's disk is stalled or nearly full, so it must not be given leadership. */
   readonly unfit?: true;
-  /** Groups led by the sender with their terms; sent whole when it changed, else null. */
+  /** All groups the sender leads, or null if unchanged since the last heartbeat. */
   readonly leads:
     | readonly { readonly group: GroupId; readonly term: Term; readonly replica: ReplicaId }[]
     | null;
 }
 
-/** Gives the answer to a call; one that finds no room on its way is `otherwise`, a short one. */
+/**
+ * Responds to a call. The short `fallback` is sent instead if `body` exceeds the transport limits.
+ */
 export type AnswerCall = (body: Uint8Array, otherwise?: Uint8Array) => void;
 
-/** A process of a peer, as it has introduced itself. */
+/** Identifies one run of a peer's process. */
 export interface PeerProcess {
-  /** Random, of this process. */
+  /** Random ID generated at process start. */
   readonly bootId: string;
-  /** One more with each start of the disk. */
+  /** Incremented each time a process starts on this data directory. */
   readonly bootCount: number;
   readonly diskId: string;
 }
 
-/** What transport tells the node it serves. Calls come in order per peer. */
+/** Receives transport events. Messages are delivered in order per peer and stream. */
 export interface TransportHandler {
   /** `from` has been checked by the handshake. */
   onMessages(from: NodeId, messages: readonly PeerMessage[]): void;
   onBeat(from: NodeId, beat: NodeBeat): void;
-  /** The peer is there (again), reached at its address; after a restart by another process. */
+  /** The peer is connected in both directions. `process` changes when it has restarted. */
   onPeerUp(peer: NodeId, process: PeerProcess): void;
   onPeerDown(peer: NodeId): void;
   /**
-   * The peer will not talk to this node, and says why (a reason of its handshake). `mutual`: this
-   * node finds the same of the peer.
+   * The peer refused the handshake. `mutual` is set if this node would refuse it for the same
+   * reason.
    */
   onRefused?(peer: NodeId, reason: string, mutual: boolean): void;
   /**
-   * The queue to `peer` was full and dropped appends of `group`, the newest first: its progress
-   * goes back to probing. Called at the end of the turn, once per group.
+   * Appends for `group` were dropped because the queue to `peer` was full, so the leader should
+   * fall back to probing. Called on flush, once per group.
    */
   onDropped?(peer: NodeId, group: GroupId): void;
-  /** A request of another node; `answer` is called once, its bytes are sent back. */
+  /** Handles a request from a peer. Call `respond` exactly once. */
   onCall(from: NodeId, method: number, body: Uint8Array, answer: AnswerCall): void;
-  /** A snapshot is coming in; returns the sink its chunks go to. */
+  /** Returns the sink for an incoming snapshot. Throw to refuse it. */
   onSnapshot(from: NodeId, header: SnapshotHeader): SnapshotSink;
 }
 
@@ -73,7 +75,7 @@ export interface SnapshotHeader {
   readonly indexTerm: Term;
   readonly formatVersion: number;
   readonly descriptor: Uint8Array;
-  /** About as much data follows; 0: its sender does not know. */
+  /** Estimated size of the data, or 0 if unknown. */
   readonly dataBytes: number;
 }
 
@@ -81,37 +83,37 @@ export interface SnapshotSummary {
   readonly chunks: number;
   readonly rows: number;
   readonly digest: number;
-  /** For the receiving store; opaque here. */
+  /** Deletion revisions for the receiving store. Opaque to the transport. */
   readonly removals: Uint8Array;
 }
 
 export interface SnapshotSink {
-  /** Resolves when the next chunk may come. Rejects: the stream is refused. */
+  /** Resolves when ready for the next chunk. Rejecting refuses the snapshot. */
   chunk(bytes: Uint8Array): Promise<void>;
-  /** All chunks came; `digest` covers them. Resolves when installed (or refused by rejection). */
+  /** Called after the last chunk. Resolves once installed; rejecting refuses the snapshot. */
   finish(summary: SnapshotSummary): Promise<void>;
   abort(reason: string): void;
 }
 
-/** What became of a request without an answer: `not-sent` surely never arrived. */
+/** A failed request. `not-sent` means that the peer definitely did not receive it. */
 export interface CallFailure {
   readonly outcome: 'not-sent' | 'unknown';
 }
 
 export interface Transport {
-  /** Queues for the next `flush`; drops by the rules of DESIGN section 2 when queues are full. */
+  /** Queues a message for the next `flush`. Drops it if the peer is down or the queue is full. */
   send(to: NodeId, message: PeerMessage): void;
   beat(to: NodeId, beat: NodeBeat): void;
-  /** Ends the turn: one envelope per peer and stream goes out. */
+  /** Sends queued messages, batched per peer and stream. */
   flush(): void;
   /**
-   * Asks another node; rejects with `UNREACHABLE` when surely not delivered, else
-   * `OUTCOME_UNKNOWN`.
+   * Sends a request to a peer. Rejects with a `CallError`, whose `outcome` says whether it may have
+   * arrived.
    */
   call(to: NodeId, method: number, body: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
   /**
-   * `call` without a promise, for the hot path: `done` runs once, perhaps at once when the request
-   * cannot be sent. The body of an answer is a view of a received message.
+   * Callback form of `call` for the hot path. `done` runs exactly once, synchronously if the
+   * request cannot be queued. The response body is a view of the received message.
    */
   request(
     to: NodeId,
@@ -120,14 +122,14 @@ export interface Transport {
     timeoutMs: number,
     done: (failure: CallFailure | null, body: Uint8Array) => void,
   ): void;
-  /** Streams a snapshot, rate-limited, one chunk waiting for the one before. */
+  /** Streams a rate-limited snapshot and resolves once the receiver has installed it. */
   sendSnapshot(
     to: NodeId,
     header: SnapshotHeader,
     chunks: AsyncIterable<Uint8Array>,
     summary: () => SnapshotSummary,
   ): Promise<void>;
-  /** The peers to keep streams to, by address; replaces the list. */
+  /** Replaces the set of peers to stay connected to. Values are `host:port` addresses. */
   setPeers(peers: ReadonlyMap<NodeId, string>): void;
   connected(peer: NodeId): boolean;
   close(): Promise<void>;

@@ -1,47 +1,50 @@
-/** What a transport is opened with, and what nodes say of themselves when they meet. */
+/** Transport options and the node identity exchanged in the handshake. */
 import type { Clock } from '../../common/clock.js';
 import type { NodeId } from '../../common/ids.js';
 import type { Prng } from '../../common/prng.js';
 import type { TransportLimits } from './limits.js';
 import type { TransportHandler } from './transport.js';
 
-/** This node, as peers shall know it. */
+/** The identity a node presents to its peers. */
 export interface Identity {
   readonly clusterId: string;
   readonly diskId: string;
-  /** Random, made anew by each process. */
+  /** Random ID generated at process start. */
   readonly bootId: string;
-  /** Kept on disk, one more at each start. */
+  /** Persisted, and incremented on each start. */
   readonly bootCount: number;
   readonly versions: { readonly min: number; readonly max: number };
   /**
-   * Up to which entry of the meta group's log this node has applied a catalogue that names its
-   * disk, read anew for each meeting; 0: none does.
+   * Applied index of this node's cluster metadata, or 0 if that metadata does not list its disk
+   * yet. Re-read for each handshake.
    */
   readonly metadataAt: number;
-  /** Ids of the boots before this one, newest first, as far back as the disk remembers them. */
+  /** Recent previous boot IDs, newest first. */
   readonly earlierBoots: readonly string[];
 }
 
-/** A peer as it introduced itself; cluster, versions and node number have been checked. */
+/** A peer's hello, after its cluster ID, node ID and versions have been validated. */
 export interface PeerHello extends Identity {
   readonly node: NodeId;
-  /** Where it says it can be dialled. */
+  /** The peer's advertised `host:port`. */
   readonly advertise: string;
 }
 
-/** Why a peer is not talked to. */
+/** Why a handshake was refused. */
 export type RefusalReason =
   | 'wrong-cluster'
-  /** The address belongs to another node than was meant. */
+  /** The address belongs to a different node than the one dialed. */
   | 'wrong-node'
   | 'unknown-node'
   | 'removed-node'
   | 'wrong-disk'
-  /** It does not follow the last boot that was seen: an old copy of its directory. */
+  /**
+   * The boot does not succeed the last one seen, which indicates a stale copy of the data
+   * directory.
+   */
   | 'old-boot'
   | 'no-common-version'
-  /** A later attempt of the same process has taken over. */
+  /** Superseded by a later dial attempt from the same process. */
   | 'old-link';
 
 export interface TransportLogger {
@@ -51,15 +54,15 @@ export interface TransportLogger {
 
 export interface GrpcTransportOptions {
   readonly self: NodeId;
-  /** `host:port`; with port 0 the system chooses one, `address` says which. */
+  /** `host:port` to bind. With port 0, the chosen port is reported in `GrpcTransport.address`. */
   readonly listen: string;
-  /** Where peers reach this node; null: the bound address. */
+  /** The address peers should dial, or null to use the bound address. */
   readonly advertise: string | null;
   readonly identity: Identity;
-  /** The rules of identity: known node, its disk, its boot count. Null: welcome. */
+  /** Checks a peer's membership, disk and boot history. Returns null to accept it. */
   readonly checkPeer: (hello: PeerHello) => RefusalReason | null;
   readonly handler: TransportHandler;
-  /** Answers somebody who is no peer yet; null: not now. The question is unchecked. */
+  /** Handles an unvalidated pre-join request. Returns null if the node is not ready. */
   readonly onStranger?: (question: unknown) => Promise<unknown> | null;
   readonly limits: TransportLimits;
   readonly clock: Clock;

@@ -1,4 +1,8 @@
-/** `Error` of proto/kv.proto ⇄ RkvError. The code decides; kind and retryable travel for others. */
+/**
+ * Codec for `Error` in proto/kv.proto. Hand-written, because under overload or failover every
+ * response is an error. `kind` and `retryable` derive from the code and are sent only for
+ * third-party clients.
+ */
 import { isErrorCode, RkvError } from '../../../common/errors.js';
 import { ProtoReader } from '../proto/reader.js';
 import {
@@ -72,7 +76,9 @@ function readLeader(reader: ProtoReader): LeaderHint {
   return { node, address };
 }
 
-/** Reads to the end of the entered message. A code from a newer build counts as INTERNAL. */
+/**
+ * Reads an error from the nested message the reader has entered. Unknown codes map to `INTERNAL`.
+ */
 export function readError(reader: ProtoReader): RkvError {
   let code = '';
   let message = '';
@@ -96,7 +102,7 @@ export function readError(reader: ProtoReader): RkvError {
   return new RkvError('INTERNAL', `${code}: ${message}`, details);
 }
 
-/** An error as a message of its own, for the trailer of a unary call. */
+/** Encodes a standalone error for the trailer of a unary call. */
 export function encodeError(error: RkvError): Buffer {
   const writer = new ProtoWriter(sizeOfError(error));
   writeError(writer, error);

@@ -1,4 +1,7 @@
-/** `Reply` of proto/kv.proto ⇄ the domain's reply. Bytes that are read are views of the frame. */
+/**
+ * Codec for `Reply` in proto/kv.proto (hot path, hand-written). Decoded bytes are views of the
+ * frame.
+ */
 import { unreachable } from '../../../common/assert.js';
 import type { EpochMs, Revision } from '../../../common/ids.js';
 import {
@@ -47,7 +50,7 @@ const ROW_REVISION = varintField(3);
 const ROW_EXPIRES = varintField(4);
 const ROW_TYPE = bytesField(5);
 
-/** A list of lists of lists: no reply is that deep, a message that claims so is an attack. */
+/** Guards against stack exhaustion. No valid reply is nested this deeply. */
 const MAX_DEPTH = 4;
 const FAILURES: ReadonlySet<string> = new Set<FailureCode>(FAILURE_CODES);
 
@@ -96,7 +99,7 @@ function sizeOfPage(page: Extract<Reply, { kind: 'page' }>): number {
   return size;
 }
 
-/** Bytes of the reply's own message. */
+/** Encoded size in bytes, excluding the enclosing tag and length. */
 export function sizeOfReply(reply: Reply): number {
   switch (reply.kind) {
     case 'null':
@@ -278,7 +281,7 @@ function readPage(reader: ProtoReader): Reply {
 
 function readFailure(reader: ProtoReader): Reply {
   const code = reader.latin1();
-  if (!FAILURES.has(code)) throw new WireError('no such failure code');
+  if (!FAILURES.has(code)) throw new WireError('unknown failure code');
   return { kind: 'failed', code: code as FailureCode };
 }
 
@@ -294,7 +297,9 @@ function readNested(reader: ProtoReader, tag: number, depth: number): Reply {
   return reply;
 }
 
-/** Reads to the end of the entered message. Throws WireError. */
+/**
+ * Reads a reply from the nested message the reader has entered. Throws `WireError` if malformed.
+ */
 export function readReply(reader: ProtoReader, depth = 0): Reply {
   if (depth > MAX_DEPTH) throw new WireError('reply is nested too deeply');
   let reply: Reply | null = null;
@@ -306,6 +311,6 @@ export function readReply(reader: ProtoReader, depth = 0): Reply {
       reply = readNested(reader, tag, depth);
     } else reader.skip(tag);
   }
-  if (reply === null) throw new WireError('reply of an unknown kind');
+  if (reply === null) throw new WireError('unknown reply kind');
   return reply;
 }

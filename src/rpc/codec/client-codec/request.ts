@@ -1,6 +1,6 @@
 /**
- * `ClientFrame` of proto/kv.proto ⇄ domain types, by hand: this and the answer's codec run once per
- * request on both sides, and generated code would make every field twice.
+ * Codec for `ClientFrame` in proto/kv.proto. Hand-written to avoid the intermediate objects of
+ * generated code, since it runs for every request.
  */
 
 import { ARGUMENT_OVERHEAD_BYTES } from '../../../common/commands/grammar.js';
@@ -20,29 +20,31 @@ import { WireError } from '../wire-error.js';
 
 export const SESSION_BYTES = 16;
 
-/** A request as it lies on the wire; `sequence` 0: without a session. */
+/** A request in wire form. `sequence` is 0 if the request has no session. */
 export interface WireRequest {
   readonly id: number;
   readonly command: Command;
   readonly sequence: number;
   readonly mark: number;
   readonly firstAttempt: EpochMs;
-  /** 0: the node's default. */
+  /** 0 selects the server default. */
   readonly timeoutMs: number;
   readonly read: ReadMode;
 }
 
-/** A part of a frame's requests. */
+/** A batch of consecutive requests from one frame. */
 export interface FrameSlice {
-  /** Latin1, 16 characters; empty: no session. */
+  /** Session ID as 16 Latin-1 characters, or empty if there is none. */
   readonly session: string;
   /** The arguments are views of the frame. */
   readonly requests: readonly WireRequest[];
 }
 
-/** So many, empty ones, are a whole request; one more is enough for the gate to refuse it. */
+/**
+ * The most arguments a valid request can have. One extra is decoded so that validation rejects it.
+ */
 const MAX_ARGS = MAX_REQUEST_BYTES / ARGUMENT_OVERHEAD_BYTES;
-/** A slice ends behind the request that reaches it: arguments cost time as requests do. */
+/** A slice ends after the request that reaches this size, to bound decoding time. */
 const SLICE_BYTES = 256 * 1024;
 
 const FOLLOWER: ReadMode = { kind: 'follower' };
@@ -66,7 +68,7 @@ const STALENESS = varintField(10);
 
 const staleness = (read: ReadMode): number => (read.kind === 'stale' ? read.maxStalenessMs : 0);
 
-/** Bytes of the request's own message, without what wraps it in a frame. */
+/** Encoded size in bytes, excluding the enclosing tag and length. */
 export function sizeOfRequest(request: WireRequest): number {
   const { command, read } = request;
   let size =
@@ -131,7 +133,7 @@ function readModeOf(kind: number, maxStalenessMs: number): ReadMode {
     case 3:
       return { kind: 'stale', maxStalenessMs };
     default:
-      throw new WireError('no such read mode');
+      throw new WireError('unknown read mode');
   }
 }
 
@@ -172,12 +174,12 @@ function readRequest(reader: ProtoReader): WireRequest {
   };
 }
 
-/** Writers put it first; a frame that begins otherwise is looked through for it. */
+/** The session field normally comes first, but protobuf allows any field order. */
 function findSession(reader: ProtoReader): string {
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === SESSION) {
       const session = reader.latin1();
-      if (session.length !== SESSION_BYTES) throw new WireError('a session has 16 bytes');
+      if (session.length !== SESSION_BYTES) throw new WireError('session ID must be 16 bytes');
       return session;
     }
     reader.skip(tag);
@@ -185,7 +187,9 @@ function findSession(reader: ProtoReader): string {
   return '';
 }
 
-/** Reads a frame slice by slice: what takes a moment to send can be a million requests. */
+/**
+ * Decodes a frame incrementally, so that one with a million requests cannot block the event loop.
+ */
 export class ClientFrameReader {
   readonly #reader: ProtoReader;
   #session: string | null = null;
@@ -198,7 +202,9 @@ export class ClientFrameReader {
     return this.#reader.atEnd();
   }
 
-  /** Throws WireError; what the values mean is for the gate to judge. */
+  /**
+   * Decodes the next slice. Throws `WireError` if malformed; commands are validated by the caller.
+   */
   next(maxRequests: number): FrameSlice {
     const reader = this.#reader;
     if (this.#session === null) {

@@ -1,4 +1,4 @@
-/** `ServerFrame` of proto/kv.proto ⇄ answers and topology. */
+/** Codec for `ServerFrame` in proto/kv.proto: responses and topology updates. */
 import { RkvError } from '../../../common/errors.js';
 import type { Reply } from '../../../common/reply.js';
 import type { Topology } from '../../../common/status.js';
@@ -17,7 +17,7 @@ import { readTopology, sizeOfTopology, writeTopology } from './topology.js';
 
 export type Answer = Reply | RkvError;
 
-/** An answer that waits for its frame; `size` is that of the reply's or error's own message. */
+/** A response queued for sending. `size` is the encoded size of its reply or error, in bytes. */
 export interface WireResponse {
   readonly id: number;
   readonly answer: Answer;
@@ -56,7 +56,7 @@ export function encodeResponses(responses: readonly WireResponse[]): Buffer {
   return writer.finish();
 }
 
-/** `nowMs` 0: not known yet, and not told. */
+/** Pass 0 for `nowMs` if the cluster time is not known yet. */
 export function encodeTopologyFrame(topology: Topology, nowMs: number): Buffer {
   const own = sizeOfTopology(topology);
   const writer = new ProtoWriter(sizeOfBytes(own) + sizeOfNumber(nowMs));
@@ -70,7 +70,7 @@ export function encodeTopologyFrame(topology: Topology, nowMs: number): Buffer {
 export interface ServerFrameReader {
   onResponse(id: number, answer: Answer): void;
   onTopology(topology: Topology): void;
-  /** The node's clock, milliseconds since 1970. */
+  /** Receives the cluster time, in Unix milliseconds. */
   onClusterTime(nowMs: number): void;
 }
 
@@ -89,7 +89,10 @@ function readResponse(reader: ProtoReader, to: ServerFrameReader): void {
   to.onResponse(id, answer);
 }
 
-/** Hands out what a frame holds as it reads; bytes are views of it. Throws WireError. */
+/**
+ * Decodes a frame, calling the handler for each item. Bytes are views of the frame. Throws
+ * `WireError` if malformed.
+ */
 export function readServerFrame(bytes: Uint8Array, to: ServerFrameReader): void {
   const reader = new ProtoReader(bytes);
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {

@@ -1,4 +1,4 @@
-/** A membership change inside a config entry. */
+/** Encoding of the membership change in a config entry. */
 import { replicaId } from '../../../common/ids.js';
 import type { ConfChange, ConfChangeSingle } from '../../../raft/types.js';
 import type { ByteReader } from './reader.js';
@@ -9,7 +9,7 @@ import type { ByteWriter } from './writer.js';
 const LEAVE = 0;
 const CHANGE = 1;
 
-/** Numbers of steps on disk and wire; never reused. */
+/** Persisted operation codes. Never reuse a number. */
 const STEP = { 'add-voter': 0, 'add-learner': 1, remove: 2 } as const satisfies Record<
   ConfChangeSingle['op'],
   number

@@ -1,9 +1,8 @@
 /**
- * Entry payloads as bytes: what Raft carries, the log keeps and apply reads. First byte version,
- * second kind. A config entry of no bytes at all is Raft's own end of a joint configuration.
+ * Encoding of Raft entry payloads: a version byte, a kind byte, then the body. An empty config
+ * entry means "leave the joint configuration".
  *
- * Encoding is one pass into a buffer that is used again, then one copy; decoded byte strings are
- * views into the entry, which is owned by the log cache and never changed.
+ * Decoded byte strings are views into the entry, which is immutable and owned by the log cache.
  */
 import { unreachable } from '../../../common/assert.js';
 import type { EpochMs, Revision } from '../../../common/ids.js';
@@ -29,7 +28,7 @@ import { ByteWriter } from './writer.js';
 
 type PayloadOf<K extends EntryPayload['kind']> = Extract<EntryPayload, { kind: K }>;
 
-/** Kinds on disk; never reused. */
+/** Persisted kind codes. Never reuse a number. */
 const KIND = {
   commands: 1,
   time: 2,
@@ -44,7 +43,7 @@ const KIND = {
   takeover: 11,
 } as const;
 
-/** Whether these are the bytes of such an entry, without a look at the rest. */
+/** Checks the entry kind without decoding the body. */
 export const isSplit = (bytes: Uint8Array): boolean => bytes[1] === KIND.split;
 export const isTakeover = (bytes: Uint8Array): boolean => bytes[1] === KIND.takeover;
 
@@ -144,7 +143,7 @@ function readExpireFields(from: ByteReader): PayloadOf<'expireFields'> {
   return { kind: 'expireFields', stamp, hashes };
 }
 
-/** Bit 0: there is a value; bit 1: there is a deadline. */
+/** Flags: bit 0 is set if a value follows, bit 1 if an expiry follows. */
 function writeEffect(out: ByteWriter, effect: Effect): void {
   out.byte(effect.database);
   out.bytes(effect.key);
@@ -208,7 +207,7 @@ function writeMeta(out: ByteWriter, payload: PayloadOf<'meta'>): void {
 
 const writer = new ByteWriter();
 
-/** All but commands are as they were in the beginning. */
+/** Only command entries carry an apply version; all other kinds are at version 1. */
 const rulesOf = (payload: EntryPayload): number =>
   payload.kind === 'commands' ? Math.max(payload.rules ?? 0, MIN_ENTRY_VERSION) : MIN_ENTRY_VERSION;
 
@@ -288,8 +287,10 @@ function readBody(kind: number, from: ByteReader): EntryPayload {
 }
 
 /**
- * The payload of a `normal` or `config` entry. Throws UnknownEntry when a newer build wrote it (the
- * replica stops), RkvError CORRUPT for bytes that no build ever wrote.
+ * Decodes the payload of a `normal` or `config` entry.
+ *
+ * @throws {UnknownEntryError} If a newer version of rkv wrote it.
+ * @throws {RkvError} `CORRUPT` if the bytes are malformed.
  */
 export function decodeEntry(bytes: Uint8Array): EntryPayload {
   const from = new ByteReader(bytes);
@@ -309,10 +310,11 @@ export function decodeEntry(bytes: Uint8Array): EntryPayload {
   }
 }
 
-/** As `decodeEntry`; Raft's own end of a joint configuration has no bytes. */
+/** Like `decodeEntry`, but also accepts the empty entry that leaves a joint configuration. */
 export function decodeConfig(bytes: Uint8Array): PayloadOf<'config'> {
   if (bytes.length === 0) return { kind: 'config', change: { kind: 'leave' }, placed: [] };
   const payload = decodeEntry(bytes);
-  if (payload.kind !== 'config') throw malformed(`a config entry holds ${payload.kind}`);
+  if (payload.kind !== 'config')
+    throw malformed(`config entry has a payload of kind ${payload.kind}`);
   return payload;
 }

@@ -1,4 +1,4 @@
-/** Orders of splits and merges inside their entries. */
+/** Encoding of split and merge requests in Raft entries. */
 import { bucket, epoch, logIndex, nodeId, replicaId, shardId, term } from '../../../common/ids.js';
 import type { ReplicaLocation } from '../../../common/shard/members.js';
 import type { CommitMergeRequest, MergeStepRequest } from '../../../common/shard/merge.js';
@@ -7,7 +7,7 @@ import type { ByteReader } from './reader.js';
 import { UnknownEntry } from './unknown.js';
 import type { ByteWriter } from './writer.js';
 
-/** Numbers on disk and wire; never reused. */
+/** The array index is the persisted code. Only append to this list. */
 const STEPS: readonly MergeStepRequest['step'][] = ['hold', 'freeze', 'release'];
 
 export function writePlaced(out: ByteWriter, all: readonly ReplicaLocation[]): void {
@@ -53,7 +53,7 @@ export function writePactOrder(out: ByteWriter, order: MergeStepRequest): void {
 
 export function readPactOrder(from: ByteReader): MergeStepRequest {
   const step = STEPS[from.byte()];
-  if (step === undefined) throw new UnknownEntry('step of a merge');
+  if (step === undefined) throw new UnknownEntry('merge step');
   const attempt = from.varint();
   if (step === 'release') return { step, attempt };
   const partner = shardId(from.varint());

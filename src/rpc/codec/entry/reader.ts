@@ -1,7 +1,7 @@
 /**
- * Reads what `ByteWriter` wrote. Nothing is allocated from a declared length; byte strings are
- * views into the input. Whatever does not fit is CORRUPT: entries are checked by CRCs before they
- * come here, so bad bytes are never an ordinary event.
+ * Reads the output of `ByteWriter`. Byte strings are views into the input, and no allocation
+ * depends on a declared length. Entries have already passed a CRC check, so malformed input is
+ * reported as `CORRUPT`.
  */
 import { asBuffer } from '../../../common/bytes.js';
 import { RkvError } from '../../../common/errors.js';
@@ -9,7 +9,7 @@ import { RkvError } from '../../../common/errors.js';
 const MAX_VARINT_BYTES = 8;
 
 export const malformed = (what: string): RkvError =>
-  new RkvError('CORRUPT', `entry bytes are malformed: ${what}`);
+  new RkvError('CORRUPT', `malformed log entry: ${what}`);
 
 export class ByteReader {
   readonly #buffer: Buffer;
@@ -25,7 +25,7 @@ export class ByteReader {
 
   byte(): number {
     const value = this.#buffer[this.#at];
-    if (value === undefined) throw malformed('cut short');
+    if (value === undefined) throw malformed('unexpected end of input');
     this.#at++;
     return value;
   }
@@ -36,7 +36,7 @@ export class ByteReader {
     let scale = 1;
     for (let i = 0; i < MAX_VARINT_BYTES; i++) {
       const byte = buffer[this.#at];
-      if (byte === undefined) throw malformed('cut short');
+      if (byte === undefined) throw malformed('unexpected end of input');
       this.#at++;
       value += (byte & 0x7f) * scale;
       if (byte < 0x80) {
@@ -48,15 +48,17 @@ export class ByteReader {
     throw malformed('number too long');
   }
 
-  /** The length of a list whose elements take at least one byte each. */
+  /**
+   * Reads a list length and checks it against the remaining input, at one byte per element or more.
+   */
   count(): number {
     const count = this.varint();
-    if (count > this.remaining) throw malformed('list longer than its bytes');
+    if (count > this.remaining) throw malformed('list length exceeds the remaining input');
     return count;
   }
 
   int64(): bigint {
-    if (this.remaining < 8) throw malformed('cut short');
+    if (this.remaining < 8) throw malformed('unexpected end of input');
     const value = this.#buffer.readBigInt64BE(this.#at);
     this.#at += 8;
     return value;
@@ -64,20 +66,20 @@ export class ByteReader {
 
   bytes(): Buffer {
     const length = this.varint();
-    if (length > this.remaining) throw malformed('cut short');
+    if (length > this.remaining) throw malformed('unexpected end of input');
     const from = this.#at;
     this.#at = from + length;
     return this.#buffer.subarray(from, this.#at);
   }
 
   latin1(length: number): string {
-    if (length > this.remaining) throw malformed('cut short');
+    if (length > this.remaining) throw malformed('unexpected end of input');
     const from = this.#at;
     this.#at = from + length;
     return this.#buffer.toString('latin1', from, this.#at);
   }
 
   end(): void {
-    if (this.remaining !== 0) throw malformed(`${this.remaining} bytes too many`);
+    if (this.remaining !== 0) throw malformed(`${this.remaining} trailing bytes`);
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Replies as bytes: in session records, in effects, and between nodes. First byte: version; then
- * one tag per reply. Byte strings of a decoded reply are views into the input.
+ * Internal encoding of replies, used in session records, effects entries and forwarded responses: a
+ * version byte, then a tagged value. Decoded byte strings are views into the input.
  */
 import { unreachable } from '../../../common/assert.js';
 import { epochMs, revision } from '../../../common/ids.js';
@@ -31,7 +31,7 @@ const TAG = {
   failed: 9,
 } as const;
 
-/** Numbers of failure codes on disk and wire; never reused. */
+/** Persisted failure codes. Never reuse a number. */
 const FAILURE = {
   NOT_INTEGER: 0,
   OVERFLOW: 1,
@@ -204,7 +204,7 @@ export function encodeReply(reply: Reply): Buffer {
   return writer.finish();
 }
 
-/** `out.bytes(encodeReply(reply))` without the copy between. */
+/** Equivalent to `out.bytes(encodeReply(reply))`, without the intermediate copy. */
 export function appendReply(out: ByteWriter, reply: Reply): void {
   writer.restart();
   writer.byte(REPLY_VERSION);
@@ -212,7 +212,7 @@ export function appendReply(out: ByteWriter, reply: Reply): void {
   out.bytesOf(writer);
 }
 
-/** Throws UnknownEntry for a newer version, RkvError CORRUPT for anything else that is wrong. */
+/** Throws `UnknownEntryError` for a newer version, or `RkvError` `CORRUPT` if malformed. */
 export function decodeReply(bytes: Uint8Array): Reply {
   const reader = new ByteReader(bytes);
   const version = reader.byte();

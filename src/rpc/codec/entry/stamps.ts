@@ -1,6 +1,6 @@
 /**
- * Session stamps inside one entry. A session's 16 bytes stand there once; later commands of the
- * same session name it by number, and a decoded entry shares one string for all of them.
+ * Encoding of request IDs within an entry. Each 16-byte session ID is written once; later commands
+ * refer to it by number and share one string when decoded.
  */
 import { assert } from '../../../common/assert.js';
 import { epochMs } from '../../../common/ids.js';
@@ -18,12 +18,12 @@ function writeNumbers(out: ByteWriter, { sequence, ackWatermark, firstAttempt }:
 }
 
 function writeSession(out: ByteWriter, session: string): void {
-  assert(session.length === SESSION_BYTES, 'a session has 16 bytes');
+  assert(session.length === SESSION_BYTES, 'session ID must be 16 bytes');
   out.byte(0);
   out.latin1(session);
 }
 
-/** A stamp alone, as a `SessionWriter` writes its first. */
+/** Writes a single request ID in the format that `RequestIdReader` reads. */
 export function writeStamp(out: ByteWriter, stamp: RequestId): void {
   writeSession(out, stamp.session);
   writeNumbers(out, stamp);

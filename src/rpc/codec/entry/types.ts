@@ -1,4 +1,4 @@
-/** What an entry of a group's log carries. Each has a kind and a rule version; see `codec.ts`. */
+/** Payloads of Raft log entries. See `codec.ts` for the encoding. */
 import type { EpochMs, NodeId, ReplicaId, Revision, Term } from '../../../common/ids.js';
 import type { Reply } from '../../../common/reply.js';
 import type { RequestId, ShardWrite } from '../../../common/request.js';
@@ -6,27 +6,27 @@ import type { CommitMergeRequest, MergeStepRequest } from '../../../common/shard
 import type { SplitRequest } from '../../../common/shard/split.js';
 import type { ConfChange } from '../../../raft/types.js';
 
-/** A key that has come due, void unless this deadline still stands. */
+/** An expired key to delete. Ignored if the key's expiry has changed by the time it is applied. */
 export interface Due {
   readonly database: number;
   readonly key: Uint8Array;
   readonly deadline: EpochMs;
 }
 
-/** Fields of one hash that have come due; each void unless its deadline still stands. */
+/** Expired fields of one hash. A field is ignored if its expiry has changed. */
 export interface DueFields {
   readonly database: number;
   readonly key: Uint8Array;
-  /** Of the hash that was looked at. */
+  /** Collection generation of the hash when it was scanned. */
   readonly generation: number;
-  /** When a field of it had last got a deadline. */
+  /** Revision at which a field expiry was last set, as of the scan. */
   readonly seen: Revision;
-  /** Of those that stay none is due before; null: none has a deadline. */
+  /** Lower bound on the expiry of the remaining fields, or null if none expires. */
   readonly next: EpochMs | null;
   readonly fields: readonly { readonly field: Uint8Array; readonly deadline: EpochMs }[];
 }
 
-/** One row an evaluated command wants written; `value` null deletes the key. */
+/** A write produced by evaluating a command. A null `value` deletes the key. */
 export interface Effect {
   readonly database: number;
   readonly key: Uint8Array;
@@ -35,15 +35,15 @@ export interface Effect {
 }
 
 export type EntryPayload =
-  /** What one turn proposed: at most 256 commands or 256 KiB. */
+  /** Commands batched in one event-loop iteration: at most 256 commands or 256 KiB. */
   | {
       readonly kind: 'commands';
       readonly stamp: EpochMs;
       readonly commands: readonly ShardWrite[];
-      /** The rule version they run by; left out: 1. */
+      /** The apply version to execute the commands with. Defaults to 1. */
       readonly rules?: number;
     }
-  /** Only advances cluster time, for reads that met a passed deadline. */
+  /** Advances log time, on behalf of a read that found an expired key. */
   | { readonly kind: 'time'; readonly stamp: EpochMs }
   | { readonly kind: 'expire'; readonly stamp: EpochMs; readonly due: readonly Due[] }
   | {
@@ -51,7 +51,10 @@ export type EntryPayload =
       readonly stamp: EpochMs;
       readonly hashes: readonly DueFields[];
     }
-  /** Evaluated on the leader; dropped (`conflict`) if a revision differs or the term is another. */
+  /**
+   * Writes evaluated on the leader. Rejected as a conflict if a read revision or the term has
+   * changed.
+   */
   | {
       readonly kind: 'effects';
       readonly stamp: EpochMs;
@@ -65,28 +68,29 @@ export type EntryPayload =
       readonly effects: readonly Effect[];
       readonly reply: Reply;
     }
-  /** Every replica tells the leader its digest at this index. */
+  /** Consistency check: each replica reports its state digest at this index to the leader. */
   | { readonly kind: 'digest'; readonly stamp: EpochMs }
   | {
       readonly kind: 'config';
       readonly change: ConfChange;
-      /** Where new replicas live; their ReplicaIds come from the descriptor's counter. */
+      /** Nodes of the added replicas. Their IDs come from the shard descriptor's counter. */
       readonly placed: readonly { readonly replica: ReplicaId; readonly node: NodeId }[];
     }
-  /** Buckets leave for a new shard on the same nodes; void unless both epochs still stand. */
+  /** Moves buckets to a new shard on the same nodes. Ignored if either epoch has changed. */
   | { readonly kind: 'split'; readonly stamp: EpochMs; readonly order: SplitRequest }
-  /** A merge binds a shard, or lets it go. */
+  /** Prepares a shard for a merge, or rolls the preparation back. */
   | { readonly kind: 'pact'; readonly stamp: EpochMs; readonly order: MergeStepRequest }
-  /** The buckets of a frozen neighbour come; void unless this shard is held for it. */
+  /**
+   * Absorbs the buckets of a frozen adjacent shard. Ignored unless this shard is prepared for that
+   * merge.
+   */
   | { readonly kind: 'takeover'; readonly stamp: EpochMs; readonly order: CommitMergeRequest }
-  /** Commands of the meta group's catalogue, in meta's own encoding. */
+  /** Cluster metadata commands, encoded by the metadata group. */
   | { readonly kind: 'meta'; readonly stamp: EpochMs; readonly commands: readonly Uint8Array[] };
 
 /**
- * The newest rule version this build knows; a replica stops at an entry of a newer one. Each is
- * written only when the cluster's version, which has the same number, says that every node knows
- * it. 1: the first. 2: RENAME and MOVE take a collection over where they can, instead of copying
- * it.
+ * The highest entry version this build can apply. A replica stops at an entry with a higher one. A
+ * version is written only once the cluster version shows that every node supports it.
  */
 export const ENTRY_VERSION = 2;
 

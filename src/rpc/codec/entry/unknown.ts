@@ -1,11 +1,11 @@
 /**
- * An entry of a kind or version this build does not know: written by a newer one. The replica stops
- * at it; skipping would make it another state than its peers' (DESIGN section 6, "Versions").
+ * Thrown for an entry written by a newer version of rkv. The replica must stop: skipping the entry
+ * would make it diverge from its peers.
  */
 export class UnknownEntry extends Error {
-  override readonly name = 'UnknownEntry';
+  override readonly name = 'UnknownEntryError';
 
   constructor(what: string) {
-    super(`written by a newer rkv: unknown ${what}`);
+    super(`log entry was written by a newer rkv (unknown ${what}); upgrade this node`);
   }
 }

@@ -1,14 +1,11 @@
-/**
- * Bytes on their way into an entry or reply: one growable buffer, used again for each, and one copy
- * of its own memory at the end.
- */
 const START_BYTES = 64 * 1024;
-/** A buffer that one huge entry made larger than this is not kept. */
+/** A buffer that has grown beyond this is released on reset. */
 const KEPT_BYTES = 1024 * 1024;
 const MAX_VARINT_BYTES = 8;
-/** Below this a loop beats the call into native code. */
+/** For copies up to this size, a loop is faster than a native call. */
 const SHORT_COPY_BYTES = 32;
 
+/** Encodes entries and replies into a reusable, growable buffer. `finish` copies the result out. */
 export class ByteWriter {
   #buffer = Buffer.allocUnsafeSlow(START_BYTES);
   #length = 0;
@@ -26,10 +23,10 @@ export class ByteWriter {
     this.#buffer[this.#length++] = value;
   }
 
-  /** A whole number from 0 to 2^53 − 1, seven bits a byte, lowest first. */
+  /** Writes an integer in [0, 2^53 − 1] as an unsigned LEB128 varint. */
   varint(value: number): void {
     if (!Number.isSafeInteger(value) || value < 0) {
-      throw new RangeError(`not a whole number from 0 to 2^53 − 1: ${value}`);
+      throw new RangeError(`expected a non-negative safe integer, got ${value}`);
     }
     this.#room(MAX_VARINT_BYTES);
     const buffer = this.#buffer;
@@ -47,7 +44,7 @@ export class ByteWriter {
     this.#length = at;
   }
 
-  /** What another writer holds, as `bytes`. */
+  /** Writes the contents of another writer as a length-prefixed byte string. */
   bytesOf(other: ByteWriter): void {
     const length = other.#length;
     this.varint(length);
@@ -74,19 +71,19 @@ export class ByteWriter {
     this.#length += length;
   }
 
-  /** A string of characters 0 to 255, as many as the reader expects. */
+  /** Writes a Latin-1 string without a length prefix. */
   latin1(value: string): void {
     this.#room(value.length);
     this.#length += this.#buffer.write(value, this.#length, 'latin1');
   }
 
-  /** Empties the writer; what is there was left by an encoder that threw. */
+  /** Discards the contents. Call before each use, since the previous encoder may have thrown. */
   restart(): void {
     this.#length = 0;
     if (this.#buffer.length > KEPT_BYTES) this.#buffer = Buffer.allocUnsafeSlow(START_BYTES);
   }
 
-  /** A copy of what was written. */
+  /** Returns a copy of the written bytes. */
   finish(): Buffer {
     const own = Buffer.allocUnsafe(this.#length);
     this.#buffer.copy(own, 0, 0, this.#length);

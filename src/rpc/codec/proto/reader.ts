@@ -1,6 +1,6 @@
 /**
- * Protobuf bytes from a stranger, read in place: every length is checked against what is really
- * there before anything is made of it, numbers above 2^53 are refused, byte fields are views.
+ * Zero-copy protobuf reader for untrusted input. Lengths are bounds-checked, integers above 2^53
+ * are rejected, and byte fields are returned as views.
  */
 import { asBuffer } from '../../../common/bytes.js';
 import { WireError } from '../wire-error.js';
@@ -22,7 +22,7 @@ export class ProtoReader {
     this.#end = bytes.length;
   }
 
-  /** The next field's tag, 0 at the end of the message. Field 0 does not exist. */
+  /** Reads the next field tag, or returns 0 (never a valid tag) at the end of the message. */
   tag(): number {
     if (this.#at >= this.#end) return 0;
     const tag = this.varint();
@@ -30,7 +30,7 @@ export class ProtoReader {
     return tag;
   }
 
-  /** Where the next byte is read; may be set back to what it once was. */
+  /** The read offset. Can be restored to an earlier value. */
   get position(): number {
     return this.#at;
   }
@@ -48,21 +48,21 @@ export class ProtoReader {
     let value = 0;
     let scale = 1;
     for (let i = 0; i < 10; i++) {
-      if (this.#at >= this.#end) throw new WireError('number is cut off');
+      if (this.#at >= this.#end) throw new WireError('truncated varint');
       const byte = buffer[this.#at++] as number;
       value += (byte & 0x7f) * scale;
       if (byte < 0x80) {
-        if (!Number.isSafeInteger(value)) throw new WireError('number above 2^53');
+        if (!Number.isSafeInteger(value)) throw new WireError('varint exceeds 2^53');
         return value;
       }
       scale *= 128;
     }
-    throw new WireError('number of more than ten bytes');
+    throw new WireError('varint is longer than 10 bytes');
   }
 
   uint32(): number {
     const value = this.varint();
-    if (value > MAX_UINT32) throw new WireError('number above 2^32');
+    if (value > MAX_UINT32) throw new WireError('varint exceeds 2^32');
     return value;
   }
 
@@ -70,22 +70,22 @@ export class ProtoReader {
     return this.varint() !== 0;
   }
 
-  /** A signed 64-bit number in zigzag form. */
+  /** Reads a zigzag-encoded signed 64-bit integer. */
   sint64(): bigint {
     let value = 0n;
     for (let shift = 0n; shift < 70n; shift += 7n) {
-      if (this.#at >= this.#end) throw new WireError('number is cut off');
+      if (this.#at >= this.#end) throw new WireError('truncated varint');
       const byte = this.#buffer[this.#at++] as number;
       value |= BigInt(byte & 0x7f) << shift;
       if (byte < 0x80) {
-        if (value >> 64n !== 0n) throw new WireError('number of more than 64 bits');
+        if (value >> 64n !== 0n) throw new WireError('varint exceeds 64 bits');
         return (value >> 1n) ^ -(value & 1n);
       }
     }
-    throw new WireError('number of more than ten bytes');
+    throw new WireError('varint is longer than 10 bytes');
   }
 
-  /** A view of the message, which it keeps alive. */
+  /** Returns a view, which keeps the whole message buffer alive. */
   bytes(): Buffer {
     const from = this.#length();
     return this.#buffer.subarray(from, this.#at);
@@ -101,7 +101,7 @@ export class ProtoReader {
     return this.#buffer.toString('latin1', from, this.#at);
   }
 
-  /** Enters a nested message; give what it returns to `leave`. */
+  /** Enters a nested message. Pass the return value to `leave`. */
   enter(): number {
     const from = this.#length();
     const outer = this.#end;
@@ -115,7 +115,7 @@ export class ProtoReader {
     this.#end = outer;
   }
 
-  /** Passes over a field this build does not know. */
+  /** Skips an unknown field. */
   skip(tag: number): void {
     switch (tag & 7) {
       case VARINT:
@@ -131,19 +131,19 @@ export class ProtoReader {
         this.#advance(4);
         return;
       default:
-        throw new WireError(`wire type ${tag & 7} is not used`);
+        throw new WireError(`unsupported wire type ${tag & 7}`);
     }
   }
 
   #skipVarint(): void {
     for (let i = 0; i < 10; i++) {
-      if (this.#at >= this.#end) throw new WireError('number is cut off');
+      if (this.#at >= this.#end) throw new WireError('truncated varint');
       if ((this.#buffer[this.#at++] as number) < 0x80) return;
     }
-    throw new WireError('number of more than ten bytes');
+    throw new WireError('varint is longer than 10 bytes');
   }
 
-  /** Reads a length and passes over so many bytes; returns where they begin. */
+  /** Skips a length-delimited value and returns its start offset. */
   #length(): number {
     const length = this.varint();
     const from = this.#at;
@@ -152,7 +152,8 @@ export class ProtoReader {
   }
 
   #advance(length: number): void {
-    if (length > this.#end - this.#at) throw new WireError('field runs over its message');
+    if (length > this.#end - this.#at)
+      throw new WireError('field extends past the end of its message');
     this.#at += length;
   }
 }

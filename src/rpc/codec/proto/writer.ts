@@ -1,10 +1,10 @@
 /**
- * Protobuf bytes into a buffer of exactly the right size: messages on the client's way are sized
- * first and written once, so a frame is one allocation and each value is copied one time.
+ * Protobuf writer for hot-path messages. The caller computes the exact size first, so a frame needs
+ * one allocation and each value is copied once.
  */
 import { assert } from '../../../common/assert.js';
 
-/** Field number and wire type as the one byte they take for fields 1 to 15. */
+/** Builds a tag from a field number. Tags of fields 1 to 15 fit in one byte. */
 export const varintField = (field: number): number => field << 3;
 export const bytesField = (field: number): number => (field << 3) | 2;
 
@@ -20,16 +20,16 @@ export function sizeOfVarint(value: number): number {
   return size;
 }
 
-/** A one-byte tag, a length and so many bytes. */
+/** Size of a length-delimited field with a one-byte tag. */
 export const sizeOfBytes = (length: number): number => 1 + sizeOfVarint(length) + length;
 
-/** A varint field; zero, the default of proto3, is not written. */
+/** Size of a varint field. Zero, the proto3 default, is omitted. */
 export const sizeOfNumber = (value: number): number => (value === 0 ? 0 : 1 + sizeOfVarint(value));
 
 export const sizeOfText = (text: string): number =>
   text === '' ? 0 : sizeOfBytes(Buffer.byteLength(text, 'utf8'));
 
-/** Below this a loop beats the call into native code. */
+/** For copies up to this size, a loop is faster than a native call. */
 const SHORT_COPY_BYTES = 32;
 
 export class ProtoWriter {
@@ -40,9 +40,9 @@ export class ProtoWriter {
     this.buffer = Buffer.allocUnsafe(size);
   }
 
-  /** The finished message; every byte of the announced size has been written. */
+  /** Returns the message. Asserts that the buffer is full, so no uninitialized memory can leak. */
   finish(): Buffer {
-    assert(this.#at === this.buffer.length, 'message has the size it was given');
+    assert(this.#at === this.buffer.length, 'encoded size differs from the computed size');
     return this.buffer;
   }
 
@@ -50,7 +50,7 @@ export class ProtoWriter {
     this.buffer[this.#at++] = tag;
   }
 
-  /** A whole number from 0 to 2^53 − 1. */
+  /** Writes an integer in [0, 2^53 − 1]. */
   varint(value: number): void {
     const buffer = this.buffer;
     let at = this.#at;
@@ -67,7 +67,7 @@ export class ProtoWriter {
     this.#at = at;
   }
 
-  /** 64 unsigned bits. */
+  /** Writes an unsigned 64-bit integer. */
   varint64(value: bigint): void {
     let rest = value;
     while (rest > 0x7fn) {
