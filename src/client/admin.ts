@@ -11,7 +11,7 @@ import type { BalanceStatus, BalanceVerb } from '../common/balance.js';
 import { RkvError } from '../common/errors.js';
 import type { JobRequest, JobStatus, StartJobRequest } from '../common/jobs.js';
 import type { ClusterStatus } from '../common/status.js';
-import { ADMIN_CALLS, type Call, ERROR_TRAILER } from '../rpc/codec/client-codec/admin.js';
+import { ADMIN_METHODS, ERROR_TRAILER, type UnaryMethod } from '../rpc/codec/client-codec/admin.js';
 import { decodeError } from '../rpc/codec/client-codec/error.js';
 import { CHANNEL_OPTIONS } from './connection.js';
 import type { RoutingTable } from './routing-table.js';
@@ -87,7 +87,7 @@ export class AdminClient {
    */
   async status(options: AdminOptions = {}): Promise<ClusterStatus> {
     const timeoutMs = this.#resolveTimeout(options);
-    return (await this.#query(ADMIN_CALLS.status, { timeoutMs }, options)) as ClusterStatus;
+    return (await this.#query(ADMIN_METHODS.status, { timeoutMs }, options)) as ClusterStatus;
   }
 
   /**
@@ -101,20 +101,20 @@ export class AdminClient {
     const timeoutMs = this.#resolveTimeout(options);
     validateId('shard', shard);
     validateId('toNode', toNode);
-    await this.#mutate(ADMIN_CALLS.transferLeader, { shard, toNode, timeoutMs }, options);
+    await this.#mutate(ADMIN_METHODS.transferLeader, { shard, toNode, timeoutMs }, options);
   }
 
   /** Performs a write and a linearizable read on every shard, and returns the shard IDs. */
   async probe(options: AdminOptions = {}): Promise<readonly number[]> {
     const timeoutMs = this.#resolveTimeout(options);
-    return this.#query(ADMIN_CALLS.probe, { timeoutMs }, options);
+    return this.#query(ADMIN_METHODS.probe, { timeoutMs }, options);
   }
 
   /** Returns the effective configuration of the responding node. */
   async options(
     options: AdminOptions = {},
   ): Promise<Readonly<Record<string, string | number | boolean | null>>> {
-    const found = await this.#query(ADMIN_CALLS.options, {}, options);
+    const found = await this.#query(ADMIN_METHODS.options, {}, options);
     return found as Record<string, string | number | boolean | null>;
   }
 
@@ -129,28 +129,28 @@ export class AdminClient {
     options: AdminOptions & { readonly node: number },
   ): Promise<Uint8Array | null> {
     validateId('database', database);
-    return (await this.#query(ADMIN_CALLS.localRead, { database, key }, options)).value;
+    return (await this.#query(ADMIN_METHODS.localRead, { database, key }, options)).value;
   }
 
   /** Starts a job and returns its initial status. Use {@link watchJob} to wait for it. */
   async startJob(job: JobRequest, options: AdminOptions = {}): Promise<JobStatus> {
     const timeoutMs = this.#resolveTimeout(options);
     const call: StartJobRequest = { request: randomUUID(), job, timeoutMs, dryRun: false };
-    return (await this.#mutate(ADMIN_CALLS.startJob, call, options)) as JobStatus;
+    return (await this.#mutate(ADMIN_METHODS.startJob, call, options)) as JobStatus;
   }
 
   /** Validates and plans a job without starting it. */
   async previewJob(job: JobRequest, options: AdminOptions = {}): Promise<JobStatus> {
     const timeoutMs = this.#resolveTimeout(options);
     const call: StartJobRequest = { request: randomUUID(), job, timeoutMs, dryRun: true };
-    return (await this.#query(ADMIN_CALLS.startJob, call, options)) as JobStatus;
+    return (await this.#query(ADMIN_METHODS.startJob, call, options)) as JobStatus;
   }
 
   /** Requests cancellation of a job and returns its status. */
   async cancelJob(job: number, options: AdminOptions = {}): Promise<JobStatus> {
     const timeoutMs = this.#resolveTimeout(options);
     validateId('job', job);
-    return (await this.#mutate(ADMIN_CALLS.cancelJob, { job, timeoutMs }, options)) as JobStatus;
+    return (await this.#mutate(ADMIN_METHODS.cancelJob, { job, timeoutMs }, options)) as JobStatus;
   }
 
   /** Returns a job's status when it finishes, or after `waitMs` milliseconds if it has not. */
@@ -161,12 +161,12 @@ export class AdminClient {
       ...options,
       timeoutMs: call.timeoutMs + this.#resolveTimeout(options),
     };
-    return (await this.#query(ADMIN_CALLS.watchJob, call, longPollOptions)) as JobStatus;
+    return (await this.#query(ADMIN_METHODS.watchJob, call, longPollOptions)) as JobStatus;
   }
 
   /** Lists active and recently finished jobs. */
   async jobs(options: AdminOptions = {}): Promise<readonly JobStatus[]> {
-    return (await this.#query(ADMIN_CALLS.listJobs, {}, options)) as readonly JobStatus[];
+    return (await this.#query(ADMIN_METHODS.listJobs, {}, options)) as readonly JobStatus[];
   }
 
   /** Previews, runs, pauses or resumes the balancer. */
@@ -174,8 +174,8 @@ export class AdminClient {
     const timeoutMs = this.#resolveTimeout(options);
     const call = { verb, timeoutMs };
     const status = await (verb === 'plan'
-      ? this.#query(ADMIN_CALLS.balance, call, options)
-      : this.#mutate(ADMIN_CALLS.balance, call, options));
+      ? this.#query(ADMIN_METHODS.balance, call, options)
+      : this.#mutate(ADMIN_METHODS.balance, call, options));
     return status as BalanceStatus;
   }
 
@@ -183,14 +183,14 @@ export class AdminClient {
   async serveNode(node: number, options: AdminOptions = {}): Promise<void> {
     const timeoutMs = this.#resolveTimeout(options);
     validateId('node', node);
-    await this.#mutate(ADMIN_CALLS.serveNode, { node, timeoutMs }, options);
+    await this.#mutate(ADMIN_METHODS.serveNode, { node, timeoutMs }, options);
   }
 
   /** Permanently removes a drained node from the cluster. Idempotent. */
   async removeNode(node: number, options: AdminOptions = {}): Promise<void> {
     const timeoutMs = this.#resolveTimeout(options);
     validateId('node', node);
-    await this.#mutate(ADMIN_CALLS.removeNode, { node, timeoutMs }, options);
+    await this.#mutate(ADMIN_METHODS.removeNode, { node, timeoutMs }, options);
   }
 
   #resolveTimeout({ timeoutMs = this.#timeoutMs }: AdminOptions): number {
@@ -209,7 +209,7 @@ export class AdminClient {
 
   /** Makes a read-only call, for which a lost response is an ordinary failure. */
   async #query<Request, Response>(
-    call: Call<Request, Response>,
+    call: UnaryMethod<Request, Response>,
     request: Request,
     options: AdminOptions,
   ): Promise<Response> {
@@ -220,7 +220,7 @@ export class AdminClient {
 
   /** Makes a call that changes state, for which a lost response means `OUTCOME_UNKNOWN`. */
   async #mutate<Request, Response>(
-    call: Call<Request, Response>,
+    call: UnaryMethod<Request, Response>,
     request: Request,
     options: AdminOptions,
   ): Promise<Response> {
@@ -241,7 +241,7 @@ export class AdminClient {
    * deduplicated by request ID).
    */
   async #callWithFailover<Request, Response>(
-    call: Call<Request, Response>,
+    call: UnaryMethod<Request, Response>,
     request: Request,
     options: AdminOptions,
   ): Promise<{ readonly response: Response } | Failure> {
@@ -265,7 +265,7 @@ export class AdminClient {
 
   #unary<Request, Response>(
     address: string,
-    call: Call<Request, Response>,
+    call: UnaryMethod<Request, Response>,
     request: Request,
     deadline: number,
   ): Promise<{ readonly response: Response } | Failure> {

@@ -18,9 +18,9 @@ import type { Topology } from '../common/status.js';
 import { KV_SESSION_PATH } from '../rpc/codec/client-codec/admin.js';
 import { encodeClientFrame } from '../rpc/codec/client-codec/request.js';
 import {
-  type Answer,
+  type ReplyOrError,
   readServerFrame,
-  type ServerFrameReader,
+  type ServerFrameHandler,
 } from '../rpc/codec/client-codec/response.js';
 import { WireError } from '../rpc/codec/wire-error.js';
 import { setIoTimeout } from './io-timeout.js';
@@ -37,7 +37,7 @@ export interface ConnectionOwner {
   onReady(connection: Connection): void;
   onTopology(connection: Connection, topology: Topology): void;
   onClusterTime(nowMs: number): void;
-  onResponse(pending: PendingRequest, response: Answer): void;
+  onResponse(pending: PendingRequest, response: ReplyOrError): void;
   /**
    * The final callback. Requests in `sent` may have reached the node; those in `unsent` did not.
    */
@@ -90,7 +90,7 @@ export function describeConnectionError(details: string): string {
 
 const identity = (bytes: Buffer): Buffer => bytes;
 
-export class Connection implements ServerFrameReader {
+export class Connection implements ServerFrameHandler {
   readonly address: string;
   ready = false;
   broken = false;
@@ -187,7 +187,7 @@ export class Connection implements ServerFrameReader {
       if (!pending.maybeApplied) {
         pending.firstAttempt = time;
         // Set together: shards assume that sequences below the watermark are no newer than this.
-        pending.mark = ackWatermark;
+        pending.ackWatermark = ackWatermark;
       }
       pending.sent = true;
       pending.attempts++;
@@ -212,7 +212,7 @@ export class Connection implements ServerFrameReader {
     if (this.#queue.length > 0) this.#schedule();
   }
 
-  onResponse(id: number, response: Answer): void {
+  onResponse(id: number, response: ReplyOrError): void {
     const pending = this.#inFlight.get(id);
     if (pending === undefined) return;
     this.#inFlight.delete(id);

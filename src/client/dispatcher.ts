@@ -15,7 +15,7 @@ import { SESSION_WINDOW_MS } from '../common/limits.js';
 import { createPrng, type Prng } from '../common/prng.js';
 import { type Command, LINEARIZABLE, type ReadMode } from '../common/request.js';
 import type { Topology } from '../common/status.js';
-import type { Answer } from '../rpc/codec/client-codec/response.js';
+import type { ReplyOrError } from '../rpc/codec/client-codec/response.js';
 import type { Connection, ConnectionOwner } from './connection.js';
 import { DeadlineTimer } from './deadline-timer.js';
 import { setIoTimeout } from './io-timeout.js';
@@ -149,7 +149,7 @@ export class Dispatcher implements ConnectionOwner {
    */
   submit(
     command: Command,
-    done: (response: Answer) => void,
+    done: (response: ReplyOrError) => void,
     options: SubmitOptions = {},
   ): PendingRequest | null {
     const rejection = checkCommand(command) ?? this.#checkCapacity();
@@ -222,7 +222,7 @@ export class Dispatcher implements ConnectionOwner {
     if (this.#unrouted.length > 0) this.#dialNext();
   }
 
-  onResponse(pending: PendingRequest, response: Answer): void {
+  onResponse(pending: PendingRequest, response: ReplyOrError): void {
     if (!(response instanceof RkvError)) {
       this.#complete(pending, response);
       return;
@@ -301,7 +301,7 @@ export class Dispatcher implements ConnectionOwner {
     );
   }
 
-  #complete(pending: PendingRequest, response: Answer): void {
+  #complete(pending: PendingRequest, response: ReplyOrError): void {
     if (pending.completed) return;
     pending.completed = true;
     pending.connection?.forget(pending);

@@ -7,7 +7,7 @@ import { RkvError } from '../common/errors.js';
 import type { EpochMs } from '../common/ids.js';
 import type { Command, ReadMode } from '../common/request.js';
 import type { WireRequest } from '../rpc/codec/client-codec/request.js';
-import type { Answer } from '../rpc/codec/client-codec/response.js';
+import type { ReplyOrError } from '../rpc/codec/client-codec/response.js';
 import type { Connection } from './connection.js';
 
 export class PendingRequest implements WireRequest {
@@ -19,10 +19,10 @@ export class PendingRequest implements WireRequest {
   readonly sequence: number;
   /** Monotonic milliseconds. */
   readonly deadline: number;
-  readonly done: (response: Answer) => void;
+  readonly done: (response: ReplyOrError) => void;
 
   id = 0;
-  mark = 0;
+  ackWatermark = 0;
   /** Cluster time of the first attempt that was not rejected. */
   firstAttempt = 0 as EpochMs;
   timeoutMs = 0;
@@ -46,7 +46,7 @@ export class PendingRequest implements WireRequest {
     bytes: number;
     sequence: number;
     deadline: number;
-    done: (response: Answer) => void;
+    done: (response: ReplyOrError) => void;
   }) {
     this.command = fields.command;
     this.read = fields.read;

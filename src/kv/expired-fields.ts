@@ -4,7 +4,7 @@
  */
 import { fromByteKey } from '../common/bytes.js';
 import type { EpochMs } from '../common/ids.js';
-import type { DueFields } from '../rpc/codec/entry/types.js';
+import type { ExpiredFields } from '../rpc/codec/entry/types.js';
 import type { KeyRecord, KeyRef, ShardState } from '../storage/store/types.js';
 import {
   EXPIRY_INDEX_FROM,
@@ -24,8 +24,8 @@ export async function findExpiredFields(
   keyRefs: readonly KeyRef[],
   now: EpochMs,
   count: number,
-): Promise<DueFields[]> {
-  const hashes: DueFields[] = [];
+): Promise<ExpiredFields[]> {
+  const hashes: ExpiredFields[] = [];
   let remaining = count;
   let bytes = ENTRY_BYTES;
   for (const keyRef of keyRefs) {
@@ -52,7 +52,7 @@ async function scanExpiryIndex(
   now: EpochMs,
   count: number,
   bytes: number,
-): Promise<DueFields | null> {
+): Promise<ExpiredFields | null> {
   if (keyMeta.type !== HASH) return null;
   const range = { from: EXPIRY_INDEX_FROM, to: EXPIRY_INDEX_TO, count: count + 1, bytes };
   const page = await state.elements(keyRef, keyMeta.generation, range);
@@ -66,7 +66,7 @@ async function scanExpiryIndex(
     database: keyRef.database,
     key: fromByteKey(keyRef.key),
     generation: keyMeta.generation,
-    seen: decodeHashMeta(keyMeta.value).expiryRevision,
+    expiryRevision: decodeHashMeta(keyMeta.value).expiryRevision,
     next: next === undefined ? null : expiryIndexTime(next.name),
     fields: expired.map(({ name }) => ({
       field: fromByteKey(expiryIndexMember(name)),

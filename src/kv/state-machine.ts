@@ -14,7 +14,7 @@ import {
   planMergeStep,
 } from '../common/shard/merge.js';
 import { planSplit, type SplitRequest } from '../common/shard/split.js';
-import type { Due, EntryPayload } from '../rpc/codec/entry/types.js';
+import type { EntryPayload, ExpiredKey } from '../rpc/codec/entry/types.js';
 import type { KeyRef, ShardState } from '../storage/store/types.js';
 import { applyEffects, applyExpire, applyExpireFields } from './apply/effects.js';
 import { MAX_ALLOCATED_BYTES, MAX_READ_BYTES } from './apply/execution-budget.js';
@@ -106,7 +106,7 @@ export class ShardStateMachine implements StateMachine {
     const { payload } = prepared;
     if (staysFrozen(this.state.descriptor, payload)) return this.#applyWhileFrozen(entry, payload);
     if (payload !== null && payload.kind !== 'config') {
-      this.#keyspace.advance(payload.stamp);
+      this.#keyspace.advance(payload.timestamp);
       this.sessions.advance(this.#keyspace.time);
     }
     this.#keyspace.beginEntry(prepared.wholeCollections);
@@ -147,7 +147,7 @@ export class ShardStateMachine implements StateMachine {
     if (candidates.length === 0) return null;
     // The header shows whether the key or only some fields expired. Apply needs it next anyway.
     await this.state.load(candidates.map(({ ref }) => ({ ...ref, need: 'header' })));
-    const expiredKeys: Due[] = [];
+    const expiredKeys: ExpiredKey[] = [];
     const hashRefs: KeyRef[] = [];
     let keysFirst = false;
     for (const { ref } of candidates) {
@@ -160,17 +160,19 @@ export class ShardStateMachine implements StateMachine {
         expiredKeys.push({
           database: ref.database,
           key: fromByteKey(ref.key),
-          deadline: expiresAt,
+          expiresAt,
         });
       } else hashRefs.push(ref);
     }
     this.#maybeUnpin('read');
     // Handle the oldest expiry first, so that keys cannot starve fields.
-    if (keysFirst) return { kind: 'expire', stamp: now, due: expiredKeys };
+    if (keysFirst) return { kind: 'expire', timestamp: now, expired: expiredKeys };
     const hashes = await findExpiredFields(this.state, hashRefs, now, count);
     this.#maybeUnpin('read');
-    if (hashes.length > 0) return { kind: 'expireFields', stamp: now, hashes };
-    return expiredKeys.length === 0 ? null : { kind: 'expire', stamp: now, due: expiredKeys };
+    if (hashes.length > 0) return { kind: 'expireFields', timestamp: now, hashes };
+    return expiredKeys.length === 0
+      ? null
+      : { kind: 'expire', timestamp: now, expired: expiredKeys };
   }
 
   #applyPayload(entry: CommittedEntry, { payload, calls, keyRefs }: PreparedEntry): AppliedEntry {
@@ -197,15 +199,15 @@ export class ShardStateMachine implements StateMachine {
         applyExpireFields(shard, payload, keyRefs);
         return { outcomes: NO_OUTCOMES, payload };
       case 'split':
-        return { outcomes: NO_OUTCOMES, payload, ...this.#split(payload.order) };
+        return { outcomes: NO_OUTCOMES, payload, ...this.#split(payload.request) };
       case 'pact': {
         const { index, term } = entry;
-        const change = planMergeStep(this.state.descriptor, payload.order, { index, term });
+        const change = planMergeStep(this.state.descriptor, payload.request, { index, term });
         if (change !== null) this.state.update(change);
         return { outcomes: NO_OUTCOMES, payload };
       }
       case 'takeover':
-        return { outcomes: NO_OUTCOMES, payload, ...this.#commitMerge(payload.order) };
+        return { outcomes: NO_OUTCOMES, payload, ...this.#commitMerge(payload.request) };
       case 'digest':
         return { outcomes: NO_OUTCOMES, payload, digest: this.state.digest() };
       case 'time':

@@ -5,7 +5,7 @@
  */
 import type { Timer } from '../common/clock.js';
 import type { MonoMs, NodeId } from '../common/ids.js';
-import type { NodeBeat } from '../rpc/transport/transport.js';
+import type { NodeHeartbeat } from '../rpc/transport/transport.js';
 import type { Host } from './host.js';
 import type { HostParts } from './types.js';
 
@@ -149,7 +149,7 @@ export class Beats {
     this.#host.clusterClock.onPeerDown(peer);
   }
 
-  onBeat(from: NodeId, beat: NodeBeat): void {
+  onBeat(from: NodeId, beat: NodeHeartbeat): void {
     this.#heard.set(from, this.#parts.clock.monotonic());
     if (beat.unfit) this.#unfit.add(from);
     else this.#unfit.delete(from);
@@ -203,7 +203,7 @@ export class Beats {
     this.#count++;
     this.#leadsChanged = false;
     const { clusterClock } = this.#host;
-    const beat: NodeBeat = {
+    const beat: NodeHeartbeat = {
       node: this.#host.node,
       wallMs: this.#parts.clock.wall(),
       clusterMs: clusterClock.trusted ? clusterClock.now() : 0,
@@ -211,12 +211,12 @@ export class Beats {
       ...(this.#fit ? {} : { unfit: true as const }),
     };
     for (const peer of new Set([...this.#peers, ...this.#near])) {
-      this.#parts.transport.beat(peer, beat);
+      this.#parts.transport.heartbeat(peer, beat);
     }
     this.#parts.transport.flush();
   }
 
-  #leads(): NodeBeat['leads'] {
+  #leads(): NodeHeartbeat['leads'] {
     const led = [];
     for (const [group, replica] of this.#host.replicas) {
       // Both of one moment: the core may be in another's term already, and the replica's next turn

@@ -50,7 +50,7 @@ export class Expiry {
       (payload) => {
         this.#expiring.delete(group);
         if (payload === null) return;
-        if (payload.kind === 'expire' && payload.due.length === EXPIRY_BATCH) {
+        if (payload.kind === 'expire' && payload.expired.length === EXPIRY_BATCH) {
           this.#behind.add(group);
         }
         replica.queue(payload);

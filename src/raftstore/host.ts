@@ -16,7 +16,7 @@ import { createRateLimiter } from '../common/rate-limiter.js';
 import type { ReplicaLocation } from '../common/shard/members.js';
 import type { ConfChange, ProposalResult, SoftState } from '../raft/types.js';
 import type {
-  NodeBeat,
+  NodeHeartbeat,
   PeerMessage,
   SnapshotHeader,
   TransportHandler,
@@ -282,7 +282,7 @@ export class Host implements Omit<TransportHandler, 'onCall'> {
     }
   }
 
-  onBeat(from: NodeId, beat: NodeBeat): void {
+  onHeartbeat(from: NodeId, beat: NodeHeartbeat): void {
     this.beats.onBeat(from, beat);
   }
 

@@ -126,14 +126,22 @@ export class Merges {
         break;
       case 'release':
         if (!isPast(pact, wish.attempt)) {
-          const order = { step: 'release', attempt: wish.attempt } as const;
-          this.#propose(replica, { kind: 'pact', stamp: this.#host.clusterClock.now(), order });
+          const request = { step: 'release', attempt: wish.attempt } as const;
+          this.#propose(replica, {
+            kind: 'pact',
+            timestamp: this.#host.clusterClock.now(),
+            request,
+          });
         }
         break;
       case 'take-over':
         if (pact.kind === 'held' && pact.attempt === wish.attempt) {
-          const { order } = wish;
-          this.#propose(replica, { kind: 'takeover', stamp: this.#host.clusterClock.now(), order });
+          const { order: request } = wish;
+          this.#propose(replica, {
+            kind: 'takeover',
+            timestamp: this.#host.clusterClock.now(),
+            request,
+          });
         }
         break;
       case 'wait':
@@ -150,11 +158,11 @@ export class Merges {
       return;
     }
     const { attempt, partner } = wish;
-    const order = createPrepareMergeRequest(descriptor, { step, attempt, partner });
-    if (order === null) return;
+    const request = createPrepareMergeRequest(descriptor, { step, attempt, partner });
+    if (request === null) return;
     // Another shard may soon answer for these keys: no lease may outlive that.
     if (step === 'freeze') core.setLeaseAllowed(false);
-    this.#propose(replica, { kind: 'pact', stamp: this.#host.clusterClock.now(), order });
+    this.#propose(replica, { kind: 'pact', timestamp: this.#host.clusterClock.now(), request });
   }
 
   #maybeCommit(replica: Replica, { attempt }: MergeWish, waited: number): void {

@@ -105,7 +105,7 @@ export class PeriodicTasks {
       if (applied <= (this.#digestAt.get(group) ?? 0)) continue;
       // The entry itself moves the index by one: nothing new after it means nothing to compare.
       this.#digestAt.set(group, (applied + 1) as LogIndex);
-      replica.queue({ kind: 'digest', stamp: this.#host.clusterClock.now() });
+      replica.queue({ kind: 'digest', timestamp: this.#host.clusterClock.now() });
     }
   }
 

@@ -92,8 +92,8 @@ export class Splits {
     const { group, core, descriptor } = replica;
     const cut = this.#host.wishes.cut(group);
     const isOld = cut === null || descriptor.pact.attempt >= cut.attempt;
-    const order = isOld ? null : createSplitRequest(descriptor, cut.at, cut.child);
-    if (order === null) {
+    const request = isOld ? null : createSplitRequest(descriptor, cut.at, cut.child);
+    if (request === null) {
       if (this.#proposed.delete(group)) core.setLeaseAllowed(true);
       return;
     }
@@ -101,14 +101,14 @@ export class Splits {
     this.#proposed.set(group, (now + this.#parts.limits.electionMs) as MonoMs);
     // Another may soon lead, and change, what this lease still answers for.
     core.setLeaseAllowed(false);
-    this.#parts.say('splitting a shard', { group, at: order.at, child: order.child });
-    replica.queue({ kind: 'split', stamp: this.#host.clusterClock.now(), order });
+    this.#parts.say('splitting a shard', { group, at: request.at, child: request.child });
+    replica.queue({ kind: 'split', timestamp: this.#host.clusterClock.now(), request });
   }
 
   /** Step 1; undefined: nothing to wait for. Nothing else is applied to the parent meanwhile. */
   before(parent: Descriptor, entry: CommittedEntry): Promise<void> | undefined {
     const payload = entry.payload ?? decodeEntry(entry.bytes);
-    const plan = payload.kind === 'split' ? planSplit(parent, payload.order) : null;
+    const plan = payload.kind === 'split' ? planSplit(parent, payload.request) : null;
     if (plan === null) return undefined;
     const { shard: group, replica: self } = plan.child;
     if (this.#parts.state.descriptors.has(group)) return undefined;
@@ -172,7 +172,7 @@ export class Splits {
     // A child that must not live here is told of by whoever has it, if anybody.
     if (!this.#host.life.mayLive(group, child.replica)) return;
     // Its commit goes to the others with the next entry, not with the next heartbeat.
-    if (leads) parent.queue({ kind: 'time', stamp: this.#host.clusterClock.now() });
+    if (leads) parent.queue({ kind: 'time', timestamp: this.#host.clusterClock.now() });
     const news = { parent: { ...descriptor }, child, leads };
     for (const listener of this.#listeners) listener(news);
   }

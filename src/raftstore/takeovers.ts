@@ -72,7 +72,9 @@ export class Takeovers {
     const { shard: group } = target;
     const payload = entry.payload ?? decodeEntry(entry.bytes);
     const order =
-      payload.kind === 'takeover' && canCommitMerge(target, payload.order) ? payload.order : null;
+      payload.kind === 'takeover' && canCommitMerge(target, payload.request)
+        ? payload.request
+        : null;
     if (order === null || this.#isReady(order)) {
       this.#goOn(group);
       return false;

@@ -4,7 +4,12 @@ import { encodeExec } from '../../src/common/commands/exec.js';
 import type { Epoch, EpochMs, Revision, Term } from '../../src/common/ids.js';
 import type { Command, RequestId, ShardWrite } from '../../src/common/request.js';
 import { dumpHash } from '../../src/kv/values/dump.js';
-import type { Due, DueFields, Effect, EntryPayload } from '../../src/rpc/codec/entry/types.js';
+import type {
+  Effect,
+  EntryPayload,
+  ExpiredFields,
+  ExpiredKey,
+} from '../../src/rpc/codec/entry/types.js';
 import { anyCommand } from './any-row.js';
 import { type Arg, bytes, command, session } from './driver.js';
 
@@ -117,13 +122,13 @@ const write: fc.Arbitrary<ShardWrite> = fc.record({
   rangeEpoch: fc.constant(1 as Epoch),
 });
 
-const due: fc.Arbitrary<Due> = fc.record({
+const due: fc.Arbitrary<ExpiredKey> = fc.record({
   database: fc.constant(0),
   key: key.map(bytes),
   deadline: time as unknown as fc.Arbitrary<EpochMs>,
 });
 
-const dueHash: fc.Arbitrary<DueFields> = fc.record({
+const dueHash: fc.Arbitrary<ExpiredFields> = fc.record({
   database: fc.constant(0),
   key: key.map(bytes),
   generation: fc.integer({ min: 1, max: 20 }),

@@ -131,7 +131,7 @@ export class Driver {
   async send(one: Command, requestId: RequestId = this.stamp()): Promise<string> {
     const { outcomes } = await this.apply({
       kind: 'commands',
-      stamp: at(this.time),
+      timestamp: at(this.time),
       commands: [{ command: one, requestId, rangeEpoch: 1 as Epoch }],
     });
     return outcome(outcomes[0]);
@@ -151,6 +151,6 @@ export class Driver {
   }
 
   advance(): Promise<AppliedEntry> {
-    return this.apply({ kind: 'time', stamp: at(this.time) });
+    return this.apply({ kind: 'time', timestamp: at(this.time) });
   }
 }

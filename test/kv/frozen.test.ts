@@ -6,21 +6,21 @@ import type { EntryPayload } from '../../src/rpc/codec/entry/types.js';
 import { at, bytes, command, Driver, session } from './driver.js';
 
 const freeze = async (one: Driver, attempt: number): Promise<void> => {
-  const order = createPrepareMergeRequest(one.state.descriptor, {
+  const request = createPrepareMergeRequest(one.state.descriptor, {
     step: 'freeze',
     attempt,
     partner: 2 as ShardId,
   }) as MergeStepRequest;
-  await one.apply({ kind: 'pact', stamp: at(one.time), order });
+  await one.apply({ kind: 'pact', timestamp: at(one.time), request });
 };
 
 const effects = (one: Driver): EntryPayload => ({
   kind: 'effects',
-  stamp: at(one.time),
-  proposer: 1 as Term,
-  session: one.stamp(),
+  timestamp: at(one.time),
+  proposerTerm: 1 as Term,
+  requestId: one.stamp(),
   reads: [],
-  effects: [{ database: 0, key: bytes('k'), value: bytes('other'), deadline: null }],
+  effects: [{ database: 0, key: bytes('k'), value: bytes('other'), expiresAt: null }],
   reply: { kind: 'applied' },
 });
 
@@ -33,16 +33,16 @@ describe('behind a freeze', () => {
     const { applied, ...before } = structuredClone(one.state.descriptor);
     expect(before.pact).toEqual({ kind: 'frozen', attempt: 1, partner: 2, at: applied });
     expect(before.clusterTime).toBe(one.time);
-    const { digest } = await one.apply({ kind: 'digest', stamp: at(one.time) });
+    const { digest } = await one.apply({ kind: 'digest', timestamp: at(one.time) });
 
     one.time += 3_600_000;
     const due = { database: 0, key: bytes('k'), deadline: (1_000_000 + 5000) as EpochMs };
     expect(await one.write('set', 'k', 'w')).toBe('moved');
     expect((await one.apply(effects(one))).outcomes).toEqual([{ kind: 'moved' }]);
-    await one.apply({ kind: 'expire', stamp: at(one.time), due: [due] });
+    await one.apply({ kind: 'expire', timestamp: at(one.time), expired: [due] });
     await one.advance();
     expect(await one.machine.nextExpiryEntry(at(one.time), 10)).toBeNull();
-    expect((await one.apply({ kind: 'digest', stamp: at(one.time) })).digest).toBe(digest);
+    expect((await one.apply({ kind: 'digest', timestamp: at(one.time) })).digest).toBe(digest);
 
     const { applied: last, ...after } = one.state.descriptor;
     expect(after).toEqual(before);
@@ -56,8 +56,8 @@ describe('behind a freeze', () => {
     expect(await one.send(command('set', 'k', 'v'), lost)).toBe('moved');
     const release = (attempt: number): EntryPayload => ({
       kind: 'pact',
-      stamp: at(one.time),
-      order: { step: 'release', attempt },
+      timestamp: at(one.time),
+      request: { step: 'release', attempt },
     });
     await one.apply(release(1));
     expect(one.state.descriptor.pact.kind).toBe('frozen');

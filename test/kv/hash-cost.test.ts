@@ -82,7 +82,7 @@ async function costsOf(size: number): Promise<Record<string, Partial<Cost>>> {
       index: (shard.descriptor.applied.index + 1) as LogIndex,
       term: 1 as Term,
       kind: 'normal' as const,
-      bytes: encodeEntry({ kind: 'commands', stamp: time, commands }),
+      bytes: encodeEntry({ kind: 'commands', timestamp: time, commands }),
     };
     await machine.prefetch(entry);
     return outcome(machine.apply(entry).outcomes[0]);

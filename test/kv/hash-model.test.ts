@@ -216,7 +216,7 @@ describe('hashes on two stores', () => {
               kind: 'normal',
               bytes: encodeEntry({
                 kind: 'commands',
-                stamp: TIME as EpochMs,
+                timestamp: TIME as EpochMs,
                 commands: writes,
               }),
             };

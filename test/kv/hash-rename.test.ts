@@ -74,7 +74,7 @@ class Node {
     const sequence = ++this.#sequence;
     const stamp = { session: session('s'), sequence, mark: sequence, firstAttempt: this.time };
     const commands = [{ command: one, stamp, rangeEpoch: 1 as Epoch }];
-    return this.apply({ kind: 'commands', stamp: this.time, commands });
+    return this.apply({ kind: 'commands', timestamp: this.time, commands });
   }
 
   write(name: string, ...args: (string | number)[]): Promise<string> {

@@ -65,7 +65,7 @@ it('fields with deadlines, flushes at any moment: scrub and counts agree', async
         firstAttempt: time as EpochMs,
       };
       const commands = [{ command: command(name, ...args), stamp, rangeEpoch: 1 as Epoch }];
-      return apply({ kind: 'commands', stamp: time as EpochMs, commands });
+      return apply({ kind: 'commands', timestamp: time as EpochMs, commands });
     };
     for (let step = 0; step < 80; step++) {
       const key = `{h}${random.below(2)}`;

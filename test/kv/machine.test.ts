@@ -4,13 +4,13 @@ import { RkvError } from '../../src/common/errors.js';
 import type { Epoch, EpochMs, LogIndex, NodeId, ReplicaId, Term } from '../../src/common/ids.js';
 import type { MetadataApplier } from '../../src/kv/types.js';
 import { ENTRY_VERSION } from '../../src/rpc/codec/entry/types.js';
-import { UnknownEntry } from '../../src/rpc/codec/entry/unknown.js';
+import { UnknownEntryError } from '../../src/rpc/codec/entry/unknown.js';
 import { at, bytes, command, Driver } from './driver.js';
 
 const oneWrite = (one: Driver) =>
   one.entry({
     kind: 'commands',
-    stamp: at(one.time),
+    timestamp: at(one.time),
     commands: [
       { command: command('set', 'k', 'v'), requestId: one.stamp(), rangeEpoch: 1 as Epoch },
     ],
@@ -41,7 +41,7 @@ describe('apply', () => {
     const leave = { index: one.next, term: one.term, kind: 'config' as const, bytes: bytes('') };
     expect((await one.applyEntry(leave)).payload).toEqual({ ...payload, placed: [] });
     await one.applyEntry(oneWrite(one));
-    const digest = await one.apply({ kind: 'digest', stamp: at(one.time) });
+    const digest = await one.apply({ kind: 'digest', timestamp: at(one.time) });
     expect(digest.digest).toBe(one.state.digest());
     expect(digest.digest).not.toBe('0');
     expect(one.state.descriptor.applied.index).toBe(5);
@@ -76,10 +76,10 @@ describe('apply', () => {
     const entry = oneWrite(one);
     const newer = Buffer.from(entry.bytes);
     newer[0] = ENTRY_VERSION + 1;
-    expect(() => one.machine.prefetch({ ...entry, bytes: newer })).toThrow(UnknownEntry);
+    expect(() => one.machine.prefetch({ ...entry, bytes: newer })).toThrow(UnknownEntryError);
     const unknown = one.entry({
       kind: 'commands',
-      stamp: at(one.time),
+      timestamp: at(one.time),
       commands: [
         {
           command: { code: 250, database: 0, args: [] },
@@ -88,7 +88,7 @@ describe('apply', () => {
         },
       ],
     });
-    expect(() => one.machine.prefetch(unknown)).toThrow(UnknownEntry);
+    expect(() => one.machine.prefetch(unknown)).toThrow(UnknownEntryError);
     expect(() => one.machine.prefetch({ ...entry, bytes: bytes('\x01\x01') })).toThrow(RkvError);
     expect(one.state.descriptor.applied.index).toBe(0);
   });
@@ -118,7 +118,7 @@ describe('the meta group', () => {
     const one = await Driver.open({ machine: { meta: runner } });
     const applied = await one.apply({
       kind: 'meta',
-      stamp: 7 as EpochMs,
+      timestamp: 7 as EpochMs,
       commands: [bytes('a'), bytes('b')],
     });
     expect(applied.metadataReplies?.map((reply) => Buffer.from(reply).toString())).toEqual([
@@ -133,7 +133,7 @@ describe('the meta group', () => {
   it('is no business of a shard', async () => {
     const one = await Driver.open();
     await expect(
-      one.apply({ kind: 'meta', stamp: 7 as EpochMs, commands: [bytes('a')] }),
+      one.apply({ kind: 'meta', timestamp: 7 as EpochMs, commands: [bytes('a')] }),
     ).rejects.toThrow(AssertionError);
   });
 });

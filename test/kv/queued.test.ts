@@ -28,7 +28,7 @@ async function open() {
     sequence++;
     const stamp = { session: session('s'), sequence, mark: sequence, firstAttempt: NOW };
     const commands = [{ command: one, stamp, rangeEpoch: 1 as Epoch }];
-    const bytes = encodeEntry({ kind: 'commands', stamp: NOW, commands });
+    const bytes = encodeEntry({ kind: 'commands', timestamp: NOW, commands });
     const index = (shard.descriptor.applied.index + 1) as LogIndex;
     const entry = { index, term: 1 as Term, kind: 'normal' as const, bytes };
     await machine.prefetch(entry);

@@ -21,7 +21,7 @@ async function machineWith(name: string, ...args: string[]) {
     stamp: { session: session('s'), sequence: i + 1, mark: 1, firstAttempt: NOW },
     rangeEpoch: 1 as Epoch,
   }));
-  const bytes = encodeEntry({ kind: 'commands', stamp: NOW, commands });
+  const bytes = encodeEntry({ kind: 'commands', timestamp: NOW, commands });
   const entry = { index: 1 as LogIndex, term: 1 as Term, kind: 'normal' as const, bytes };
   await machine.prefetch(entry);
   machine.apply(entry);

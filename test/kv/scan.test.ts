@@ -29,7 +29,7 @@ async function set(
     index,
     term: 1 as Term,
     kind: 'normal' as const,
-    bytes: encodeEntry({ kind: 'commands', stamp: TIME, commands }),
+    bytes: encodeEntry({ kind: 'commands', timestamp: TIME, commands }),
   };
   await machine.prefetch(entry);
   machine.apply(entry);

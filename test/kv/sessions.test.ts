@@ -304,9 +304,9 @@ describe('effects', () => {
     change: Partial<Extract<EntryPayload, { kind: 'effects' }>>,
   ): Extract<EntryPayload, { kind: 'effects' }> => ({
     kind: 'effects',
-    stamp: at(1_000_000),
-    proposer: 1 as Term,
-    session: stamp(1, 1),
+    timestamp: at(1_000_000),
+    proposerTerm: 1 as Term,
+    requestId: stamp(1, 1),
     reads: [],
     effects: [],
     reply: { kind: 'bytes', bytes: bytes('done') },
@@ -370,14 +370,14 @@ describe('effects', () => {
     const range = { first: keyBucket(bytes('a')), last: keyBucket(bytes('a')) };
     const one = await Driver.open({ descriptor: { range } });
     expect(await apply(one, effects({ effects: [put('b', 'x')] }))).toBe('moved');
-    expect(await apply(one, effects({ effects: [put('a', 'x')], session: stamp(3, 3) }))).toBe(
+    expect(await apply(one, effects({ effects: [put('a', 'x')], requestId: stamp(3, 3) }))).toBe(
       'done',
     );
-    expect(await apply(one, effects({ session: stamp(2, 3) }))).toBe('settled');
-    expect(await apply(one, effects({ session: stamp(9, 3) }))).toBe('done');
+    expect(await apply(one, effects({ requestId: stamp(2, 3) }))).toBe('settled');
+    expect(await apply(one, effects({ requestId: stamp(9, 3) }))).toBe('done');
     one.time += 2 * SESSION_WINDOW_MS;
     await one.advance();
-    expect(await apply(one, effects({ session: stamp(10, 3) }))).toBe('expired');
+    expect(await apply(one, effects({ requestId: stamp(10, 3) }))).toBe('expired');
   });
 });
 
@@ -389,7 +389,7 @@ describe('entries of many commands', () => {
       stamp: stamp(sequence === 3 ? 1 : sequence, 1),
       rangeEpoch: 1 as Epoch,
     }));
-    const { outcomes } = await one.apply({ kind: 'commands', stamp: at(one.time), commands });
+    const { outcomes } = await one.apply({ kind: 'commands', timestamp: at(one.time), commands });
     expect(outcomes.map((o) => o.kind === 'reply' && o.reply)).toEqual(
       [1n, 2n, 1n].map((value) => ({ kind: 'integer', value })),
     );

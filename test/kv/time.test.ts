@@ -70,17 +70,17 @@ describe('expiry', () => {
     await one.apply(entry);
     expect(one.state.counts().keys).toBe(1);
     await one.write('set', 'a', 2);
-    await one.apply({ ...entry, stamp: at(one.time + 20) });
+    await one.apply({ ...entry, timestamp: at(one.time + 20) });
     expect(await one.read('get', 'a')).toBe('2 r2 forever');
     await one.write('expire', 'a', 'PXAT', one.time + 15);
-    await one.apply({ ...entry, stamp: at(one.time + 20) });
+    await one.apply({ ...entry, timestamp: at(one.time + 20) });
     expect(one.state.counts().keys).toBe(1);
   });
 
   it('leaves keys alone that have left the range', async () => {
     const one = await Driver.open({ descriptor: { range: { first: 0, last: 0 } } });
-    const due = [{ database: 0, key: bytes('foo'), deadline: at(5) }];
-    await one.apply({ kind: 'expire', stamp: at(one.time), due });
+    const expired = [{ database: 0, key: bytes('foo'), deadline: at(5) }];
+    await one.apply({ kind: 'expire', timestamp: at(one.time), expired });
     expect(one.state.descriptor.revision).toBe(0);
   });
 
@@ -176,7 +176,7 @@ describe('reads in general', () => {
     const one = await Driver.open();
     const entry = one.entry({
       kind: 'commands',
-      stamp: at(one.time),
+      timestamp: at(one.time),
       commands: [
         { command: command('incr', 'n', 1), requestId: one.stamp(), rangeEpoch: 1 as never },
       ],

@@ -4,7 +4,7 @@ import { type NodeId, nodeId } from '../../src/common/ids.js';
 import { Beats } from '../../src/raftstore/beats.js';
 import type { Host } from '../../src/raftstore/host.js';
 import type { HostParts } from '../../src/raftstore/types.js';
-import type { NodeBeat } from '../../src/rpc/transport/transport.js';
+import type { NodeHeartbeat } from '../../src/rpc/transport/transport.js';
 import { manualClock } from '../support/manual-clock.js';
 
 const HEARTBEAT_MS = 100;
@@ -13,7 +13,7 @@ const ELECTION_MS = 1_000;
 /** Node 1 among `nodes`; what it sends is kept. */
 function setup(nodes: number) {
   const clock = manualClock();
-  const sent: NodeBeat[] = [];
+  const sent: NodeHeartbeat[] = [];
   const clusterClock = {
     trusted: true,
     now: () => 0,
@@ -31,7 +31,7 @@ function setup(nodes: number) {
   };
   const limits = { heartbeatMs: HEARTBEAT_MS, electionMs: ELECTION_MS };
   const transport = {
-    beat: (_: NodeId, beat: NodeBeat) => void sent.push(beat),
+    beat: (_: NodeId, beat: NodeHeartbeat) => void sent.push(beat),
     flush: () => undefined,
   };
   const parts = { clock, limits, transport } as unknown as HostParts;

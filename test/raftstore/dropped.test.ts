@@ -8,7 +8,7 @@ import { groupId, type NodeId, nodeId } from '../../src/common/ids.js';
 import { Host } from '../../src/raftstore/host.js';
 import type { AppendFrame } from '../../src/rpc/codec/peer-codec.js';
 import { DEFAULT_TRANSPORT_LIMITS } from '../../src/rpc/transport/limits.js';
-import { PeerLanes } from '../../src/rpc/transport/peer-lanes.js';
+import { PeerQueues } from '../../src/rpc/transport/peer-lanes.js';
 import type { TransportHandler } from '../../src/rpc/transport/transport.js';
 import { at, id, Solo } from '../raft/support/build.js';
 import { manualClock } from '../support/manual-clock.js';
@@ -46,15 +46,15 @@ function setup() {
   } as unknown as TransportHandler;
   const limits = { ...DEFAULT_TRANSPORT_LIMITS, appendQueueBytes: QUEUE_BYTES };
   const none = (): void => undefined;
-  const lanes = new PeerLanes(
+  const lanes = new PeerQueues(
     PEER,
     { limits, clock: manualClock(), handler },
-    { wantsFlush: none, wantsSweep: none, onOffer: none, onViolation: none },
+    { scheduleFlush: none, scheduleSweep: none, onOffer: none, onViolation: none },
   );
   const frames: AppendFrame[] = [];
   let open = false;
   lanes.connect({
-    open: (name) => open && name === 'append',
+    isWritable: (name) => open && name === 'append',
     control: none,
     appends: (frame) => void frames.push(frame),
     calls: none,

@@ -54,8 +54,8 @@ describe('expiry', () => {
     let count = 256;
     const { expiry, queued } = leaderWith(async () => ({
       kind: 'expire',
-      stamp: 2 as EpochMs,
-      due: Array(count).fill(one),
+      timestamp: 2 as EpochMs,
+      expired: Array(count).fill(one),
     }));
     const searchesAfter = async (what: () => void): Promise<number> => {
       const before = queued.length;

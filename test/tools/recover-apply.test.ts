@@ -74,7 +74,7 @@ async function logged(
 
 const command = (told: MetaCommand): EntryPayload => ({
   kind: 'meta',
-  stamp: 0 as EpochMs,
+  timestamp: 0 as EpochMs,
   commands: [encodeMetaCommand(told)],
 });
 

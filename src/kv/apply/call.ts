@@ -19,7 +19,7 @@ import { specByCode } from '../../common/commands/table.js';
 import type { Reply } from '../../common/reply.js';
 import type { Command } from '../../common/request.js';
 import { keyBucket } from '../../common/shard/slot.js';
-import { UnknownEntry } from '../../rpc/codec/entry/unknown.js';
+import { UnknownEntryError } from '../../rpc/codec/entry/unknown.js';
 import type { PrefetchRequest } from '../../storage/store/types.js';
 import { memberName } from '../collections/element-names.js';
 import type { Keyspace } from './keyspace.js';
@@ -74,7 +74,7 @@ function requiredData(spec: CommandSpec, options: Options): PrefetchRequest['nee
 export function prepareCall(command: Command): Call | null {
   const { args, database } = command;
   const spec = specByCode(command.code);
-  if (spec === undefined) throw new UnknownEntry(`command ${command.code}`);
+  if (spec === undefined) throw new UnknownEntryError(`command ${command.code}`);
   if (!fitsArity(spec, args)) return null;
   const options = parseOptions(spec, args);
   if (isProblem(options) || options.has('PX')) return null;

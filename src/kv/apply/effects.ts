@@ -22,7 +22,7 @@ export function applyEffects(
   term: Term,
 ): Outcome {
   const { keyspace, sessions, range } = shard;
-  const { reads, effects, session: stamp, reply } = payload;
+  const { reads, effects, requestId: stamp, reply } = payload;
   assert(
     keyRefs.length === reads.length + effects.length,
     'expected one key reference per read and effect',
@@ -33,13 +33,13 @@ export function applyEffects(
   const { session } = admitted;
   const recorded = session.get(stamp.sequence);
   if (recorded !== undefined) return { kind: 'reply', reply: recorded.reply };
-  if (payload.proposer !== term) return CONFLICT;
+  if (payload.proposerTerm !== term) return CONFLICT;
   const keyRef = (i: number): PrefetchRequest => keyRefs[i] as PrefetchRequest;
   const stale = reads.some(
     (read, i) => (keyspace.header(keyRef(i))?.revision ?? 0) !== read.revision,
   );
   if (stale) return CONFLICT;
-  effects.forEach(({ value, deadline: expiresAt }, i) => {
+  effects.forEach(({ value, expiresAt }, i) => {
     const target = keyRef(reads.length + i);
     const old = keyspace.header(target);
     if (value !== null) keyspace.putString(target, old, { value, expiresAt });
@@ -61,10 +61,10 @@ export function applyExpire(
   payload: PayloadOf<'expire'>,
   keyRefs: readonly PrefetchRequest[],
 ): void {
-  payload.due.forEach(({ deadline }, i) => {
+  payload.expired.forEach(({ expiresAt }, i) => {
     const keyRef = keyRefs[i] as PrefetchRequest;
-    if (deadline > keyspace.time || !contains(range, keyRef.bucket)) return;
-    if (keyspace.storedExpiry(keyRef) === deadline) keyspace.remove(keyRef);
+    if (expiresAt > keyspace.time || !contains(range, keyRef.bucket)) return;
+    if (keyspace.storedExpiry(keyRef) === expiresAt) keyspace.remove(keyRef);
   });
 }
 
@@ -78,17 +78,18 @@ export function applyExpireFields(
   keyRefs: readonly PrefetchRequest[],
 ): void {
   assert(keyRefs.length === payload.hashes.length, 'expected one key reference per hash');
-  payload.hashes.forEach(({ generation, seen, next, fields }, i) => {
+  payload.hashes.forEach(({ generation, expiryRevision, next, fields }, i) => {
     const keyRef = keyRefs[i] as PrefetchRequest;
     if (!contains(range, keyRef.bucket)) return;
     const header = keyspace.header(keyRef);
     if (header?.generation !== generation) return;
     const hash = Hash.open(keyspace, keyRef);
     if (hash === null) return;
-    for (const { field, deadline } of fields) {
-      if (deadline <= keyspace.time && hash.peek(field)?.expiresAt === deadline) hash.delete(field);
+    for (const { field, expiresAt } of fields) {
+      if (expiresAt <= keyspace.time && hash.peek(field)?.expiresAt === expiresAt)
+        hash.delete(field);
     }
-    if (hash.expiryRevision === seen) hash.setNextFieldExpiry(next);
+    if (hash.expiryRevision === expiryRevision) hash.setNextFieldExpiry(next);
     hash.commit();
   });
 }

@@ -111,7 +111,7 @@ export function prepareEntry(entry: CommittedEntry): PreparedEntry {
       };
     }
     case 'expire': {
-      const keyRefs = payload.due.map((due) => prefetchKey(due.database, due.key, 'header'));
+      const keyRefs = payload.expired.map((due) => prefetchKey(due.database, due.key, 'header'));
       return { payload, calls: EMPTY, keyRefs, wholeCollections: EMPTY };
     }
     case 'expireFields': {

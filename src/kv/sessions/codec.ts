@@ -10,7 +10,7 @@ import type { Reply } from '../../common/reply.js';
 import { ByteReader, malformed } from '../../rpc/codec/entry/reader.js';
 import { appendReply, decodeReply } from '../../rpc/codec/entry/reply.js';
 import { SESSION_BYTES } from '../../rpc/codec/entry/stamps.js';
-import { UnknownEntry } from '../../rpc/codec/entry/unknown.js';
+import { UnknownEntryError } from '../../rpc/codec/entry/unknown.js';
 import { ByteWriter } from '../../rpc/codec/entry/writer.js';
 
 const VERSION = 1;
@@ -40,12 +40,12 @@ const writer = new ByteWriter();
 function open(bytes: Uint8Array): ByteReader {
   const reader = new ByteReader(bytes);
   const version = reader.byte();
-  if (version !== VERSION) throw new UnknownEntry(`session record version ${version}`);
+  if (version !== VERSION) throw new UnknownEntryError(`session record version ${version}`);
   return reader;
 }
 
 export function encodeWatermark(watermark: number, time: EpochMs): Buffer {
-  writer.restart();
+  writer.reset();
   writer.byte(VERSION);
   writer.varint(watermark);
   writer.varint(time);
@@ -61,7 +61,7 @@ export function decodeWatermark(bytes: Uint8Array): { watermark: number; time: E
 }
 
 export function encodeRecord(firstAttempt: EpochMs, reply: Reply): Buffer {
-  writer.restart();
+  writer.reset();
   writer.byte(VERSION);
   writer.varint(firstAttempt);
   appendReply(writer, reply);

@@ -1,6 +1,6 @@
 /** Entries that concern the node as a whole: others of its replicas have a part in them. */
 import type { Descriptor } from '../../common/shard/descriptor.js';
-import { isSplit, isTakeover } from '../../rpc/codec/entry/codec.js';
+import { isCommitMerge, isSplit } from '../../rpc/codec/entry/codec.js';
 import type { ApplierHost } from './applier.js';
 import type { ReplicaHost } from './types.js';
 
@@ -9,7 +9,7 @@ export const gatesOf = (
   descriptor: () => Descriptor,
 ): Pick<ApplierHost, 'before' | 'mustWait'> => ({
   mustWait: (entry) =>
-    entry.kind === 'normal' && isTakeover(entry.bytes) && host.mustWait(descriptor(), entry),
+    entry.kind === 'normal' && isCommitMerge(entry.bytes) && host.mustWait(descriptor(), entry),
   before: (entry) =>
     entry.kind === 'normal' && isSplit(entry.bytes)
       ? host.beforeSplit(descriptor(), entry)

@@ -35,7 +35,7 @@ export class Housekeeping {
     if (!this.#queued.some((waiting) => waiting.kind === payload.kind)) this.#queued.push(payload);
   }
 
-  propose(stamp: EpochMs, propose: Propose, keep: Keep): void {
+  propose(timestamp: EpochMs, propose: Propose, keep: Keep): void {
     const append = (payload: EntryPayload): ProposalResult => {
       const bytes = encodeEntry(payload);
       const proposal = propose([bytes.length]);
@@ -44,13 +44,13 @@ export class Housekeeping {
     };
     if (this.#meta.length > 0) {
       const commands = this.#meta.map((pending) => pending.command);
-      const proposal = append({ kind: 'meta', stamp, commands });
+      const proposal = append({ kind: 'meta', timestamp, commands });
       if (!proposal.ok) return;
       this.#metaFlights.add(proposal.index, proposal.term, this.#meta);
       this.#meta = [];
     }
     if (this.#needTime.length > 0) {
-      const proposal = append({ kind: 'time', stamp });
+      const proposal = append({ kind: 'time', timestamp });
       if (!proposal.ok) return;
       this.#timed.push({ index: proposal.index, term: proposal.term, reads: this.#needTime });
       this.#needTime = [];

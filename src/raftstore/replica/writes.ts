@@ -84,15 +84,15 @@ export class WriteQueue {
     return proposal;
   }
 
-  #cut(stamp: EpochMs): Batch[] {
-    const rules = Math.min(this.#clusterVersion(), ENTRY_VERSION);
+  #cut(timestamp: EpochMs): Batch[] {
+    const applyVersion = Math.min(this.#clusterVersion(), ENTRY_VERSION);
     const batches: Batch[] = [];
     let writes: PendingWrite[] = [];
     let bytes = 0;
     const close = (): void => {
       if (writes.length === 0) return;
       const commands = writes.map((pending) => pending.write);
-      const payload: EntryPayload = { kind: 'commands', stamp, commands, rules };
+      const payload: EntryPayload = { kind: 'commands', timestamp, commands, applyVersion };
       batches.push({ payload, bytes: encodeEntry(payload), writes });
       writes = [];
       bytes = 0;

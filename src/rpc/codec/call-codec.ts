@@ -4,11 +4,11 @@
  */
 import { rkv } from './generated/peer.js';
 import {
+  decodeWith,
   finish,
   type PieceFrame,
   pieceFrom,
   type Received,
-  read,
   readWelcome,
   WELCOME,
 } from './peer-codec.js';
@@ -26,28 +26,28 @@ export interface CallFrame {
     readonly method: number;
     readonly body: Uint8Array;
   }[];
-  readonly answers: readonly { readonly id: number; readonly body: Uint8Array }[];
+  readonly responses: readonly { readonly id: number; readonly body: Uint8Array }[];
 }
 
 const REQUESTS = bytesField(2);
-const ANSWERS = bytesField(3);
+const RESPONSES = bytesField(3);
 const CALL_PIECE = bytesField(4);
 const CALL_PIECE_LAST = varintField(5);
 const CALL_ID = varintField(1);
 const REQUEST_METHOD = varintField(2);
 const REQUEST_BODY = bytesField(3);
-const ANSWER_BODY = bytesField(2);
+const RESPONSE_BODY = bytesField(2);
 
 const sizeOfBody = (body: Uint8Array): number => (body.length === 0 ? 0 : sizeOfBytes(body.length));
 
-export function encodeCalls({ requests, answers }: CallFrame): Buffer {
+export function encodeCalls({ requests, responses }: CallFrame): Buffer {
   let size = 0;
   for (let i = 0; i < requests.length; i++) {
     const { id, method, body } = requests[i] as CallFrame['requests'][number];
     sizes[i] = sizeOfNumber(id) + sizeOfNumber(method) + sizeOfBody(body);
     size += sizeOfBytes(sizes[i] as number);
   }
-  for (const { id, body } of answers) size += sizeOfBytes(sizeOfNumber(id) + sizeOfBody(body));
+  for (const { id, body } of responses) size += sizeOfBytes(sizeOfNumber(id) + sizeOfBody(body));
   const out = new ProtoWriter(size);
   for (let i = 0; i < requests.length; i++) {
     const { id, method, body } = requests[i] as CallFrame['requests'][number];
@@ -57,62 +57,62 @@ export function encodeCalls({ requests, answers }: CallFrame): Buffer {
     out.number(REQUEST_METHOD, method);
     if (body.length > 0) out.bytes(REQUEST_BODY, body);
   }
-  for (const { id, body } of answers) {
-    out.tag(ANSWERS);
+  for (const { id, body } of responses) {
+    out.tag(RESPONSES);
     out.varint(sizeOfNumber(id) + sizeOfBody(body));
     out.number(CALL_ID, id);
-    if (body.length > 0) out.bytes(ANSWER_BODY, body);
+    if (body.length > 0) out.bytes(RESPONSE_BODY, body);
   }
   return out.finish();
 }
 
-function readRequest(from: ProtoReader): CallFrame['requests'][number] {
+function readRequest(reader: ProtoReader): CallFrame['requests'][number] {
   let id = 0;
   let method = 0;
   let body: Uint8Array = NO_BYTES;
-  const outer = from.enter();
-  for (let tag = from.tag(); tag !== 0; tag = from.tag()) {
-    if (tag === CALL_ID) id = from.varint();
-    else if (tag === REQUEST_METHOD) method = from.uint32();
-    else if (tag === REQUEST_BODY) body = from.bytes();
-    else from.skip(tag);
+  const outer = reader.enter();
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    if (tag === CALL_ID) id = reader.varint();
+    else if (tag === REQUEST_METHOD) method = reader.uint32();
+    else if (tag === REQUEST_BODY) body = reader.bytes();
+    else reader.skip(tag);
   }
-  from.leave(outer);
+  reader.leave(outer);
   return { id, method, body };
 }
 
-function readAnswer(from: ProtoReader): CallFrame['answers'][number] {
+function readResponse(reader: ProtoReader): CallFrame['responses'][number] {
   let id = 0;
   let body: Uint8Array = NO_BYTES;
-  const outer = from.enter();
-  for (let tag = from.tag(); tag !== 0; tag = from.tag()) {
-    if (tag === CALL_ID) id = from.varint();
-    else if (tag === ANSWER_BODY) body = from.bytes();
-    else from.skip(tag);
+  const outer = reader.enter();
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    if (tag === CALL_ID) id = reader.varint();
+    else if (tag === RESPONSE_BODY) body = reader.bytes();
+    else reader.skip(tag);
   }
-  from.leave(outer);
+  reader.leave(outer);
   return { id, body };
 }
 
 /** Bodies are views of `bytes`; copy them to retain them beyond the request. */
 export function decodeCalls(bytes: Uint8Array): Received<CallFrame> {
-  return read(bytes, (from): Received<CallFrame> => {
+  return decodeWith(bytes, (reader): Received<CallFrame> => {
     const requests: CallFrame['requests'][number][] = [];
-    const answers: CallFrame['answers'][number][] = [];
+    const responses: CallFrame['responses'][number][] = [];
     let piece: Uint8Array = NO_BYTES;
     let last = false;
     let welcome: Received<never> | null = null;
-    for (let tag = from.tag(); tag !== 0; tag = from.tag()) {
-      if (tag === REQUESTS) requests.push(readRequest(from));
-      else if (tag === ANSWERS) answers.push(readAnswer(from));
-      else if (tag === CALL_PIECE) piece = from.bytes();
-      else if (tag === CALL_PIECE_LAST) last = from.bool();
-      else if (tag === WELCOME) welcome = readWelcome(from);
-      else from.skip(tag);
+    for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+      if (tag === REQUESTS) requests.push(readRequest(reader));
+      else if (tag === RESPONSES) responses.push(readResponse(reader));
+      else if (tag === CALL_PIECE) piece = reader.bytes();
+      else if (tag === CALL_PIECE_LAST) last = reader.bool();
+      else if (tag === WELCOME) welcome = readWelcome(reader);
+      else reader.skip(tag);
     }
     if (welcome !== null) return welcome;
     if (piece.length > 0) return pieceFrom(piece, last);
-    return { kind: 'frame', frame: { requests, answers } };
+    return { kind: 'frame', frame: { requests, responses } };
   });
 }
 

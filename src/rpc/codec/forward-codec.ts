@@ -10,7 +10,7 @@ import type { PageItem, Reply } from '../../common/reply.js';
 import { type Command, LINEARIZABLE, type ReadConsistency } from '../../common/request.js';
 import { ByteReader, malformed } from './entry/reader.js';
 import { readReply, writeReply } from './entry/reply.js';
-import { SessionReader, writeStamp } from './entry/stamps.js';
+import { RequestIdReader, writeRequestId } from './entry/stamps.js';
 import { ByteWriter } from './entry/writer.js';
 
 const WRITE = 1;
@@ -21,7 +21,7 @@ const STALE_READ = 5;
 
 const READ_KINDS = { linearizable: READ, lease: LEASE_READ, stale: STALE_READ } as const;
 
-const ANSWERS = [
+const RESPONSE_KINDS = [
   'reply',
   'refused',
   'not-leader',
@@ -40,29 +40,29 @@ function writeCommand(out: ByteWriter, command: Command): void {
   for (const arg of command.args) out.bytes(arg);
 }
 
-function readCommand(from: ByteReader): Command {
-  const code = from.varint();
-  const database = from.byte();
-  const count = from.count();
+function readCommand(reader: ByteReader): Command {
+  const code = reader.varint();
+  const database = reader.byte();
+  const count = reader.count();
   const args: Uint8Array[] = [];
-  for (let i = 0; i < count; i++) args.push(from.bytes());
+  for (let i = 0; i < count; i++) args.push(reader.bytes());
   return { code, database, args };
 }
 
-function kindOf(forward: ForwardRequest): number {
+function forwardKind(forward: ForwardRequest): number {
   if (forward.kind === 'write') return forward.relay ? RELAYED_WRITE : WRITE;
   return READ_KINDS[forward.mode.kind];
 }
 
 /** `timeoutMs` is the time remaining until the client's deadline. */
 export function encodeForward(forward: ForwardRequest, timeoutMs: number): Buffer {
-  writer.restart();
-  writer.byte(kindOf(forward));
+  writer.reset();
+  writer.byte(forwardKind(forward));
   writer.varint(forward.group);
   writer.varint(Math.max(0, Math.ceil(timeoutMs)));
   if (forward.kind === 'write') {
     const { command, requestId, rangeEpoch } = forward.write;
-    writeStamp(writer, requestId);
+    writeRequestId(writer, requestId);
     writer.varint(rangeEpoch);
     writeCommand(writer, command);
   } else {
@@ -74,27 +74,27 @@ export function encodeForward(forward: ForwardRequest, timeoutMs: number): Buffe
 }
 
 export function decodeForward(bytes: Uint8Array): { forward: ForwardRequest; timeoutMs: number } {
-  const from = new ByteReader(bytes);
-  const kind = from.byte();
-  const group = groupId(from.varint());
-  const timeoutMs = from.varint();
+  const reader = new ByteReader(bytes);
+  const kind = reader.byte();
+  const group = groupId(reader.varint());
+  const timeoutMs = reader.varint();
   switch (kind) {
     case WRITE:
     case RELAYED_WRITE: {
-      const stamp = new SessionReader(from).read();
-      const rangeEpoch = epoch(from.varint());
-      const write = { stamp, rangeEpoch, command: readCommand(from) };
+      const requestId = new RequestIdReader(reader).read();
+      const rangeEpoch = epoch(reader.varint());
+      const write = { stamp: requestId, rangeEpoch, command: readCommand(reader) };
       const relay = kind === RELAYED_WRITE ? { relay: true as const } : {};
       return { forward: { kind: 'write', group, write, ...relay }, timeoutMs };
     }
     case READ:
     case LEASE_READ: {
       const mode = kind === READ ? LINEARIZABLE : ({ kind: 'lease' } as const);
-      return { forward: readRead(from, group, mode), timeoutMs };
+      return { forward: readForwardedRead(reader, group, mode), timeoutMs };
     }
     case STALE_READ: {
-      const mode = { kind: 'stale', maxStalenessMs: from.varint() } as const;
-      return { forward: readRead(from, group, mode), timeoutMs };
+      const mode = { kind: 'stale', maxStalenessMs: reader.varint() } as const;
+      return { forward: readForwardedRead(reader, group, mode), timeoutMs };
     }
     default:
       throw malformed(`forward kind ${kind}`);
@@ -102,9 +102,13 @@ export function decodeForward(bytes: Uint8Array): { forward: ForwardRequest; tim
 }
 
 /** Epochs start at 1, so 0 means that no range epoch was given. */
-function readRead(from: ByteReader, group: GroupId, mode: ReadConsistency): ForwardRequest {
-  const rangeEpoch = epoch(from.varint());
-  const command = readCommand(from);
+function readForwardedRead(
+  reader: ByteReader,
+  group: GroupId,
+  mode: ReadConsistency,
+): ForwardRequest {
+  const rangeEpoch = epoch(reader.varint());
+  const command = readCommand(reader);
   const read = { kind: 'read', group, command, mode } as const;
   return rangeEpoch === 0 ? read : { ...read, rangeEpoch };
 }
@@ -121,40 +125,40 @@ function writeTypes(out: ByteWriter, items: readonly PageItem[]): void {
   });
 }
 
-function readTypes(from: ByteReader, reply: Reply): Reply {
-  if (reply.kind !== 'page' || from.remaining === 0) return reply;
+function readTypes(reader: ByteReader, reply: Reply): Reply {
+  if (reply.kind !== 'page' || reader.remaining === 0) return reply;
   const items = [...reply.items];
-  const count = from.count();
+  const count = reader.count();
   for (let i = 0; i < count; i++) {
-    const at = from.varint();
-    const item = items[at];
-    if (item === undefined) throw malformed(`type refers to missing page item ${at}`);
-    items[at] = { ...item, type: from.bytes().toString('latin1') };
+    const itemIndex = reader.varint();
+    const item = items[itemIndex];
+    if (item === undefined) throw malformed(`type refers to missing page item ${itemIndex}`);
+    items[itemIndex] = { ...item, type: reader.bytes().toString('latin1') };
   }
   return { ...reply, items };
 }
 
-export function encodeAnswer(answer: RouteResult): Buffer {
-  writer.restart();
-  writer.byte(ANSWERS.indexOf(answer.kind));
-  if (answer.kind === 'reply') {
-    writeReply(writer, answer.reply);
-    if (answer.reply.kind === 'page') writeTypes(writer, answer.reply.items);
+export function encodeForwardResponse(response: RouteResult): Buffer {
+  writer.reset();
+  writer.byte(RESPONSE_KINDS.indexOf(response.kind));
+  if (response.kind === 'reply') {
+    writeReply(writer, response.reply);
+    if (response.reply.kind === 'page') writeTypes(writer, response.reply.items);
   }
-  if (answer.kind === 'refused') writer.bytes(Buffer.from(answer.code, 'latin1'));
+  if (response.kind === 'refused') writer.bytes(Buffer.from(response.code, 'latin1'));
   return writer.finish();
 }
 
-export function decodeAnswer(bytes: Uint8Array): RouteResult {
-  const from = new ByteReader(bytes);
-  const kind = ANSWERS[from.byte()];
+export function decodeForwardResponse(bytes: Uint8Array): RouteResult {
+  const reader = new ByteReader(bytes);
+  const kind = RESPONSE_KINDS[reader.byte()];
   switch (kind) {
     case undefined:
       throw malformed('response kind');
     case 'reply':
-      return { kind, reply: readTypes(from, readReply(from)) };
+      return { kind, reply: readTypes(reader, readReply(reader)) };
     case 'refused':
-      return { kind, code: errorCode(from.bytes().toString('latin1')) };
+      return { kind, code: errorCode(reader.bytes().toString('latin1')) };
     case 'not-leader':
     case 'dropped':
     case 'moved':

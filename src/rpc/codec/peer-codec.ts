@@ -9,7 +9,7 @@ import { ProtoReader } from './proto/reader.js';
 import { bytesField, ProtoWriter, sizeOfBytes, sizeOfNumber, varintField } from './proto/writer.js';
 import { readMessage } from './raft-decode.js';
 import { type GroupMessage, sizeOfMessage, writeMessage } from './raft-encode.js';
-import { received, receivedCount, WireError } from './wire-error.js';
+import { validateCount, validateField, WireError } from './wire-error.js';
 
 const { peer } = rkv;
 
@@ -36,7 +36,7 @@ export type WelcomeFrame =
   | { readonly kind: 'accepted'; readonly hello: HelloFrame }
   | { readonly kind: 'refused'; readonly reason: string; readonly refuser?: HelloFrame };
 
-export interface BeatFrame {
+export interface HeartbeatFrame {
   readonly node: NodeId;
   readonly wallMs: number;
   readonly clusterMs: number;
@@ -48,7 +48,7 @@ export interface BeatFrame {
 
 export interface ControlFrame {
   readonly messages: readonly GroupMessage[];
-  readonly beat: BeatFrame | null;
+  readonly heartbeat: HeartbeatFrame | null;
   readonly offers: readonly number[];
 }
 
@@ -72,11 +72,11 @@ export type Received<Frame> =
 
 const NO_BYTES = Buffer.alloc(0);
 
-interface Writes {
+interface GeneratedWriter {
   finish(): Uint8Array;
 }
 /** protobufjs returns a Buffer on Node.js, although it is typed as Uint8Array. */
-export const finish = (writer: Writes): Buffer => writer.finish() as Buffer;
+export const finish = (writer: GeneratedWriter): Buffer => writer.finish() as Buffer;
 
 /** Runs a decoder and converts any exception to a `WireError`. */
 export function parse<T>(decode: (bytes: Uint8Array) => T, bytes: Uint8Array): T {
@@ -101,21 +101,21 @@ export function helloProperties(hello: HelloFrame): rkv.peer.Hello.$Properties {
 
 export function helloFrom(wire: rkv.peer.Hello.$Properties): HelloFrame {
   if (wire.magic !== PEER_MAGIC) throw new WireError('not an rkv peer: wrong magic number');
-  const min = receivedCount('version', wire.minVersion);
-  const max = receivedCount('version', wire.maxVersion);
+  const min = validateCount('version', wire.minVersion);
+  const max = validateCount('version', wire.maxVersion);
   if (min < 1 || max < min) throw new WireError(`invalid version range: ${min} to ${max}`);
   if (!wire.bootId) throw new WireError('hello has no boot ID');
   return {
     versions: { min, max },
     clusterId: wire.clusterId ?? '',
-    node: received(nodeId, wire.node),
-    to: received(nodeId, wire.to),
+    node: validateField(nodeId, wire.node),
+    to: validateField(nodeId, wire.to),
     diskId: wire.diskId ?? '',
     bootId: wire.bootId,
-    bootCount: receivedCount('boot count', wire.bootCount),
+    bootCount: validateCount('boot count', wire.bootCount),
     advertise: wire.advertise ?? '',
-    link: receivedCount('link', wire.link),
-    metadataAt: receivedCount('metadata index', wire.metadataAt),
+    link: validateCount('link', wire.link),
+    metadataAt: validateCount('metadata index', wire.metadataAt),
     earlierBoots: wire.earlierBoots ?? [],
   };
 }
@@ -125,7 +125,7 @@ export function encodeHello(hello: HelloFrame): Buffer {
 }
 
 export function decodeHello(bytes: Uint8Array): HelloFrame {
-  return helloFrom(parse((from) => peer.Hello.decode(from), bytes));
+  return helloFrom(parse((input) => peer.Hello.decode(input), bytes));
 }
 
 export function welcomeProperties(welcome: WelcomeFrame): rkv.peer.Welcome.$Properties {
@@ -148,33 +148,33 @@ export function encodeWelcome(welcome: WelcomeFrame): Buffer {
   return finish(peer.ControlEnvelope.encode({ welcome: welcomeProperties(welcome) }));
 }
 
-function beatProperties({
+function heartbeatProperties({
   node,
   wallMs,
   clusterMs,
   unfit,
   leads,
-}: BeatFrame): rkv.peer.NodeBeat.$Properties {
-  const told = leads === null ? null : { leads: [...leads] };
-  return { node, wallMs, clusterMs, unfit: unfit ?? false, leads: told };
+}: HeartbeatFrame): rkv.peer.NodeBeat.$Properties {
+  const leaderships = leads === null ? null : { leads: [...leads] };
+  return { node, wallMs, clusterMs, unfit: unfit ?? false, leads: leaderships };
 }
 
-function beatFrom(wire: rkv.peer.NodeBeat.$Properties): BeatFrame {
+function heartbeatFrom(wire: rkv.peer.NodeBeat.$Properties): HeartbeatFrame {
   const wallMs = wire.wallMs ?? 0;
   const clusterMs = wire.clusterMs ?? 0;
   if (!Number.isFinite(wallMs) || !Number.isFinite(clusterMs))
     throw new WireError('node heartbeat has an invalid timestamp');
   const leads = wire.leads?.leads ?? (wire.leads ? [] : null);
   return {
-    node: received(nodeId, wire.node),
+    node: validateField(nodeId, wire.node),
     wallMs,
     clusterMs,
     ...(wire.unfit ? { unfit: true as const } : {}),
     leads:
       leads?.map((lead) => ({
-        group: received(groupId, lead.group),
-        term: received(term, lead.term),
-        replica: received(replicaId, lead.replica),
+        group: validateField(groupId, lead.group),
+        term: validateField(term, lead.term),
+        replica: validateField(replicaId, lead.replica),
       })) ?? null,
   };
 }
@@ -182,7 +182,7 @@ function beatFrom(wire: rkv.peer.NodeBeat.$Properties): BeatFrame {
 /** Field tags of `ControlEnvelope` and `AppendEnvelope`. */
 export const WELCOME = bytesField(1);
 const MESSAGES = bytesField(2);
-const BEAT = bytesField(3);
+const HEARTBEAT = bytesField(3);
 const OFFERS = bytesField(4);
 const OFFER = varintField(4);
 const COUNTED = varintField(3);
@@ -211,13 +211,15 @@ function writeMessages(out: ProtoWriter, messages: readonly GroupMessage[]): voi
   }
 }
 
-export function encodeControl({ messages, beat, offers }: ControlFrame): Buffer {
-  const told = beat === null ? NO_BYTES : finish(peer.NodeBeat.encode(beatProperties(beat)));
-  let size = sizeOfMessages(messages) + (beat === null ? 0 : sizeOfBytes(told.length));
+export function encodeControl({ messages, heartbeat, offers }: ControlFrame): Buffer {
+  const heartbeatBytes =
+    heartbeat === null ? NO_BYTES : finish(peer.NodeBeat.encode(heartbeatProperties(heartbeat)));
+  let size =
+    sizeOfMessages(messages) + (heartbeat === null ? 0 : sizeOfBytes(heartbeatBytes.length));
   for (const offer of offers) size += sizeOfOffer(offer);
   const out = new ProtoWriter(size);
   writeMessages(out, messages);
-  if (beat !== null) out.bytes(BEAT, told);
+  if (heartbeat !== null) out.bytes(HEARTBEAT, heartbeatBytes);
   for (const offer of offers) {
     out.tag(OFFER);
     out.varint(offer);
@@ -228,37 +230,37 @@ export function encodeControl({ messages, beat, offers }: ControlFrame): Buffer 
 /** Elements of a repeated field are written even when they are 0. */
 const sizeOfOffer = (offer: number): number => (offer === 0 ? 2 : sizeOfNumber(offer));
 
-function readOffers(from: ProtoReader, offers: number[]): void {
-  const outer = from.enter();
-  while (!from.atEnd()) offers.push(from.varint());
-  from.leave(outer);
+function readOffers(reader: ProtoReader, offers: number[]): void {
+  const outer = reader.enter();
+  while (!reader.atEnd()) offers.push(reader.varint());
+  reader.leave(outer);
 }
 
 /** Runs a hand-written decoder and converts any exception to a `WireError`. */
-export function read<T>(bytes: Uint8Array, run: (from: ProtoReader) => T): T {
-  return parse((all) => run(new ProtoReader(all)), bytes);
+export function decodeWith<T>(bytes: Uint8Array, run: (reader: ProtoReader) => T): T {
+  return parse((input) => run(new ProtoReader(input)), bytes);
 }
 
-export const readWelcome = (from: ProtoReader): Received<never> => ({
+export const readWelcome = (reader: ProtoReader): Received<never> => ({
   kind: 'welcome',
-  welcome: welcomeFrom(peer.Welcome.decode(from.bytes())),
+  welcome: welcomeFrom(peer.Welcome.decode(reader.bytes())),
 });
 
 export function decodeControl(bytes: Uint8Array): Received<ControlFrame> {
-  return read(bytes, (from): Received<ControlFrame> => {
+  return decodeWith(bytes, (reader): Received<ControlFrame> => {
     const messages: GroupMessage[] = [];
     const offers: number[] = [];
-    let beat: BeatFrame | null = null;
+    let heartbeat: HeartbeatFrame | null = null;
     let welcome: Received<never> | null = null;
-    for (let tag = from.tag(); tag !== 0; tag = from.tag()) {
-      if (tag === MESSAGES) messages.push(readMessage(from));
-      else if (tag === BEAT) beat = beatFrom(peer.NodeBeat.decode(from.bytes()));
-      else if (tag === OFFERS) readOffers(from, offers);
-      else if (tag === OFFER) offers.push(from.varint());
-      else if (tag === WELCOME) welcome = readWelcome(from);
-      else from.skip(tag);
+    for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+      if (tag === MESSAGES) messages.push(readMessage(reader));
+      else if (tag === HEARTBEAT) heartbeat = heartbeatFrom(peer.NodeBeat.decode(reader.bytes()));
+      else if (tag === OFFERS) readOffers(reader, offers);
+      else if (tag === OFFER) offers.push(reader.varint());
+      else if (tag === WELCOME) welcome = readWelcome(reader);
+      else reader.skip(tag);
     }
-    return welcome ?? { kind: 'frame', frame: { messages, beat, offers } };
+    return welcome ?? { kind: 'frame', frame: { messages, heartbeat, offers } };
   });
 }
 
@@ -271,21 +273,21 @@ export function encodeAppends({ messages, counted, acked }: AppendFrame): Buffer
 }
 
 export function decodeAppends(bytes: Uint8Array): Received<AppendFrame> {
-  return read(bytes, (from): Received<AppendFrame> => {
+  return decodeWith(bytes, (reader): Received<AppendFrame> => {
     const messages: GroupMessage[] = [];
     let counted = false;
     let acked = 0;
     let piece: Uint8Array = NO_BYTES;
     let last = false;
     let welcome: Received<never> | null = null;
-    for (let tag = from.tag(); tag !== 0; tag = from.tag()) {
-      if (tag === MESSAGES) messages.push(readMessage(from));
-      else if (tag === COUNTED) counted = from.bool();
-      else if (tag === ACKED) acked = from.varint();
-      else if (tag === PIECE) piece = from.bytes();
-      else if (tag === PIECE_LAST) last = from.bool();
-      else if (tag === WELCOME) welcome = readWelcome(from);
-      else from.skip(tag);
+    for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+      if (tag === MESSAGES) messages.push(readMessage(reader));
+      else if (tag === COUNTED) counted = reader.bool();
+      else if (tag === ACKED) acked = reader.varint();
+      else if (tag === PIECE) piece = reader.bytes();
+      else if (tag === PIECE_LAST) last = reader.bool();
+      else if (tag === WELCOME) welcome = readWelcome(reader);
+      else reader.skip(tag);
     }
     if (welcome !== null) return welcome;
     if (piece.length > 0) return pieceFrom(piece, last);

@@ -8,41 +8,41 @@ import type { LogIndex, ReplicaId, Term } from '../../common/ids.js';
 import { groupId, logIndex, replicaId, term as toTerm } from '../../common/ids.js';
 import type { ConfState, EntryKind, EntryMeta, Message, MessageOf } from '../../raft/types.js';
 import type { ProtoReader } from './proto/reader.js';
-import { BODY, type GroupMessage } from './raft-encode.js';
-import { keep } from './slab.js';
-import { received, WireError } from './wire-error.js';
+import { BODY_FIELD, type GroupMessage } from './raft-encode.js';
+import { copyToSlab } from './slab.js';
+import { validateField, WireError } from './wire-error.js';
 
 type Kind = Message['kind'];
 
 const KINDS: (Kind | undefined)[] = [];
-for (const [kind, field] of Object.entries(BODY)) KINDS[field] = kind as Kind;
+for (const [kind, field] of Object.entries(BODY_FIELD)) KINDS[field] = kind as Kind;
 
 const ENTRY_KINDS: readonly EntryKind[] = ['normal', 'noop', 'config'];
 const NO_BYTES = Buffer.alloc(0);
 const NO_PAYLOADS: readonly Uint8Array[] = [];
 
-const LENGTHS = 2;
-const fieldOf = (tag: number): number => Math.floor(tag / 8);
+const LENGTH_DELIMITED = 2;
+const fieldNumber = (tag: number): number => Math.floor(tag / 8);
 
 /** Scratch space for `readNumbers`, indexed by field number. */
 const fields = new Float64Array(16);
 
 /** Reads a varint-only message into `fields`. Returns a bitmask of the fields present. */
-function readNumbers(from: ProtoReader, highest: number): number {
+function readNumbers(reader: ProtoReader, highest: number): number {
   fields.fill(0, 0, highest + 1);
   let seen = 0;
-  for (let tag = from.tag(); tag !== 0; tag = from.tag()) {
-    const field = fieldOf(tag);
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    const field = fieldNumber(tag);
     if (field <= highest && (tag & 7) === 0) {
-      fields[field] = from.varint();
+      fields[field] = reader.varint();
       seen |= 1 << field;
-    } else from.skip(tag);
+    } else reader.skip(tag);
   }
   return seen;
 }
 
 const number = (field: number): number => fields[field] as number;
-const index = (value: number): LogIndex => received(logIndex, value);
+const index = (value: number): LogIndex => validateField(logIndex, value);
 
 function entryKind(kind: number): EntryKind {
   const known = ENTRY_KINDS[kind];
@@ -50,68 +50,68 @@ function entryKind(kind: number): EntryKind {
   return known;
 }
 
-interface Head {
+interface Header {
   readonly from: ReplicaId;
   readonly to: ReplicaId;
   readonly term: Term;
 }
 
-interface ReadBody {
+interface DecodedBody {
   readonly message: Message;
   readonly payloads: readonly Uint8Array[];
 }
 
 /** Reads one entry and appends it to `entries` and `payloads`. */
-function readEntry(from: ProtoReader, entries: EntryMeta[], payloads: Uint8Array[]): void {
+function readEntry(reader: ProtoReader, entries: EntryMeta[], payloads: Uint8Array[]): void {
   let term = 0;
   let kind = 0;
   let bytes: Buffer = NO_BYTES;
-  const outer = from.enter();
-  for (let tag = from.tag(); tag !== 0; tag = from.tag()) {
-    if (tag === 8) term = from.varint();
-    else if (tag === 16) kind = from.varint();
-    else if (tag === 26) bytes = from.bytes();
-    else from.skip(tag);
+  const outer = reader.enter();
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    if (tag === 8) term = reader.varint();
+    else if (tag === 16) kind = reader.varint();
+    else if (tag === 26) bytes = reader.bytes();
+    else reader.skip(tag);
   }
-  from.leave(outer);
-  const payload = bytes.length === 0 ? NO_BYTES : keep(bytes);
+  reader.leave(outer);
+  const payload = bytes.length === 0 ? NO_BYTES : copyToSlab(bytes);
   entries.push({
     index: 0 as LogIndex,
-    term: received(toTerm, term),
+    term: validateField(toTerm, term),
     kind: entryKind(kind),
     size: payload.length,
   });
   payloads.push(payload);
 }
 
-type Numbered = { -readonly [K in keyof EntryMeta]: EntryMeta[K] };
+type MutableEntry = { -readonly [K in keyof EntryMeta]: EntryMeta[K] };
 
-function readAppend(head: Head, from: ProtoReader): ReadBody {
+function readAppend(header: Header, reader: ProtoReader): DecodedBody {
   let prevIndex = 0;
   let prevTerm = 0;
   let commit = 0;
   let round = 0;
   const entries: EntryMeta[] = [];
   const payloads: Uint8Array[] = [];
-  for (let tag = from.tag(); tag !== 0; tag = from.tag()) {
-    if (tag === 8) prevIndex = from.varint();
-    else if (tag === 16) prevTerm = from.varint();
-    else if (tag === 26) readEntry(from, entries, payloads);
-    else if (tag === 32) commit = from.varint();
-    else if (tag === 40) round = from.varint();
-    else from.skip(tag);
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    if (tag === 8) prevIndex = reader.varint();
+    else if (tag === 16) prevTerm = reader.varint();
+    else if (tag === 26) readEntry(reader, entries, payloads);
+    else if (tag === 32) commit = reader.varint();
+    else if (tag === 40) round = reader.varint();
+    else reader.skip(tag);
   }
   // Assign indexes last, because `prevIndex` may follow the entries on the wire.
   for (let i = 0; i < entries.length; i++) {
-    (entries[i] as Numbered).index = index(prevIndex + 1 + i);
+    (entries[i] as MutableEntry).index = index(prevIndex + 1 + i);
   }
   const message: Message = {
     kind: 'append',
-    from: head.from,
-    to: head.to,
-    term: head.term,
+    from: header.from,
+    to: header.to,
+    term: header.term,
     prevIndex: index(prevIndex),
-    prevTerm: received(toTerm, prevTerm),
+    prevTerm: validateField(toTerm, prevTerm),
     entries,
     commit: index(commit),
     round,
@@ -119,55 +119,55 @@ function readAppend(head: Head, from: ProtoReader): ReadBody {
   return { message, payloads };
 }
 
-function readAppendReply(head: Head, from: ProtoReader): Message {
+function readAppendReply(header: Header, reader: ProtoReader): Message {
   let match = -1;
   let round = 0;
   let rejection: MessageOf<'append-reply'>['result'] | null = null;
-  for (let tag = from.tag(); tag !== 0; tag = from.tag()) {
-    if (tag === 8) match = from.varint();
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    if (tag === 8) match = reader.varint();
     else if (tag === 18) {
-      const outer = from.enter();
-      readNumbers(from, 3);
-      from.leave(outer);
+      const outer = reader.enter();
+      readNumbers(reader, 3);
+      reader.leave(outer);
       rejection = {
         ok: false,
         rejected: index(number(1)),
         hintIndex: index(number(2)),
-        hintTerm: received(toTerm, number(3)),
+        hintTerm: validateField(toTerm, number(3)),
       };
-    } else if (tag === 24) round = from.varint();
-    else from.skip(tag);
+    } else if (tag === 24) round = reader.varint();
+    else reader.skip(tag);
   }
   if (rejection === null && match < 0) {
     throw new WireError('append reply has no result');
   }
-  const { from: sender, to, term } = head;
+  const { from: sender, to, term } = header;
   const result = rejection ?? { ok: true as const, match: index(match) };
   return { kind: 'append-reply', from: sender, to, term, result, round };
 }
 
-function readReplicas(from: ProtoReader, tag: number, into: ReplicaId[]): void {
-  if ((tag & 7) !== LENGTHS) {
-    into.push(received(replicaId, from.varint()));
+function readReplicas(reader: ProtoReader, tag: number, into: ReplicaId[]): void {
+  if ((tag & 7) !== LENGTH_DELIMITED) {
+    into.push(validateField(replicaId, reader.varint()));
     return;
   }
-  const outer = from.enter();
-  while (!from.atEnd()) into.push(received(replicaId, from.varint()));
-  from.leave(outer);
+  const outer = reader.enter();
+  while (!reader.atEnd()) into.push(validateField(replicaId, reader.varint()));
+  reader.leave(outer);
 }
 
-function readMembers(from: ProtoReader): ConfState {
+function readMembers(reader: ProtoReader): ConfState {
   const lists: readonly ReplicaId[][] = [[], [], [], []];
   let autoLeave = false;
-  const outer = from.enter();
-  for (let tag = from.tag(); tag !== 0; tag = from.tag()) {
-    const list = lists[fieldOf(tag) - 1];
-    if (list !== undefined && ((tag & 7) === LENGTHS || (tag & 7) === 0)) {
-      readReplicas(from, tag, list);
-    } else if (tag === 40) autoLeave = from.bool();
-    else from.skip(tag);
+  const outer = reader.enter();
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    const list = lists[fieldNumber(tag) - 1];
+    if (list !== undefined && ((tag & 7) === LENGTH_DELIMITED || (tag & 7) === 0)) {
+      readReplicas(reader, tag, list);
+    } else if (tag === 40) autoLeave = reader.bool();
+    else reader.skip(tag);
   }
-  from.leave(outer);
+  reader.leave(outer);
   const [voters, outgoing, learners, learnersNext] = lists as [
     ReplicaId[],
     ReplicaId[],
@@ -177,7 +177,7 @@ function readMembers(from: ProtoReader): ConfState {
   return { voters, outgoing, learners, learnersNext, autoLeave };
 }
 
-const NOBODY: ConfState = {
+const EMPTY_CONF_STATE: ConfState = {
   voters: [],
   outgoing: [],
   learners: [],
@@ -185,24 +185,24 @@ const NOBODY: ConfState = {
   autoLeave: false,
 };
 
-function readSnapshot({ from: sender, to, term }: Head, from: ProtoReader): Message {
+function readSnapshot({ from: sender, to, term }: Header, reader: ProtoReader): Message {
   let floorIndex = 0;
   let floorTerm = 0;
-  let members = NOBODY;
-  for (let tag = from.tag(); tag !== 0; tag = from.tag()) {
-    if (tag === 8) floorIndex = from.varint();
-    else if (tag === 16) floorTerm = from.varint();
-    else if (tag === 26) members = readMembers(from);
-    else from.skip(tag);
+  let members = EMPTY_CONF_STATE;
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    if (tag === 8) floorIndex = reader.varint();
+    else if (tag === 16) floorTerm = reader.varint();
+    else if (tag === 26) members = readMembers(reader);
+    else reader.skip(tag);
   }
-  const floor = { index: index(floorIndex), term: received(toTerm, floorTerm) };
+  const floor = { index: index(floorIndex), term: validateField(toTerm, floorTerm) };
   return { kind: 'snapshot', from: sender, to, term, floor, members };
 }
 
 /** Reads a message whose body has only varint fields. */
-function readPlain(
+function readScalarBody(
   kind: Exclude<Kind, 'append' | 'append-reply' | 'snapshot'>,
-  { from: sender, to, term }: Head,
+  { from: sender, to, term }: Header,
   reader: ProtoReader,
 ): Message {
   readNumbers(reader, 3);
@@ -219,7 +219,7 @@ function readPlain(
     case 'pre-vote':
     case 'vote': {
       const lastIndex = index(number(1));
-      const lastTerm = received(toTerm, number(2));
+      const lastTerm = validateField(toTerm, number(2));
       const flag = number(3) !== 0;
       if (kind === 'vote') return { kind, from, to, term, lastIndex, lastTerm, forced: flag };
       return { kind, from, to, term, lastIndex, lastTerm, hint: flag };
@@ -247,41 +247,41 @@ export function readMessage(reader: ProtoReader): GroupMessage {
   let to = 0;
   let term = 0;
   let kind: Kind | undefined;
-  let body = -1;
+  let bodyOffset = -1;
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 8) group = reader.uint32();
     else if (tag === 16) from = reader.varint();
     else if (tag === 24) to = reader.varint();
     else if (tag === 32) term = reader.varint();
-    else if ((tag & 7) === LENGTHS && KINDS[fieldOf(tag)] !== undefined) {
-      kind = KINDS[fieldOf(tag)];
-      body = reader.position;
+    else if ((tag & 7) === LENGTH_DELIMITED && KINDS[fieldNumber(tag)] !== undefined) {
+      kind = KINDS[fieldNumber(tag)];
+      bodyOffset = reader.position;
       reader.skip(tag);
     } else reader.skip(tag);
   }
   reader.leave(outer);
   if (kind === undefined) throw new WireError('unknown Raft message kind');
-  const head: Head = {
-    from: received(replicaId, from),
-    to: received(replicaId, to),
-    term: received(toTerm, term),
+  const header: Header = {
+    from: validateField(replicaId, from),
+    to: validateField(replicaId, to),
+    term: validateField(toTerm, term),
   };
-  const at = received(groupId, group);
+  const validGroup = validateField(groupId, group);
   // Fields may be in any order, so go back and decode the body now that the header is known.
-  const after = reader.position;
-  reader.position = body;
-  const whole = reader.enter();
-  const read = readBody(kind, head, reader);
-  reader.leave(whole);
-  reader.position = after;
-  return { group: at, message: read.message, payloads: read.payloads };
+  const messageEnd = reader.position;
+  reader.position = bodyOffset;
+  const outerEnd = reader.enter();
+  const decoded = readBody(kind, header, reader);
+  reader.leave(outerEnd);
+  reader.position = messageEnd;
+  return { group: validGroup, message: decoded.message, payloads: decoded.payloads };
 }
 
-function readBody(kind: Kind, head: Head, reader: ProtoReader): ReadBody {
-  if (kind === 'append') return readAppend(head, reader);
+function readBody(kind: Kind, header: Header, reader: ProtoReader): DecodedBody {
+  if (kind === 'append') return readAppend(header, reader);
   if (kind === 'append-reply') {
-    return { message: readAppendReply(head, reader), payloads: NO_PAYLOADS };
+    return { message: readAppendReply(header, reader), payloads: NO_PAYLOADS };
   }
-  if (kind === 'snapshot') return { message: readSnapshot(head, reader), payloads: NO_PAYLOADS };
-  return { message: readPlain(kind, head, reader), payloads: NO_PAYLOADS };
+  if (kind === 'snapshot') return { message: readSnapshot(header, reader), payloads: NO_PAYLOADS };
+  return { message: readScalarBody(kind, header, reader), payloads: NO_PAYLOADS };
 }

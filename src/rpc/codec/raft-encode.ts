@@ -23,7 +23,7 @@ export interface GroupMessage {
 }
 
 /** Field number of each message kind in the `RaftMessage.body` oneof. */
-export const BODY = {
+export const BODY_FIELD = {
   'pre-vote': 5,
   'pre-vote-reply': 6,
   vote: 7,
@@ -152,18 +152,22 @@ function sizeOfBody({ message, payloads }: GroupMessage): number {
     case 'read-index-reply':
       return sizeOfNumber(message.context) + sizeOfNumber(message.index);
     case 'pre-vote':
-      return sizeOfNumber(message.lastIndex) + sizeOfNumber(message.lastTerm) + flag(message.hint);
+      return (
+        sizeOfNumber(message.lastIndex) + sizeOfNumber(message.lastTerm) + sizeOfBool(message.hint)
+      );
     case 'vote':
       return (
-        sizeOfNumber(message.lastIndex) + sizeOfNumber(message.lastTerm) + flag(message.forced)
+        sizeOfNumber(message.lastIndex) +
+        sizeOfNumber(message.lastTerm) +
+        sizeOfBool(message.forced)
       );
     case 'pre-vote-reply':
     case 'vote-reply':
-      return flag(message.granted);
+      return sizeOfBool(message.granted);
     case 'snapshot': {
       const { floor, members } = message;
-      const facts = sizeOfNumber(floor.index) + sizeOfNumber(floor.term);
-      return facts + sizeOfBytes(sizeOfMembers(members));
+      const floorSize = sizeOfNumber(floor.index) + sizeOfNumber(floor.term);
+      return floorSize + sizeOfBytes(sizeOfMembers(members));
     }
     case 'timeout-now':
       return 0;
@@ -174,7 +178,7 @@ function sizeOfBody({ message, payloads }: GroupMessage): number {
   }
 }
 
-const flag = (value: boolean): number => (value ? 2 : 0);
+const sizeOfBool = (value: boolean): number => (value ? 2 : 0);
 
 function writeBody(out: ProtoWriter, { message, payloads }: GroupMessage): void {
   switch (message.kind) {
@@ -222,27 +226,27 @@ function writeBody(out: ProtoWriter, { message, payloads }: GroupMessage): void 
 }
 
 /** Encoded size in bytes, excluding the enclosing tag and length. */
-export function sizeOfMessage(one: GroupMessage): number {
-  const { message } = one;
-  const body = sizeOfBody(one);
+export function sizeOfMessage(groupMessage: GroupMessage): number {
+  const { message } = groupMessage;
+  const body = sizeOfBody(groupMessage);
   return (
-    sizeOfNumber(one.group) +
+    sizeOfNumber(groupMessage.group) +
     sizeOfNumber(message.from) +
     sizeOfNumber(message.to) +
     sizeOfNumber(message.term) +
-    sizeOfVarint(bytesField(BODY[message.kind])) +
+    sizeOfVarint(bytesField(BODY_FIELD[message.kind])) +
     sizeOfVarint(body) +
     body
   );
 }
 
-export function writeMessage(out: ProtoWriter, one: GroupMessage): void {
-  const { message } = one;
-  out.number(varintField(1), one.group);
+export function writeMessage(out: ProtoWriter, groupMessage: GroupMessage): void {
+  const { message } = groupMessage;
+  out.number(varintField(1), groupMessage.group);
   out.number(varintField(2), message.from);
   out.number(varintField(3), message.to);
   out.number(varintField(4), message.term);
-  out.varint(bytesField(BODY[message.kind]));
-  out.varint(sizeOfBody(one));
-  writeBody(out, one);
+  out.varint(bytesField(BODY_FIELD[message.kind]));
+  out.varint(sizeOfBody(groupMessage));
+  writeBody(out, groupMessage);
 }

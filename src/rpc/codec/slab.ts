@@ -11,19 +11,19 @@ let slab = Buffer.allocUnsafeSlow(SLAB_BYTES);
 let used = 0;
 
 /** Copies `bytes` into memory that is never reused. */
-export function keep(bytes: Uint8Array): Buffer {
+export function copyToSlab(bytes: Uint8Array): Buffer {
   const { length } = bytes;
   if (length > LARGE_BYTES) {
-    const own = Buffer.allocUnsafeSlow(length);
-    own.set(bytes);
-    return own;
+    const copy = Buffer.allocUnsafeSlow(length);
+    copy.set(bytes);
+    return copy;
   }
   if (length > SLAB_BYTES - used) {
     slab = Buffer.allocUnsafeSlow(SLAB_BYTES);
     used = 0;
   }
-  const own = slab.subarray(used, used + length);
-  own.set(bytes);
+  const copy = slab.subarray(used, used + length);
+  copy.set(bytes);
   used += length;
-  return own;
+  return copy;
 }

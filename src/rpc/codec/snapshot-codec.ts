@@ -12,11 +12,11 @@ import {
   welcomeFrom,
   welcomeProperties,
 } from './peer-codec.js';
-import { received, receivedCount, WireError } from './wire-error.js';
+import { validateCount, validateField, WireError } from './wire-error.js';
 
 const { peer } = rkv;
 
-export interface SnapshotHead {
+export interface SnapshotHeaderFrame {
   readonly group: GroupId;
   readonly from: ReplicaId;
   readonly to: ReplicaId;
@@ -45,7 +45,7 @@ export type SnapshotUp =
 
 export type SnapshotDown =
   | { readonly kind: 'welcome'; readonly welcome: WelcomeFrame }
-  | { readonly kind: 'header'; readonly header: SnapshotHead }
+  | { readonly kind: 'header'; readonly header: SnapshotHeaderFrame }
   /** `crc` covers the whole chunk and is set only on its last fragment. */
   | {
       readonly kind: 'chunk';
@@ -72,34 +72,34 @@ export function encodeSnapshotUp(message: SnapshotUp): Buffer {
 }
 
 export function decodeSnapshotUp(bytes: Uint8Array): SnapshotUp {
-  const wire = parse((from) => peer.SnapshotUp.decode(from), bytes);
+  const wire = parse((input) => peer.SnapshotUp.decode(input), bytes);
   if (wire.hello) {
-    const offer = receivedCount('offer', wire.offer);
+    const offer = validateCount('offer', wire.offer);
     return { kind: 'hello', hello: helloFrom(wire.hello), offer };
   }
   if (wire.refused) return { kind: 'refused', reason: wire.refused };
   if (wire.installed) return { kind: 'installed' };
-  const chunks = receivedCount('acked', wire.acked);
+  const chunks = validateCount('acked', wire.acked);
   if (chunks === 0) throw new WireError('empty snapshot message');
   return { kind: 'acked', chunks };
 }
 
-function headerProperties(header: SnapshotHead): rkv.peer.SnapshotHeader.$Properties {
+function headerProperties(header: SnapshotHeaderFrame): rkv.peer.SnapshotHeader.$Properties {
   const { descriptor, ...rest } = header;
   return { ...rest, descriptorBytes: descriptor };
 }
 
-function headerFrom(wire: rkv.peer.SnapshotHeader.$Properties): SnapshotHead {
+function headerFrom(wire: rkv.peer.SnapshotHeader.$Properties): SnapshotHeaderFrame {
   return {
-    group: received(groupId, wire.group),
-    from: received(replicaId, wire.from),
-    to: received(replicaId, wire.to),
-    term: received(term, wire.term),
-    index: received(logIndex, wire.index),
-    indexTerm: received(term, wire.indexTerm),
-    formatVersion: receivedCount('format version', wire.formatVersion),
+    group: validateField(groupId, wire.group),
+    from: validateField(replicaId, wire.from),
+    to: validateField(replicaId, wire.to),
+    term: validateField(term, wire.term),
+    index: validateField(logIndex, wire.index),
+    indexTerm: validateField(term, wire.indexTerm),
+    formatVersion: validateCount('format version', wire.formatVersion),
     descriptor: Buffer.from(wire.descriptorBytes ?? []),
-    dataBytes: receivedCount('data bytes', wire.dataBytes),
+    dataBytes: validateCount('data bytes', wire.dataBytes),
   };
 }
 
@@ -122,7 +122,7 @@ export function encodeSnapshotDown(message: SnapshotDown): Buffer {
 
 /** Chunk fragments are views of `bytes`, so the caller must not reuse that buffer. */
 export function decodeSnapshotDown(bytes: Uint8Array): SnapshotDown {
-  const wire = parse((from) => peer.SnapshotDown.decode(from), bytes);
+  const wire = parse((input) => peer.SnapshotDown.decode(input), bytes);
   if (wire.welcome) return { kind: 'welcome', welcome: welcomeFrom(wire.welcome) };
   if (wire.header) return { kind: 'header', header: headerFrom(wire.header) };
   if (wire.chunk) {
@@ -137,9 +137,9 @@ export function decodeSnapshotDown(bytes: Uint8Array): SnapshotDown {
   if (wire.finish) {
     const { chunks, rows, digest, removals } = wire.finish;
     const totals = {
-      chunks: receivedCount('chunks', chunks),
-      rows: receivedCount('rows', rows),
-      digest: receivedCount('digest', digest),
+      chunks: validateCount('chunks', chunks),
+      rows: validateCount('rows', rows),
+      digest: validateCount('digest', digest),
       removals: removals ?? Buffer.alloc(0),
     };
     return { kind: 'finish', totals };

@@ -4,16 +4,19 @@ export class WireError extends Error {
 }
 
 /** Validates a decoded number (0 if absent) and rethrows a failure as a `WireError`. */
-export function received<T>(gate: (value: number) => T, value: number | null | undefined): T {
+export function validateField<T>(
+  validate: (value: number) => T,
+  value: number | null | undefined,
+): T {
   try {
-    return gate(value ?? 0);
+    return validate(value ?? 0);
   } catch (error) {
     throw new WireError(error instanceof Error ? error.message : String(error));
   }
 }
 
 /** Validates that a decoded number (0 if absent) is a non-negative safe integer. */
-export function receivedCount(name: string, value: number | null | undefined): number {
+export function validateCount(name: string, value: number | null | undefined): number {
   const count = value ?? 0;
   if (!Number.isSafeInteger(count) || count < 0) {
     throw new WireError(`${name} must be a non-negative safe integer, got ${count}`);

@@ -23,14 +23,14 @@ export function messageBytes({ payloads }: PeerMessage): number {
   return bytes;
 }
 
-interface Sized {
+interface QueuedAppend {
   readonly message: PeerMessage;
   readonly bytes: number;
 }
 
-export class AppendLane {
+export class AppendQueue {
   private readonly limits: TransportLimits;
-  private appends: Sized[] = [];
+  private appends: QueuedAppend[] = [];
   private appendBytes = 0;
   private replies: PeerMessage[] = [];
   /** Sizes of unacknowledged envelopes, oldest first. */
@@ -38,8 +38,8 @@ export class AppendLane {
   private unackedBytes = 0;
   /** Totals of counted envelopes on this connection. */
   private sent = 0;
-  private handed = 0;
-  private told = 0;
+  private received = 0;
+  private lastAckSent = 0;
   private dropped: Set<GroupId> | null = null;
 
   constructor(limits: TransportLimits) {
@@ -67,20 +67,20 @@ export class AppendLane {
   }
 
   /** Returns the next envelope to send, or null. With `flushAck`, it may contain only an ack. */
-  next(ack: boolean): AppendFrame | null {
-    const counted = this.mayAppend;
-    if (!counted && this.replies.length === 0 && !(ack && this.owesAck)) return null;
+  next(flushAck: boolean): AppendFrame | null {
+    const counted = this.canSendAppends;
+    if (!counted && this.replies.length === 0 && !(flushAck && this.ackPending)) return null;
     const messages = this.replies;
     this.replies = [];
     if (counted) this.takeAppends(messages);
-    this.told = this.handed;
-    return { messages, counted, acked: this.handed };
+    this.lastAckSent = this.received;
+    return { messages, counted, acked: this.received };
   }
 
   /**
    * Handles the peer's cumulative ack. Returns false if it exceeds the number of envelopes sent.
    */
-  acknowledged(total: number): boolean {
+  onAck(total: number): boolean {
     const outstanding = this.sent - total;
     if (outstanding < 0) return false;
     while (this.unacked.length > outstanding) this.unackedBytes -= this.unacked.shift() ?? 0;
@@ -88,12 +88,12 @@ export class AppendLane {
   }
 
   /** Records a counted envelope from the peer, which now needs an ack. */
-  handedOver(): void {
-    this.handed += 1;
+  recordReceived(): void {
+    this.received += 1;
   }
 
-  get owesAck(): boolean {
-    return this.handed > this.told;
+  get ackPending(): boolean {
+    return this.received > this.lastAckSent;
   }
 
   /** Returns the groups that had an append dropped since the last call. */
@@ -111,17 +111,17 @@ export class AppendLane {
     this.appendBytes = 0;
     this.unackedBytes = 0;
     this.sent = 0;
-    this.handed = 0;
-    this.told = 0;
+    this.received = 0;
+    this.lastAckSent = 0;
     this.dropped = null;
   }
 
   /** Whether appends are queued and the window allows sending them. */
-  get mayAppend(): boolean {
-    const { appendWindowEnvelopes, appendWindowBytes, appendGatherBytes } = this.limits;
+  get canSendAppends(): boolean {
+    const { appendWindowEnvelopes, appendWindowBytes, appendBatchBytes } = this.limits;
     if (this.appends.length === 0) return false;
     if (this.unacked.length < appendWindowEnvelopes) return true;
-    return this.appendBytes >= appendGatherBytes && this.unackedBytes < appendWindowBytes;
+    return this.appendBytes >= appendBatchBytes && this.unackedBytes < appendWindowBytes;
   }
 
   /** Dequeues as many appends as fit in one fragment, and at least one. */
@@ -129,7 +129,7 @@ export class AppendLane {
     let bytes = 0;
     let count = 0;
     for (const next of this.appends) {
-      if (count > 0 && bytes + next.bytes > this.limits.pieceBytes) break;
+      if (count > 0 && bytes + next.bytes > this.limits.fragmentBytes) break;
       messages.push(next.message);
       bytes += next.bytes;
       count += 1;

@@ -8,29 +8,29 @@ import type { CallFrame } from '../codec/call-codec.js';
 import { CallError } from './errors.js';
 import { OVERHEAD_BYTES, type TransportLimits } from './limits.js';
 
-export type CallDone = (error: CallError | null, body: Uint8Array) => void;
+export type CallCallback = (error: CallError | null, body: Uint8Array) => void;
 
 export const NO_BODY: Uint8Array = Buffer.alloc(0);
 const REQUEST_BYTES = 16;
 
 interface Pending {
   readonly deadline: MonoMs;
-  readonly done: CallDone;
+  readonly done: CallCallback;
   sent: boolean;
 }
 
-interface Answer {
+interface Response {
   readonly id: number;
   readonly body: Uint8Array;
 }
-interface Request extends Answer {
+interface Request extends Response {
   readonly method: number;
 }
 
 const sizeOf = (body: Uint8Array): number => body.length + REQUEST_BYTES;
 
 /** Dequeues as many items as fit in `budget` bytes, and at least one. */
-function takeUpTo<T extends Answer>(queue: T[], budget: number): { taken: T[]; bytes: number } {
+function takeUpTo<T extends Response>(queue: T[], budget: number): { taken: T[]; bytes: number } {
   let bytes = 0;
   let count = 0;
   for (const { body } of queue) {
@@ -41,13 +41,13 @@ function takeUpTo<T extends Answer>(queue: T[], budget: number): { taken: T[]; b
   return { taken: queue.splice(0, count), bytes };
 }
 
-export class CallLane {
+export class CallQueue {
   private readonly limits: TransportLimits;
   private readonly pending = new Map<number, Pending>();
   private requests: Request[] = [];
-  private answers: Answer[] = [];
+  private responses: Response[] = [];
   private requestBytes = 0;
-  private answerBytes = 0;
+  private responseBytes = 0;
   /** Never reset, so IDs are unique across reconnects. */
   private lastId = 0;
 
@@ -55,14 +55,14 @@ export class CallLane {
     this.limits = limits;
   }
 
-  get waiting(): number {
+  get pendingCount(): number {
     return this.pending.size;
   }
 
   /**
    * Queues a request. `done` is called exactly once, synchronously if the request cannot be queued.
    */
-  request(method: number, body: Uint8Array, deadline: MonoMs, done: CallDone): void {
+  request(method: number, body: Uint8Array, deadline: MonoMs, done: CallCallback): void {
     const { maxEnvelopeBytes, maxCalls, callQueueBytes } = this.limits;
     const bytes = sizeOf(body);
     if (bytes + OVERHEAD_BYTES > maxEnvelopeBytes) {
@@ -83,30 +83,33 @@ export class CallLane {
    * Queues a response. If it does not fit, the short `fallback` is sent instead; without one, the
    * request times out.
    */
-  answer(id: number, body: Uint8Array, otherwise: Uint8Array | null = null): void {
+  respond(id: number, body: Uint8Array, fallback: Uint8Array | null = null): void {
     const { maxEnvelopeBytes, callQueueBytes } = this.limits;
     const size = sizeOf(body);
     const fits =
-      size + OVERHEAD_BYTES <= maxEnvelopeBytes && this.answerBytes + size <= callQueueBytes;
-    const given = fits ? body : otherwise;
-    if (given === null) return;
-    this.answers.push({ id, body: given });
-    this.answerBytes += sizeOf(given);
+      size + OVERHEAD_BYTES <= maxEnvelopeBytes && this.responseBytes + size <= callQueueBytes;
+    const response = fits ? body : fallback;
+    if (response === null) return;
+    this.responses.push({ id, body: response });
+    this.responseBytes += sizeOf(response);
   }
 
   /** Returns the next envelope (about one fragment's worth), or null if nothing is queued. */
   next(): CallFrame | null {
-    if (this.requests.length === 0 && this.answers.length === 0) return null;
-    const answers = takeUpTo(this.answers, this.limits.pieceBytes);
-    this.answerBytes -= answers.bytes;
-    const room = this.limits.pieceBytes - answers.bytes;
-    const requests = takeUpTo(room > 0 ? this.requests : [], room);
+    if (this.requests.length === 0 && this.responses.length === 0) return null;
+    const responses = takeUpTo(this.responses, this.limits.fragmentBytes);
+    this.responseBytes -= responses.bytes;
+    const remainingBytes = this.limits.fragmentBytes - responses.bytes;
+    const requests = takeUpTo(remainingBytes > 0 ? this.requests : [], remainingBytes);
     this.requestBytes -= requests.bytes;
-    return { requests: requests.taken.filter(({ id }) => this.leaves(id)), answers: answers.taken };
+    return {
+      requests: requests.taken.filter(({ id }) => this.markSent(id)),
+      responses: responses.taken,
+    };
   }
 
   /** Completes a request. Responses to requests that already failed are ignored. */
-  settle(id: number, body: Uint8Array): void {
+  onResponse(id: number, body: Uint8Array): void {
     const entry = this.pending.get(id);
     if (entry === undefined) return;
     this.pending.delete(id);
@@ -116,28 +119,28 @@ export class CallLane {
   /** Fails requests that are past their deadline. */
   sweep(now: MonoMs): void {
     for (const [id, entry] of this.pending) {
-      if (entry.deadline <= now) this.giveUp(id, entry, 'timed out waiting for a response');
+      if (entry.deadline <= now) this.failRequest(id, entry, 'timed out waiting for a response');
     }
   }
 
   /** Fails all requests and clears the queues after a disconnect. */
-  fail(why: string): void {
+  failAll(reason: string): void {
     this.requests = [];
-    this.answers = [];
+    this.responses = [];
     this.requestBytes = 0;
-    this.answerBytes = 0;
-    for (const [id, entry] of [...this.pending]) this.giveUp(id, entry, why);
+    this.responseBytes = 0;
+    for (const [id, entry] of [...this.pending]) this.failRequest(id, entry, reason);
   }
 
   /** Returns false if the request timed out in the queue and must not be sent. */
-  private leaves(id: number): boolean {
+  private markSent(id: number): boolean {
     const entry = this.pending.get(id);
     if (entry !== undefined) entry.sent = true;
     return entry !== undefined;
   }
 
-  private giveUp(id: number, { sent, done }: Pending, why: string): void {
+  private failRequest(id: number, { sent, done }: Pending, reason: string): void {
     this.pending.delete(id);
-    done(new CallError(sent ? 'unknown' : 'not-sent', why), NO_BODY);
+    done(new CallError(sent ? 'unknown' : 'not-sent', reason), NO_BODY);
   }
 }

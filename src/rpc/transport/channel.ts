@@ -36,13 +36,13 @@ const PATHS = {
 export const JOIN_PATH = '/rkv.peer.Peer/Join';
 
 /** The dialing side sends only small messages, and may not be authenticated yet. */
-const MAX_UP_BYTES = 64 * 1024;
+const MAX_CLIENT_MESSAGE_BYTES = 64 * 1024;
 /** Per connection. Three are in use; the rest is headroom for streams that are closing. */
 const MAX_STREAMS = 64;
 
-const same = (bytes: Buffer): Buffer => bytes;
+const passThrough = (bytes: Buffer): Buffer => bytes;
 
-function common(limits: TransportLimits): ChannelOptions {
+function commonOptions(limits: TransportLimits): ChannelOptions {
   return {
     'grpc.keepalive_time_ms': limits.keepaliveMs,
     'grpc.keepalive_timeout_ms': limits.keepaliveTimeoutMs,
@@ -52,9 +52,9 @@ function common(limits: TransportLimits): ChannelOptions {
 
 export function createPeerServer(limits: TransportLimits): Server {
   return new Server({
-    ...common(limits),
+    ...commonOptions(limits),
     'grpc.max_send_message_length': limits.maxMessageBytes,
-    'grpc.max_receive_message_length': MAX_UP_BYTES,
+    'grpc.max_receive_message_length': MAX_CLIENT_MESSAGE_BYTES,
     'grpc.max_concurrent_streams': MAX_STREAMS,
   });
 }
@@ -83,8 +83,8 @@ export async function bindPeerServer(
 
 export function createPeerClient(address: string, limits: TransportLimits): Client {
   return new Client(address, credentials.createInsecure(), {
-    ...common(limits),
-    'grpc.max_send_message_length': MAX_UP_BYTES,
+    ...commonOptions(limits),
+    'grpc.max_send_message_length': MAX_CLIENT_MESSAGE_BYTES,
     'grpc.max_receive_message_length': limits.maxMessageBytes,
     'grpc-node.flow_control_window': limits.flowWindowBytes,
     'grpc.keepalive_permit_without_calls': 1,
@@ -97,26 +97,26 @@ export function createPeerClient(address: string, limits: TransportLimits): Clie
 }
 
 export const openStream = (client: Client, name: StreamName, hello: Buffer) =>
-  client.makeServerStreamRequest<Buffer, Buffer>(PATHS[name], same, same, hello);
+  client.makeServerStreamRequest<Buffer, Buffer>(PATHS[name], passThrough, passThrough, hello);
 
 export const openSnapshotStream = (client: Client) =>
-  client.makeBidiStreamRequest<Buffer, Buffer>(PATHS.snapshot, same, same);
+  client.makeBidiStreamRequest<Buffer, Buffer>(PATHS.snapshot, passThrough, passThrough);
 
 const codecs = {
-  requestSerialize: same,
-  requestDeserialize: same,
-  responseSerialize: same,
-  responseDeserialize: same,
+  requestSerialize: passThrough,
+  requestDeserialize: passThrough,
+  responseSerialize: passThrough,
+  responseDeserialize: passThrough,
   requestStream: false,
   responseStream: true,
 };
 
-const ask = jsonCodec.encode;
-const asked = (bytes: Buffer): Question => ({ question: jsonCodec.decode(bytes) });
+const encodeJoin = jsonCodec.encode;
+const decodeJoin = (bytes: Buffer): JoinMessage => ({ body: jsonCodec.decode(bytes) });
 
 /** Wraps the JSON value, because grpc-js treats a falsy message as missing. */
-interface Question {
-  readonly question: unknown;
+interface JoinMessage {
+  readonly body: unknown;
 }
 
 const SERVICE: ServiceDefinition = {
@@ -128,10 +128,10 @@ const SERVICE: ServiceDefinition = {
     path: JOIN_PATH,
     requestStream: false,
     responseStream: false,
-    requestSerialize: ask,
-    requestDeserialize: asked,
-    responseSerialize: ask,
-    responseDeserialize: asked,
+    requestSerialize: encodeJoin,
+    requestDeserialize: decodeJoin,
+    responseSerialize: encodeJoin,
+    responseDeserialize: decodeJoin,
   },
 };
 
@@ -141,16 +141,16 @@ export type SnapshotHandler = handleBidiStreamingCall<Buffer, Buffer>;
 interface PeerHandlers extends Readonly<Record<StreamName, StreamHandler>> {
   readonly snapshot: SnapshotHandler;
   /** Handles a pre-join RPC. Returns null if this node is not ready. */
-  readonly join?: (question: unknown) => Promise<unknown> | null;
+  readonly join?: (body: unknown) => Promise<unknown> | null;
 }
 
 export function addPeerService(server: Server, handlers: PeerHandlers): void {
-  const join: handleUnaryCall<Question, unknown> = ({ request }, callback) => {
-    const answer = handlers.join?.(request.question) ?? null;
+  const join: handleUnaryCall<JoinMessage, unknown> = ({ request }, callback) => {
+    const response = handlers.join?.(request.body) ?? null;
     const fail = (code: status): void =>
       callback({ code, details: 'the join request could not be handled' });
-    if (answer === null) fail(status.FAILED_PRECONDITION);
-    else answer.then((given) => callback(null, given)).catch(() => fail(status.INTERNAL));
+    if (response === null) fail(status.FAILED_PRECONDITION);
+    else response.then((body) => callback(null, body)).catch(() => fail(status.INTERNAL));
   };
   server.addService(SERVICE, { ...handlers, join });
 }

@@ -5,12 +5,12 @@
  */
 import type { GroupId } from '../../common/ids.js';
 import type { ControlFrame } from '../codec/peer-codec.js';
-import type { NodeBeat, PeerMessage } from './transport.js';
+import type { NodeHeartbeat, PeerMessage } from './transport.js';
 
-export class ControlLane {
+export class ControlQueue {
   private readonly maxMessages: number;
   private messages: PeerMessage[] = [];
-  private waitingBeat: NodeBeat | null = null;
+  private nodeHeartbeat: NodeHeartbeat | null = null;
   private offers: number[] = [];
   /** Position in `messages` of each group's queued Raft heartbeat. */
   private readonly heartbeats = new Map<GroupId, number>();
@@ -22,16 +22,19 @@ export class ControlLane {
   /** Returns false if the message was dropped because the queue is full. */
   push(message: PeerMessage): boolean {
     const isHeartbeat = message.message.kind === 'heartbeat';
-    if (isHeartbeat && this.replace(message)) return true;
+    if (isHeartbeat && this.coalesceHeartbeat(message)) return true;
     if (this.messages.length >= this.maxMessages) return false;
     if (isHeartbeat) this.heartbeats.set(message.group, this.messages.length);
     this.messages.push(message);
     return true;
   }
 
-  beat(beat: NodeBeat): void {
-    const told = this.waitingBeat?.leads ?? null;
-    this.waitingBeat = beat.leads === null && told !== null ? { ...beat, leads: told } : beat;
+  heartbeat(heartbeat: NodeHeartbeat): void {
+    const unsentLeads = this.nodeHeartbeat?.leads ?? null;
+    this.nodeHeartbeat =
+      heartbeat.leads === null && unsentLeads !== null
+        ? { ...heartbeat, leads: unsentLeads }
+        : heartbeat;
   }
 
   offer(snapshot: number): void {
@@ -40,26 +43,26 @@ export class ControlLane {
 
   /** Drains the queue into one envelope, or returns null if it is empty. */
   next(): ControlFrame | null {
-    const { messages, waitingBeat: beat, offers } = this;
-    if (messages.length === 0 && beat === null && offers.length === 0) return null;
+    const { messages, nodeHeartbeat: heartbeat, offers } = this;
+    if (messages.length === 0 && heartbeat === null && offers.length === 0) return null;
     this.reset();
-    return { messages, beat, offers };
+    return { messages, heartbeat, offers };
   }
 
   reset(): void {
     this.messages = [];
-    this.waitingBeat = null;
+    this.nodeHeartbeat = null;
     this.offers = [];
     this.heartbeats.clear();
   }
 
-  private replace(message: PeerMessage): boolean {
-    const at = this.heartbeats.get(message.group);
-    const waiting = at === undefined ? undefined : this.messages[at];
-    if (at === undefined || waiting === undefined) return false;
-    const { from, to } = waiting.message;
+  private coalesceHeartbeat(message: PeerMessage): boolean {
+    const position = this.heartbeats.get(message.group);
+    const queued = position === undefined ? undefined : this.messages[position];
+    if (position === undefined || queued === undefined) return false;
+    const { from, to } = queued.message;
     if (from !== message.message.from || to !== message.message.to) return false;
-    this.messages[at] = message;
+    this.messages[position] = message;
     return true;
   }
 }

@@ -24,15 +24,15 @@ import type { PeerProcess } from './transport.js';
 
 export interface DialEvents {
   /** Validates the peer's identity. Returns a refusal reason, or null to accept. */
-  welcomed(hello: HelloFrame): string | null;
+  onWelcome(hello: HelloFrame): string | null;
   /**
    * The peer refused the handshake, possibly including its own identity. `onDisconnect` follows.
    */
-  turnedAway(reason: string, refuser: HelloFrame | null): void;
+  onRefusedByPeer(reason: string, refuser: HelloFrame | null): void;
   /** All three streams completed the handshake with the same process. */
-  ready(): void;
+  onReady(): void;
   /** The final event, emitted once. `refused` is set if either side refused the handshake. */
-  broken(why: string, refused: boolean): void;
+  onDisconnect(reason: string, refused: boolean): void;
   control(frame: ControlFrame): void;
   append(frame: AppendFrame): void;
   call(frame: CallFrame): void;
@@ -58,30 +58,30 @@ class StreamReader<Frame> {
 
   /** Returns a welcome, an envelope, or null if more fragments are needed. Throws `WireError`. */
   read(bytes: Uint8Array): WelcomeFrame | { readonly kind: 'frame'; readonly frame: Frame } | null {
-    const got = this.decode(bytes);
-    if (got.kind === 'welcome') {
+    const decoded = this.decode(bytes);
+    if (decoded.kind === 'welcome') {
       if (this.welcomed) throw new WireError('duplicate welcome');
       this.welcomed = true;
-      return got.welcome;
+      return decoded.welcome;
     }
     if (!this.welcomed) throw new WireError('message received before the welcome');
-    if (got.kind === 'frame') {
+    if (decoded.kind === 'frame') {
       if (this.assembler.busy)
         throw new WireError('envelope received between fragments of another');
-      return got;
+      return decoded;
     }
-    const whole = this.assembler.add(got.piece.piece, got.piece.last);
-    if (whole === null) return null;
-    const inner = this.decode(whole);
+    const assembled = this.assembler.add(decoded.piece.piece, decoded.piece.last);
+    if (assembled === null) return null;
+    const inner = this.decode(assembled);
     if (inner.kind !== 'frame') throw new WireError('reassembled fragments are not an envelope');
     return inner;
   }
 }
 
-export class Dial {
+export class DialAttempt {
   readonly address: string;
   private readonly limits: TransportLimits;
-  private readonly on: DialEvents;
+  private readonly events: DialEvents;
   private readonly client: Client;
   private readonly streams: ClientReadableStream<Buffer>[] = [];
   private readonly timer: Timer;
@@ -90,25 +90,25 @@ export class Dial {
   private started = false;
   private closed = false;
 
-  constructor({ address, hello, limits, clock }: DialOptions, on: DialEvents) {
+  constructor({ address, hello, limits, clock }: DialOptions, events: DialEvents) {
     this.address = address;
     this.limits = limits;
-    this.on = on;
+    this.events = events;
     this.client = createPeerClient(address, limits);
-    this.timer = clock.after(limits.handshakeTimeoutMs, () => this.break('handshake timed out'));
+    this.timer = clock.after(limits.handshakeTimeoutMs, () => this.fail('handshake timed out'));
     const bytes = encodeHello(hello);
-    this.open('control', bytes, decodeControl, (frame) => on.control(frame));
-    this.open('append', bytes, decodeAppends, (frame) => on.append(frame));
-    this.open('call', bytes, decodeCalls, (frame) => on.call(frame));
+    this.open('control', bytes, decodeControl, (frame) => events.control(frame));
+    this.open('append', bytes, decodeAppends, (frame) => events.append(frame));
+    this.open('call', bytes, decodeCalls, (frame) => events.call(frame));
   }
 
   /** The peer process, or null until all streams have completed the handshake. */
-  get answered(): PeerProcess | null {
+  get peerProcess(): PeerProcess | null {
     return this.welcomes === STREAM_NAMES.length ? this.process : null;
   }
 
   /** Whether at least one stream has completed the handshake. */
-  get isWelcome(): boolean {
+  get hasResponded(): boolean {
     return this.welcomes > 0;
   }
 
@@ -128,10 +128,10 @@ export class Dial {
     this.client.close();
   }
 
-  private break(why: string, refused = false): void {
+  private fail(reason: string, refused = false): void {
     if (this.closed) return;
     this.close();
-    this.on.broken(why, refused);
+    this.events.onDisconnect(reason, refused);
   }
 
   private open<Frame>(
@@ -144,43 +144,44 @@ export class Dial {
     const reader = new StreamReader(decode, this.limits.maxEnvelopeBytes);
     stream.on('data', (bytes: Buffer) => {
       if (this.closed) return;
-      let got: ReturnType<typeof reader.read>;
+      let decoded: ReturnType<typeof reader.read>;
       try {
-        got = reader.read(bytes);
+        decoded = reader.read(bytes);
       } catch (error) {
         if (!(error instanceof WireError)) throw error;
-        return this.break(`${name} stream: ${error.message}`);
+        return this.fail(`${name} stream: ${error.message}`);
       }
-      if (got === null) return;
-      if (got.kind === 'frame') deliver(got.frame);
-      else this.welcome(stream, got);
+      if (decoded === null) return;
+      if (decoded.kind === 'frame') deliver(decoded.frame);
+      else this.handleWelcome(stream, decoded);
     });
-    stream.on('error', (error) => this.break(error.message));
-    stream.on('end', () => this.break('the peer ended the stream'));
+    stream.on('error', (error) => this.fail(error.message));
+    stream.on('end', () => this.fail('the peer ended the stream'));
     // A paused stream never emits 'end'.
     stream.on('status', () => {
-      if (reader.welcomed && !this.started) this.break('the peer ended the stream');
+      if (reader.welcomed && !this.started) this.fail('the peer ended the stream');
     });
     this.streams.push(stream);
   }
 
-  private welcome(stream: ClientReadableStream<Buffer>, welcome: WelcomeFrame): void {
-    if (welcome.kind === 'refused') {
-      if (!this.closed) this.on.turnedAway(welcome.reason, welcome.refuser ?? null);
-      this.break(welcome.reason, true);
+  private handleWelcome(stream: ClientReadableStream<Buffer>, handleWelcome: WelcomeFrame): void {
+    if (handleWelcome.kind === 'refused') {
+      if (!this.closed)
+        this.events.onRefusedByPeer(handleWelcome.reason, handleWelcome.refuser ?? null);
+      this.fail(handleWelcome.reason, true);
       return;
     }
-    const { hello } = welcome;
-    const other = this.process !== null && this.process.bootId !== hello.bootId;
-    const no = other ? null : this.on.welcomed(hello);
-    if (other) this.break('the peer restarted');
-    else if (no !== null) this.break(no, true);
+    const { hello } = handleWelcome;
+    const restarted = this.process !== null && this.process.bootId !== hello.bootId;
+    const refusal = restarted ? null : this.events.onWelcome(hello);
+    if (restarted) this.fail('the peer restarted');
+    else if (refusal !== null) this.fail(refusal, true);
     if (this.closed) return;
     this.process = hello;
     this.welcomes += 1;
     if (!this.started) stream.pause();
-    if (this.answered === null) return;
+    if (this.peerProcess === null) return;
     this.timer.cancel();
-    this.on.ready();
+    this.events.onReady();
   }
 }

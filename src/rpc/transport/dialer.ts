@@ -6,44 +6,44 @@ import type { Timer } from '../../common/clock.js';
 import type { MonoMs } from '../../common/ids.js';
 import type { HelloFrame } from '../codec/peer-codec.js';
 import { type Backoff, createBackoff } from './backoff.js';
-import { Dial, type DialEvents } from './dial.js';
+import { DialAttempt, type DialEvents } from './dial.js';
 import type { GrpcTransportOptions } from './types.js';
 
 /** An attempt with no response for this long is abandoned when the peer dials this node. */
-const PATIENCE_MS = 1000;
+const STALE_ATTEMPT_MS = 1000;
 
 export interface DialerEvents extends Omit<DialEvents, 'onWelcome' | 'onDisconnect'> {
   /** Like `DialEvents.onWelcome`, with the attempt that received the welcome. */
-  welcomed(hello: HelloFrame, attempt: Dial): string | null;
-  broken(why: string): void;
+  onWelcome(hello: HelloFrame, attempt: DialAttempt): string | null;
+  onDisconnect(reason: string): void;
   /** Builds the hello for a new attempt. */
   hello(): HelloFrame;
-  refused(reason: string): void;
+  onRefused(reason: string): void;
 }
 
 type Options = Pick<GrpcTransportOptions, 'limits' | 'clock' | 'random'>;
 
 export class Dialer {
   private readonly options: Options;
-  private readonly on: DialerEvents;
+  private readonly events: DialerEvents;
   private readonly backoff: Backoff;
   private configured: string | null = null;
   /**
    * The address the peer advertises. Attempts alternate between the configured address and this
    * one.
    */
-  private learned: string | null = null;
+  private advertised: string | null = null;
   private attempts = 0;
   private startedAt: MonoMs;
   private timer: Timer | null = null;
   private closed = false;
   /** The attempt in progress, or the established connection. */
-  current: Dial | null = null;
+  current: DialAttempt | null = null;
 
-  constructor(options: Options, on: DialerEvents) {
+  constructor(options: Options, events: DialerEvents) {
     const { backoffMinMs, backoffMaxMs } = options.limits;
     this.options = options;
-    this.on = on;
+    this.events = events;
     this.backoff = createBackoff(backoffMinMs, backoffMaxMs, options.random);
     this.startedAt = options.clock.monotonic();
   }
@@ -56,26 +56,31 @@ export class Dialer {
   configure(address: string | null): boolean {
     if (address === this.configured) return false;
     this.configured = address;
-    if (address !== null) this.learned = null;
+    if (address !== null) this.advertised = null;
     return true;
   }
 
-  learn(address: string): void {
-    if (address !== '' && address !== this.configured) this.learned = address;
+  setAdvertised(address: string): void {
+    if (address !== '' && address !== this.configured) this.advertised = address;
   }
 
   /**
    * Called when the peer is known to be alive. Dials immediately, unless already connected or a
    * recent attempt targets its advertised address. Any other address may be a black hole.
    */
-  hurry(): void {
-    const { current, learned } = this;
-    if (learned !== null && current !== null && !current.isWelcome && current.address !== learned) {
+  expedite(): void {
+    const { current, advertised } = this;
+    if (
+      advertised !== null &&
+      current !== null &&
+      !current.hasResponded &&
+      current.address !== advertised
+    ) {
       this.restart(1);
       return;
     }
-    const underWay = this.options.clock.monotonic() - this.startedAt < PATIENCE_MS;
-    if (this.current !== null && (this.current.isWelcome || underWay)) return;
+    const isRecent = this.options.clock.monotonic() - this.startedAt < STALE_ATTEMPT_MS;
+    if (this.current !== null && (this.current.hasResponded || isRecent)) return;
     this.restart();
   }
 
@@ -91,13 +96,13 @@ export class Dialer {
   }
 
   /** Closes the connection and redials after the backoff delay. */
-  again(): void {
+  reconnect(): void {
     this.drop();
-    this.later(this.backoff.next());
+    this.scheduleDial(this.backoff.next());
   }
 
   /** Resets the backoff once the connection is up. */
-  settled(): void {
+  markConnected(): void {
     this.backoff.reset();
     this.attempts = 0;
   }
@@ -114,14 +119,14 @@ export class Dialer {
     this.current = null;
   }
 
-  private later(ms: number): void {
+  private scheduleDial(ms: number): void {
     if (this.closed) return;
     this.timer?.cancel();
     this.timer = this.options.clock.after(ms, () => this.dial());
   }
 
   private nextAddress(): string | null {
-    const known = [this.configured, this.learned].filter((address) => address !== null);
+    const known = [this.configured, this.advertised].filter((address) => address !== null);
     const address = known[this.attempts % Math.max(1, known.length)] ?? null;
     this.attempts += 1;
     return address;
@@ -133,27 +138,27 @@ export class Dialer {
     if (this.closed || address === null) return;
     const { limits, clock } = this.options;
     this.startedAt = clock.monotonic();
-    const attempt: Dial = new Dial(
-      { address, hello: this.on.hello(), limits, clock },
+    const attempt: DialAttempt = new DialAttempt(
+      { address, hello: this.events.hello(), limits, clock },
       {
-        ...this.on,
-        welcomed: (hello) => this.on.welcomed(hello, attempt),
-        broken: (why, refused) => this.broken(attempt, why, refused),
+        ...this.events,
+        onWelcome: (hello) => this.events.onWelcome(hello, attempt),
+        onDisconnect: (reason, refused) => this.onDisconnect(attempt, reason, refused),
       },
     );
     this.current = attempt;
   }
 
-  private broken(attempt: Dial, why: string, refused: boolean): void {
+  private onDisconnect(attempt: DialAttempt, reason: string, refused: boolean): void {
     if (this.current !== attempt) return;
     this.current = null;
     const { limits, random } = this.options;
-    if (refused && why !== 'old-link') {
-      this.on.refused(why);
-      this.later(limits.refusedBackoffMs / 2 + random.below(limits.refusedBackoffMs));
+    if (refused && reason !== 'old-link') {
+      this.events.onRefused(reason);
+      this.scheduleDial(limits.refusedBackoffMs / 2 + random.below(limits.refusedBackoffMs));
     } else {
-      this.later(this.backoff.next());
+      this.scheduleDial(this.backoff.next());
     }
-    this.on.broken(why);
+    this.events.onDisconnect(reason);
   }
 }

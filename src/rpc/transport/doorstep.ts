@@ -11,36 +11,36 @@ import { stripPort } from '../../common/logging/rate-limited-log.js';
  * Enough for a whole cluster connecting at once, and within the file descriptors reserved for
  * non-client use.
  */
-export const MAX_STRANGERS = 64;
+export const MAX_PENDING_HANDSHAKES = 64;
 
-export class Doorstep {
+export class PendingHandshakes {
   /** Keyed by remote `host:port`, oldest first. */
-  private readonly waiting = new Map<string, Socket>();
+  private readonly sockets = new Map<string, Socket>();
 
-  arrive(socket: Socket): void {
-    const from = peerAddress(socket);
-    if (this.waiting.size >= MAX_STRANGERS) this.sendAway();
-    this.waiting.set(from, socket);
+  add(socket: Socket): void {
+    const remote = peerAddress(socket);
+    if (this.sockets.size >= MAX_PENDING_HANDSHAKES) this.evict();
+    this.sockets.set(remote, socket);
     socket.on('close', () => {
       // A newer connection may have reused the port.
-      if (this.waiting.get(from) === socket) this.waiting.delete(from);
+      if (this.sockets.get(remote) === socket) this.sockets.delete(remote);
     });
   }
 
   /** Stops tracking a connection whose handshake succeeded. */
-  letIn(from: string): void {
-    this.waiting.delete(from);
+  complete(remote: string): void {
+    this.sockets.delete(remote);
   }
 
-  private sendAway(): void {
+  private evict(): void {
     const byHost = new Map<string, string[]>();
-    for (const from of this.waiting.keys()) {
-      const host = stripPort(from);
-      byHost.set(host, [...(byHost.get(host) ?? []), from]);
+    for (const remote of this.sockets.keys()) {
+      const host = stripPort(remote);
+      byHost.set(host, [...(byHost.get(host) ?? []), remote]);
     }
-    const [most = []] = [...byHost.values()].sort((a, b) => b.length - a.length);
-    const [oldest = ''] = most;
-    this.waiting.get(oldest)?.destroy();
-    this.waiting.delete(oldest);
+    const [busiestHost = []] = [...byHost.values()].sort((a, b) => b.length - a.length);
+    const [oldest = ''] = busiestHost;
+    this.sockets.get(oldest)?.destroy();
+    this.sockets.delete(oldest);
   }
 }

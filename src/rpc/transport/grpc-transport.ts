@@ -20,17 +20,23 @@ import { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
 import { decodeHello, encodeWelcome, type HelloFrame } from '../codec/peer-codec.js';
 import type { SnapshotTotals } from '../codec/snapshot-codec.js';
 import { WireError } from '../codec/wire-error.js';
-import type { CallDone } from './call-lane.js';
+import type { CallCallback } from './call-lane.js';
 import { addPeerService, bindPeerServer, createPeerServer, type StreamName } from './channel.js';
-import { Doorstep } from './doorstep.js';
+import { PendingHandshakes } from './doorstep.js';
 import { CallError, SnapshotError } from './errors.js';
-import { judgeHello } from './handshake.js';
+import { validateHello } from './handshake.js';
 import { checkTransportLimits } from './limits.js';
-import { Peer, type PeerHost } from './peer.js';
+import { Peer, type PeerContext } from './peer.js';
 import { SnapshotFetch } from './snapshot-fetch.js';
 import { SnapshotOffers } from './snapshot-offers.js';
 import type { SnapshotCall } from './snapshot-pump.js';
-import type { NodeBeat, PeerMessage, PeerProcess, SnapshotHeader, Transport } from './transport.js';
+import type {
+  NodeHeartbeat,
+  PeerMessage,
+  PeerProcess,
+  SnapshotHeader,
+  Transport,
+} from './transport.js';
 import type { GrpcTransportOptions, RefusalReason } from './types.js';
 
 export interface GrpcTransport extends Transport {
@@ -38,46 +44,48 @@ export interface GrpcTransport extends Transport {
   readonly address: string;
 }
 
-type InCall = ServerWritableStream<Buffer, Buffer>;
+type InboundCall = ServerWritableStream<Buffer, Buffer>;
 
-class GrpcNode implements PeerHost {
+class GrpcNode implements PeerContext {
   readonly options: GrpcTransportOptions;
   readonly server;
   private readonly peers = new Map<NodeId, Peer>();
   private readonly offers: SnapshotOffers;
   private readonly fetches = new Set<SnapshotFetch>();
-  private readonly strangers: RateLimitedLog;
-  private readonly doorstep = new Doorstep();
+  private readonly refusalLog: RateLimitedLog;
+  private readonly pendingHandshakes = new PendingHandshakes();
   private listener: Listener | null = null;
   private advertise = '';
-  private link = 0;
-  private flushWanted = false;
-  private sweeping = false;
+  private lastAttempt = 0;
+  private flushScheduled = false;
+  private sweepScheduled = false;
   private closed = false;
 
   constructor(options: GrpcTransportOptions) {
     checkTransportLimits(options.limits);
     this.options = options;
-    this.strangers = new RateLimitedLog(options.clock, options.logger);
+    this.refusalLog = new RateLimitedLog(options.clock, options.logger);
     this.server = createPeerServer(options.limits);
     this.offers = new SnapshotOffers({
       options,
-      refusal: (hello) => this.refusalOf(hello),
+      checkHello: (hello) => this.checkInboundHello(hello),
       welcome: (to) => this.hello(to, 0),
-      accepted: (call) => this.doorstep.letIn(call.getPeer()),
+      accepted: (call) => this.pendingHandshakes.complete(call.getPeer()),
     });
     addPeerService(this.server, {
-      control: (call: InCall) => this.serve('control', call),
-      append: (call: InCall) => this.serve('append', call),
-      call: (call: InCall) => this.serve('call', call),
+      control: (call: InboundCall) => this.serve('control', call),
+      append: (call: InboundCall) => this.serve('append', call),
+      call: (call: InboundCall) => this.serve('call', call),
       snapshot: (call: SnapshotCall) => this.offers.serve(call),
-      join: (question) => (this.closed ? null : (options.onStranger?.(question) ?? null)),
+      join: (request) => (this.closed ? null : (options.onPreJoin?.(request) ?? null)),
     });
   }
 
   async listen(): Promise<string> {
     const { listen, advertise } = this.options;
-    this.listener = await bindPeerServer(this.server, listen, (it) => this.doorstep.arrive(it));
+    this.listener = await bindPeerServer(this.server, listen, (socket) =>
+      this.pendingHandshakes.add(socket),
+    );
     const address = withPort(listen, this.listener.port);
     this.advertise = advertise ?? address;
     return address;
@@ -85,43 +93,49 @@ class GrpcNode implements PeerHost {
 
   // PeerContext implementation.
 
-  hello(to: NodeId, link: 0 | null): HelloFrame {
-    if (link === null) this.link += 1;
+  hello(to: NodeId, lastAttempt: 0 | null): HelloFrame {
+    if (lastAttempt === null) this.lastAttempt += 1;
     const { self: node, identity } = this.options;
-    return { ...identity, node, to, advertise: this.advertise, link: link ?? this.link };
+    return {
+      ...identity,
+      node,
+      to,
+      advertise: this.advertise,
+      link: lastAttempt ?? this.lastAttempt,
+    };
   }
 
-  judge(hello: HelloFrame, met: PeerProcess | null): RefusalReason | null {
+  checkHello(hello: HelloFrame, lastSeen: PeerProcess | null): RefusalReason | null {
     const { self, identity, checkPeer } = this.options;
-    return judgeHello({ self, identity, checkPeer }, hello, met);
+    return validateHello({ self, identity, checkPeer }, hello, lastSeen);
   }
 
-  wantsFlush(): void {
-    if (this.flushWanted) return;
-    this.flushWanted = true;
+  scheduleFlush(): void {
+    if (this.flushScheduled) return;
+    this.flushScheduled = true;
     this.options.clock.defer(() => {
-      this.flushWanted = false;
+      this.flushScheduled = false;
       this.flush();
     });
   }
 
-  wantsSweep(): void {
-    if (this.sweeping) return;
-    this.sweeping = true;
+  scheduleSweep(): void {
+    if (this.sweepScheduled) return;
+    this.sweepScheduled = true;
     const { clock, limits } = this.options;
     clock.after(limits.callSweepMs, () => {
-      this.sweeping = false;
+      this.sweepScheduled = false;
       let waiting = 0;
       for (const peer of this.peers.values()) {
-        peer.lanes.sweep();
-        waiting += peer.lanes.callsWaiting;
+        peer.queues.sweep();
+        waiting += peer.queues.pendingCalls;
       }
-      if (waiting > 0 && !this.closed) this.wantsSweep();
+      if (waiting > 0 && !this.closed) this.scheduleSweep();
     });
   }
 
   onOffer(peer: Peer, offer: number): void {
-    const { address, met } = peer;
+    const { address, lastSeen } = peer;
     let running = 0;
     for (const { from } of this.fetches) if (from === peer.node) running += 1;
     if (address === null || running >= this.options.limits.maxSnapshotFetches) return;
@@ -130,8 +144,8 @@ class GrpcNode implements PeerHost {
       address,
       offer,
       hello: this.hello(peer.node, 0),
-      refusal: (hello) =>
-        hello.node === peer.node && hello.bootId === met?.bootId ? null : 'wrong-node',
+      checkHello: (hello) =>
+        hello.node === peer.node && hello.bootId === lastSeen?.bootId ? null : 'wrong-node',
       done: (ended) => this.fetches.delete(ended),
     });
     this.fetches.add(fetch);
@@ -147,20 +161,26 @@ class GrpcNode implements PeerHost {
   // Transport implementation.
 
   send(to: NodeId, message: PeerMessage): void {
-    this.peers.get(to)?.lanes.send(message);
+    this.peers.get(to)?.queues.send(message);
   }
 
-  beat(to: NodeId, beat: NodeBeat): void {
-    this.peers.get(to)?.lanes.beat(beat);
+  heartbeat(to: NodeId, heartbeat: NodeHeartbeat): void {
+    this.peers.get(to)?.queues.heartbeat(heartbeat);
   }
 
   flush(): void {
-    for (const peer of this.peers.values()) peer.lanes.flush();
+    for (const peer of this.peers.values()) peer.queues.flush();
   }
 
-  request(to: NodeId, method: number, body: Uint8Array, timeoutMs: number, done: CallDone): void {
+  request(
+    to: NodeId,
+    method: number,
+    body: Uint8Array,
+    timeoutMs: number,
+    done: CallCallback,
+  ): void {
     const peer = this.peers.get(to);
-    if (peer !== undefined) peer.lanes.request(method, body, timeoutMs, done);
+    if (peer !== undefined) peer.queues.request(method, body, timeoutMs, done);
     else done(new CallError('not-sent', `node ${to} is not a known peer`), Buffer.alloc(0));
   }
 
@@ -174,14 +194,14 @@ class GrpcNode implements PeerHost {
     if (!peer?.up) {
       return Promise.reject(new SnapshotError('not-sent', `node ${to} is not connected`));
     }
-    return this.offers.send(to, { header, chunks, summary }, (offer) => peer.lanes.offer(offer));
+    return this.offers.send(to, { header, chunks, summary }, (offer) => peer.queues.offer(offer));
   }
 
   setPeers(peers: ReadonlyMap<NodeId, string>): void {
     if (this.closed) return;
     for (const [node, address] of peers) {
       if (node === this.options.self) continue;
-      this.peerOf(node).configure(address);
+      this.getOrCreatePeer(node).configure(address);
     }
     for (const peer of [...this.peers.values()]) {
       // Keep peers that dialed in but were never configured: they may be joining.
@@ -202,12 +222,12 @@ class GrpcNode implements PeerHost {
     for (const fetch of [...this.fetches]) fetch.abort('the transport is closing');
     this.listener?.close();
     this.server.forceShutdown();
-    this.strangers.flush();
+    this.refusalLog.flush();
   }
 
   // Inbound streams.
 
-  private peerOf(node: NodeId): Peer {
+  private getOrCreatePeer(node: NodeId): Peer {
     const known = this.peers.get(node);
     if (known !== undefined) return known;
     const peer = new Peer(this, node);
@@ -215,11 +235,11 @@ class GrpcNode implements PeerHost {
     return peer;
   }
 
-  private refusalOf(hello: HelloFrame): RefusalReason | null {
-    return this.judge(hello, this.peers.get(hello.node)?.reached ?? null);
+  private checkInboundHello(hello: HelloFrame): RefusalReason | null {
+    return this.checkHello(hello, this.peers.get(hello.node)?.lastConnected ?? null);
   }
 
-  private serve(name: StreamName, call: InCall): void {
+  private serve(name: StreamName, call: InboundCall): void {
     // An unhandled 'error' event on a refused stream would crash the process.
     call.on('error', () => call.end());
     let hello: HelloFrame;
@@ -230,20 +250,20 @@ class GrpcNode implements PeerHost {
       this.refuse(call, null, error.message);
       return;
     }
-    const reason = this.refusalOf(hello);
+    const reason = this.checkInboundHello(hello);
     if (reason !== null || this.closed) this.refuse(call, hello, reason ?? 'closing');
     else {
-      this.doorstep.letIn(call.getPeer());
-      this.peerOf(hello.node).attach(name, hello, call);
+      this.pendingHandshakes.complete(call.getPeer());
+      this.getOrCreatePeer(hello.node).attach(name, hello, call);
     }
   }
 
-  private refuse(call: InCall, hello: HelloFrame | null, reason: string): void {
+  private refuse(call: InboundCall, hello: HelloFrame | null, reason: string): void {
     const from = call.getPeer();
     // The log is rate-limited by message, so keep arbitrary decoding errors out of the message
     // text.
-    const sentence = `connection refused: ${hello === null ? 'no hello' : reason}`;
-    this.strangers.warn(from, { peer: hello?.node ?? null, from, reason }, sentence);
+    const message = `connection refused: ${hello === null ? 'no hello' : reason}`;
+    this.refusalLog.warn(from, { peer: hello?.node ?? null, from, reason }, message);
     const refuser = reason === 'old-boot' && hello && { refuser: this.hello(hello.node, null) };
     call.write(encodeWelcome({ kind: 'refused', reason, ...refuser }));
     call.end();
@@ -264,13 +284,13 @@ export async function openGrpcTransport(options: GrpcTransportOptions): Promise<
       assert(to !== options.self, 'a node cannot send to itself');
       node.send(to, message);
     },
-    beat: (to, beat) => node.beat(to, beat),
+    heartbeat: (to, heartbeat) => node.heartbeat(to, heartbeat),
     flush: () => node.flush(),
     request: (to, method, body, timeoutMs, done) => node.request(to, method, body, timeoutMs, done),
     call: (to, method, body, timeoutMs) =>
       new Promise((resolve, reject) => {
-        node.request(to, method, body, timeoutMs, (error, answer) =>
-          error === null ? resolve(answer) : reject(error),
+        node.request(to, method, body, timeoutMs, (error, response) =>
+          error === null ? resolve(response) : reject(error),
         );
       }),
     sendSnapshot: (to, header, chunks, summary) => node.sendSnapshot(to, header, chunks, summary),

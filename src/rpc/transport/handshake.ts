@@ -4,7 +4,7 @@ import type { HelloFrame } from '../codec/peer-codec.js';
 import type { PeerProcess } from './transport.js';
 import type { Identity, PeerHello, RefusalReason } from './types.js';
 
-export interface Judge {
+export interface HandshakeContext {
   readonly self: NodeId;
   readonly identity: Identity;
   readonly checkPeer: (hello: PeerHello) => RefusalReason | null;
@@ -25,19 +25,19 @@ export function commonVersion(a: Identity['versions'], b: Identity['versions']):
  * Returns the reason to refuse a hello, or null. `lastSeen` is the peer's previously connected
  * process, if any.
  */
-export function judgeHello(
-  judge: Judge,
+export function validateHello(
+  context: HandshakeContext,
   hello: HelloFrame,
-  met: PeerProcess | null,
+  lastSeen: PeerProcess | null,
 ): RefusalReason | null {
-  const { self, identity } = judge;
+  const { self, identity } = context;
   if (hello.clusterId !== identity.clusterId) return 'wrong-cluster';
   if (hello.to !== self || hello.node === self) return 'wrong-node';
   if (commonVersion(identity.versions, hello.versions) === null) return 'no-common-version';
   // Check identity first: a replaced disk also resets the boot count, and `wrong-disk` is the
   // clearer reason.
-  const no = judge.checkPeer(toPeerHello(hello));
-  if (no !== null) return no;
-  const isOther = met?.diskId === hello.diskId && met.bootId !== hello.bootId;
-  return isOther && hello.bootCount <= met.bootCount ? 'old-boot' : null;
+  const refusal = context.checkPeer(toPeerHello(hello));
+  if (refusal !== null) return refusal;
+  const isDifferentBoot = lastSeen?.diskId === hello.diskId && lastSeen.bootId !== hello.bootId;
+  return isDifferentBoot && hello.bootCount <= lastSeen.bootCount ? 'old-boot' : null;
 }

@@ -16,7 +16,11 @@ import { JOIN_PATH } from './channel.js';
  *
  * @throws {RkvError} `UNREACHABLE`, `TIMEOUT`, or `NOT_READY` if the node is still starting.
  */
-export function knock(address: string, question: unknown, timeoutMs: number): Promise<unknown> {
+export function sendPreJoin(
+  address: string,
+  request: unknown,
+  timeoutMs: number,
+): Promise<unknown> {
   const client = new Client(address, credentials.createInsecure(), {
     'grpc.use_local_subchannel_pool': 1,
     'grpc.enable_http_proxy': 0,
@@ -27,19 +31,19 @@ export function knock(address: string, question: unknown, timeoutMs: number): Pr
     client.makeUnaryRequest(
       JOIN_PATH,
       jsonCodec.encode,
-      (bytes: Buffer) => ({ answer: jsonCodec.decode(bytes) }),
-      question,
+      (bytes: Buffer) => ({ body: jsonCodec.decode(bytes) }),
+      request,
       { deadline: Date.now() + timeoutMs },
       (error, reply) => {
         client.close();
-        if (error === null) resolve(reply?.answer);
-        else reject(failureOf(error, address));
+        if (error === null) resolve(reply?.body);
+        else reject(toRkvError(error, address));
       },
     );
   });
 }
 
-function failureOf(error: ServiceError, address: string): RkvError {
+function toRkvError(error: ServiceError, address: string): RkvError {
   switch (error.code) {
     case status.FAILED_PRECONDITION:
       return new RkvError('NOT_READY', `${address} is starting`);
@@ -59,7 +63,7 @@ function failureOf(error: ServiceError, address: string): RkvError {
  * Resolves `host:port` to all its `ip:port` addresses. Returns none on failure or after
  * `timeoutMs`, since the system resolver can take 30 seconds to give up.
  */
-export async function recordsOf(
+export async function resolveAddresses(
   address: string,
   timeoutMs: number,
   resolver: typeof lookupAll = lookupAll,

@@ -6,7 +6,7 @@ import { assert } from '../../common/assert.js';
 
 export interface TransportLimits {
   /** Envelopes larger than this are split into fragments. */
-  readonly pieceBytes: number;
+  readonly fragmentBytes: number;
   /** Maximum gRPC message size. */
   readonly maxMessageBytes: number;
   /** Maximum size of a reassembled envelope, which bounds the largest entry or request. */
@@ -14,12 +14,12 @@ export interface TransportLimits {
   /** HTTP/2 flow-control window per stream and connection. The protocol default is 64 KiB. */
   readonly flowWindowBytes: number;
   /** Bytes buffered in a stream before back-pressure applies. */
-  readonly writeAheadBytes: number;
+  readonly writeBufferBytes: number;
 
   /** Unacknowledged append envelopes allowed before further appends are batched. */
   readonly appendWindowEnvelopes: number;
   /** A batch of this size is sent even if `appendWindowEnvelopes` is reached. */
-  readonly appendGatherBytes: number;
+  readonly appendBatchBytes: number;
   /** Unacknowledged append bytes at which even full batches wait. */
   readonly appendWindowBytes: number;
   /** Queued append bytes per peer. When full, new appends are dropped. */
@@ -59,13 +59,13 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 
 export const DEFAULT_TRANSPORT_LIMITS: TransportLimits = {
-  pieceBytes: MIB,
+  fragmentBytes: MIB,
   maxMessageBytes: 4 * MIB,
   maxEnvelopeBytes: 24 * MIB,
   flowWindowBytes: 8 * MIB,
-  writeAheadBytes: 2 * MIB,
+  writeBufferBytes: 2 * MIB,
   appendWindowEnvelopes: 2,
-  appendGatherBytes: 256 * KIB,
+  appendBatchBytes: 256 * KIB,
   appendWindowBytes: 8 * MIB,
   appendQueueBytes: 32 * MIB,
   controlQueueMessages: 8192,
@@ -95,12 +95,18 @@ export function checkTransportLimits(limits: TransportLimits): TransportLimits {
       `${name} must be a non-negative integer, got ${value}`,
     );
   }
-  const { pieceBytes, maxMessageBytes, maxEnvelopeBytes, appendWindowBytes } = limits;
-  assert(pieceBytes > 0, 'fragmentBytes must be positive');
-  assert(pieceBytes + OVERHEAD_BYTES <= maxMessageBytes, 'a fragment must fit in maxMessageBytes');
-  assert(pieceBytes <= maxEnvelopeBytes, 'a fragment must fit in maxEnvelopeBytes');
-  assert(limits.appendGatherBytes <= pieceBytes, 'appendBatchBytes must not exceed fragmentBytes');
-  assert(pieceBytes <= appendWindowBytes, 'a fragment must fit in appendWindowBytes');
+  const { fragmentBytes, maxMessageBytes, maxEnvelopeBytes, appendWindowBytes } = limits;
+  assert(fragmentBytes > 0, 'fragmentBytes must be positive');
+  assert(
+    fragmentBytes + OVERHEAD_BYTES <= maxMessageBytes,
+    'a fragment must fit in maxMessageBytes',
+  );
+  assert(fragmentBytes <= maxEnvelopeBytes, 'a fragment must fit in maxEnvelopeBytes');
+  assert(
+    limits.appendBatchBytes <= fragmentBytes,
+    'appendBatchBytes must not exceed fragmentBytes',
+  );
+  assert(fragmentBytes <= appendWindowBytes, 'a fragment must fit in appendWindowBytes');
   assert(
     appendWindowBytes <= limits.appendQueueBytes,
     'appendWindowBytes must not exceed appendQueueBytes',
@@ -109,7 +115,7 @@ export function checkTransportLimits(limits: TransportLimits): TransportLimits {
     maxEnvelopeBytes <= limits.callQueueBytes,
     'maxEnvelopeBytes must not exceed callQueueBytes',
   );
-  assert(limits.flowWindowBytes >= pieceBytes, 'a fragment must fit in flowWindowBytes');
+  assert(limits.flowWindowBytes >= fragmentBytes, 'a fragment must fit in flowWindowBytes');
   assert(limits.appendWindowEnvelopes >= 1, 'appendWindowEnvelopes must be positive');
   assert(limits.backoffMinMs >= 1, 'backoffMinMs must be positive');
   assert(limits.refusedBackoffMs >= 1, 'refusedBackoffMs must be positive');

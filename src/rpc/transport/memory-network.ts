@@ -5,7 +5,7 @@
  */
 import type { Clock } from '../../common/clock.js';
 import type { NodeId } from '../../common/ids.js';
-import type { CallDone } from './call-lane.js';
+import type { CallCallback } from './call-lane.js';
 import type { TransportLimits } from './limits.js';
 import { MemoryNode } from './memory-node.js';
 import type { PeerMessage, Transport, TransportHandler } from './transport.js';
@@ -19,18 +19,24 @@ export interface MemoryNodeOptions {
 }
 
 export interface MemoryTransport extends Transport {
-  request(to: NodeId, method: number, body: Uint8Array, timeoutMs: number, done: CallDone): void;
+  request(
+    to: NodeId,
+    method: number,
+    body: Uint8Array,
+    timeoutMs: number,
+    done: CallCallback,
+  ): void;
 }
 
 /** Returns true to drop a message silently. */
-export type LossRule = (from: NodeId, to: NodeId, message: PeerMessage) => boolean;
+export type DropFilter = (from: NodeId, to: NodeId, message: PeerMessage) => boolean;
 
 type Delivery = () => void;
 
 export class MemoryNetwork {
   /** While set, deliveries wait for `deliverOne` or `deliverAll`. */
-  held = false;
-  loses: LossRule | null = null;
+  paused = false;
+  dropFilter: DropFilter | null = null;
   private readonly nodes = new Map<NodeId, MemoryNode>();
   private readonly cuts = new Set<string>();
   private queue: Delivery[] = [];
@@ -46,18 +52,18 @@ export class MemoryNetwork {
 
   /** Partitions two nodes. Both see the disconnect immediately, as when a process dies. */
   cut(a: NodeId, b: NodeId): void {
-    this.cuts.add(pairOf(a, b));
-    this.nodes.get(a)?.lose(b, 'cut');
-    this.nodes.get(b)?.lose(a, 'cut');
+    this.cuts.add(pairKey(a, b));
+    this.nodes.get(a)?.disconnect(b, 'cut');
+    this.nodes.get(b)?.disconnect(a, 'cut');
   }
 
   heal(a: NodeId, b: NodeId): void {
-    this.cuts.delete(pairOf(a, b));
+    this.cuts.delete(pairKey(a, b));
     const node = this.nodes.get(a);
-    if (node !== undefined) this.meet(node, b);
+    if (node !== undefined) this.tryConnect(node, b);
   }
 
-  get waiting(): number {
+  get pendingDeliveries(): number {
     return this.queue.length;
   }
 
@@ -86,19 +92,19 @@ export class MemoryNetwork {
   remove(node: MemoryNode): void {
     if (this.nodes.get(node.self) !== node) return;
     this.nodes.delete(node.self);
-    for (const other of this.nodes.values()) other.lose(node.self, 'closed');
+    for (const other of this.nodes.values()) other.disconnect(node.self, 'closed');
   }
 
   /**
    * Connects two nodes if both are open, they are not partitioned, and one lists the other as a
    * peer.
    */
-  meet(node: MemoryNode, to: NodeId): void {
-    this.carry(node.clock, () => {
+  tryConnect(node: MemoryNode, to: NodeId): void {
+    this.enqueue(node.clock, () => {
       const other = this.nodes.get(to);
       if (other === undefined || this.nodes.get(node.self) !== node) return;
-      if (this.cuts.has(pairOf(node.self, to)) || node.connected(to)) return;
-      if (!node.knows(to) && !other.knows(node.self)) return;
+      if (this.cuts.has(pairKey(node.self, to)) || node.connected(to)) return;
+      if (!node.hasConfiguredPeer(to) && !other.hasConfiguredPeer(node.self)) return;
       const link = { ends: [node, other] } as const;
       node.connect(link);
       other.connect(link);
@@ -106,21 +112,22 @@ export class MemoryNetwork {
   }
 
   /** Connects a newly opened node to the nodes that list it as a peer. */
-  announce(newcomer: MemoryNode): void {
+  announce(opened: MemoryNode): void {
     for (const node of this.nodes.values()) {
-      if (node !== newcomer && node.knows(newcomer.self)) this.meet(node, newcomer.self);
+      if (node !== opened && node.hasConfiguredPeer(opened.self))
+        this.tryConnect(node, opened.self);
     }
   }
 
-  carry(clock: Clock, delivery: Delivery): void {
+  enqueue(clock: Clock, delivery: Delivery): void {
     this.queue.push(delivery);
-    if (this.running || this.held) return;
+    if (this.running || this.paused) return;
     this.running = true;
     clock.defer(() => {
       this.running = false;
-      if (!this.held) this.deliverAll();
+      if (!this.paused) this.deliverAll();
     });
   }
 }
 
-const pairOf = (a: NodeId, b: NodeId): string => (a < b ? `${a}-${b}` : `${b}-${a}`);
+const pairKey = (a: NodeId, b: NodeId): string => (a < b ? `${a}-${b}` : `${b}-${a}`);

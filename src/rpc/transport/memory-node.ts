@@ -12,20 +12,20 @@ import {
   type Received,
 } from '../codec/peer-codec.js';
 import type { SnapshotTotals } from '../codec/snapshot-codec.js';
-import { type CallDone, NO_BODY } from './call-lane.js';
+import { type CallCallback, NO_BODY } from './call-lane.js';
 import { CallError, SnapshotError } from './errors.js';
 import { checkTransportLimits } from './limits.js';
 import type { MemoryNetwork, MemoryNodeOptions, MemoryTransport } from './memory-network.js';
-import { PeerLanes } from './peer-lanes.js';
-import type { NodeBeat, PeerMessage, SnapshotHeader } from './transport.js';
+import { PeerQueues } from './peer-lanes.js';
+import type { NodeHeartbeat, PeerMessage, SnapshotHeader } from './transport.js';
 
 /** A connection between two nodes. Object identity distinguishes reconnects. */
 export interface MemoryLink {
   readonly ends: readonly [MemoryNode, MemoryNode];
 }
 
-interface Acquaintance {
-  readonly lanes: PeerLanes;
+interface MemoryPeer {
+  readonly queues: PeerQueues;
   link: MemoryLink | null;
 }
 
@@ -35,10 +35,10 @@ export class MemoryNode implements MemoryTransport {
   readonly clock: Clock;
   private readonly network: MemoryNetwork;
   private readonly options: MemoryNodeOptions;
-  private readonly acquaintances = new Map<NodeId, Acquaintance>();
-  private listed: ReadonlySet<NodeId> = new Set();
-  private flushWanted = false;
-  private sweeping = false;
+  private readonly peers = new Map<NodeId, MemoryPeer>();
+  private configuredPeers: ReadonlySet<NodeId> = new Set();
+  private flushScheduled = false;
+  private sweepScheduled = false;
   private closed = false;
 
   constructor(network: MemoryNetwork, options: MemoryNodeOptions) {
@@ -54,27 +54,33 @@ export class MemoryNode implements MemoryTransport {
   // Transport implementation.
 
   send(to: NodeId, message: PeerMessage): void {
-    this.acquaintances.get(to)?.lanes.send(message);
+    this.peers.get(to)?.queues.send(message);
   }
 
-  beat(to: NodeId, beat: NodeBeat): void {
-    this.acquaintances.get(to)?.lanes.beat(beat);
+  heartbeat(to: NodeId, heartbeat: NodeHeartbeat): void {
+    this.peers.get(to)?.queues.heartbeat(heartbeat);
   }
 
   flush(): void {
-    for (const { lanes } of this.acquaintances.values()) lanes.flush();
+    for (const { queues } of this.peers.values()) queues.flush();
   }
 
-  request(to: NodeId, method: number, body: Uint8Array, timeoutMs: number, done: CallDone): void {
-    const lanes = this.acquaintances.get(to)?.lanes;
-    if (lanes !== undefined) lanes.request(method, body, timeoutMs, done);
+  request(
+    to: NodeId,
+    method: number,
+    body: Uint8Array,
+    timeoutMs: number,
+    done: CallCallback,
+  ): void {
+    const queues = this.peers.get(to)?.queues;
+    if (queues !== undefined) queues.request(method, body, timeoutMs, done);
     else done(new CallError('not-sent', `node ${to} is not a known peer`), NO_BODY);
   }
 
   call(to: NodeId, method: number, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
-      this.request(to, method, body, timeoutMs, (error, answer) =>
-        error === null ? resolve(answer) : reject(error),
+      this.request(to, method, body, timeoutMs, (error, response) =>
+        error === null ? resolve(response) : reject(error),
       );
     });
   }
@@ -85,28 +91,28 @@ export class MemoryNode implements MemoryTransport {
     chunks: AsyncIterable<Uint8Array>,
     summary: () => SnapshotTotals,
   ): Promise<void> {
-    const link = this.acquaintances.get(to)?.link ?? null;
+    const link = this.peers.get(to)?.link ?? null;
     if (link === null) throw new SnapshotError('not-sent', `node ${to} is not connected`);
-    const mustStand = (): void => {
-      if (this.acquaintances.get(to)?.link !== link) {
+    const ensureConnected = (): void => {
+      if (this.peers.get(to)?.link !== link) {
         throw new SnapshotError('lost', `lost the connection to node ${to}`);
       }
     };
-    const refusing = <T>(task: () => T | Promise<T>): Promise<T> =>
+    const runOnReceiver = <T>(task: () => T | Promise<T>): Promise<T> =>
       Promise.resolve()
         .then(task)
         .catch((error: unknown) => {
           throw new SnapshotError('refused', error instanceof Error ? error.message : 'refused');
         });
     const receiver = this.other(link);
-    const sink = await refusing(() => receiver.options.handler.onSnapshot(this.self, header));
+    const sink = await runOnReceiver(() => receiver.options.handler.onSnapshot(this.self, header));
     try {
       for await (const chunk of chunks) {
-        mustStand();
-        await refusing(() => sink.chunk(Buffer.from(chunk)));
-        mustStand();
+        ensureConnected();
+        await runOnReceiver(() => sink.chunk(Buffer.from(chunk)));
+        ensureConnected();
       }
-      await refusing(() => sink.finish(summary()));
+      await runOnReceiver(() => sink.finish(summary()));
     } catch (error) {
       const refused = error instanceof SnapshotError && error.outcome === 'refused';
       if (!refused) sink.abort(error instanceof Error ? error.message : String(error));
@@ -115,58 +121,64 @@ export class MemoryNode implements MemoryTransport {
   }
 
   setPeers(peers: ReadonlyMap<NodeId, string>): void {
-    const before = this.listed;
-    this.listed = new Set([...peers.keys()].filter((node) => node !== this.self));
+    const before = this.configuredPeers;
+    this.configuredPeers = new Set([...peers.keys()].filter((node) => node !== this.self));
     for (const node of before) {
-      if (this.listed.has(node)) continue;
+      if (this.configuredPeers.has(node)) continue;
       const other = this.network.find(node);
-      this.lose(node, 'removed');
-      other?.lose(this.self, 'removed');
-      this.acquaintances.delete(node);
+      this.disconnect(node, 'removed');
+      other?.disconnect(this.self, 'removed');
+      this.peers.delete(node);
     }
-    for (const node of this.listed) this.network.meet(this, node);
+    for (const node of this.configuredPeers) this.network.tryConnect(this, node);
   }
 
   connected(peer: NodeId): boolean {
-    return this.acquaintances.get(peer)?.link != null;
+    return this.peers.get(peer)?.link != null;
   }
 
   async close(): Promise<void> {
     if (this.closed) return;
     this.closed = true;
     this.network.remove(this);
-    for (const node of this.acquaintances.keys()) this.lose(node, 'closed');
+    for (const node of this.peers.keys()) this.disconnect(node, 'closed');
   }
 
   // Used by MemoryNetwork and other nodes.
 
-  knows(node: NodeId): boolean {
-    return this.listed.has(node);
+  hasConfiguredPeer(node: NodeId): boolean {
+    return this.configuredPeers.has(node);
   }
 
   connect(link: MemoryLink): void {
     const other = this.other(link);
-    const known = this.acquaintance(other.self);
-    known.link = link;
-    known.lanes.connect({
-      open: () => true,
+    const existing = this.getOrCreatePeer(other.self);
+    existing.link = link;
+    existing.queues.connect({
+      isWritable: () => true,
       control: (frame) =>
-        this.carry(link, encodeControl(frame), decodeControl, (lanes, got) => lanes.onControl(got)),
+        this.transmit(link, encodeControl(frame), decodeControl, (queues, decoded) =>
+          queues.onControl(decoded),
+        ),
       appends: (frame) =>
-        this.carry(link, encodeAppends(frame), decodeAppends, (lanes, got) => lanes.onAppend(got)),
+        this.transmit(link, encodeAppends(frame), decodeAppends, (queues, decoded) =>
+          queues.onAppend(decoded),
+        ),
       calls: (frame) =>
-        this.carry(link, encodeCalls(frame), decodeCalls, (lanes, got) => lanes.onCall(got)),
+        this.transmit(link, encodeCalls(frame), decodeCalls, (queues, decoded) =>
+          queues.onCall(decoded),
+        ),
     });
     const { bootId } = other;
     const process = { bootId, bootCount: 1, diskId: `disk of ${other.self}` };
     this.options.handler.onPeerUp(other.self, process);
   }
 
-  lose(node: NodeId, why: string): void {
-    const known = this.acquaintances.get(node);
-    if (known === undefined || known.link === null) return;
-    known.link = null;
-    known.lanes.disconnect(why);
+  disconnect(node: NodeId, reason: string): void {
+    const existing = this.peers.get(node);
+    if (existing === undefined || existing.link === null) return;
+    existing.link = null;
+    existing.queues.disconnect(reason);
     this.options.handler.onPeerDown(node);
   }
 
@@ -174,67 +186,68 @@ export class MemoryNode implements MemoryTransport {
     return a === this ? b : a;
   }
 
-  private acquaintance(node: NodeId): Acquaintance {
-    const known = this.acquaintances.get(node);
-    if (known !== undefined) return known;
-    const lanes = new PeerLanes(node, this.options, {
-      wantsFlush: () => this.wantsFlush(),
-      wantsSweep: () => this.wantsSweep(),
+  private getOrCreatePeer(node: NodeId): MemoryPeer {
+    const existing = this.peers.get(node);
+    if (existing !== undefined) return existing;
+    const queues = new PeerQueues(node, this.options, {
+      scheduleFlush: () => this.scheduleFlush(),
+      scheduleSweep: () => this.scheduleSweep(),
       // Snapshots bypass offers here and go straight to the receiver's handler.
       onOffer: () => undefined,
-      onViolation: (why) => this.lose(node, why),
+      onViolation: (reason) => this.disconnect(node, reason),
     });
-    const made = { lanes, link: null };
-    this.acquaintances.set(node, made);
-    return made;
+    const peer = { lanes: queues, link: null };
+    this.peers.set(node, peer);
+    return peer;
   }
 
   /** Delivers through the real codec, so that encoding and validation are exercised. */
-  private carry<Frame extends ControlFrame | AppendFrame | CallFrame>(
+  private transmit<Frame extends ControlFrame | AppendFrame | CallFrame>(
     link: MemoryLink,
     bytes: Buffer,
     decode: (bytes: Uint8Array) => Received<Frame>,
-    deliver: (lanes: PeerLanes, frame: Frame) => void,
+    deliver: (queues: PeerQueues, frame: Frame) => void,
   ): void {
     const other = this.other(link);
-    this.network.carry(this.clock, () => {
-      const there = other.acquaintances.get(this.self);
+    this.network.enqueue(this.clock, () => {
+      const remote = other.peers.get(this.self);
       // Drop envelopes whose connection has closed in the meantime.
-      if (there?.link !== link || this.acquaintances.get(other.self)?.link !== link) return;
-      const got = decode(bytes);
-      if (got.kind === 'frame') deliver(there.lanes, this.thinned(other.self, got.frame));
+      if (remote?.link !== link || this.peers.get(other.self)?.link !== link) return;
+      const decoded = decode(bytes);
+      if (decoded.kind === 'frame')
+        deliver(remote.queues, this.applyDropFilter(other.self, decoded.frame));
     });
   }
 
-  private thinned<Frame extends ControlFrame | AppendFrame | CallFrame>(
+  private applyDropFilter<Frame extends ControlFrame | AppendFrame | CallFrame>(
     to: NodeId,
     frame: Frame,
   ): Frame {
-    const { loses } = this.network;
-    if (loses === null || !('messages' in frame)) return frame;
-    return { ...frame, messages: frame.messages.filter((m) => !loses(this.self, to, m)) };
+    const { dropFilter } = this.network;
+    if (dropFilter === null || !('messages' in frame)) return frame;
+    return { ...frame, messages: frame.messages.filter((m) => !dropFilter(this.self, to, m)) };
   }
 
-  private wantsFlush(): void {
-    if (this.flushWanted) return;
-    this.flushWanted = true;
+  private scheduleFlush(): void {
+    if (this.flushScheduled) return;
+    this.flushScheduled = true;
     this.clock.defer(() => {
-      this.flushWanted = false;
+      this.flushScheduled = false;
       this.flush();
     });
   }
 
-  private wantsSweep(): void {
-    if (this.sweeping) return;
-    this.sweeping = true;
+  private scheduleSweep(): void {
+    if (this.sweepScheduled) return;
+    this.sweepScheduled = true;
     this.clock.after(this.options.limits.callSweepMs, () => {
-      this.sweeping = false;
+      this.sweepScheduled = false;
       let waiting = 0;
-      for (const { lanes } of this.acquaintances.values()) {
-        lanes.sweep();
-        waiting += lanes.callsWaiting;
+      for (const { queues } of this.peers.values()) {
+        queues.sweep();
+        waiting += queues.pendingCalls;
       }
-      if (waiting > 0 && !this.closed) this.wantsSweep();
+      if (waiting > 0 && !this.closed) this.scheduleSweep();
     });
   }
 }

@@ -15,54 +15,54 @@ import {
 } from '../codec/peer-codec.js';
 import { STREAM_NAMES, type StreamName } from './channel.js';
 import type { TransportLimits } from './limits.js';
-import { createOutlet, type OutCall, type Outlet } from './outlet.js';
-import { cut } from './pieces.js';
+import { createStreamWriter, type StreamWriter, type WritableCall } from './outlet.js';
+import { splitIntoFragments } from './pieces.js';
 
-export interface OutgoingEvents {
+export interface SendStreamsEvents {
   /** The stream is writable again. */
   drain(name: StreamName): void;
-  broken(why: string): void;
+  onDisconnect(reason: string): void;
 }
 
-export class Outgoing {
+export class SendStreams {
   /** The peer's dial attempt number, unique within `bootId`. */
   readonly link: number;
   readonly bootId: string;
   private readonly limits: TransportLimits;
-  private readonly on: OutgoingEvents;
-  private readonly outlets = new Map<StreamName, Outlet>();
+  private readonly events: SendStreamsEvents;
+  private readonly writers = new Map<StreamName, StreamWriter>();
 
-  constructor(hello: HelloFrame, limits: TransportLimits, on: OutgoingEvents) {
+  constructor(hello: HelloFrame, limits: TransportLimits, events: SendStreamsEvents) {
     this.link = hello.link;
     this.bootId = hello.bootId;
     this.limits = limits;
-    this.on = on;
+    this.events = events;
   }
 
   get complete(): boolean {
-    return this.outlets.size === STREAM_NAMES.length;
+    return this.writers.size === STREAM_NAMES.length;
   }
 
   has(name: StreamName): boolean {
-    return this.outlets.has(name);
+    return this.writers.has(name);
   }
 
-  add(name: StreamName, call: OutCall, own: HelloFrame): void {
-    const outlet = createOutlet(call, this.limits.writeAheadBytes, {
-      drain: () => this.on.drain(name),
-      broken: (why) => this.on.broken(why),
+  add(name: StreamName, call: WritableCall, localHello: HelloFrame): void {
+    const writer = createStreamWriter(call, this.limits.writeBufferBytes, {
+      drain: () => this.events.drain(name),
+      onDisconnect: (reason) => this.events.onDisconnect(reason),
     });
-    this.outlets.set(name, outlet);
-    outlet.write(encodeWelcome({ kind: 'accepted', hello: own }));
+    this.writers.set(name, writer);
+    writer.write(encodeWelcome({ kind: 'accepted', hello: localHello }));
   }
 
   /** After this returns false, `drain` fires when the stream is writable again. */
-  open(name: StreamName): boolean {
-    return this.outlets.get(name)?.open ?? false;
+  isWritable(name: StreamName): boolean {
+    return this.writers.get(name)?.writable ?? false;
   }
 
   control(frame: ControlFrame): void {
-    this.outlets.get('control')?.write(encodeControl(frame));
+    this.writers.get('control')?.write(encodeControl(frame));
   }
 
   appends(frame: AppendFrame): void {
@@ -74,19 +74,19 @@ export class Outgoing {
   }
 
   end(): void {
-    for (const outlet of this.outlets.values()) outlet.end();
+    for (const writer of this.writers.values()) writer.end();
   }
 
   private write(name: StreamName, bytes: Buffer, encode: (piece: PieceFrame) => Buffer): void {
-    const outlet = this.outlets.get(name);
-    if (outlet === undefined) return;
-    if (bytes.length <= this.limits.pieceBytes) {
-      outlet.write(bytes);
+    const writer = this.writers.get(name);
+    if (writer === undefined) return;
+    if (bytes.length <= this.limits.fragmentBytes) {
+      writer.write(bytes);
       return;
     }
-    const pieces = cut(bytes, this.limits.pieceBytes);
+    const pieces = splitIntoFragments(bytes, this.limits.fragmentBytes);
     for (const [i, piece] of pieces.entries()) {
-      outlet.write(encode({ piece, last: i === pieces.length - 1 }));
+      writer.write(encode({ piece, last: i === pieces.length - 1 }));
     }
   }
 }

@@ -4,13 +4,13 @@
  */
 import type { ServerWritableStream } from '@grpc/grpc-js';
 
-export type OutCall = Pick<
+export type WritableCall = Pick<
   ServerWritableStream<Buffer, Buffer>,
   'write' | 'end' | 'on' | 'removeAllListeners'
 >;
 
-export interface Outlet {
-  readonly open: boolean;
+export interface StreamWriter {
+  readonly writable: boolean;
   write(bytes: Buffer): void;
   /** Ends the stream without emitting `onDisconnect`. */
   end(): void;
@@ -19,43 +19,43 @@ export interface Outlet {
 /** Matches the object-mode high-water mark of grpc-js streams. */
 const MAX_PENDING_WRITES = 16;
 
-export function createOutlet(
-  call: OutCall,
-  writeAheadBytes: number,
-  on: { readonly drain: () => void; readonly broken: (why: string) => void },
-): Outlet {
+export function createStreamWriter(
+  call: WritableCall,
+  writeBufferBytes: number,
+  events: { readonly drain: () => void; readonly onDisconnect: (reason: string) => void },
+): StreamWriter {
   const pending: number[] = [];
   let pendingBytes = 0;
-  let held = false;
+  let needsDrain = false;
   let ended = false;
-  const isOpen = (): boolean =>
-    !ended && pendingBytes < writeAheadBytes && pending.length < MAX_PENDING_WRITES;
-  const written = (): void => {
+  const isWritable = (): boolean =>
+    !ended && pendingBytes < writeBufferBytes && pending.length < MAX_PENDING_WRITES;
+  const onWritten = (): void => {
     pendingBytes -= pending.shift() ?? 0;
-    if (held && isOpen()) {
-      held = false;
-      on.drain();
+    if (needsDrain && isWritable()) {
+      needsDrain = false;
+      events.drain();
     }
   };
-  const broken = (why: string) => (): void => {
+  const onDisconnect = (reason: string) => (): void => {
     if (ended) return;
     ended = true;
-    on.broken(why);
+    events.onDisconnect(reason);
   };
-  call.on('cancelled', broken('the peer canceled the stream'));
-  call.on('error', broken('the stream failed'));
-  call.on('close', broken('the stream closed'));
+  call.on('cancelled', onDisconnect('the peer canceled the stream'));
+  call.on('error', onDisconnect('the stream failed'));
+  call.on('close', onDisconnect('the stream closed'));
   return {
-    get open() {
-      const open = isOpen();
-      if (!open) held = true;
-      return open;
+    get writable() {
+      const writable = isWritable();
+      if (!writable) needsDrain = true;
+      return writable;
     },
     write(bytes) {
       if (ended) return;
       pending.push(bytes.length);
       pendingBytes += bytes.length;
-      call.write(bytes, written);
+      call.write(bytes, onWritten);
     },
     end() {
       if (ended) return;

@@ -6,102 +6,102 @@ import type { Clock, Timer } from '../../common/clock.js';
 import { monoMs, type NodeId } from '../../common/ids.js';
 import type { CallFrame } from '../codec/call-codec.js';
 import type { AppendFrame, ControlFrame } from '../codec/peer-codec.js';
-import { AppendLane } from './append-lane.js';
-import { type CallDone, CallLane, NO_BODY } from './call-lane.js';
+import { AppendQueue } from './append-lane.js';
+import { type CallCallback, CallQueue, NO_BODY } from './call-lane.js';
 import type { StreamName } from './channel.js';
-import { ControlLane } from './control-lane.js';
+import { ControlQueue } from './control-lane.js';
 import { CallError } from './errors.js';
 import type { TransportLimits } from './limits.js';
-import type { NodeBeat, PeerMessage, TransportHandler } from './transport.js';
+import type { NodeHeartbeat, PeerMessage, TransportHandler } from './transport.js';
 
 /** The sending side of a connection. Its owner calls `onDrain` when a stream is writable again. */
-export interface WayOut {
-  open(name: StreamName): boolean;
+export interface EnvelopeSink {
+  isWritable(name: StreamName): boolean;
   control(frame: ControlFrame): void;
   appends(frame: AppendFrame): void;
   calls(frame: CallFrame): void;
 }
 
-export interface LaneOptions {
+export interface QueueOptions {
   readonly limits: TransportLimits;
   readonly clock: Clock;
   readonly handler: TransportHandler;
 }
 
-export interface LaneEvents {
+export interface QueueEvents {
   /** Requests a flush at the end of the event-loop iteration. */
-  wantsFlush(): void;
+  scheduleFlush(): void;
   /** Requests periodic checks for timed-out requests. */
-  wantsSweep(): void;
+  scheduleSweep(): void;
   onOffer(offer: number): void;
   /** The peer violated the protocol. */
-  onViolation(why: string): void;
+  onViolation(reason: string): void;
 }
 
-export class PeerLanes {
+export class PeerQueues {
   private readonly node: NodeId;
-  private readonly options: LaneOptions;
-  private readonly on: LaneEvents;
-  private readonly control: ControlLane;
-  private readonly append: AppendLane;
-  private readonly calls: CallLane;
+  private readonly options: QueueOptions;
+  private readonly events: QueueEvents;
+  private readonly control: ControlQueue;
+  private readonly append: AppendQueue;
+  private readonly calls: CallQueue;
   /** Null while disconnected, when messages are dropped rather than queued. */
-  private out: WayOut | null = null;
+  private sink: EnvelopeSink | null = null;
   private ackTimer: Timer | null = null;
 
-  constructor(node: NodeId, options: LaneOptions, on: LaneEvents) {
+  constructor(node: NodeId, options: QueueOptions, events: QueueEvents) {
     this.node = node;
     this.options = options;
-    this.on = on;
-    this.control = new ControlLane(options.limits.controlQueueMessages);
-    this.append = new AppendLane(options.limits);
-    this.calls = new CallLane(options.limits);
+    this.events = events;
+    this.control = new ControlQueue(options.limits.controlQueueMessages);
+    this.append = new AppendQueue(options.limits);
+    this.calls = new CallQueue(options.limits);
   }
 
-  get callsWaiting(): number {
-    return this.calls.waiting;
+  get pendingCalls(): number {
+    return this.calls.pendingCount;
   }
 
-  connect(out: WayOut): void {
-    this.out = out;
+  connect(sink: EnvelopeSink): void {
+    this.sink = sink;
   }
 
   /** Drops queued messages and fails pending requests. */
-  disconnect(why: string): void {
-    this.out = null;
+  disconnect(reason: string): void {
+    this.sink = null;
     this.ackTimer?.cancel();
     this.ackTimer = null;
     this.control.reset();
     this.append.reset();
-    this.calls.fail(`node ${this.node}: ${why}`);
+    this.calls.failAll(`node ${this.node}: ${reason}`);
   }
 
   send(message: PeerMessage): void {
-    if (this.out === null) return;
+    if (this.sink === null) return;
     const { kind } = message.message;
     if (kind === 'append' || kind === 'append-reply') this.append.push(message);
     else this.control.push(message);
   }
 
-  beat(beat: NodeBeat): void {
-    if (this.out !== null) this.control.beat(beat);
+  heartbeat(heartbeat: NodeHeartbeat): void {
+    if (this.sink !== null) this.control.heartbeat(heartbeat);
   }
 
   offer(snapshot: number): void {
-    if (this.out === null) return;
+    if (this.sink === null) return;
     this.control.offer(snapshot);
-    this.on.wantsFlush();
+    this.events.scheduleFlush();
   }
 
-  request(method: number, body: Uint8Array, timeoutMs: number, done: CallDone): void {
-    if (this.out === null) {
+  request(method: number, body: Uint8Array, timeoutMs: number, done: CallCallback): void {
+    if (this.sink === null) {
       done(new CallError('not-sent', `node ${this.node} is not connected`), NO_BODY);
       return;
     }
     const deadline = monoMs(this.options.clock.monotonic() + timeoutMs);
     this.calls.request(method, body, deadline, done);
-    this.on.wantsFlush();
-    this.on.wantsSweep();
+    this.events.scheduleFlush();
+    this.events.scheduleSweep();
   }
 
   sweep(): void {
@@ -109,7 +109,7 @@ export class PeerLanes {
   }
 
   flush(): void {
-    if (this.out === null) return;
+    if (this.sink === null) return;
     this.flushControl();
     this.flushAppends(false);
     this.flushCalls();
@@ -124,70 +124,70 @@ export class PeerLanes {
     else this.flushCalls();
   }
 
-  onControl({ messages, beat, offers }: ControlFrame): void {
+  onControl({ messages, heartbeat, offers }: ControlFrame): void {
     const { handler } = this.options;
-    if (beat !== null && beat.node !== this.node) {
-      this.on.onViolation('node heartbeat has the wrong node ID');
+    if (heartbeat !== null && heartbeat.node !== this.node) {
+      this.events.onViolation('node heartbeat has the wrong node ID');
       return;
     }
-    if (beat !== null) handler.onBeat(this.node, beat);
+    if (heartbeat !== null) handler.onHeartbeat(this.node, heartbeat);
     if (messages.length > 0) handler.onMessages(this.node, messages);
-    for (const offer of offers) this.on.onOffer(offer);
+    for (const offer of offers) this.events.onOffer(offer);
   }
 
   onAppend({ messages, counted, acked }: AppendFrame): void {
     const { append, options } = this;
-    if (!append.acknowledged(acked)) {
-      this.on.onViolation('the peer acknowledged an envelope that was never sent');
+    if (!append.onAck(acked)) {
+      this.events.onViolation('the peer acknowledged an envelope that was never sent');
       return;
     }
-    if (counted) append.handedOver();
+    if (counted) append.recordReceived();
     if (messages.length > 0) options.handler.onMessages(this.node, messages);
-    if (append.owesAck && this.ackTimer === null) {
-      this.ackTimer = options.clock.after(options.limits.ackDelayMs, () => this.ackAlone());
+    if (append.ackPending && this.ackTimer === null) {
+      this.ackTimer = options.clock.after(options.limits.ackDelayMs, () => this.sendDelayedAck());
     }
     // The ack may have opened the window for queued appends.
-    if (append.mayAppend) this.on.wantsFlush();
+    if (append.canSendAppends) this.events.scheduleFlush();
   }
 
-  onCall({ requests, answers }: CallFrame): void {
-    for (const { id, body } of answers) this.calls.settle(id, body);
-    const { out } = this;
+  onCall({ requests, responses }: CallFrame): void {
+    for (const { id, body } of responses) this.calls.onResponse(id, body);
+    const { sink } = this;
     for (const { id, method, body } of requests) {
-      this.options.handler.onCall(this.node, method, body, (answer, otherwise) => {
+      this.options.handler.onCall(this.node, method, body, (response, fallback) => {
         // Drop the response if the request's connection has closed.
-        if (out === null || this.out !== out) return;
-        this.calls.answer(id, answer, otherwise);
-        this.on.wantsFlush();
+        if (sink === null || this.sink !== sink) return;
+        this.calls.respond(id, response, fallback);
+        this.events.scheduleFlush();
       });
     }
   }
 
   /** Sends a standalone ack when there was no envelope to piggyback it on. */
-  private ackAlone(): void {
+  private sendDelayedAck(): void {
     this.ackTimer = null;
-    if (this.append.owesAck) this.flushAppends(true);
+    if (this.append.ackPending) this.flushAppends(true);
   }
 
   private flushControl(): void {
-    if (!this.out?.open('control')) return;
+    if (!this.sink?.isWritable('control')) return;
     const frame = this.control.next();
-    if (frame !== null) this.out.control(frame);
+    if (frame !== null) this.sink.control(frame);
   }
 
   private flushAppends(ack: boolean): void {
-    while (this.out?.open('append')) {
+    while (this.sink?.isWritable('append')) {
       const frame = this.append.next(ack);
       if (frame === null) return;
-      this.out.appends(frame);
+      this.sink.appends(frame);
     }
   }
 
   private flushCalls(): void {
-    while (this.out?.open('call')) {
+    while (this.sink?.isWritable('call')) {
       const frame = this.calls.next();
       if (frame === null) return;
-      this.out.calls(frame);
+      this.sink.calls(frame);
     }
   }
 }

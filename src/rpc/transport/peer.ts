@@ -9,26 +9,26 @@
 import type { NodeId } from '../../common/ids.js';
 import { encodeWelcome, type HelloFrame } from '../codec/peer-codec.js';
 import type { StreamName } from './channel.js';
-import type { Dial } from './dial.js';
+import type { DialAttempt } from './dial.js';
 import { Dialer } from './dialer.js';
-import { Outgoing } from './outgoing.js';
-import type { OutCall } from './outlet.js';
-import { PeerLanes } from './peer-lanes.js';
+import { SendStreams } from './outgoing.js';
+import type { WritableCall } from './outlet.js';
+import { PeerQueues } from './peer-lanes.js';
 import type { PeerProcess } from './transport.js';
 import type { GrpcTransportOptions, RefusalReason } from './types.js';
 
 /** Services the transport provides to its peers. */
-export interface PeerHost {
+export interface PeerContext {
   readonly options: GrpcTransportOptions;
   /**
    * Builds this node's hello. Pass 0 for a welcome, or null to allocate a new dial attempt number.
    */
   hello(to: NodeId, link: 0 | null): HelloFrame;
-  judge(hello: HelloFrame, met: PeerProcess | null): RefusalReason | null;
+  checkHello(hello: HelloFrame, lastSeen: PeerProcess | null): RefusalReason | null;
   /** Requests a flush at the end of the event-loop iteration. */
-  wantsFlush(): void;
+  scheduleFlush(): void;
   /** Requests periodic checks for timed-out requests. */
-  wantsSweep(): void;
+  scheduleSweep(): void;
   onOffer(peer: Peer, offer: number): void;
   onDown(peer: Peer): void;
 }
@@ -36,43 +36,43 @@ export interface PeerHost {
 export class Peer {
   readonly node: NodeId;
   /** The last process that sent a hello with this node ID. */
-  met: PeerProcess | null = null;
+  lastSeen: PeerProcess | null = null;
   /**
    * The last process that was fully connected. Only this one is used to refuse stale boots, because
    * a hello alone is easy to forge.
    */
-  reached: PeerProcess | null = null;
+  lastConnected: PeerProcess | null = null;
   /** Send queues. While the peer is down they drop messages and fail requests. */
-  readonly lanes: PeerLanes;
-  private readonly host: PeerHost;
+  readonly queues: PeerQueues;
+  private readonly context: PeerContext;
   private readonly options: GrpcTransportOptions;
   private readonly dialer: Dialer;
-  private outgoing: Outgoing | null = null;
+  private sendStreams: SendStreams | null = null;
   private isUp = false;
   private lastRefusal: string | null = null;
   private closed = false;
 
-  constructor(host: PeerHost, node: NodeId) {
-    const { options } = host;
+  constructor(context: PeerContext, node: NodeId) {
+    const { options } = context;
     this.node = node;
-    this.host = host;
+    this.context = context;
     this.options = options;
-    this.lanes = new PeerLanes(node, options, {
-      wantsFlush: () => host.wantsFlush(),
-      wantsSweep: () => host.wantsSweep(),
-      onOffer: (offer) => host.onOffer(this, offer),
-      onViolation: (why) => this.lose(why),
+    this.queues = new PeerQueues(node, options, {
+      scheduleFlush: () => context.scheduleFlush(),
+      scheduleSweep: () => context.scheduleSweep(),
+      onOffer: (offer) => context.onOffer(this, offer),
+      onViolation: (reason) => this.resetConnection(reason),
     });
     this.dialer = new Dialer(options, {
-      hello: () => host.hello(node, null),
-      welcomed: (hello, attempt) => this.onWelcome(hello, attempt),
-      ready: () => this.maybeUp(),
-      refused: (reason) => this.onRefused(reason),
-      turnedAway: (reason, refuser) => this.onTurnedAway(reason, refuser),
-      broken: (why) => this.disconnect(why),
-      control: (frame) => this.lanes.onControl(frame),
-      append: (frame) => this.lanes.onAppend(frame),
-      call: (frame) => this.lanes.onCall(frame),
+      hello: () => context.hello(node, null),
+      onWelcome: (hello, attempt) => this.onWelcome(hello, attempt),
+      onReady: () => this.maybeUp(),
+      onRefused: (reason) => this.onRefused(reason),
+      onRefusedByPeer: (reason, refuser) => this.onRefusedByPeer(reason, refuser),
+      onDisconnect: (reason) => this.disconnect(reason),
+      control: (frame) => this.queues.onControl(frame),
+      append: (frame) => this.queues.onAppend(frame),
+      call: (frame) => this.queues.onCall(frame),
     });
   }
 
@@ -94,22 +94,25 @@ export class Peer {
   }
 
   /** Attaches a stream dialed by the peer. Its hello must already be validated. */
-  attach(name: StreamName, hello: HelloFrame, call: OutCall): void {
-    this.meet(hello);
-    const held = this.outgoing;
-    if (held !== null && (hello.link < held.link || (hello.link === held.link && held.has(name)))) {
+  attach(name: StreamName, hello: HelloFrame, call: WritableCall): void {
+    this.recordProcess(hello);
+    const existing = this.sendStreams;
+    if (
+      existing !== null &&
+      (hello.link < existing.link || (hello.link === existing.link && existing.has(name)))
+    ) {
       call.write(encodeWelcome({ kind: 'refused', reason: 'old-link' }));
       call.end();
       return;
     }
-    if (held !== null && hello.link > held.link) {
+    if (existing !== null && hello.link > existing.link) {
       // A newer attempt means the peer has abandoned both directions of the old connection.
-      if (this.isUp) this.dialer.again();
+      if (this.isUp) this.dialer.reconnect();
       this.disconnect('the peer reconnected');
-      this.dropOutgoing();
+      this.closeSendStreams();
     }
-    this.outgoing ??= this.begin(hello);
-    this.outgoing.add(name, call, this.host.hello(this.node, 0));
+    this.sendStreams ??= this.createSendStreams(hello);
+    this.sendStreams.add(name, call, this.context.hello(this.node, 0));
     this.maybeUp();
   }
 
@@ -117,88 +120,89 @@ export class Peer {
     this.closed = true;
     this.dialer.close();
     this.disconnect('the connection was closed locally');
-    this.dropOutgoing();
+    this.closeSendStreams();
   }
 
   private maybeUp(): void {
-    const { outgoing, dialer } = this;
+    const { sendStreams, dialer } = this;
     const { current } = dialer;
-    if (this.isUp || this.closed || outgoing === null || current === null) return;
-    const { answered } = current;
-    if (!outgoing.complete || answered?.bootId !== outgoing.bootId) return;
-    this.reached = answered;
+    if (this.isUp || this.closed || sendStreams === null || current === null) return;
+    const { peerProcess } = current;
+    if (!sendStreams.complete || peerProcess?.bootId !== sendStreams.bootId) return;
+    this.lastConnected = peerProcess;
     this.isUp = true;
     this.lastRefusal = null;
-    dialer.settled();
-    this.lanes.connect(outgoing);
-    const { bootId } = outgoing;
+    dialer.markConnected();
+    this.queues.connect(sendStreams);
+    const { bootId } = sendStreams;
     const { logger, handler } = this.options;
     logger.info({ peer: this.node, address: current.address, boot: bootId }, 'peer up');
-    handler.onPeerUp(this.node, answered);
+    handler.onPeerUp(this.node, peerProcess);
     current.start();
   }
 
   /** Marks the peer as down. The caller is responsible for redialing. */
-  private disconnect(why: string): void {
+  private disconnect(reason: string): void {
     if (!this.isUp) return;
     this.isUp = false;
-    this.dropOutgoing();
+    this.closeSendStreams();
     const { logger, handler } = this.options;
-    logger.info({ peer: this.node, why }, 'peer down');
-    this.lanes.disconnect(why);
-    this.host.onDown(this);
+    logger.info({ peer: this.node, why: reason }, 'peer down');
+    this.queues.disconnect(reason);
+    this.context.onDown(this);
     handler.onPeerDown(this.node);
   }
 
-  private lose(why: string): void {
+  private resetConnection(reason: string): void {
     if (!this.isUp) return;
-    this.dialer.again();
-    this.disconnect(why);
+    this.dialer.reconnect();
+    this.disconnect(reason);
   }
 
-  private dropOutgoing(): void {
-    this.outgoing?.end();
-    this.outgoing = null;
+  private closeSendStreams(): void {
+    this.sendStreams?.end();
+    this.sendStreams = null;
   }
 
   /** Handles the first stream of a new attempt. The peer is evidently alive, so dial back now. */
-  private begin(hello: HelloFrame): Outgoing {
-    const dialled = this.dialer.current?.answered?.bootId ?? hello.bootId;
-    if (dialled === hello.bootId) this.dialer.hurry();
+  private createSendStreams(hello: HelloFrame): SendStreams {
+    const dialedBootId = this.dialer.current?.peerProcess?.bootId ?? hello.bootId;
+    if (dialedBootId === hello.bootId) this.dialer.expedite();
     else this.dialer.restart();
-    const outgoing: Outgoing = new Outgoing(hello, this.options.limits, {
+    const sendStreams: SendStreams = new SendStreams(hello, this.options.limits, {
       drain: (name) => {
-        if (this.outgoing === outgoing) this.lanes.onDrain(name);
+        if (this.sendStreams === sendStreams) this.queues.onDrain(name);
       },
-      broken: (why) => {
-        if (this.outgoing !== outgoing) return;
-        if (this.isUp) this.lose(why);
-        else this.dropOutgoing();
+      onDisconnect: (reason) => {
+        if (this.sendStreams !== sendStreams) return;
+        if (this.isUp) this.resetConnection(reason);
+        else this.closeSendStreams();
       },
     });
-    return outgoing;
+    return sendStreams;
   }
 
   /** Records the peer's process, and closes connections to its predecessor if it restarted. */
-  private meet({ bootId, bootCount, diskId, advertise }: HelloFrame): void {
-    this.dialer.learn(advertise);
-    if (this.met !== null && this.met.bootId !== bootId) {
+  private recordProcess({ bootId, bootCount, diskId, advertise }: HelloFrame): void {
+    this.dialer.setAdvertised(advertise);
+    if (this.lastSeen !== null && this.lastSeen.bootId !== bootId) {
       this.disconnect('the peer restarted');
-      this.dropOutgoing();
+      this.closeSendStreams();
     }
-    this.met = { bootId, bootCount, diskId };
+    this.lastSeen = { bootId, bootCount, diskId };
   }
 
-  private onWelcome(hello: HelloFrame, attempt: Dial): string | null {
+  private onWelcome(hello: HelloFrame, attempt: DialAttempt): string | null {
     if (hello.node !== this.node) return 'wrong-node';
-    const no = this.host.judge(hello, this.reached);
-    if (no === null && this.dialer.current === attempt) this.meet(hello);
-    return no;
+    const refusal = this.context.checkHello(hello, this.lastConnected);
+    if (refusal === null && this.dialer.current === attempt) this.recordProcess(hello);
+    return refusal;
   }
 
-  private onTurnedAway(reason: string, refuser: HelloFrame | null): void {
-    const no = refuser?.node === this.node ? this.host.judge(refuser, this.reached) : null;
-    this.options.handler.onRefused?.(this.node, reason, no === reason);
+  private onRefusedByPeer(reason: string, refuser: HelloFrame | null): void {
+    const refusal =
+      refuser?.node === this.node ? this.context.checkHello(refuser, this.lastConnected) : null;
+    this.options.handler.onRefused?.(this.node, reason, refusal === reason);
   }
 
   private onRefused(reason: string): void {

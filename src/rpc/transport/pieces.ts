@@ -6,10 +6,10 @@ import { asBuffer } from '../../common/bytes.js';
 import { WireError } from '../codec/wire-error.js';
 
 /** Splits `bytes` into views of at most `fragmentBytes`. */
-export function cut(bytes: Buffer, pieceBytes: number): Buffer[] {
+export function splitIntoFragments(bytes: Buffer, fragmentBytes: number): Buffer[] {
   const pieces: Buffer[] = [];
-  for (let from = 0; from < bytes.length; from += pieceBytes) {
-    pieces.push(bytes.subarray(from, from + pieceBytes));
+  for (let offset = 0; offset < bytes.length; offset += fragmentBytes) {
+    pieces.push(bytes.subarray(offset, offset + fragmentBytes));
   }
   return pieces;
 }
@@ -40,10 +40,10 @@ export function createAssembler(maxBytes: number): Assembler {
       if (total > maxBytes) throw new WireError(`envelope exceeds ${maxBytes} bytes`);
       pieces.push(piece);
       if (!last) return null;
-      const whole = pieces.length === 1 ? asBuffer(piece) : Buffer.concat(pieces, total);
+      const assembled = pieces.length === 1 ? asBuffer(piece) : Buffer.concat(pieces, total);
       pieces = [];
       total = 0;
-      return whole;
+      return assembled;
     },
   };
 }

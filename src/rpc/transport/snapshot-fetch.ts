@@ -21,24 +21,24 @@ import { type Assembler, createAssembler } from './pieces.js';
 import type { SnapshotSink } from './transport.js';
 import type { GrpcTransportOptions } from './types.js';
 
-export interface FetchOrder {
+export interface FetchRequest {
   readonly from: NodeId;
   readonly address: string;
   readonly offer: number;
   readonly hello: HelloFrame;
   /** Returns a refusal reason unless the hello is from the process that made the offer. */
-  readonly refusal: (hello: HelloFrame) => string | null;
+  readonly checkHello: (hello: HelloFrame) => string | null;
   /** Called once when the fetch ends, whatever the outcome. */
   readonly done: (fetch: SnapshotFetch) => void;
 }
 
 type FetchOptions = Pick<GrpcTransportOptions, 'limits' | 'clock' | 'handler' | 'logger'>;
-type Part<K extends SnapshotDown['kind']> = Extract<SnapshotDown, { kind: K }>;
+type SenderMessage<K extends SnapshotDown['kind']> = Extract<SnapshotDown, { kind: K }>;
 
 export class SnapshotFetch {
   readonly from: NodeId;
   private readonly options: FetchOptions;
-  private readonly order: FetchOrder;
+  private readonly request: FetchRequest;
   private readonly client: Client;
   private readonly stream: ClientDuplexStream<Buffer, Buffer>;
   private readonly assembler: Assembler;
@@ -48,27 +48,27 @@ export class SnapshotFetch {
   private busy = false;
   private chunks = 0;
   /** Set once the outcome has been sent. From then on, the stream ending is not an error. */
-  private leaving: Timer | null = null;
+  private closeTimer: Timer | null = null;
   private ended = false;
 
-  constructor(options: FetchOptions, order: FetchOrder) {
-    this.from = order.from;
+  constructor(options: FetchOptions, request: FetchRequest) {
+    this.from = request.from;
     this.options = options;
-    this.order = order;
+    this.request = request;
     this.assembler = createAssembler(options.limits.maxEnvelopeBytes);
-    this.client = createPeerClient(order.address, options.limits);
+    this.client = createPeerClient(request.address, options.limits);
     this.stream = openSnapshotStream(this.client);
     this.stream.on('data', (bytes: Buffer) => this.onData(bytes));
     this.stream.on('error', (error) => this.abort(error.message));
     this.stream.on('end', () => this.abort('the sender ended the stream'));
-    const { hello, offer } = order;
+    const { hello, offer } = request;
     this.stream.write(encodeSnapshotUp({ kind: 'hello', hello, offer }));
   }
 
   /** Cancels the fetch and makes the sink discard its data. */
   abort(reason: string): void {
     if (this.ended) return;
-    if (this.leaving === null) {
+    if (this.closeTimer === null) {
       this.options.logger.warn({ peer: this.from, reason }, 'failed to receive snapshot');
       this.sink?.abort(reason);
     }
@@ -78,18 +78,18 @@ export class SnapshotFetch {
   private end(): void {
     if (this.ended) return;
     this.ended = true;
-    this.leaving?.cancel();
+    this.closeTimer?.cancel();
     this.stream.cancel();
     this.client.close();
-    this.order.done(this);
+    this.request.done(this);
   }
 
   private onData(bytes: Buffer): void {
-    if (this.ended || this.leaving !== null) return;
+    if (this.ended || this.closeTimer !== null) return;
     let message: SnapshotDown;
     try {
       message = decodeSnapshotDown(bytes);
-      this.mustFit(message);
+      this.checkOrder(message);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
       this.abort(error.message);
@@ -117,7 +117,7 @@ export class SnapshotFetch {
   }
 
   /** Enforces the order welcome, header, chunks, finish. An abort is valid at any time. */
-  private mustFit({ kind }: SnapshotDown): void {
+  private checkOrder({ kind }: SnapshotDown): void {
     if (kind === 'abort') return;
     if (this.welcomed !== (kind !== 'welcome')) throw new WireError(`${kind} out of order`);
     if (kind === 'welcome') return;
@@ -128,13 +128,14 @@ export class SnapshotFetch {
     if (this.busy) throw new WireError(`${kind} before the last chunk was acknowledged`);
   }
 
-  private onWelcome({ welcome }: Part<'welcome'>): void {
+  private onWelcome({ welcome }: SenderMessage<'welcome'>): void {
     this.welcomed = true;
-    const no = welcome.kind === 'refused' ? welcome.reason : this.order.refusal(welcome.hello);
-    if (no !== null) this.abort(no);
+    const refusal =
+      welcome.kind === 'refused' ? welcome.reason : this.request.checkHello(welcome.hello);
+    if (refusal !== null) this.abort(refusal);
   }
 
-  private onHeader({ header }: Part<'header'>): void {
+  private onHeader({ header }: SenderMessage<'header'>): void {
     try {
       this.sink = this.options.handler.onSnapshot(this.from, header);
     } catch (error) {
@@ -142,19 +143,20 @@ export class SnapshotFetch {
     }
   }
 
-  private onChunk({ piece, last, crc }: Part<'chunk'>): void {
-    let whole: Buffer | null;
+  private onChunk({ piece, last, crc }: SenderMessage<'chunk'>): void {
+    let assembled: Buffer | null;
     try {
-      whole = this.assembler.add(piece, last);
-      if (whole !== null && crc32(whole) !== crc) throw new WireError('chunk checksum mismatch');
+      assembled = this.assembler.add(piece, last);
+      if (assembled !== null && crc32(assembled) !== crc)
+        throw new WireError('chunk checksum mismatch');
     } catch (error) {
       this.abort(error instanceof Error ? error.message : String(error));
       return;
     }
-    if (whole === null) return;
+    if (assembled === null) return;
     this.chunks += 1;
     const { chunks } = this;
-    this.work(this.sink?.chunk(whole), () => {
+    this.awaitSink(this.sink?.chunk(assembled), () => {
       this.stream.write(encodeSnapshotUp({ kind: 'acked', chunks }));
     });
   }
@@ -164,15 +166,15 @@ export class SnapshotFetch {
       this.abort(`expected ${totals.chunks} chunks, received ${this.chunks}`);
       return;
     }
-    this.work(this.sink?.finish(totals), () => this.leave({ kind: 'installed' }));
+    this.awaitSink(this.sink?.finish(totals), () => this.sendOutcome({ kind: 'installed' }));
   }
 
-  private work(task: Promise<void> | undefined, then: () => void): void {
+  private awaitSink(task: Promise<void> | undefined, onSuccess: () => void): void {
     this.busy = true;
     task?.then(
       () => {
         this.busy = false;
-        if (!this.ended) then();
+        if (!this.ended) onSuccess();
       },
       (error: unknown) => this.refuse(error),
     );
@@ -183,13 +185,13 @@ export class SnapshotFetch {
     if (this.ended) return;
     const reason = error instanceof Error ? error.message : String(error);
     this.options.logger.warn({ peer: this.from, reason }, 'snapshot refused');
-    this.leave({ kind: 'refused', reason });
+    this.sendOutcome({ kind: 'refused', reason });
   }
 
   /** Sends the outcome and gives the sender time to close the stream. */
-  private leave(outcome: SnapshotUp): void {
+  private sendOutcome(outcome: SnapshotUp): void {
     const { clock, limits } = this.options;
-    this.leaving = clock.after(limits.handshakeTimeoutMs, () => this.end());
+    this.closeTimer = clock.after(limits.handshakeTimeoutMs, () => this.end());
     this.stream.write(encodeSnapshotUp(outcome));
     this.stream.end();
   }

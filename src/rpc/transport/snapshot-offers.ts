@@ -10,10 +10,10 @@ import { decodeSnapshotUp, encodeSnapshotDown, type SnapshotUp } from '../codec/
 import { WireError } from '../codec/wire-error.js';
 import { SnapshotError } from './errors.js';
 import {
-  pumpSnapshot,
   type SnapshotCall,
   SnapshotReplies,
   type SnapshotSource,
+  streamSnapshot,
 } from './snapshot-pump.js';
 import type { GrpcTransportOptions } from './types.js';
 
@@ -24,25 +24,25 @@ interface Offer extends SnapshotSource {
   readonly timer: Timer;
 }
 
-export interface OfferHost {
+export interface SnapshotOffersDeps {
   readonly options: GrpcTransportOptions;
   /** Returns the reason to refuse the hello, or null. */
-  refusal(hello: HelloFrame): string | null;
+  checkHello(hello: HelloFrame): string | null;
   welcome(to: NodeId): HelloFrame;
   /** Called when a snapshot connection passes the handshake. */
   accepted(call: SnapshotCall): void;
 }
 
 export class SnapshotOffers {
-  private readonly host: OfferHost;
+  private readonly deps: SnapshotOffersDeps;
   private readonly limiter: RateLimiter;
-  private readonly waiting = new Map<number, Offer>();
+  private readonly pending = new Map<number, Offer>();
   private readonly running = new Map<SnapshotReplies, NodeId>();
-  private last = 0;
+  private lastOfferId = 0;
 
-  constructor(host: OfferHost) {
-    const { limits, clock } = host.options;
-    this.host = host;
+  constructor(deps: SnapshotOffersDeps) {
+    const { limits, clock } = deps.options;
+    this.deps = deps;
     this.limiter = createRateLimiter(limits.snapshotBytesPerSecond, clock);
   }
 
@@ -51,72 +51,72 @@ export class SnapshotOffers {
    * `SnapshotError` or the source's error.
    */
   send(to: NodeId, source: SnapshotSource, announce: (offer: number) => void): Promise<void> {
-    const { limits, clock } = this.host.options;
-    this.last += 1;
-    const number = this.last;
+    const { limits, clock } = this.deps.options;
+    this.lastOfferId += 1;
+    const offerId = this.lastOfferId;
     return new Promise((resolve, reject) => {
       const timer = clock.after(2 * limits.handshakeTimeoutMs, () => {
-        this.waiting.delete(number);
+        this.pending.delete(offerId);
         reject(new SnapshotError('not-sent', `node ${to} did not fetch the snapshot`));
       });
-      this.waiting.set(number, { ...source, to, resolve, reject, timer });
-      announce(number);
+      this.pending.set(offerId, { ...source, to, resolve, reject, timer });
+      announce(offerId);
     });
   }
 
   /** Serves a fetch stream. Its first message identifies the peer and the offer. */
   serve(call: SnapshotCall): void {
-    const replies = new SnapshotReplies(this.host.options);
-    let begun = false;
+    const replies = new SnapshotReplies(this.deps.options);
+    let started = false;
     call.on('data', (bytes: Buffer) => {
       try {
         const message = decodeSnapshotUp(bytes);
-        if (begun) replies.take(message);
+        if (started) replies.onMessage(message);
         else this.begin(call, message, replies);
-        begun = true;
+        started = true;
       } catch (error) {
         if (!(error instanceof WireError)) throw error;
-        replies.break(error.message);
+        replies.onStreamLost(error.message);
         call.end();
       }
     });
     for (const event of ['cancelled', 'error', 'end']) {
-      call.on(event, () => replies.break('the receiver closed the stream'));
+      call.on(event, () => replies.onStreamLost('the receiver closed the stream'));
     }
   }
 
   /** Fails all offers and transfers to a disconnected node. */
   drop(node: NodeId): void {
-    for (const [number, offer] of [...this.waiting]) {
+    for (const [offerId, offer] of [...this.pending]) {
       if (offer.to !== node) continue;
-      this.waiting.delete(number);
+      this.pending.delete(offerId);
       offer.timer.cancel();
       offer.reject(new SnapshotError('not-sent', `node ${node} disconnected`));
     }
     for (const [replies, to] of this.running)
-      if (to === node) replies.break('the receiver disconnected');
+      if (to === node) replies.onStreamLost('the receiver disconnected');
   }
 
   private begin(call: SnapshotCall, message: SnapshotUp, replies: SnapshotReplies): void {
     if (message.kind !== 'hello') throw new WireError('snapshot stream did not start with a hello');
-    const { hello, offer: number } = message;
-    const offer = this.waiting.get(number);
+    const { hello, offer: offerId } = message;
+    const offer = this.pending.get(offerId);
     const known = offer !== undefined && offer.to === hello.node;
-    const refused = this.host.refusal(hello) ?? (known ? null : 'no such offer');
+    const refused = this.deps.checkHello(hello) ?? (known ? null : 'no such offer');
     if (refused !== null || offer === undefined) {
       const welcome = { kind: 'refused' as const, reason: refused ?? 'no such offer' };
       call.write(encodeSnapshotDown({ kind: 'welcome', welcome }));
       call.end();
       return;
     }
-    this.waiting.delete(number);
+    this.pending.delete(offerId);
     offer.timer.cancel();
-    this.host.accepted(call);
-    const welcome = { kind: 'accepted' as const, hello: this.host.welcome(hello.node) };
+    this.deps.accepted(call);
+    const welcome = { kind: 'accepted' as const, hello: this.deps.welcome(hello.node) };
     call.write(encodeSnapshotDown({ kind: 'welcome', welcome }));
     this.running.set(replies, hello.node);
-    const { limits } = this.host.options;
-    pumpSnapshot({ call, replies, source: offer, limiter: this.limiter, limits })
+    const { limits } = this.deps.options;
+    streamSnapshot({ call, replies, source: offer, limiter: this.limiter, limits })
       .then(offer.resolve, offer.reject)
       .finally(() => this.running.delete(replies));
   }

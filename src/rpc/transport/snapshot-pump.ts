@@ -15,7 +15,7 @@ import {
 } from '../codec/snapshot-codec.js';
 import { SnapshotError } from './errors.js';
 import type { TransportLimits } from './limits.js';
-import { cut } from './pieces.js';
+import { splitIntoFragments } from './pieces.js';
 import type { SnapshotHeader } from './transport.js';
 
 export type SnapshotCall = ServerDuplexStream<Buffer, Buffer>;
@@ -41,28 +41,28 @@ export class SnapshotReplies {
     this.stallMs = limits.snapshotStallMs;
   }
 
-  take(message: SnapshotUp): void {
+  onMessage(message: SnapshotUp): void {
     if (message.kind === 'acked') this.acked = message.chunks;
     else if (message.kind === 'installed') this.installed = true;
     else if (message.kind === 'refused') this.fail(new SnapshotError('refused', message.reason));
-    else this.break('duplicate hello');
+    else this.onStreamLost('duplicate hello');
     this.wake?.();
   }
 
   /** Fails the transfer unless the snapshot is already installed. */
-  break(why: string): void {
-    if (!this.installed) this.fail(new SnapshotError('lost', why));
+  onStreamLost(reason: string): void {
+    if (!this.installed) this.fail(new SnapshotError('lost', reason));
   }
 
-  check(): void {
+  throwIfFailed(): void {
     if (this.failure !== null) throw this.failure;
   }
 
-  chunkAcked(chunks: number): Promise<void> {
+  waitForAck(chunks: number): Promise<void> {
     return this.until(() => this.acked >= chunks);
   }
 
-  wholeInstalled(): Promise<void> {
+  waitForInstall(): Promise<void> {
     return this.until(() => this.installed);
   }
 
@@ -71,26 +71,26 @@ export class SnapshotReplies {
     this.wake?.();
   }
 
-  private until(holds: () => boolean): Promise<void> {
+  private until(condition: () => boolean): Promise<void> {
     return new Promise((resolve, reject) => {
       let timer: Timer | null = null;
-      const look = (): void => {
-        if (this.failure === null && !holds()) return;
+      const poll = (): void => {
+        if (this.failure === null && !condition()) return;
         timer?.cancel();
         this.wake = null;
         if (this.failure !== null) reject(this.failure);
         else resolve();
       };
-      this.wake = look;
+      this.wake = poll;
       timer = this.clock.after(this.stallMs, () => {
         this.fail(new SnapshotError('lost', 'the receiver has stalled'));
       });
-      look();
+      poll();
     });
   }
 }
 
-export interface Pump {
+export interface SnapshotTransfer {
   readonly call: SnapshotCall;
   readonly replies: SnapshotReplies;
   readonly source: SnapshotSource;
@@ -99,20 +99,20 @@ export interface Pump {
 }
 
 /** Resolves once the snapshot is installed. Sends an abort on error, and always ends the stream. */
-export async function pumpSnapshot(pump: Pump): Promise<void> {
-  const { call, replies, source } = pump;
+export async function streamSnapshot(transfer: SnapshotTransfer): Promise<void> {
+  const { call, replies, source } = transfer;
   try {
     call.write(encodeSnapshotDown({ kind: 'header', header: source.header }));
     let chunks = 0;
-    for await (const chunk of oneAhead(source.chunks)) {
-      replies.check();
-      await sendChunk(pump, asBuffer(chunk));
+    for await (const chunk of readAhead(source.chunks)) {
+      replies.throwIfFailed();
+      await sendChunk(transfer, asBuffer(chunk));
       chunks += 1;
-      await replies.chunkAcked(chunks);
+      await replies.waitForAck(chunks);
     }
-    replies.check();
+    replies.throwIfFailed();
     call.write(encodeSnapshotDown({ kind: 'finish', totals: source.summary() }));
-    await replies.wholeInstalled();
+    await replies.waitForInstall();
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
     call.write(encodeSnapshotDown({ kind: 'abort', reason }));
@@ -123,7 +123,7 @@ export async function pumpSnapshot(pump: Pump): Promise<void> {
 }
 
 /** Prefetches the next item while the consumer processes the current one. */
-async function* oneAhead<T>(items: AsyncIterable<T>): AsyncGenerator<T> {
+async function* readAhead<T>(items: AsyncIterable<T>): AsyncGenerator<T> {
   const iterator = items[Symbol.asyncIterator]();
   try {
     let next = iterator.next();
@@ -140,9 +140,12 @@ async function* oneAhead<T>(items: AsyncIterable<T>): AsyncGenerator<T> {
   }
 }
 
-async function sendChunk({ call, limiter, limits }: Pump, chunk: Buffer): Promise<void> {
+async function sendChunk(
+  { call, limiter, limits }: SnapshotTransfer,
+  chunk: Buffer,
+): Promise<void> {
   const crc = crc32(chunk);
-  const pieces = chunk.length === 0 ? [chunk] : cut(chunk, limits.pieceBytes);
+  const pieces = chunk.length === 0 ? [chunk] : splitIntoFragments(chunk, limits.fragmentBytes);
   for (const [i, piece] of pieces.entries()) {
     await limiter.take(piece.length);
     const last = i === pieces.length - 1;

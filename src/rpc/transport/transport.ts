@@ -14,7 +14,7 @@ export interface PeerMessage {
 }
 
 /** A node-level heartbeat, carrying liveness, clock readings and leadership. */
-export interface NodeBeat {
+export interface NodeHeartbeat {
   readonly node: NodeId;
   /** The sender's wall clock, for the cluster clock. */
   readonly wallMs: number;
@@ -31,7 +31,7 @@ export interface NodeBeat {
 /**
  * Responds to a call. The short `fallback` is sent instead if `body` exceeds the transport limits.
  */
-export type AnswerCall = (body: Uint8Array, otherwise?: Uint8Array) => void;
+export type Respond = (body: Uint8Array, fallback?: Uint8Array) => void;
 
 /** Identifies one run of a peer's process. */
 export interface PeerProcess {
@@ -46,7 +46,7 @@ export interface PeerProcess {
 export interface TransportHandler {
   /** `from` has been checked by the handshake. */
   onMessages(from: NodeId, messages: readonly PeerMessage[]): void;
-  onBeat(from: NodeId, beat: NodeBeat): void;
+  onHeartbeat(from: NodeId, heartbeat: NodeHeartbeat): void;
   /** The peer is connected in both directions. `process` changes when it has restarted. */
   onPeerUp(peer: NodeId, process: PeerProcess): void;
   onPeerDown(peer: NodeId): void;
@@ -61,7 +61,7 @@ export interface TransportHandler {
    */
   onDropped?(peer: NodeId, group: GroupId): void;
   /** Handles a request from a peer. Call `respond` exactly once. */
-  onCall(from: NodeId, method: number, body: Uint8Array, answer: AnswerCall): void;
+  onCall(from: NodeId, method: number, body: Uint8Array, respond: Respond): void;
   /** Returns the sink for an incoming snapshot. Throw to refuse it. */
   onSnapshot(from: NodeId, header: SnapshotHeader): SnapshotSink;
 }
@@ -103,7 +103,7 @@ export interface CallFailure {
 export interface Transport {
   /** Queues a message for the next `flush`. Drops it if the peer is down or the queue is full. */
   send(to: NodeId, message: PeerMessage): void;
-  beat(to: NodeId, beat: NodeBeat): void;
+  heartbeat(to: NodeId, heartbeat: NodeHeartbeat): void;
   /** Sends queued messages, batched per peer and stream. */
   flush(): void;
   /**

@@ -63,7 +63,7 @@ export interface GrpcTransportOptions {
   readonly checkPeer: (hello: PeerHello) => RefusalReason | null;
   readonly handler: TransportHandler;
   /** Handles an unvalidated pre-join request. Returns null if the node is not ready. */
-  readonly onStranger?: (question: unknown) => Promise<unknown> | null;
+  readonly onPreJoin?: (request: unknown) => Promise<unknown> | null;
   readonly limits: TransportLimits;
   readonly clock: Clock;
   readonly random: Prng;

@@ -13,10 +13,10 @@ import { type ErrorCode, RkvError, toRkvError } from '../../common/errors.js';
 import { parseStartJobRequest } from '../../common/jobs.js';
 import { MAX_KEY_BYTES } from '../../common/limits.js';
 import {
-  ADMIN_CALLS,
-  type Call,
+  ADMIN_METHODS,
   type Codec,
   ERROR_TRAILER,
+  type UnaryMethod,
 } from '../../rpc/codec/client-codec/admin.js';
 import { encodeError } from '../../rpc/codec/client-codec/error.js';
 import type { Admin, JobsAdmin } from '../ports.js';
@@ -52,7 +52,9 @@ function statusOf(error: RkvError): {
  * Requests stay bytes for gRPC: it would end a call whose message cannot be read, or is null, with
  * a status of its own and no trailer.
  */
-function definitionOf<Response>(call: Call<unknown, Response>): MethodDefinition<Buffer, Response> {
+function definitionOf<Response>(
+  call: UnaryMethod<unknown, Response>,
+): MethodDefinition<Buffer, Response> {
   return {
     path: call.path,
     requestStream: false,
@@ -73,7 +75,7 @@ function read<Request>(codec: Codec<Request>, bytes: Buffer): Request {
 }
 
 function handlerOf<Request, Response>(
-  { request }: Call<Request, Response>,
+  { request }: UnaryMethod<Request, Response>,
   run: (request: Request) => Promise<Response>,
 ): handleUnaryCall<Buffer, Response> {
   const answer = async (bytes: Buffer): Promise<Response> => run(read(request, bytes));
@@ -86,48 +88,51 @@ function handlerOf<Request, Response>(
 }
 
 export const ADMIN_SERVICE: ServiceDefinition = {
-  status: definitionOf(ADMIN_CALLS.status),
-  transferLeader: definitionOf(ADMIN_CALLS.transferLeader),
-  probe: definitionOf(ADMIN_CALLS.probe),
-  options: definitionOf(ADMIN_CALLS.options),
-  startJob: definitionOf(ADMIN_CALLS.startJob),
-  cancelJob: definitionOf(ADMIN_CALLS.cancelJob),
-  watchJob: definitionOf(ADMIN_CALLS.watchJob),
-  listJobs: definitionOf(ADMIN_CALLS.listJobs),
-  balance: definitionOf(ADMIN_CALLS.balance),
-  serveNode: definitionOf(ADMIN_CALLS.serveNode),
-  removeNode: definitionOf(ADMIN_CALLS.removeNode),
-  localRead: definitionOf(ADMIN_CALLS.localRead),
+  status: definitionOf(ADMIN_METHODS.status),
+  transferLeader: definitionOf(ADMIN_METHODS.transferLeader),
+  probe: definitionOf(ADMIN_METHODS.probe),
+  options: definitionOf(ADMIN_METHODS.options),
+  startJob: definitionOf(ADMIN_METHODS.startJob),
+  cancelJob: definitionOf(ADMIN_METHODS.cancelJob),
+  watchJob: definitionOf(ADMIN_METHODS.watchJob),
+  listJobs: definitionOf(ADMIN_METHODS.listJobs),
+  balance: definitionOf(ADMIN_METHODS.balance),
+  serveNode: definitionOf(ADMIN_METHODS.serveNode),
+  removeNode: definitionOf(ADMIN_METHODS.removeNode),
+  localRead: definitionOf(ADMIN_METHODS.localRead),
 };
 
 export function adminHandlers(admin: Admin, limits: GrpcDoorLimits): UntypedServiceImplementation {
   const bounded = (timeoutMs: number): number =>
     Math.min(timeoutMs || limits.defaultTimeoutMs, limits.maxTimeoutMs);
   return {
-    status: handlerOf(ADMIN_CALLS.status, ({ timeoutMs }) => admin.status(bounded(timeoutMs))),
-    transferLeader: handlerOf(ADMIN_CALLS.transferLeader, async ({ shard, toNode, timeoutMs }) => {
-      await admin.transferLeader(shard, toNode, bounded(timeoutMs));
-      return {};
-    }),
+    status: handlerOf(ADMIN_METHODS.status, ({ timeoutMs }) => admin.status(bounded(timeoutMs))),
+    transferLeader: handlerOf(
+      ADMIN_METHODS.transferLeader,
+      async ({ shard, toNode, timeoutMs }) => {
+        await admin.transferLeader(shard, toNode, bounded(timeoutMs));
+        return {};
+      },
+    ),
     probe: handlerOf(
-      ADMIN_CALLS.probe,
+      ADMIN_METHODS.probe,
       async ({ timeoutMs }) => (await admin.probe(bounded(timeoutMs))).shards,
     ),
-    options: handlerOf(ADMIN_CALLS.options, async () => admin.options()),
+    options: handlerOf(ADMIN_METHODS.options, async () => admin.options()),
     ...jobHandlers(admin.jobs, bounded),
-    balance: handlerOf(ADMIN_CALLS.balance, async (call) => {
+    balance: handlerOf(ADMIN_METHODS.balance, async (call) => {
       const { verb, timeoutMs } = parseBalanceRequest(call);
       return admin.balance(verb, bounded(timeoutMs));
     }),
-    serveNode: handlerOf(ADMIN_CALLS.serveNode, async ({ node, timeoutMs }) => {
+    serveNode: handlerOf(ADMIN_METHODS.serveNode, async ({ node, timeoutMs }) => {
       await admin.serveNode(node, bounded(timeoutMs));
       return {};
     }),
-    removeNode: handlerOf(ADMIN_CALLS.removeNode, async ({ node, timeoutMs }) => {
+    removeNode: handlerOf(ADMIN_METHODS.removeNode, async ({ node, timeoutMs }) => {
       await admin.removeNode(node, bounded(timeoutMs));
       return {};
     }),
-    localRead: handlerOf(ADMIN_CALLS.localRead, async ({ database, key }) => {
+    localRead: handlerOf(ADMIN_METHODS.localRead, async ({ database, key }) => {
       if (database <= 255 && key.length <= MAX_KEY_BYTES) {
         return { value: await admin.localRead(database, key) };
       }
@@ -138,17 +143,17 @@ export function adminHandlers(admin: Admin, limits: GrpcDoorLimits): UntypedServ
 
 function jobHandlers(jobs: JobsAdmin, bounded: (timeoutMs: number) => number) {
   return {
-    startJob: handlerOf(ADMIN_CALLS.startJob, async (call) => {
+    startJob: handlerOf(ADMIN_METHODS.startJob, async (call) => {
       const { request, job, timeoutMs, dryRun } = parseStartJobRequest(call);
       if (dryRun) return jobs.preview(job);
       return jobs.start(request, job, bounded(timeoutMs));
     }),
-    cancelJob: handlerOf(ADMIN_CALLS.cancelJob, ({ job, timeoutMs }) =>
+    cancelJob: handlerOf(ADMIN_METHODS.cancelJob, ({ job, timeoutMs }) =>
       jobs.cancel(job, bounded(timeoutMs)),
     ),
-    watchJob: handlerOf(ADMIN_CALLS.watchJob, ({ job, timeoutMs }) =>
+    watchJob: handlerOf(ADMIN_METHODS.watchJob, ({ job, timeoutMs }) =>
       jobs.watch(job, bounded(timeoutMs)),
     ),
-    listJobs: handlerOf(ADMIN_CALLS.listJobs, () => jobs.list()),
+    listJobs: handlerOf(ADMIN_METHODS.listJobs, () => jobs.list()),
   };
 }

@@ -14,10 +14,10 @@ import type { RequestId } from '../../common/request.js';
 import type { Topology } from '../../common/status.js';
 import { ClientFrameReader, type WireRequest } from '../../rpc/codec/client-codec/request.js';
 import {
-  type Answer,
   encodeResponses,
   encodeTopologyFrame,
-  sizeOfAnswer,
+  type ReplyOrError,
+  sizeOfResult,
   type WireResponse,
 } from '../../rpc/codec/client-codec/response.js';
 import { WireError } from '../../rpc/codec/wire-error.js';
@@ -105,7 +105,7 @@ export class SessionStream {
     const room = this.#limits.inFlight - this.#inFlight - this.#outbox.length;
     const { session, requests } = frame.next(Math.min(room, SLICE_REQUESTS));
     for (const request of requests) {
-      if (request.sequence !== 0 && (session === '' || request.mark > request.sequence)) {
+      if (request.sequence !== 0 && (session === '' || request.ackWatermark > request.sequence)) {
         throw new WireError('a sequence wants a session and a mark not above it');
       }
     }
@@ -142,30 +142,30 @@ export class SessionStream {
     );
   }
 
-  #onAnswer(id: number, code: number, answer: Answer): void {
+  #onAnswer(id: number, code: number, result: ReplyOrError): void {
     if (this.#closed) return;
     // The client's idea of our time is wrong (the cluster clock was stepped): tell it anew, first.
-    if (answer instanceof RkvError && answer.code === 'EXPIRED') {
+    if (result instanceof RkvError && result.code === 'EXPIRED') {
       this.#topology ??= this.#door.admin.topology();
     }
-    if (answer instanceof RkvError) {
-      this.#reply(id, answer);
+    if (result instanceof RkvError) {
+      this.#reply(id, result);
       return;
     }
-    const size = sizeOfAnswer(answer);
+    const size = sizeOfResult(result);
     const isTooLarge = size > this.#limits.replyBytes;
     if (specByCode(code)?.access === 'write') {
       // It ran, whatever becomes of the reply.
-      this.#reply(id, isTooLarge ? { kind: 'applied' } : answer);
+      this.#reply(id, isTooLarge ? { kind: 'applied' } : result);
     } else if (isTooLarge) {
       this.#reply(id, new RkvError('LIMIT', `the reply has ${size} bytes: ask for fewer keys`));
     } else if (this.#unsentBytes > this.#limits.unsentBytes) {
       this.#reply(id, new RkvError('OVERLOADED', 'this client does not take its answers'));
-    } else this.#push({ id, answer, size });
+    } else this.#push({ id, result, size });
   }
 
-  #reply(id: number, answer: Answer): void {
-    this.#push({ id, answer, size: sizeOfAnswer(answer) });
+  #reply(id: number, result: ReplyOrError): void {
+    this.#push({ id, result, size: sizeOfResult(result) });
   }
 
   #push(response: WireResponse): void {
@@ -280,6 +280,6 @@ export class SessionStream {
 const stampOf = (session: string, request: WireRequest): RequestId => ({
   session,
   sequence: request.sequence,
-  ackWatermark: request.mark,
+  ackWatermark: request.ackWatermark,
   firstAttempt: request.firstAttempt,
 });

@@ -12,7 +12,7 @@ import type { StateMachine } from '../../kv/types.js';
 import type { TraceEvent } from '../../raft/types.js';
 import type { Host } from '../../raftstore/host.js';
 import { type GrpcTransport, openGrpcTransport } from '../../rpc/transport/grpc-transport.js';
-import { knock, recordsOf } from '../../rpc/transport/knock.js';
+import { resolveAddresses, sendPreJoin } from '../../rpc/transport/knock.js';
 import type { GrpcTransportOptions } from '../../rpc/transport/types.js';
 import { openLevelStore } from '../../storage/engine/level-store.js';
 import { openMemoryStore } from '../../storage/engine/memory-store.js';
@@ -84,7 +84,7 @@ export const systemEnvironment: Environment = {
   openStore,
   openTransport: openGrpcTransport,
   mustHavePorts,
-  strangers: { recordsOf, knock },
+  strangers: { recordsOf: resolveAddresses, knock: sendPreJoin },
   openDoor: startGrpcDoor,
   openRedisDoor: startRespDoor,
   witness: null,

@@ -1,7 +1,7 @@
 /** Errors of log, store and transport as the codes that doors and exit codes know. */
 
 import { type ErrorCode, RkvError, toRkvError } from '../../common/errors.js';
-import { UnknownEntry } from '../../rpc/codec/entry/unknown.js';
+import { UnknownEntryError } from '../../rpc/codec/entry/unknown.js';
 import { StoreFailed, StoreOpenFailed, storeErrorCode } from '../../storage/engine/errors.js';
 import {
   isNoRoom,
@@ -26,7 +26,7 @@ export function toNodeError(thrown: unknown): RkvError {
   if (thrown instanceof StoreOpenFailed || thrown instanceof StoreFailed) {
     return new RkvError(codeOf(storeErrorCode(thrown)), thrown.message, { cause: thrown });
   }
-  if (thrown instanceof UnknownEntry) {
+  if (thrown instanceof UnknownEntryError) {
     const message = `${thrown.message} was written by a newer rkv: this build cannot go on`;
     return new RkvError('CONFLICT', message, { cause: thrown });
   }

@@ -20,14 +20,14 @@ import {
 import { MAX_FORWARDED_REPLY_BYTES } from '../../common/limits.js';
 import { ITEM_OVERHEAD_BYTES, replyBytes } from '../../common/reply.js';
 import type { AppliedGroup, DigestReport, HostPeers, ReplicaName } from '../../raftstore/types.js';
-import { UnknownEntry } from '../../rpc/codec/entry/unknown.js';
+import { UnknownEntryError } from '../../rpc/codec/entry/unknown.js';
 import {
-  decodeAnswer,
   decodeForward,
-  encodeAnswer,
+  decodeForwardResponse,
   encodeForward,
+  encodeForwardResponse,
 } from '../../rpc/codec/forward-codec.js';
-import type { AnswerCall, Transport } from '../../rpc/transport/transport.js';
+import type { Respond, Transport } from '../../rpc/transport/transport.js';
 
 export const METHOD = {
   forward: 1,
@@ -80,25 +80,21 @@ export interface PeerServices {
 }
 
 /** What a forward is answered with when its own answer is too large, or waits behind too many. */
-const APPLIED = encodeAnswer({ kind: 'reply', reply: { kind: 'applied' } });
-const TOO_LARGE = encodeAnswer({ kind: 'refused', code: 'REPLY_TOO_LARGE' });
-const NO_ROOM = encodeAnswer({ kind: 'refused', code: 'OVERLOADED' });
+const APPLIED = encodeForwardResponse({ kind: 'reply', reply: { kind: 'applied' } });
+const TOO_LARGE = encodeForwardResponse({ kind: 'refused', code: 'REPLY_TOO_LARGE' });
+const NO_ROOM = encodeForwardResponse({ kind: 'refused', code: 'OVERLOADED' });
 
 /** An answer of at most so much finds room always: calls are counted. */
 const SHORT_BYTES = 256;
 
 /** Measured before it is encoded: a few small commands can ask for gigabytes. */
-function answerForward(
-  kind: ForwardRequest['kind'],
-  result: RouteResult,
-  answer: AnswerCall,
-): void {
+function answerForward(kind: ForwardRequest['kind'], result: RouteResult, answer: Respond): void {
   const isWrite = kind === 'write';
-  if (result.kind !== 'reply') answer(encodeAnswer(result));
+  if (result.kind !== 'reply') answer(encodeForwardResponse(result));
   else if (replyBytes(result.reply, ITEM_OVERHEAD_BYTES) > MAX_FORWARDED_REPLY_BYTES) {
     answer(isWrite ? APPLIED : TOO_LARGE);
   } else {
-    const body = encodeAnswer(result);
+    const body = encodeForwardResponse(result);
     if (body.length <= SHORT_BYTES) answer(body, body);
     else answer(body, isWrite ? APPLIED : NO_ROOM);
   }
@@ -110,8 +106,8 @@ function taskOf(
   clock: Clock,
   method: number,
   body: Uint8Array,
-): ((answer: AnswerCall) => void) | null {
-  const errand = (run: () => void) => (answer: AnswerCall) => {
+): ((answer: Respond) => void) | null {
+  const errand = (run: () => void) => (answer: Respond) => {
     run();
     answer(NOTHING);
   };
@@ -176,7 +172,7 @@ export function serveCall(
   clock: Clock,
   method: number,
   body: Uint8Array,
-  answer: AnswerCall,
+  answer: Respond,
 ): void {
   let task: ReturnType<typeof taskOf>;
   try {
@@ -197,9 +193,9 @@ export const lost = ({ kind }: ForwardRequest): RouteResult =>
 /** Null: the answer cannot be read, so nobody knows what became of the request. */
 function answerOf(body: Uint8Array): RouteResult | null {
   try {
-    return decodeAnswer(body);
+    return decodeForwardResponse(body);
   } catch (error) {
-    if (error instanceof RkvError || error instanceof UnknownEntry) return null;
+    if (error instanceof RkvError || error instanceof UnknownEntryError) return null;
     throw error;
   }
 }

@@ -63,7 +63,7 @@ export async function openPeerLink(assembly: Assembly, meta: MetadataState): Pro
     },
     checkPeer: rules.check,
     handler: handlerOf(assembly, { meta, late, connected, rules }),
-    onStranger: (question) => late.admit?.(question) ?? null,
+    onPreJoin: (question) => late.admit?.(question) ?? null,
     limits: transportLimits(options),
     clock,
     random: createPrng(environment.random(0xffff_ffff)),
@@ -99,7 +99,7 @@ function handlerOf(
   });
   return {
     onMessages: (from, messages) => assembly.host?.onMessages(from, messages),
-    onBeat: (from, beat) => assembly.host?.onBeat(from, beat),
+    onHeartbeat: (from, beat) => assembly.host?.onHeartbeat(from, beat),
     onPeerUp(peer, process) {
       rules.onPeerUp(peer, process);
       refusals.onPeerUp(peer);

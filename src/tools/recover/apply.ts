@@ -167,7 +167,11 @@ function recoveryEntry(assessment: Assessment, { descriptor }: SurvivingReplica)
     op: 'recover',
     recovery: { lost, shards: shardInfos, kept, nextShard },
   } as const;
-  return { kind: 'meta', stamp: descriptor.clusterTime, commands: [encodeMetaCommand(command)] };
+  return {
+    kind: 'meta',
+    timestamp: descriptor.clusterTime,
+    commands: [encodeMetaCommand(command)],
+  };
 }
 
 /** Recreates lost buckets as empty shards on the node that holds the cluster metadata. */

@@ -44,12 +44,12 @@ export function forceSingleMember({
   splits,
 }: Pick<SurvivingGroup, 'copy' | 'cuts'>): ForcedEntries {
   let { descriptor } = copy;
-  const { replica: self, nextReplica, pact, clusterTime: stamp } = descriptor;
+  const { replica: self, nextReplica, pact, clusterTime: timestamp } = descriptor;
   const payloads: EntryPayload[] = [];
   if (pact.kind !== 'none') {
-    const order = { step: 'release', attempt: pact.attempt } as const;
-    payloads.push({ kind: 'pact', stamp, order });
-    descriptor = { ...descriptor, ...planMergeStep(descriptor, order, descriptor.applied) };
+    const request = { step: 'release', attempt: pact.attempt } as const;
+    payloads.push({ kind: 'pact', timestamp, request });
+    descriptor = { ...descriptor, ...planMergeStep(descriptor, request, descriptor.applied) };
   }
   let placed = [{ replica: replicaId(nextReplica + ID_SAFETY_GAP), node: localNode(descriptor) }];
   for (const change of changesToSingleVoter(toRaftMembers(descriptor), self)) {
@@ -60,9 +60,12 @@ export function forceSingleMember({
   }
   const allChildren: Descriptor[] = [];
   for (const { at, child } of splits) {
-    const order = must(createSplitRequest(descriptor, at, child as ShardId), 'a splittable shard');
-    const split = must(planSplit(descriptor, order), 'a valid forced split');
-    payloads.push({ kind: 'split', stamp, order });
+    const request = must(
+      createSplitRequest(descriptor, at, child as ShardId),
+      'a splittable shard',
+    );
+    const split = must(planSplit(descriptor, request), 'a valid forced split');
+    payloads.push({ kind: 'split', timestamp, request });
     descriptor = { ...descriptor, ...split.parent };
     allChildren.push(split.child);
   }

@@ -39,7 +39,7 @@ describe('a follower whose store is slower than its log', () => {
 });
 
 describe('a snapshot whose record is on its way to the disk', () => {
-  const order = {
+  const request = {
     attempt: 1,
     source: shardId(2),
     placed: [],
@@ -47,7 +47,7 @@ describe('a snapshot whose record is on its way to the disk', () => {
     range: { first: 0, last: 0 },
     rangeEpoch: epoch(1),
   };
-  const TAKEOVER = encodeEntry({ kind: 'takeover', stamp: epochMs(0), order });
+  const TAKEOVER = encodeEntry({ kind: 'takeover', timestamp: epochMs(0), request });
 
   it('is not overtaken by a replica that waited for a takeover', async () => {
     const follower = new Follower();

@@ -7,10 +7,10 @@ import { LINEARIZABLE } from '../../../src/common/request.js';
 import { ByteReader } from '../../../src/rpc/codec/entry/reader.js';
 import { encodeReply, readReply } from '../../../src/rpc/codec/entry/reply.js';
 import {
-  decodeAnswer,
   decodeForward,
-  encodeAnswer,
+  decodeForwardResponse,
   encodeForward,
+  encodeForwardResponse,
 } from '../../../src/rpc/codec/forward-codec.js';
 
 const bytes = fc.uint8Array({ maxLength: 40 }).map((value) => Buffer.from(value));
@@ -80,7 +80,8 @@ describe('forwards between nodes', () => {
       { kind: 'late' },
       { kind: 'unreachable' },
     ];
-    for (const answer of answers) expect(decodeAnswer(encodeAnswer(answer))).toEqual(answer);
+    for (const answer of answers)
+      expect(decodeForwardResponse(encodeForwardResponse(answer))).toEqual(answer);
   });
 
   it('pages with their types, which a node of an older build does not hear of', () => {
@@ -92,19 +93,19 @@ describe('forwards between nodes', () => {
     ];
     const page = { kind: 'page' as const, items: keys, next: Buffer.from('c') };
     const answer: RouteResult = { kind: 'reply', reply: page };
-    const body = encodeAnswer(answer);
-    expect(decodeAnswer(body)).toEqual(answer);
+    const body = encodeForwardResponse(answer);
+    expect(decodeForwardResponse(body)).toEqual(answer);
 
     const untyped = { ...page, items: keys.map(({ key }) => ({ ...item, key })) };
     // As older builds read it: behind the kind of the answer a reply, and no look at what follows.
     expect(readReply(new ByteReader(body.subarray(1)))).toEqual(untyped);
     // As they write it.
     const old = Buffer.concat([body.subarray(0, 1), encodeReply(untyped).subarray(1)]);
-    expect(decodeAnswer(old)).toEqual({ kind: 'reply', reply: untyped });
-    expect(encodeAnswer({ kind: 'reply', reply: untyped })).toEqual(old);
+    expect(decodeForwardResponse(old)).toEqual({ kind: 'reply', reply: untyped });
+    expect(encodeForwardResponse({ kind: 'reply', reply: untyped })).toEqual(old);
     // A number that no item of the page has.
     const wrong = Buffer.concat([old, Buffer.from([1, 3, 4]), Buffer.from('hash')]);
-    expect(() => decodeAnswer(wrong)).toThrow(RkvError);
+    expect(() => decodeForwardResponse(wrong)).toThrow(RkvError);
   });
 
   it('bytes that no node wrote are refused by an error, never by a crash', () => {

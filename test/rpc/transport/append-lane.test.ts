@@ -1,10 +1,11 @@
 import { describe, expect, test } from 'vitest';
-import { AppendLane } from '../../../src/rpc/transport/append-lane.js';
+import { AppendQueue } from '../../../src/rpc/transport/append-lane.js';
 import { DEFAULT_TRANSPORT_LIMITS } from '../../../src/rpc/transport/limits.js';
 import { append, appendReply, previousOf } from './harness.js';
 
 const KIB = 1024;
-const laneOf = (over = {}): AppendLane => new AppendLane({ ...DEFAULT_TRANSPORT_LIMITS, ...over });
+const laneOf = (over = {}): AppendQueue =>
+  new AppendQueue({ ...DEFAULT_TRANSPORT_LIMITS, ...over });
 
 describe('the window', () => {
   test('two envelopes go at once, then appends gather until an answer comes', () => {
@@ -17,7 +18,7 @@ describe('the window', () => {
       lane.push(append(1, prev, [10]));
       expect(lane.next(false)).toBeNull();
     }
-    expect(lane.acknowledged(1)).toBe(true);
+    expect(lane.onAck(1)).toBe(true);
     expect(previousOf(lane.next(false)?.messages ?? [])).toEqual([2, 3, 4]);
     expect(lane.next(false)).toBeNull();
   });
@@ -40,7 +41,7 @@ describe('the window', () => {
       sent += 300;
     }
     expect(offer(300 * KIB)).toBeNull();
-    lane.acknowledged(4);
+    lane.onAck(4);
     expect(lane.next(false)).not.toBeNull();
   });
 
@@ -70,13 +71,13 @@ describe('the window', () => {
 describe('acknowledgements', () => {
   test('ride on any envelope; alone only when asked', () => {
     const lane = laneOf();
-    lane.handedOver();
-    expect(lane.owesAck).toBe(true);
+    lane.recordReceived();
+    expect(lane.ackPending).toBe(true);
     expect(lane.next(false)).toBeNull();
     expect(lane.next(true)).toEqual({ messages: [], counted: false, acked: 1 });
-    expect(lane.owesAck).toBe(false);
+    expect(lane.ackPending).toBe(false);
     expect(lane.next(true)).toBeNull();
-    lane.handedOver();
+    lane.recordReceived();
     lane.push(appendReply(1, 1));
     expect(lane.next(false)).toMatchObject({ acked: 2 });
   });
@@ -85,8 +86,8 @@ describe('acknowledgements', () => {
     const lane = laneOf();
     lane.push(append(1, 0, [1]));
     lane.next(false);
-    expect(lane.acknowledged(1)).toBe(true);
-    expect(lane.acknowledged(2)).toBe(false);
+    expect(lane.onAck(1)).toBe(true);
+    expect(lane.onAck(2)).toBe(false);
   });
 });
 
@@ -100,7 +101,7 @@ describe('a full queue', () => {
     expect(lane.push(append(3, 1, [10]))).toBe(false);
     expect(lane.takeDropped()).toEqual(new Set([3]));
     expect(lane.takeDropped()).toBeNull();
-    lane.acknowledged(1);
+    lane.onAck(1);
     expect(lane.next(false)?.messages.map(({ group }) => group)).toEqual([2]);
     expect(lane.push(append(3, 2, [10]))).toBe(true);
   });
@@ -118,7 +119,7 @@ test('a reset forgets queue, window and debts', () => {
     lane.push(append(1, prev, [10]));
     lane.next(false);
   }
-  lane.handedOver();
+  lane.recordReceived();
   lane.reset();
   expect(lane.next(true)).toBeNull();
   lane.push(append(1, 9, [10]));

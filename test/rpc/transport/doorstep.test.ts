@@ -1,7 +1,7 @@
 /** Strangers at the peers' port: bounded, and never in the way of a peer. */
 import net, { type Socket } from 'node:net';
 import { afterEach, expect, test } from 'vitest';
-import { Doorstep, MAX_STRANGERS } from '../../../src/rpc/transport/doorstep.js';
+import { MAX_PENDING_HANDSHAKES, PendingHandshakes } from '../../../src/rpc/transport/doorstep.js';
 import { bothUp, introduce, openNode, until } from './harness.js';
 
 const endings: (() => void | Promise<void>)[] = [];
@@ -24,12 +24,12 @@ function fakeSocket(remoteAddress: string, remotePort: number, closed: string[])
 
 test('who floods pushes out himself, oldest first, and peers are not counted', () => {
   const closed: string[] = [];
-  const doorstep = new Doorstep();
-  const arrive = (host: string, port: number) => doorstep.arrive(fakeSocket(host, port, closed));
+  const doorstep = new PendingHandshakes();
+  const arrive = (host: string, port: number) => doorstep.add(fakeSocket(host, port, closed));
   arrive('10.0.0.2', 1);
   arrive('10.0.0.9', 1);
-  doorstep.letIn('10.0.0.9:1');
-  for (let port = 1; port < MAX_STRANGERS; port++) arrive('10.0.0.9', port + 1);
+  doorstep.complete('10.0.0.9:1');
+  for (let port = 1; port < MAX_PENDING_HANDSHAKES; port++) arrive('10.0.0.9', port + 1);
   expect(closed).toEqual([]);
   for (let port = 100; port < 103; port++) arrive('10.0.0.9', port);
   arrive('10.0.0.3', 1);
@@ -47,16 +47,16 @@ test('peers meet, and stay, however many others hold a connection', async () => 
   await bothUp(a, b);
   const [, port] = a.transport.address.split(':');
   const open = new Set<Socket>();
-  for (let i = 0; i < 3 * MAX_STRANGERS; i++) {
+  for (let i = 0; i < 3 * MAX_PENDING_HANDSHAKES; i++) {
     const socket = net.connect(Number(port), '127.0.0.1');
     endings.push(() => void socket.destroy());
     open.add(socket);
     socket.on('error', () => undefined).resume();
     socket.on('close', () => open.delete(socket));
   }
-  await until(() => open.size === MAX_STRANGERS, 'the limit');
+  await until(() => open.size === MAX_PENDING_HANDSHAKES, 'the limit');
   introduce(a, b, c);
   await bothUp(a, c);
   expect(a.handler.events.filter(({ kind }) => kind === 'down')).toEqual([]);
-  expect(open.size).toBeLessThanOrEqual(MAX_STRANGERS);
+  expect(open.size).toBeLessThanOrEqual(MAX_PENDING_HANDSHAKES);
 });

@@ -1,6 +1,6 @@
 /** What a name stands for, asked by a node that is no peer yet. */
 import { describe, expect, it } from 'vitest';
-import { recordsOf } from '../../../src/rpc/transport/knock.js';
+import { resolveAddresses } from '../../../src/rpc/transport/knock.js';
 
 describe('the records of a name', () => {
   it('are all its addresses, each with the port', async () => {
@@ -8,7 +8,7 @@ describe('the records of a name', () => {
       { address: '10.0.0.1', family: 4 },
       { address: '::1', family: 6 },
     ];
-    expect(await recordsOf('db:7413', 1000, async () => found)).toEqual([
+    expect(await resolveAddresses('db:7413', 1000, async () => found)).toEqual([
       '10.0.0.1:7413',
       '[::1]:7413',
     ]);
@@ -16,8 +16,8 @@ describe('the records of a name', () => {
 
   it('are none when it is not known, or nobody says so in time', async () => {
     const unknown = () => Promise.reject(new Error('ENOTFOUND'));
-    expect(await recordsOf('db:7413', 1000, unknown)).toEqual([]);
+    expect(await resolveAddresses('db:7413', 1000, unknown)).toEqual([]);
     const silent = () => new Promise<never>(() => undefined);
-    expect(await recordsOf('db:7413', 1, silent)).toEqual([]);
+    expect(await resolveAddresses('db:7413', 1, silent)).toEqual([]);
   });
 });

@@ -4,22 +4,22 @@ import { createPrng } from '../../../src/common/prng.js';
 import type { HelloFrame } from '../../../src/rpc/codec/peer-codec.js';
 import { WireError } from '../../../src/rpc/codec/wire-error.js';
 import { createBackoff } from '../../../src/rpc/transport/backoff.js';
-import { CallLane, NO_BODY } from '../../../src/rpc/transport/call-lane.js';
-import { ControlLane } from '../../../src/rpc/transport/control-lane.js';
+import { CallQueue, NO_BODY } from '../../../src/rpc/transport/call-lane.js';
+import { ControlQueue } from '../../../src/rpc/transport/control-lane.js';
 import type { CallError } from '../../../src/rpc/transport/errors.js';
-import { commonVersion, judgeHello } from '../../../src/rpc/transport/handshake.js';
+import { commonVersion, validateHello } from '../../../src/rpc/transport/handshake.js';
 import {
   checkTransportLimits,
   DEFAULT_TRANSPORT_LIMITS,
 } from '../../../src/rpc/transport/limits.js';
-import { createAssembler, cut } from '../../../src/rpc/transport/pieces.js';
+import { createAssembler, splitIntoFragments } from '../../../src/rpc/transport/pieces.js';
 import { heartbeat } from './harness.js';
 
 const LIMITS = DEFAULT_TRANSPORT_LIMITS;
 
 describe('control lane', () => {
   test('is bounded, and a waiting heartbeat makes room for its successor', () => {
-    const lane = new ControlLane(2);
+    const lane = new ControlQueue(2);
     expect(lane.push(heartbeat(1, 1))).toBe(true);
     expect(lane.push(heartbeat(2, 1))).toBe(true);
     expect(lane.push(heartbeat(3, 1))).toBe(false);
@@ -31,20 +31,20 @@ describe('control lane', () => {
   });
 
   test('keeps what a waiting beat says of leaders until a newer one says it anew', () => {
-    const lane = new ControlLane(2);
+    const lane = new ControlQueue(2);
     const lead = { group: groupId(1), term: term(2), replica: replicaId(3) };
     const beat = { node: nodeId(1), clusterMs: 0 };
-    lane.beat({ ...beat, wallMs: 1, leads: [lead] });
-    lane.beat({ ...beat, wallMs: 2, leads: null });
-    lane.beat({ ...beat, wallMs: 3, leads: null });
-    expect(lane.next()?.beat).toEqual({ ...beat, wallMs: 3, leads: [lead] });
-    lane.beat({ ...beat, wallMs: 4, leads: null });
-    expect(lane.next()?.beat?.leads).toBeNull();
+    lane.heartbeat({ ...beat, wallMs: 1, leads: [lead] });
+    lane.heartbeat({ ...beat, wallMs: 2, leads: null });
+    lane.heartbeat({ ...beat, wallMs: 3, leads: null });
+    expect(lane.next()?.heartbeat).toEqual({ ...beat, wallMs: 3, leads: [lead] });
+    lane.heartbeat({ ...beat, wallMs: 4, leads: null });
+    expect(lane.next()?.heartbeat?.leads).toBeNull();
   });
 });
 
 describe('call lane', () => {
-  const ask = (lane: CallLane, body: Uint8Array = NO_BODY, deadline = 100): string[] => {
+  const ask = (lane: CallQueue, body: Uint8Array = NO_BODY, deadline = 100): string[] => {
     const said: string[] = [];
     lane.request(1, body, monoMs(deadline), (error: CallError | null, answer) => {
       said.push(error === null ? Buffer.from(answer).toString() : error.outcome);
@@ -53,28 +53,28 @@ describe('call lane', () => {
   };
 
   test('an answer settles its request once; a stranger is ignored', () => {
-    const lane = new CallLane(LIMITS);
+    const lane = new CallQueue(LIMITS);
     const said = ask(lane);
     const id = lane.next()?.requests[0]?.id ?? 0;
-    lane.settle(id + 1, Buffer.from('no'));
-    lane.settle(id, Buffer.from('yes'));
-    lane.settle(id, Buffer.from('again'));
+    lane.onResponse(id + 1, Buffer.from('no'));
+    lane.onResponse(id, Buffer.from('yes'));
+    lane.onResponse(id, Buffer.from('again'));
     expect(said).toEqual(['yes']);
-    expect(lane.waiting).toBe(0);
+    expect(lane.pendingCount).toBe(0);
   });
 
   test('what had not left is not sent, what had left is unknown', () => {
-    const lane = new CallLane(LIMITS);
+    const lane = new CallQueue(LIMITS);
     const left = ask(lane);
     lane.next();
     const queued = ask(lane);
-    lane.fail('gone');
+    lane.failAll('gone');
     expect([left, queued]).toEqual([['unknown'], ['not-sent']]);
     expect(lane.next()).toBeNull();
   });
 
   test('a request given up while it waits does not leave', () => {
-    const lane = new CallLane(LIMITS);
+    const lane = new CallQueue(LIMITS);
     const said = ask(lane, NO_BODY, 10);
     lane.sweep(9 as MonoMs);
     expect(said).toEqual([]);
@@ -84,14 +84,14 @@ describe('call lane', () => {
   });
 
   test('an answer without room is given in short, or not at all', () => {
-    const lane = new CallLane({ ...LIMITS, callQueueBytes: 24 * 1024 * 1024 });
+    const lane = new CallQueue({ ...LIMITS, callQueueBytes: 24 * 1024 * 1024 });
     const short = Buffer.from('no room');
     const large = Buffer.alloc(20 * 1024 * 1024);
-    lane.answer(1, large, short);
-    lane.answer(2, large, short);
-    lane.answer(3, large);
-    lane.answer(4, Buffer.alloc(24 * 1024 * 1024), short);
-    const sent = [lane.next(), lane.next()].flatMap((frame) => frame?.answers ?? []);
+    lane.respond(1, large, short);
+    lane.respond(2, large, short);
+    lane.respond(3, large);
+    lane.respond(4, Buffer.alloc(24 * 1024 * 1024), short);
+    const sent = [lane.next(), lane.next()].flatMap((frame) => frame?.responses ?? []);
     expect(sent.map(({ id, body }) => [id, body.length])).toEqual([
       [1, large.length],
       [2, short.length],
@@ -100,7 +100,7 @@ describe('call lane', () => {
   });
 
   test('bounds: number, queued bytes, size of one', () => {
-    const lane = new CallLane({ ...LIMITS, maxCalls: 2, callQueueBytes: 24 * 1024 * 1024 });
+    const lane = new CallQueue({ ...LIMITS, maxCalls: 2, callQueueBytes: 24 * 1024 * 1024 });
     expect(ask(lane, Buffer.alloc(24 * 1024 * 1024))).toEqual(['not-sent']);
     expect(ask(lane, Buffer.alloc(20 * 1024 * 1024))).toEqual([]);
     expect(ask(lane, Buffer.alloc(20 * 1024 * 1024))).toEqual(['not-sent']);
@@ -109,7 +109,7 @@ describe('call lane', () => {
   });
 
   test('an envelope holds a piece at most, or one larger body', () => {
-    const lane = new CallLane({ ...LIMITS, pieceBytes: 1000 });
+    const lane = new CallQueue({ ...LIMITS, fragmentBytes: 1000 });
     for (const size of [600, 300, 200, 5000, 10]) ask(lane, Buffer.alloc(size));
     const counts: number[] = [];
     for (let frame = lane.next(); frame !== null; frame = lane.next()) {
@@ -122,7 +122,7 @@ describe('call lane', () => {
 describe('pieces', () => {
   test('put together what was cut', () => {
     const whole = Buffer.from(Array.from({ length: 1000 }, (_, i) => i % 256));
-    const pieces = cut(whole, 300);
+    const pieces = splitIntoFragments(whole, 300);
     expect(pieces.map(({ length }) => length)).toEqual([300, 300, 300, 100]);
     const assembler = createAssembler(1000);
     for (const [i, piece] of pieces.entries()) {
@@ -174,13 +174,13 @@ describe('handshake', () => {
   const judge = { self: nodeId(1), identity, checkPeer: () => null };
 
   test('welcomes a member of the cluster', () => {
-    expect(judgeHello(judge, hello, null)).toBeNull();
+    expect(validateHello(judge, hello, null)).toBeNull();
     for (const met of [
       { bootId: 'b', bootCount: 5, diskId: 'd' },
       { bootId: 'earlier', bootCount: 4, diskId: 'd' },
       { bootId: 'earlier', bootCount: 9, diskId: 'another' },
     ]) {
-      expect(judgeHello(judge, hello, met)).toBeNull();
+      expect(validateHello(judge, hello, met)).toBeNull();
     }
   });
 
@@ -192,13 +192,13 @@ describe('handshake', () => {
     ['old-boot', {}, { bootId: 'other', bootCount: 5, diskId: 'd' }],
     ['old-boot', {}, { bootId: 'other', bootCount: 6, diskId: 'd' }],
   ] as const)('refuses: %s %o', (reason, change, met) => {
-    expect(judgeHello(judge, { ...hello, ...change }, met)).toBe(reason);
+    expect(validateHello(judge, { ...hello, ...change }, met)).toBe(reason);
   });
 
   test('asks the rules of identity last', () => {
     const asked = { ...judge, checkPeer: () => 'wrong-disk' as const };
-    expect(judgeHello(asked, hello, null)).toBe('wrong-disk');
-    expect(judgeHello(asked, { ...hello, clusterId: 'other' }, null)).toBe('wrong-cluster');
+    expect(validateHello(asked, hello, null)).toBe('wrong-disk');
+    expect(validateHello(asked, { ...hello, clusterId: 'other' }, null)).toBe('wrong-cluster');
   });
 
   test('the highest common version is used', () => {
@@ -213,12 +213,12 @@ describe('limits', () => {
   });
 
   test.each([
-    ['a piece fits into a gRPC message', { maxMessageBytes: LIMITS.pieceBytes }],
+    ['a piece fits into a gRPC message', { maxMessageBytes: LIMITS.fragmentBytes }],
     ['an envelope is at least a piece', { maxEnvelopeBytes: 1000 }],
-    ['what gathers fits into one piece', { appendGatherBytes: 2 * LIMITS.pieceBytes }],
+    ['what gathers fits into one piece', { appendGatherBytes: 2 * LIMITS.fragmentBytes }],
     ['the window takes a piece', { appendWindowBytes: 1000 }],
-    ['the queue can fill the window', { appendQueueBytes: LIMITS.pieceBytes }],
-    ['the queue takes the largest request', { callQueueBytes: LIMITS.pieceBytes }],
+    ['the queue can fill the window', { appendQueueBytes: LIMITS.fragmentBytes }],
+    ['the queue takes the largest request', { callQueueBytes: LIMITS.fragmentBytes }],
     ['a piece fits into the flow-control window', { flowWindowBytes: 65_535 }],
     ['backoff grows', { backoffMaxMs: 1 }],
   ])('%s', (relation, change) => {

@@ -45,12 +45,12 @@ test('a cut tells both at once and loses what was on its way; healing connects a
 });
 
 test('held deliveries wait for the hand of the test, in any order it likes', () => {
-  network.held = true;
+  network.paused = true;
   for (const group of [1, 2, 3]) {
     a.send(two, heartbeat(group, 0));
     a.flush();
   }
-  expect(network.waiting).toBe(3);
+  expect(network.pendingDeliveries).toBe(3);
   expect(atB.messages()).toEqual([]);
   network.deliverOne(1);
   network.deliverAll();
@@ -59,7 +59,7 @@ test('held deliveries wait for the hand of the test, in any order it likes', () 
 });
 
 test('a rule loses messages in silence', async () => {
-  network.loses = (from, to, { group }) => from === one && to === two && group === 2;
+  network.dropFilter = (from, to, { group }) => from === one && to === two && group === 2;
   for (const group of [1, 2, 3]) a.send(two, heartbeat(group, 0));
   a.flush();
   await until(() => atB.messages().length === 2, 'two heartbeats');

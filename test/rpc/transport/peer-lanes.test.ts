@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { nodeId } from '../../../src/common/ids.js';
 import type { AppendFrame } from '../../../src/rpc/codec/peer-codec.js';
 import { DEFAULT_TRANSPORT_LIMITS } from '../../../src/rpc/transport/limits.js';
-import { PeerLanes } from '../../../src/rpc/transport/peer-lanes.js';
+import { PeerQueues } from '../../../src/rpc/transport/peer-lanes.js';
 import { manualClock } from '../../support/manual-clock.js';
 import { append, recorder } from './harness.js';
 
@@ -11,15 +11,15 @@ test('an acknowledgement that met a blocked stream leaves when it is open again'
   const clock = manualClock();
   const limits = DEFAULT_TRANSPORT_LIMITS;
   const none = (): void => undefined;
-  const lanes = new PeerLanes(
+  const lanes = new PeerQueues(
     nodeId(2),
     { limits, clock, handler: recorder() },
-    { wantsFlush: none, wantsSweep: none, onOffer: none, onViolation: none },
+    { scheduleFlush: none, scheduleSweep: none, onOffer: none, onViolation: none },
   );
   const sent: AppendFrame[] = [];
   let open = false;
   lanes.connect({
-    open: () => open,
+    isWritable: () => open,
     control: none,
     appends: (frame) => void sent.push(frame),
     calls: none,

@@ -235,7 +235,7 @@ describe('a sender that is not honest', () => {
         address: `127.0.0.1:${port}`,
         offer: 7,
         hello: { ...HELLO, node: nodeId(2), to: nodeId(1) },
-        refusal: (hello) => (hello.bootId === 'boot-1' ? null : 'wrong-node'),
+        checkHello: (hello) => (hello.bootId === 'boot-1' ? null : 'wrong-node'),
         done: () => done(),
       });
     });

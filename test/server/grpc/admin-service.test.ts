@@ -1,7 +1,7 @@
 /** Administrative calls of other people's clients: proto/admin.proto promises each an `Error`. */
 import { Client, credentials, type ServiceError, status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { ADMIN_CALLS, ERROR_TRAILER } from '../../../src/rpc/codec/client-codec/admin.js';
+import { ADMIN_METHODS, ERROR_TRAILER } from '../../../src/rpc/codec/client-codec/admin.js';
 import { decodeError } from '../../../src/rpc/codec/client-codec/error.js';
 import { type FakeNode, startFakeNode } from '../../client/support/fake-node.js';
 
@@ -20,8 +20,8 @@ afterAll(async () => {
 
 const asIs = (bytes: Buffer): Buffer => bytes;
 
-function ask(name: keyof typeof ADMIN_CALLS, request: Buffer): Promise<ServiceError | Buffer> {
-  const { path } = ADMIN_CALLS[name];
+function ask(name: keyof typeof ADMIN_METHODS, request: Buffer): Promise<ServiceError | Buffer> {
+  const { path } = ADMIN_METHODS[name];
   return new Promise((resolve) => {
     client.makeUnaryRequest(path, asIs, asIs, request, (error, reply) =>
       resolve(error ?? (reply as Buffer)),
@@ -52,5 +52,5 @@ it.each([
 
 it('what can be read is answered', async () => {
   const reply = await ask('balance', json('{"verb":"pause","timeoutMs":1000}'));
-  expect(ADMIN_CALLS.balance.response.decode(reply as Buffer)).toMatchObject({ paused: true });
+  expect(ADMIN_METHODS.balance.response.decode(reply as Buffer)).toMatchObject({ paused: true });
 });

@@ -18,7 +18,10 @@ import {
   encodeClientFrame,
   type WireRequest,
 } from '../../../src/rpc/codec/client-codec/request.js';
-import { type Answer, readServerFrame } from '../../../src/rpc/codec/client-codec/response.js';
+import {
+  type ReplyOrError,
+  readServerFrame,
+} from '../../../src/rpc/codec/client-codec/response.js';
 import { type FakeNode, startFakeNode } from '../../client/support/fake-node.js';
 
 const ends: (() => void | Promise<void>)[] = [];
@@ -37,7 +40,7 @@ const asIs = (bytes: Buffer): Buffer => bytes;
 
 interface Raw {
   readonly call: ClientDuplexStream<Buffer, Buffer>;
-  readonly answers: Map<number, Answer>;
+  readonly answers: Map<number, ReplyOrError>;
   readonly ended: Promise<ServiceError | null>;
   topologies: number;
 }
@@ -48,7 +51,7 @@ function open(node: FakeNode): Raw {
     'grpc.use_local_subchannel_pool': 1,
   });
   const call = channel.makeBidiStreamRequest(KV_SESSION_PATH, asIs, asIs, new Metadata(), {});
-  const answers = new Map<number, Answer>();
+  const answers = new Map<number, ReplyOrError>();
   const ended = new Promise<ServiceError | null>((resolve) => {
     call.on('error', (error: ServiceError) => resolve(error));
     call.on('end', () => resolve(null));
@@ -76,7 +79,7 @@ const request = (id: number, name: string, args: readonly Uint8Array[]): WireReq
   id,
   command: { code: commandCode(name), database: 0, args },
   sequence: 0,
-  mark: 0,
+  ackWatermark: 0,
   firstAttempt: 0 as WireRequest['firstAttempt'],
   timeoutMs: 1000,
   read: { kind: 'linearizable' },
@@ -118,8 +121,8 @@ describe('the gRPC door', () => {
       Buffer.from([0x12, 0xff, 0xff, 0xff, 0xff, 0x0f]),
       encodeClientFrame('short', [get(1)]),
       Buffer.concat([encodeClientFrame('', [get(1)]), Buffer.from([0x12, 0x7f])]),
-      encodeClientFrame('s'.repeat(16), [{ ...get(1), sequence: 2, mark: 3 }]),
-      encodeClientFrame('', [{ ...get(1), sequence: 2, mark: 1 }]),
+      encodeClientFrame('s'.repeat(16), [{ ...get(1), sequence: 2, ackWatermark: 3 }]),
+      encodeClientFrame('', [{ ...get(1), sequence: 2, ackWatermark: 1 }]),
     ];
     for (const frame of noise) {
       const raw = open(node);

@@ -20,7 +20,7 @@ const get = (id: number): WireRequest => ({
   id,
   command: { code: commandCode('get'), database: 0, args: [Buffer.from(`${id}`)] },
   sequence: 0,
-  mark: 0,
+  ackWatermark: 0,
   firstAttempt: 0 as WireRequest['firstAttempt'],
   timeoutMs: 1000,
   read: { kind: 'linearizable' },

@@ -6,7 +6,11 @@ import { type EpochMs, epoch, groupId, nodeId } from '../../../src/common/ids.js
 import { MAX_VALUE_BYTES } from '../../../src/common/limits.js';
 import type { Reply } from '../../../src/common/reply.js';
 import { LINEARIZABLE } from '../../../src/common/request.js';
-import { decodeAnswer, encodeAnswer, encodeForward } from '../../../src/rpc/codec/forward-codec.js';
+import {
+  decodeForwardResponse,
+  encodeForward,
+  encodeForwardResponse,
+} from '../../../src/rpc/codec/forward-codec.js';
 import type { CallFailure, Transport } from '../../../src/rpc/transport/transport.js';
 import {
   METHOD,
@@ -43,7 +47,7 @@ function answerTo(
 describe('a forward', () => {
   it('gives the answer of the other node', () => {
     const answer: RouteResult = { kind: 'reply', reply: { kind: 'integer', value: 7n } };
-    expect(answerTo(WRITE, null, encodeAnswer(answer))).toEqual(answer);
+    expect(answerTo(WRITE, null, encodeForwardResponse(answer))).toEqual(answer);
   });
 
   it('that was lost may have been applied, unless it was never sent or only reads', () => {
@@ -78,7 +82,7 @@ describe('the answer to a forward', () => {
     serveCall(services, clock, METHOD.forward, encodeForward(forward, 1000), (...bodies) => {
       given.push(...bodies);
     });
-    return given.map((body) => body && decodeAnswer(body));
+    return given.map((body) => body && decodeForwardResponse(body));
   }
 
   it('that no node could carry says so at once, and is never put together', () => {

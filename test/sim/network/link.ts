@@ -68,7 +68,7 @@ export class Link {
     this.#carry(from, 'call', encodeCalls(frame), decodeCalls, (to, lanes, got) => {
       const wire = from.network.wire(from.self, to.self);
       const keep = (): boolean => !this.#lost(from, wire, 'call');
-      lanes.onCall({ requests: got.requests.filter(keep), answers: got.answers.filter(keep) });
+      lanes.onCall({ requests: got.requests.filter(keep), responses: got.responses.filter(keep) });
     });
   }
 
@@ -112,7 +112,8 @@ export class Link {
       return false;
     });
     if (!('beat' in frame)) return { ...frame, messages };
-    const beat = frame.beat !== null && this.#lost(from, wire, 'beat') ? null : frame.beat;
+    const beat =
+      frame.heartbeat !== null && this.#lost(from, wire, 'beat') ? null : frame.heartbeat;
     return { ...frame, messages, beat };
   }
 

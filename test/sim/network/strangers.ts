@@ -19,7 +19,7 @@ export function strangers(network: Network, process: Process, self: NodeId): Str
         const door = network.find(node);
         if (door === undefined || !network.passes(self, node)) return;
         door.process.later(network.latency(self, node), 'knock', () => {
-          const answer = door.options.onStranger?.(copy(question)) ?? null;
+          const answer = door.options.onPreJoin?.(copy(question)) ?? null;
           answer?.then((given) => {
             if (!network.passes(node, self)) return;
             process.later(network.latency(node, self), 'answer', () => resolve(copy(given)));

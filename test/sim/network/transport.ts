@@ -5,12 +5,12 @@
  */
 import type { NodeId } from '../../../src/common/ids.js';
 import type { SnapshotTotals } from '../../../src/rpc/codec/snapshot-codec.js';
-import { type CallDone, NO_BODY } from '../../../src/rpc/transport/call-lane.js';
+import { type CallCallback, NO_BODY } from '../../../src/rpc/transport/call-lane.js';
 import { CallError, SnapshotError } from '../../../src/rpc/transport/errors.js';
 import type { GrpcTransport } from '../../../src/rpc/transport/grpc-transport.js';
-import { PeerLanes, type WayOut } from '../../../src/rpc/transport/peer-lanes.js';
+import { type EnvelopeSink, PeerQueues } from '../../../src/rpc/transport/peer-lanes.js';
 import type {
-  NodeBeat,
+  NodeHeartbeat,
   PeerMessage,
   SnapshotHeader,
 } from '../../../src/rpc/transport/transport.js';
@@ -21,7 +21,7 @@ import type { Network } from './network.js';
 import { streamSnapshot } from './snapshot-stream.js';
 
 interface Acquaintance {
-  readonly lanes: PeerLanes;
+  readonly lanes: PeerQueues;
   link: Link | null;
   dialling: boolean;
   failures: number;
@@ -54,15 +54,21 @@ export class SimTransport implements GrpcTransport {
     if (this.process.acts()) this.#peers.get(to)?.lanes.send(message);
   }
 
-  beat(to: NodeId, beat: NodeBeat): void {
-    this.#peers.get(to)?.lanes.beat(beat);
+  heartbeat(to: NodeId, beat: NodeHeartbeat): void {
+    this.#peers.get(to)?.lanes.heartbeat(beat);
   }
 
   flush(): void {
     for (const { lanes } of this.#peers.values()) lanes.flush();
   }
 
-  request(to: NodeId, method: number, body: Uint8Array, timeoutMs: number, done: CallDone): void {
+  request(
+    to: NodeId,
+    method: number,
+    body: Uint8Array,
+    timeoutMs: number,
+    done: CallCallback,
+  ): void {
     const lanes = this.#peers.get(to)?.lanes;
     if (lanes !== undefined) lanes.request(method, body, timeoutMs, done);
     else done(new CallError('not-sent', `node ${to} is no peer of this node`), NO_BODY);
@@ -122,7 +128,7 @@ export class SimTransport implements GrpcTransport {
     return this.#peers.get(node)?.link ?? null;
   }
 
-  lanesOf(node: NodeId): PeerLanes | null {
+  lanesOf(node: NodeId): PeerQueues | null {
     return this.#peers.get(node)?.lanes ?? null;
   }
 
@@ -222,9 +228,9 @@ export class SimTransport implements GrpcTransport {
     });
   }
 
-  #wayOut(link: Link): WayOut {
+  #wayOut(link: Link): EnvelopeSink {
     return {
-      open: () => true,
+      isWritable: () => true,
       control: (frame) => link.control(this, frame),
       appends: (frame) => link.appends(this, frame),
       calls: (frame) => link.calls(this, frame),
@@ -255,9 +261,9 @@ export class SimTransport implements GrpcTransport {
   #acquaintance(node: NodeId): Acquaintance {
     const known = this.#peers.get(node);
     if (known !== undefined) return known;
-    const lanes = new PeerLanes(node, this.options, {
-      wantsFlush: () => this.#wantsFlush(),
-      wantsSweep: () => this.#wantsSweep(),
+    const lanes = new PeerQueues(node, this.options, {
+      scheduleFlush: () => this.#wantsFlush(),
+      scheduleSweep: () => this.#wantsSweep(),
       // Snapshots need no offer here: they are streamed to the receiver's handler.
       onOffer: () => undefined,
       onViolation: (why) => {
@@ -286,7 +292,7 @@ export class SimTransport implements GrpcTransport {
       let waiting = 0;
       for (const { lanes } of this.#peers.values()) {
         lanes.sweep();
-        waiting += lanes.callsWaiting;
+        waiting += lanes.pendingCalls;
       }
       if (waiting > 0 && !this.#closed) this.#wantsSweep();
     });

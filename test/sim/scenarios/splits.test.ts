@@ -21,9 +21,9 @@ function order(stage: Stage, at = 128): void {
   if (leader == null || replica === undefined) throw new Error('nobody leads the parent');
   const split = createSplitRequest(replica.descriptor, at, CHILD);
   if (split === null) throw new Error('it cannot be split there');
-  const stamp = replica.machine?.clusterTime ?? (0 as never);
+  const timestamp = replica.machine?.clusterTime ?? (0 as never);
   leader.running?.process.later(0, 'split', () =>
-    replica.queue({ kind: 'split', stamp, order: split }),
+    replica.queue({ kind: 'split', timestamp, request: split }),
   );
 }
 

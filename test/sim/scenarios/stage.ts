@@ -210,10 +210,10 @@ export class Stage {
     await this.until('its peers are dialled', () => node.running?.transport != null);
     const handler = node.running?.transport?.options.handler;
     if (handler === undefined) throw new Error(`node ${id} has no transport`);
-    const { onBeat } = handler;
+    const { onHeartbeat } = handler;
     Object.assign(handler, { onBeat: () => undefined });
     await this.until(`node ${id} follows`, () => (node.running?.host?.replicas.size ?? 0) > 0);
-    return () => void Object.assign(handler, { onBeat });
+    return () => void Object.assign(handler, { onBeat: onHeartbeat });
   }
 
   /** The node that leads a group; null while nobody does. */

@@ -154,7 +154,7 @@ it('an entry comes to the same whatever was read ahead for it', async () => {
         stamp: { session: session('s'), sequence: ++sequence, mark: 1, firstAttempt: NOW },
         rangeEpoch: 1 as Epoch,
       }));
-      const bytes = encodeEntry({ kind: 'commands', stamp: NOW, commands });
+      const bytes = encodeEntry({ kind: 'commands', timestamp: NOW, commands });
       const index = (shard.descriptor.applied.index + 1) as LogIndex;
       const entry = { index, term: 1 as Term, kind: 'normal' as const, bytes };
       await machine.prefetch(entry);

@@ -126,7 +126,7 @@ const SOME = ['b', 'c', 'a'];
 
 const write = (sequence: number, name: string, ...args: Arg[]): EntryPayload => ({
   kind: 'commands',
-  stamp: 0 as never,
+  timestamp: 0 as never,
   commands: [
     {
       command: command(name, ...args),

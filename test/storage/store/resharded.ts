@@ -111,7 +111,7 @@ export class ReshardedNode {
     const machine = this.machine(group);
     const { index } = machine.state.descriptor.applied;
     const payload = this.logs.get(group)?.[index - BORN_AT] as EntryPayload;
-    if (payload.kind === 'split') this.node.expectSplitChild(payload.order.child);
+    if (payload.kind === 'split') this.node.expectSplitChild(payload.request.child);
     const entry = {
       index: (index + 1) as LogIndex,
       term: 5 as Term,
@@ -179,10 +179,10 @@ export class ReshardedNode {
     const descriptor = this.machines.get(group)?.state.descriptor;
     if (descriptor === undefined) return false;
     const next = this.logs.get(group)?.[descriptor.applied.index - BORN_AT];
-    if (next?.kind !== 'takeover' || !canCommitMerge(descriptor, next.order))
+    if (next?.kind !== 'takeover' || !canCommitMerge(descriptor, next.request))
       return next !== undefined;
-    const { pact } = this.machine(next.order.source).state.descriptor;
-    return pact.kind === 'frozen' && pact.attempt === next.order.attempt;
+    const { pact } = this.machine(next.request.source).state.descriptor;
+    return pact.kind === 'frozen' && pact.attempt === next.request.attempt;
   }
 }
 
@@ -220,10 +220,10 @@ export class Resharding {
 
   async split(group: GroupId, at: number): Promise<boolean> {
     const { descriptor } = this.first.machine(group).state;
-    const order = createSplitRequest(descriptor, at, groupId(this.shards + 1));
-    if (order === null) return false;
+    const request = createSplitRequest(descriptor, at, groupId(this.shards + 1));
+    if (request === null) return false;
     this.shards++;
-    await this.append(group, { kind: 'split', stamp: 0 as never, order });
+    await this.append(group, { kind: 'split', timestamp: 0 as never, request });
     return true;
   }
 
@@ -231,12 +231,12 @@ export class Resharding {
     const attempt = ++this.attempts;
     const pact = async (group: GroupId, step: 'hold' | 'freeze', partner: GroupId) => {
       const { descriptor } = this.first.machine(group).state;
-      const order = createPrepareMergeRequest(descriptor, {
+      const request = createPrepareMergeRequest(descriptor, {
         step,
         attempt,
         partner,
       }) as MergeStepRequest;
-      await this.append(group, { kind: 'pact', stamp: 0 as never, order });
+      await this.append(group, { kind: 'pact', timestamp: 0 as never, request });
     };
     await pact(target, 'hold', source);
     await pact(source, 'freeze', target);
@@ -246,8 +246,8 @@ export class Resharding {
   async takeOver(target: GroupId, source: GroupId): Promise<AppliedEntry[]> {
     const [held, frozen] = [target, source].map((group) => this.first.machine(group).state);
     if (held === undefined || frozen === undefined) throw new Error('two shards');
-    const order = createCommitMergeRequest({ ...frozen.descriptor, id: source });
-    if (!canCommitMerge(held.descriptor, order)) throw new Error('no such takeover');
-    return this.append(target, { kind: 'takeover', stamp: 0 as never, order });
+    const request = createCommitMergeRequest({ ...frozen.descriptor, id: source });
+    if (!canCommitMerge(held.descriptor, request)) throw new Error('no such takeover');
+    return this.append(target, { kind: 'takeover', timestamp: 0 as never, request });
   }
 }

@@ -79,10 +79,10 @@ class Pair {
   }
 
   async cut(at: number, expected = true): Promise<void> {
-    const order = createSplitRequest(this.parent.state.descriptor, at, CHILD);
-    if (order === null) throw new Error('no such split');
+    const request = createSplitRequest(this.parent.state.descriptor, at, CHILD);
+    if (request === null) throw new Error('no such split');
     if (expected) this.node.expectSplitChild(CHILD);
-    this.split = await this.apply(this.parent, { kind: 'split', stamp: 0 as never, order });
+    this.split = await this.apply(this.parent, { kind: 'split', timestamp: 0 as never, request });
     this.child = (this.split.split?.stateMachine as ShardStateMachine | null) ?? null;
   }
 
@@ -138,7 +138,7 @@ const NAMES = ['a', 'b', 'c', 'd', 'e', 'f'];
 const set = (key: string): EntryPayload => {
   const stamp = { session: session('one'), sequence: 0, mark: 0, firstAttempt: 0 as never };
   const write = { command: command('set', key, 'v'), rangeEpoch: 1 as Epoch, stamp };
-  return { kind: 'commands', stamp: 0 as never, commands: [write] };
+  return { kind: 'commands', timestamp: 0 as never, commands: [write] };
 };
 
 describe('the split of a replica', () => {

@@ -225,7 +225,7 @@ export const valueCodec: Codec<LocalReadReply> = {
 };
 
 /** One unary call: its path and the two codecs, the same on both sides. */
-export interface Call<Request, Response> {
+export interface UnaryMethod<Request, Response> {
   readonly path: string;
   readonly request: Codec<Request>;
   readonly response: Codec<Response>;
@@ -235,9 +235,9 @@ const call = <Request, Response>(
   name: string,
   request: Codec<Request>,
   response: Codec<Response>,
-): Call<Request, Response> => ({ path: `/rkv.v1.Admin/${name}`, request, response });
+): UnaryMethod<Request, Response> => ({ path: `/rkv.v1.Admin/${name}`, request, response });
 
-export const ADMIN_CALLS = {
+export const ADMIN_METHODS = {
   status: call('Status', timeoutCodec, jsonCodec),
   transferLeader: call('TransferLeader', transferCodec, emptyCodec),
   probe: call('Probe', timeoutCodec, shardsCodec),

@@ -44,11 +44,11 @@ const LIST_ITEM = bytesField(1);
 
 const PAGE_ITEM = bytesField(1);
 const PAGE_NEXT = bytesField(2);
-const ROW_KEY = bytesField(1);
-const ROW_VALUE = bytesField(2);
-const ROW_REVISION = varintField(3);
-const ROW_EXPIRES = varintField(4);
-const ROW_TYPE = bytesField(5);
+const PAGE_ITEM_KEY = bytesField(1);
+const PAGE_ITEM_VALUE = bytesField(2);
+const PAGE_ITEM_REVISION = varintField(3);
+const PAGE_ITEM_EXPIRES = varintField(4);
+const PAGE_ITEM_TYPE = bytesField(5);
 
 /** Guards against stack exhaustion. No valid reply is nested this deeply. */
 const MAX_DEPTH = 4;
@@ -67,16 +67,17 @@ function sizeOfVarint64(value: bigint): number {
   return size;
 }
 
-const sizeOfExpiry = (at: EpochMs | null): number => (at === null ? 0 : 1 + sizeOfVarint(at));
-const wrapped = (own: number): number => 1 + sizeOfVarint(own) + own;
+const sizeOfExpiry = (expiresAt: EpochMs | null): number =>
+  expiresAt === null ? 0 : 1 + sizeOfVarint(expiresAt);
+const sizeOfNested = (size: number): number => 1 + sizeOfVarint(size) + size;
 
 const sizeOfItem = (item: Item): number =>
   sizeOfBytes(item.value.length) + sizeOfNumber(item.revision) + sizeOfExpiry(item.expiresAt);
 
-const sizeOfRow = (row: PageItem): number =>
-  sizeOfBytes(row.key.length) +
-  sizeOfItem(row) +
-  (row.type === undefined ? 0 : sizeOfBytes(row.type.length));
+const sizeOfPageItem = (item: PageItem): number =>
+  sizeOfBytes(item.key.length) +
+  sizeOfItem(item) +
+  (item.type === undefined ? 0 : sizeOfBytes(item.type.length));
 
 function sizeOfWritten(written: Extract<Reply, { kind: 'written' }>): number {
   const { previous } = written;
@@ -89,13 +90,13 @@ function sizeOfWritten(written: Extract<Reply, { kind: 'written' }>): number {
 
 function sizeOfList(items: readonly Reply[]): number {
   let size = 0;
-  for (const item of items) size += wrapped(sizeOfReply(item));
+  for (const item of items) size += sizeOfNested(sizeOfReply(item));
   return size;
 }
 
 function sizeOfPage(page: Extract<Reply, { kind: 'page' }>): number {
   let size = page.next === null ? 0 : sizeOfBytes(page.next.length);
-  for (const row of page.items) size += wrapped(sizeOfRow(row));
+  for (const item of page.items) size += sizeOfNested(sizeOfPageItem(item));
   return size;
 }
 
@@ -110,13 +111,13 @@ export function sizeOfReply(reply: Reply): number {
     case 'bytes':
       return sizeOfBytes(reply.bytes.length);
     case 'item':
-      return wrapped(sizeOfItem(reply));
+      return sizeOfNested(sizeOfItem(reply));
     case 'written':
-      return wrapped(sizeOfWritten(reply));
+      return sizeOfNested(sizeOfWritten(reply));
     case 'list':
-      return wrapped(sizeOfList(reply.items));
+      return sizeOfNested(sizeOfList(reply.items));
     case 'page':
-      return wrapped(sizeOfPage(reply));
+      return sizeOfNested(sizeOfPage(reply));
     case 'failed':
       return sizeOfBytes(reply.code.length);
     default:
@@ -124,33 +125,33 @@ export function sizeOfReply(reply: Reply): number {
   }
 }
 
-function writeExpiry(writer: ProtoWriter, tag: number, at: EpochMs | null): void {
-  if (at === null) return;
+function writeExpiry(writer: ProtoWriter, tag: number, expiresAt: EpochMs | null): void {
+  if (expiresAt === null) return;
   writer.tag(tag);
-  writer.varint(at);
+  writer.varint(expiresAt);
 }
 
-function open(writer: ProtoWriter, tag: number, size: number): void {
+function beginNested(writer: ProtoWriter, tag: number, size: number): void {
   writer.tag(tag);
   writer.varint(size);
 }
 
 function writeWritten(writer: ProtoWriter, written: Extract<Reply, { kind: 'written' }>): void {
-  open(writer, WRITTEN, sizeOfWritten(written));
+  beginNested(writer, WRITTEN, sizeOfWritten(written));
   if (written.applied) writer.number(WRITTEN_APPLIED, 1);
   writer.number(WRITTEN_REVISION, written.revision);
   if (written.previous !== null) writer.bytes(WRITTEN_PREVIOUS, written.previous);
 }
 
 function writePage(writer: ProtoWriter, page: Extract<Reply, { kind: 'page' }>): void {
-  open(writer, PAGE, sizeOfPage(page));
-  for (const row of page.items) {
-    open(writer, PAGE_ITEM, sizeOfRow(row));
-    writer.bytes(ROW_KEY, row.key);
-    writer.bytes(ROW_VALUE, row.value);
-    writer.number(ROW_REVISION, row.revision);
-    writeExpiry(writer, ROW_EXPIRES, row.expiresAt);
-    if (row.type !== undefined) writer.latin1(ROW_TYPE, row.type);
+  beginNested(writer, PAGE, sizeOfPage(page));
+  for (const item of page.items) {
+    beginNested(writer, PAGE_ITEM, sizeOfPageItem(item));
+    writer.bytes(PAGE_ITEM_KEY, item.key);
+    writer.bytes(PAGE_ITEM_VALUE, item.value);
+    writer.number(PAGE_ITEM_REVISION, item.revision);
+    writeExpiry(writer, PAGE_ITEM_EXPIRES, item.expiresAt);
+    if (item.type !== undefined) writer.latin1(PAGE_ITEM_TYPE, item.type);
   }
   if (page.next !== null) writer.bytes(PAGE_NEXT, page.next);
 }
@@ -158,10 +159,10 @@ function writePage(writer: ProtoWriter, page: Extract<Reply, { kind: 'page' }>):
 export function writeReply(writer: ProtoWriter, reply: Reply): void {
   switch (reply.kind) {
     case 'null':
-      open(writer, NULL, 0);
+      beginNested(writer, NULL, 0);
       return;
     case 'applied':
-      open(writer, APPLIED, 0);
+      beginNested(writer, APPLIED, 0);
       return;
     case 'integer':
       writer.tag(INTEGER);
@@ -171,7 +172,7 @@ export function writeReply(writer: ProtoWriter, reply: Reply): void {
       writer.bytes(BYTES, reply.bytes);
       return;
     case 'item':
-      open(writer, ITEM, sizeOfItem(reply));
+      beginNested(writer, ITEM, sizeOfItem(reply));
       writer.bytes(ITEM_VALUE, reply.value);
       writer.number(ITEM_REVISION, reply.revision);
       writeExpiry(writer, ITEM_EXPIRES, reply.expiresAt);
@@ -180,9 +181,9 @@ export function writeReply(writer: ProtoWriter, reply: Reply): void {
       writeWritten(writer, reply);
       return;
     case 'list':
-      open(writer, LIST, sizeOfList(reply.items));
+      beginNested(writer, LIST, sizeOfList(reply.items));
       for (const item of reply.items) {
-        open(writer, LIST_ITEM, sizeOfReply(item));
+        beginNested(writer, LIST_ITEM, sizeOfReply(item));
         writeReply(writer, item);
       }
       return;
@@ -242,27 +243,27 @@ function readList(reader: ProtoReader, depth: number): Reply {
   return { kind: 'list', items };
 }
 
-function readRow(reader: ProtoReader): PageItem {
+function readPageItem(reader: ProtoReader): PageItem {
   let key: Uint8Array = EMPTY;
   let value: Uint8Array = EMPTY;
   let revision = 0;
   let expiresAt: number | null = null;
   let type: string | null = null;
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === ROW_KEY) key = reader.bytes();
-    else if (tag === ROW_VALUE) value = reader.bytes();
-    else if (tag === ROW_REVISION) revision = reader.varint();
-    else if (tag === ROW_EXPIRES) expiresAt = reader.varint();
-    else if (tag === ROW_TYPE) type = reader.latin1();
+    if (tag === PAGE_ITEM_KEY) key = reader.bytes();
+    else if (tag === PAGE_ITEM_VALUE) value = reader.bytes();
+    else if (tag === PAGE_ITEM_REVISION) revision = reader.varint();
+    else if (tag === PAGE_ITEM_EXPIRES) expiresAt = reader.varint();
+    else if (tag === PAGE_ITEM_TYPE) type = reader.latin1();
     else reader.skip(tag);
   }
-  const row = {
+  const item = {
     key,
     value,
     revision: revision as Revision,
     expiresAt: expiresAt as EpochMs | null,
   };
-  return type === null ? row : { ...row, type };
+  return type === null ? item : { ...item, type };
 }
 
 function readPage(reader: ProtoReader): Reply {
@@ -271,7 +272,7 @@ function readPage(reader: ProtoReader): Reply {
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === PAGE_ITEM) {
       const outer = reader.enter();
-      items.push(readRow(reader));
+      items.push(readPageItem(reader));
       reader.leave(outer);
     } else if (tag === PAGE_NEXT) next = reader.bytes();
     else reader.skip(tag);

@@ -25,7 +25,7 @@ export interface WireRequest {
   readonly id: number;
   readonly command: Command;
   readonly sequence: number;
-  readonly mark: number;
+  readonly ackWatermark: number;
   readonly firstAttempt: EpochMs;
   /** 0 selects the server default. */
   readonly timeoutMs: number;
@@ -60,7 +60,7 @@ const COMMAND = varintField(2);
 const DATABASE = varintField(3);
 const ARG = bytesField(4);
 const SEQUENCE = varintField(5);
-const MARK = varintField(6);
+const ACK_WATERMARK = varintField(6);
 const FIRST_ATTEMPT = varintField(7);
 const TIMEOUT = varintField(8);
 const READ = varintField(9);
@@ -81,7 +81,7 @@ export function sizeOfRequest(request: WireRequest): number {
   if (request.sequence !== 0) {
     size +=
       sizeOfNumber(request.sequence) +
-      sizeOfNumber(request.mark) +
+      sizeOfNumber(request.ackWatermark) +
       sizeOfNumber(request.firstAttempt);
   }
   for (const arg of command.args) size += sizeOfBytes(arg.length);
@@ -96,7 +96,7 @@ function writeRequest(writer: ProtoWriter, request: WireRequest): void {
   for (const arg of command.args) writer.bytes(ARG, arg);
   if (request.sequence !== 0) {
     writer.number(SEQUENCE, request.sequence);
-    writer.number(MARK, request.mark);
+    writer.number(ACK_WATERMARK, request.ackWatermark);
     writer.number(FIRST_ATTEMPT, request.firstAttempt);
   }
   writer.number(TIMEOUT, request.timeoutMs);
@@ -108,9 +108,9 @@ export function encodeClientFrame(session: string, requests: readonly WireReques
   let size = session === '' ? 0 : sizeOfBytes(session.length);
   const sizes = new Array<number>(requests.length);
   for (let i = 0; i < requests.length; i++) {
-    const own = sizeOfRequest(requests[i] as WireRequest);
-    sizes[i] = own;
-    size += 1 + sizeOfVarint(own) + own;
+    const requestSize = sizeOfRequest(requests[i] as WireRequest);
+    sizes[i] = requestSize;
+    size += 1 + sizeOfVarint(requestSize) + requestSize;
   }
   const writer = new ProtoWriter(size);
   if (session !== '') writer.latin1(SESSION, session);
@@ -122,7 +122,7 @@ export function encodeClientFrame(session: string, requests: readonly WireReques
   return writer.finish();
 }
 
-function readModeOf(kind: number, maxStalenessMs: number): ReadMode {
+function toReadMode(kind: number, maxStalenessMs: number): ReadMode {
   switch (kind) {
     case 0:
       return LINEARIZABLE;
@@ -143,7 +143,7 @@ function readRequest(reader: ProtoReader): WireRequest {
   let code = 0;
   let database = 0;
   let sequence = 0;
-  let mark = 0;
+  let ackWatermark = 0;
   let firstAttempt = 0;
   let timeoutMs = 0;
   let read = 0;
@@ -156,7 +156,7 @@ function readRequest(reader: ProtoReader): WireRequest {
     else if (tag === COMMAND) code = reader.uint32();
     else if (tag === DATABASE) database = reader.uint32();
     else if (tag === SEQUENCE) sequence = reader.varint();
-    else if (tag === MARK) mark = reader.varint();
+    else if (tag === ACK_WATERMARK) ackWatermark = reader.varint();
     else if (tag === FIRST_ATTEMPT) firstAttempt = reader.varint();
     else if (tag === TIMEOUT) timeoutMs = reader.uint32();
     else if (tag === READ) read = reader.uint32();
@@ -167,10 +167,10 @@ function readRequest(reader: ProtoReader): WireRequest {
     id,
     command: { code, database, args },
     sequence,
-    mark,
+    ackWatermark,
     firstAttempt: firstAttempt as EpochMs,
     timeoutMs,
-    read: readModeOf(read, maxStalenessMs),
+    read: toReadMode(read, maxStalenessMs),
   };
 }
 

@@ -15,12 +15,12 @@ import { readError, sizeOfError, writeError } from './error.js';
 import { readReply, sizeOfReply, writeReply } from './reply.js';
 import { readTopology, sizeOfTopology, writeTopology } from './topology.js';
 
-export type Answer = Reply | RkvError;
+export type ReplyOrError = Reply | RkvError;
 
 /** A response queued for sending. `size` is the encoded size of its reply or error, in bytes. */
 export interface WireResponse {
   readonly id: number;
-  readonly answer: Answer;
+  readonly result: ReplyOrError;
   readonly size: number;
 }
 
@@ -32,8 +32,8 @@ const ID = varintField(1);
 const REPLY = bytesField(2);
 const ERROR = bytesField(3);
 
-export const sizeOfAnswer = (answer: Answer): number =>
-  answer instanceof RkvError ? sizeOfError(answer) : sizeOfReply(answer);
+export const sizeOfResult = (result: ReplyOrError): number =>
+  result instanceof RkvError ? sizeOfError(result) : sizeOfReply(result);
 
 const sizeOfResponse = (response: WireResponse): number =>
   sizeOfNumber(response.id) + sizeOfBytes(response.size);
@@ -46,12 +46,12 @@ export function encodeResponses(responses: readonly WireResponse[]): Buffer {
     writer.tag(RESPONSE);
     writer.varint(sizeOfResponse(response));
     writer.number(ID, response.id);
-    const { answer } = response;
-    const failed = answer instanceof RkvError;
+    const { result } = response;
+    const failed = result instanceof RkvError;
     writer.tag(failed ? ERROR : REPLY);
     writer.varint(response.size);
-    if (failed) writeError(writer, answer);
-    else writeReply(writer, answer);
+    if (failed) writeError(writer, result);
+    else writeReply(writer, result);
   }
   return writer.finish();
 }
@@ -67,45 +67,45 @@ export function encodeTopologyFrame(topology: Topology, nowMs: number): Buffer {
   return writer.finish();
 }
 
-export interface ServerFrameReader {
-  onResponse(id: number, answer: Answer): void;
+export interface ServerFrameHandler {
+  onResponse(id: number, result: ReplyOrError): void;
   onTopology(topology: Topology): void;
   /** Receives the cluster time, in Unix milliseconds. */
   onClusterTime(nowMs: number): void;
 }
 
-function readResponse(reader: ProtoReader, to: ServerFrameReader): void {
+function readResponse(reader: ProtoReader, handler: ServerFrameHandler): void {
   let id = 0;
-  let answer: Answer | null = null;
+  let result: ReplyOrError | null = null;
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === ID) id = reader.varint();
     else if (tag === REPLY || tag === ERROR) {
       const outer = reader.enter();
-      answer = tag === REPLY ? readReply(reader) : readError(reader);
+      result = tag === REPLY ? readReply(reader) : readError(reader);
       reader.leave(outer);
     } else reader.skip(tag);
   }
-  if (answer === null) throw new WireError('response without a result');
-  to.onResponse(id, answer);
+  if (result === null) throw new WireError('response without a result');
+  handler.onResponse(id, result);
 }
 
 /**
  * Decodes a frame, calling the handler for each item. Bytes are views of the frame. Throws
  * `WireError` if malformed.
  */
-export function readServerFrame(bytes: Uint8Array, to: ServerFrameReader): void {
+export function readServerFrame(bytes: Uint8Array, handler: ServerFrameHandler): void {
   const reader = new ProtoReader(bytes);
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === RESPONSE) {
       const outer = reader.enter();
-      readResponse(reader, to);
+      readResponse(reader, handler);
       reader.leave(outer);
     } else if (tag === TOPOLOGY) {
       const outer = reader.enter();
       const topology = readTopology(reader);
       reader.leave(outer);
-      to.onTopology(topology);
-    } else if (tag === NOW) to.onClusterTime(reader.varint());
+      handler.onTopology(topology);
+    } else if (tag === NOW) handler.onClusterTime(reader.varint());
     else reader.skip(tag);
   }
 }

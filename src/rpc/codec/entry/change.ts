@@ -3,7 +3,7 @@ import { replicaId } from '../../../common/ids.js';
 import type { ConfChange, ConfChangeSingle } from '../../../raft/types.js';
 import type { ByteReader } from './reader.js';
 import { readFlag } from './reply.js';
-import { UnknownEntry } from './unknown.js';
+import { UnknownEntryError } from './unknown.js';
 import type { ByteWriter } from './writer.js';
 
 const LEAVE = 0;
@@ -31,16 +31,16 @@ export function writeChange(out: ByteWriter, change: ConfChange): void {
   }
 }
 
-export function readChange(from: ByteReader): ConfChange {
-  const kind = from.byte();
+export function readChange(reader: ByteReader): ConfChange {
+  const kind = reader.byte();
   if (kind === LEAVE) return { kind: 'leave' };
-  if (kind !== CHANGE) throw new UnknownEntry(`membership change ${kind}`);
-  const autoLeave = readFlag(from);
+  if (kind !== CHANGE) throw new UnknownEntryError(`membership change ${kind}`);
+  const autoLeave = readFlag(reader);
   const steps: ConfChangeSingle[] = [];
-  for (let left = from.count(); left > 0; left--) {
-    const op = STEPS[from.byte()];
-    if (op === undefined) throw new UnknownEntry('membership step');
-    steps.push({ op, replica: replicaId(from.varint()) });
+  for (let remaining = reader.count(); remaining > 0; remaining--) {
+    const op = STEPS[reader.byte()];
+    if (op === undefined) throw new UnknownEntryError('membership step');
+    steps.push({ op, replica: replicaId(reader.varint()) });
   }
   return { kind: 'change', steps, autoLeave };
 }

@@ -9,21 +9,21 @@ import type { EpochMs, Revision } from '../../../common/ids.js';
 import { epoch, epochMs, revision, term } from '../../../common/ids.js';
 import { readChange, writeChange } from './change.js';
 import {
-  readPactOrder,
-  readPlaced,
-  readSplitOrder,
-  readTakeoverOrder,
-  writePactOrder,
-  writePlaced,
-  writeSplitOrder,
-  writeTakeoverOrder,
+  readCommitMerge,
+  readLocations,
+  readMergeStep,
+  readSplit,
+  writeCommitMerge,
+  writeLocations,
+  writeMergeStep,
+  writeSplit,
 } from './orders.js';
 import { ByteReader, malformed } from './reader.js';
 import { readFlag, readReply, writeReply } from './reply.js';
-import { SessionReader, SessionWriter } from './stamps.js';
-import type { Due, DueFields, Effect, EntryPayload } from './types.js';
+import { RequestIdReader, RequestIdWriter } from './stamps.js';
+import type { Effect, EntryPayload, ExpiredFields, ExpiredKey } from './types.js';
 import { ENTRY_VERSION, MIN_ENTRY_VERSION } from './types.js';
-import { UnknownEntry } from './unknown.js';
+import { UnknownEntryError } from './unknown.js';
 import { ByteWriter } from './writer.js';
 
 type PayloadOf<K extends EntryPayload['kind']> = Extract<EntryPayload, { kind: K }>;
@@ -39,20 +39,20 @@ const KIND = {
   meta: 7,
   expireFields: 8,
   split: 9,
-  pact: 10,
-  takeover: 11,
+  mergeStep: 10,
+  commitMerge: 11,
 } as const;
 
 /** Checks the entry kind without decoding the body. */
 export const isSplit = (bytes: Uint8Array): boolean => bytes[1] === KIND.split;
-export const isTakeover = (bytes: Uint8Array): boolean => bytes[1] === KIND.takeover;
+export const isCommitMerge = (bytes: Uint8Array): boolean => bytes[1] === KIND.commitMerge;
 
 function writeCommands(out: ByteWriter, payload: PayloadOf<'commands'>): void {
-  const sessions = new SessionWriter(out);
-  out.varint(payload.stamp);
+  const requestIds = new RequestIdWriter(out);
+  out.varint(payload.timestamp);
   out.varint(payload.commands.length);
   for (const { command, requestId, rangeEpoch } of payload.commands) {
-    sessions.write(requestId);
+    requestIds.write(requestId);
     out.varint(rangeEpoch);
     out.varint(command.code);
     out.byte(command.database);
@@ -61,111 +61,115 @@ function writeCommands(out: ByteWriter, payload: PayloadOf<'commands'>): void {
   }
 }
 
-function readCommands(from: ByteReader): PayloadOf<'commands'> {
-  const sessions = new SessionReader(from);
-  const stamp = epochMs(from.varint());
-  const count = from.count();
+function readCommands(reader: ByteReader): PayloadOf<'commands'> {
+  const requestIds = new RequestIdReader(reader);
+  const timestamp = epochMs(reader.varint());
+  const count = reader.count();
   const commands: PayloadOf<'commands'>['commands'][number][] = [];
   for (let i = 0; i < count; i++) {
-    const session = sessions.read();
-    const rangeEpoch = epoch(from.varint());
-    const code = from.varint();
-    const database = from.byte();
+    const requestId = requestIds.read();
+    const rangeEpoch = epoch(reader.varint());
+    const code = reader.varint();
+    const database = reader.byte();
     commands.push({
-      requestId: session,
+      requestId,
       rangeEpoch,
-      command: { code, database, args: readByteStrings(from) },
+      command: { code, database, args: readByteStrings(reader) },
     });
   }
-  return { kind: 'commands', stamp, commands };
+  return { kind: 'commands', timestamp, commands };
 }
 
-function readByteStrings(from: ByteReader): Uint8Array[] {
-  const count = from.count();
+function readByteStrings(reader: ByteReader): Uint8Array[] {
+  const count = reader.count();
   const strings: Uint8Array[] = [];
-  for (let i = 0; i < count; i++) strings.push(from.bytes());
+  for (let i = 0; i < count; i++) strings.push(reader.bytes());
   return strings;
 }
 
 function writeExpire(out: ByteWriter, payload: PayloadOf<'expire'>): void {
-  out.varint(payload.stamp);
-  out.varint(payload.due.length);
-  for (const due of payload.due) {
-    out.byte(due.database);
-    out.bytes(due.key);
-    out.varint(due.deadline);
+  out.varint(payload.timestamp);
+  out.varint(payload.expired.length);
+  for (const expired of payload.expired) {
+    out.byte(expired.database);
+    out.bytes(expired.key);
+    out.varint(expired.expiresAt);
   }
 }
 
-function readExpire(from: ByteReader): PayloadOf<'expire'> {
-  const stamp = epochMs(from.varint());
-  const count = from.count();
-  const due: Due[] = [];
+function readExpire(reader: ByteReader): PayloadOf<'expire'> {
+  const timestamp = epochMs(reader.varint());
+  const count = reader.count();
+  const expired: ExpiredKey[] = [];
   for (let i = 0; i < count; i++) {
-    due.push({ database: from.byte(), key: from.bytes(), deadline: epochMs(from.varint()) });
+    expired.push({
+      database: reader.byte(),
+      key: reader.bytes(),
+      expiresAt: epochMs(reader.varint()),
+    });
   }
-  return { kind: 'expire', stamp, due };
+  return { kind: 'expire', timestamp, expired };
 }
 
 function writeExpireFields(out: ByteWriter, payload: PayloadOf<'expireFields'>): void {
-  out.varint(payload.stamp);
+  out.varint(payload.timestamp);
   out.varint(payload.hashes.length);
   for (const hash of payload.hashes) {
     out.byte(hash.database);
     out.bytes(hash.key);
     out.varint(hash.generation);
-    out.varint(hash.seen);
+    out.varint(hash.expiryRevision);
     out.byte(hash.next === null ? 0 : 1);
     if (hash.next !== null) out.varint(hash.next);
     out.varint(hash.fields.length);
-    for (const { field, deadline } of hash.fields) {
+    for (const { field, expiresAt } of hash.fields) {
       out.bytes(field);
-      out.varint(deadline);
+      out.varint(expiresAt);
     }
   }
 }
 
-function readExpireFields(from: ByteReader): PayloadOf<'expireFields'> {
-  const stamp = epochMs(from.varint());
-  const hashes: DueFields[] = [];
-  for (let left = from.count(); left > 0; left--) {
-    const database = from.byte();
-    const key = from.bytes();
-    const generation = from.varint();
-    const seen = revision(from.varint());
-    const next = readFlag(from) ? epochMs(from.varint()) : null;
-    const fields: { field: Uint8Array; deadline: EpochMs }[] = [];
-    for (let more = from.count(); more > 0; more--) {
-      fields.push({ field: from.bytes(), deadline: epochMs(from.varint()) });
+function readExpireFields(reader: ByteReader): PayloadOf<'expireFields'> {
+  const timestamp = epochMs(reader.varint());
+  const hashes: ExpiredFields[] = [];
+  for (let remaining = reader.count(); remaining > 0; remaining--) {
+    const database = reader.byte();
+    const key = reader.bytes();
+    const generation = reader.varint();
+    const expiryRevision = revision(reader.varint());
+    const next = readFlag(reader) ? epochMs(reader.varint()) : null;
+    const fields: { field: Uint8Array; expiresAt: EpochMs }[] = [];
+    for (let remainingFields = reader.count(); remainingFields > 0; remainingFields--) {
+      fields.push({ field: reader.bytes(), expiresAt: epochMs(reader.varint()) });
     }
-    hashes.push({ database, key, generation, seen, next, fields });
+    hashes.push({ database, key, generation, expiryRevision, next, fields });
   }
-  return { kind: 'expireFields', stamp, hashes };
+  return { kind: 'expireFields', timestamp, hashes };
 }
 
 /** Flags: bit 0 is set if a value follows, bit 1 if an expiry follows. */
 function writeEffect(out: ByteWriter, effect: Effect): void {
   out.byte(effect.database);
   out.bytes(effect.key);
-  out.byte((effect.value === null ? 0 : 1) | (effect.deadline === null ? 0 : 2));
+  out.byte((effect.value === null ? 0 : 1) | (effect.expiresAt === null ? 0 : 2));
   if (effect.value !== null) out.bytes(effect.value);
-  if (effect.deadline !== null) out.varint(effect.deadline);
+  if (effect.expiresAt !== null) out.varint(effect.expiresAt);
 }
 
-function readEffect(from: ByteReader): Effect {
-  const database = from.byte();
-  const key = from.bytes();
-  const has = from.byte();
-  if (has > 3) throw malformed(`effect flags ${has}`);
-  const value = (has & 1) === 0 ? null : from.bytes();
-  const deadline: EpochMs | null = (has & 2) === 0 ? null : epochMs(from.varint());
-  return { database, key, value, deadline };
+function readEffect(reader: ByteReader): Effect {
+  const database = reader.byte();
+  const key = reader.bytes();
+  const flags = reader.byte();
+  if (flags > 3) throw malformed(`effect flags ${flags}`);
+  const value = (flags & 1) === 0 ? null : reader.bytes();
+  const expiresAt: EpochMs | null = (flags & 2) === 0 ? null : epochMs(reader.varint());
+  return { database, key, value, expiresAt };
 }
 
 function writeEffects(out: ByteWriter, payload: PayloadOf<'effects'>): void {
-  out.varint(payload.stamp);
-  out.varint(payload.proposer);
-  new SessionWriter(out).write(payload.session);
+  out.varint(payload.timestamp);
+  out.varint(payload.proposerTerm);
+  new RequestIdWriter(out).write(payload.requestId);
   out.varint(payload.reads.length);
   for (const read of payload.reads) {
     out.byte(read.database);
@@ -177,30 +181,42 @@ function writeEffects(out: ByteWriter, payload: PayloadOf<'effects'>): void {
   writeReply(out, payload.reply);
 }
 
-function readEffects(from: ByteReader): PayloadOf<'effects'> {
-  const stamp = epochMs(from.varint());
-  const proposer = term(from.varint());
-  const session = new SessionReader(from).read();
+function readEffects(reader: ByteReader): PayloadOf<'effects'> {
+  const timestamp = epochMs(reader.varint());
+  const proposerTerm = term(reader.varint());
+  const requestId = new RequestIdReader(reader).read();
   const reads: { database: number; key: Uint8Array; revision: Revision }[] = [];
-  for (let left = from.count(); left > 0; left--) {
-    reads.push({ database: from.byte(), key: from.bytes(), revision: revision(from.varint()) });
+  for (let remaining = reader.count(); remaining > 0; remaining--) {
+    reads.push({
+      database: reader.byte(),
+      key: reader.bytes(),
+      revision: revision(reader.varint()),
+    });
   }
   const effects: Effect[] = [];
-  for (let left = from.count(); left > 0; left--) effects.push(readEffect(from));
-  return { kind: 'effects', stamp, proposer, session, reads, effects, reply: readReply(from) };
+  for (let remaining = reader.count(); remaining > 0; remaining--) effects.push(readEffect(reader));
+  return {
+    kind: 'effects',
+    timestamp,
+    proposerTerm,
+    requestId,
+    reads,
+    effects,
+    reply: readReply(reader),
+  };
 }
 
 function writeConfig(out: ByteWriter, payload: PayloadOf<'config'>): void {
   writeChange(out, payload.change);
-  writePlaced(out, payload.placed);
+  writeLocations(out, payload.placed);
 }
 
-function readConfig(from: ByteReader): PayloadOf<'config'> {
-  return { kind: 'config', change: readChange(from), placed: readPlaced(from) };
+function readConfig(reader: ByteReader): PayloadOf<'config'> {
+  return { kind: 'config', change: readChange(reader), placed: readLocations(reader) };
 }
 
 function writeMeta(out: ByteWriter, payload: PayloadOf<'meta'>): void {
-  out.varint(payload.stamp);
+  out.varint(payload.timestamp);
   out.varint(payload.commands.length);
   for (const command of payload.commands) out.bytes(command);
 }
@@ -208,13 +224,15 @@ function writeMeta(out: ByteWriter, payload: PayloadOf<'meta'>): void {
 const writer = new ByteWriter();
 
 /** Only command entries carry an apply version; all other kinds are at version 1. */
-const rulesOf = (payload: EntryPayload): number =>
-  payload.kind === 'commands' ? Math.max(payload.rules ?? 0, MIN_ENTRY_VERSION) : MIN_ENTRY_VERSION;
+const entryVersion = (payload: EntryPayload): number =>
+  payload.kind === 'commands'
+    ? Math.max(payload.applyVersion ?? 0, MIN_ENTRY_VERSION)
+    : MIN_ENTRY_VERSION;
 
 export function encodeEntry(payload: EntryPayload): Buffer {
   const out = writer;
-  out.restart();
-  out.byte(rulesOf(payload));
+  out.reset();
+  out.byte(entryVersion(payload));
   out.byte(KIND[payload.kind]);
   switch (payload.kind) {
     case 'commands':
@@ -222,7 +240,7 @@ export function encodeEntry(payload: EntryPayload): Buffer {
       break;
     case 'time':
     case 'digest':
-      out.varint(payload.stamp);
+      out.varint(payload.timestamp);
       break;
     case 'expire':
       writeExpire(out, payload);
@@ -237,16 +255,16 @@ export function encodeEntry(payload: EntryPayload): Buffer {
       writeConfig(out, payload);
       break;
     case 'split':
-      out.varint(payload.stamp);
-      writeSplitOrder(out, payload.order);
+      out.varint(payload.timestamp);
+      writeSplit(out, payload.request);
       break;
     case 'pact':
-      out.varint(payload.stamp);
-      writePactOrder(out, payload.order);
+      out.varint(payload.timestamp);
+      writeMergeStep(out, payload.request);
       break;
     case 'takeover':
-      out.varint(payload.stamp);
-      writeTakeoverOrder(out, payload.order);
+      out.varint(payload.timestamp);
+      writeCommitMerge(out, payload.request);
       break;
     case 'meta':
       writeMeta(out, payload);
@@ -257,32 +275,40 @@ export function encodeEntry(payload: EntryPayload): Buffer {
   return out.finish();
 }
 
-function readBody(kind: number, from: ByteReader): EntryPayload {
+function readBody(kind: number, reader: ByteReader): EntryPayload {
   switch (kind) {
     case KIND.commands:
-      return readCommands(from);
+      return readCommands(reader);
     case KIND.time:
-      return { kind: 'time', stamp: epochMs(from.varint()) };
+      return { kind: 'time', timestamp: epochMs(reader.varint()) };
     case KIND.expire:
-      return readExpire(from);
+      return readExpire(reader);
     case KIND.expireFields:
-      return readExpireFields(from);
+      return readExpireFields(reader);
     case KIND.effects:
-      return readEffects(from);
+      return readEffects(reader);
     case KIND.digest:
-      return { kind: 'digest', stamp: epochMs(from.varint()) };
+      return { kind: 'digest', timestamp: epochMs(reader.varint()) };
     case KIND.config:
-      return readConfig(from);
+      return readConfig(reader);
     case KIND.split:
-      return { kind: 'split', stamp: epochMs(from.varint()), order: readSplitOrder(from) };
-    case KIND.pact:
-      return { kind: 'pact', stamp: epochMs(from.varint()), order: readPactOrder(from) };
-    case KIND.takeover:
-      return { kind: 'takeover', stamp: epochMs(from.varint()), order: readTakeoverOrder(from) };
+      return { kind: 'split', timestamp: epochMs(reader.varint()), request: readSplit(reader) };
+    case KIND.mergeStep:
+      return { kind: 'pact', timestamp: epochMs(reader.varint()), request: readMergeStep(reader) };
+    case KIND.commitMerge:
+      return {
+        kind: 'takeover',
+        timestamp: epochMs(reader.varint()),
+        request: readCommitMerge(reader),
+      };
     case KIND.meta:
-      return { kind: 'meta', stamp: epochMs(from.varint()), commands: readByteStrings(from) };
+      return {
+        kind: 'meta',
+        timestamp: epochMs(reader.varint()),
+        commands: readByteStrings(reader),
+      };
     default:
-      throw new UnknownEntry(`entry kind ${kind}`);
+      throw new UnknownEntryError(`entry kind ${kind}`);
   }
 }
 
@@ -293,16 +319,16 @@ function readBody(kind: number, from: ByteReader): EntryPayload {
  * @throws {RkvError} `CORRUPT` if the bytes are malformed.
  */
 export function decodeEntry(bytes: Uint8Array): EntryPayload {
-  const from = new ByteReader(bytes);
-  const version = from.byte();
+  const reader = new ByteReader(bytes);
+  const version = reader.byte();
   if (version < MIN_ENTRY_VERSION || version > ENTRY_VERSION)
-    throw new UnknownEntry(`entry version ${version}`);
-  const kind = from.byte();
+    throw new UnknownEntryError(`entry version ${version}`);
+  const kind = reader.byte();
   try {
-    const payload = readBody(kind, from);
-    from.end();
+    const payload = readBody(kind, reader);
+    reader.end();
     return payload.kind === 'commands' && version > MIN_ENTRY_VERSION
-      ? { ...payload, rules: version }
+      ? { ...payload, applyVersion: version }
       : payload;
   } catch (error) {
     if (error instanceof RangeError) throw malformed(error.message);

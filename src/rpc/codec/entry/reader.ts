@@ -8,25 +8,25 @@ import { RkvError } from '../../../common/errors.js';
 
 const MAX_VARINT_BYTES = 8;
 
-export const malformed = (what: string): RkvError =>
-  new RkvError('CORRUPT', `malformed log entry: ${what}`);
+export const malformed = (detail: string): RkvError =>
+  new RkvError('CORRUPT', `malformed log entry: ${detail}`);
 
 export class ByteReader {
   readonly #buffer: Buffer;
-  #at = 0;
+  #offset = 0;
 
   constructor(bytes: Uint8Array) {
     this.#buffer = asBuffer(bytes);
   }
 
   get remaining(): number {
-    return this.#buffer.length - this.#at;
+    return this.#buffer.length - this.#offset;
   }
 
   byte(): number {
-    const value = this.#buffer[this.#at];
+    const value = this.#buffer[this.#offset];
     if (value === undefined) throw malformed('unexpected end of input');
-    this.#at++;
+    this.#offset++;
     return value;
   }
 
@@ -35,9 +35,9 @@ export class ByteReader {
     let value = 0;
     let scale = 1;
     for (let i = 0; i < MAX_VARINT_BYTES; i++) {
-      const byte = buffer[this.#at];
+      const byte = buffer[this.#offset];
       if (byte === undefined) throw malformed('unexpected end of input');
-      this.#at++;
+      this.#offset++;
       value += (byte & 0x7f) * scale;
       if (byte < 0x80) {
         if (!Number.isSafeInteger(value)) throw malformed('number too large');
@@ -59,24 +59,24 @@ export class ByteReader {
 
   int64(): bigint {
     if (this.remaining < 8) throw malformed('unexpected end of input');
-    const value = this.#buffer.readBigInt64BE(this.#at);
-    this.#at += 8;
+    const value = this.#buffer.readBigInt64BE(this.#offset);
+    this.#offset += 8;
     return value;
   }
 
   bytes(): Buffer {
     const length = this.varint();
     if (length > this.remaining) throw malformed('unexpected end of input');
-    const from = this.#at;
-    this.#at = from + length;
-    return this.#buffer.subarray(from, this.#at);
+    const start = this.#offset;
+    this.#offset = start + length;
+    return this.#buffer.subarray(start, this.#offset);
   }
 
   latin1(length: number): string {
     if (length > this.remaining) throw malformed('unexpected end of input');
-    const from = this.#at;
-    this.#at = from + length;
-    return this.#buffer.toString('latin1', from, this.#at);
+    const start = this.#offset;
+    this.#offset = start + length;
+    return this.#buffer.toString('latin1', start, this.#offset);
   }
 
   end(): void {

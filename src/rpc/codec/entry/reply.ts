@@ -12,7 +12,7 @@ import {
   type Reply,
 } from '../../../common/reply.js';
 import { ByteReader, malformed } from './reader.js';
-import { UnknownEntry } from './unknown.js';
+import { UnknownEntryError } from './unknown.js';
 import { ByteWriter } from './writer.js';
 
 const REPLY_VERSION = 1;
@@ -61,14 +61,14 @@ function writeItem(out: ByteWriter, item: Item): void {
   out.bytes(item.value);
 }
 
-function readItem(from: ByteReader): Item {
-  const at = revision(from.varint());
-  const expiresAt = readFlag(from) ? epochMs(from.varint()) : null;
-  return { revision: at, expiresAt, value: from.bytes() };
+function readItem(reader: ByteReader): Item {
+  const keyRevision = revision(reader.varint());
+  const expiresAt = readFlag(reader) ? epochMs(reader.varint()) : null;
+  return { revision: keyRevision, expiresAt, value: reader.bytes() };
 }
 
-export function readFlag(from: ByteReader): boolean {
-  const flag = from.byte();
+export function readFlag(reader: ByteReader): boolean {
+  const flag = reader.byte();
   if (flag > 1) throw malformed(`flag ${flag}`);
   return flag === 1;
 }
@@ -134,71 +134,71 @@ export function writeReply(out: ByteWriter, reply: Reply): void {
   }
 }
 
-function readList(from: ByteReader, depth: number): Reply {
-  const count = from.count();
+function readList(reader: ByteReader, depth: number): Reply {
+  const count = reader.count();
   const items: Reply[] = [];
-  for (let i = 0; i < count; i++) items.push(readReply(from, depth + 1));
+  for (let i = 0; i < count; i++) items.push(readReply(reader, depth + 1));
   return { kind: 'list', items };
 }
 
-function readPage(from: ByteReader): Reply {
-  const count = from.count();
+function readPage(reader: ByteReader): Reply {
+  const count = reader.count();
   const items: PageItem[] = [];
   for (let i = 0; i < count; i++) {
-    const key = from.bytes();
-    const item = readItem(from);
+    const key = reader.bytes();
+    const item = readItem(reader);
     items.push({ key, value: item.value, revision: item.revision, expiresAt: item.expiresAt });
   }
-  return { kind: 'page', items, next: readFlag(from) ? from.bytes() : null };
+  return { kind: 'page', items, next: readFlag(reader) ? reader.bytes() : null };
 }
 
-export function readReply(from: ByteReader, depth = 0): Reply {
+export function readReply(reader: ByteReader, depth = 0): Reply {
   if (depth > MAX_DEPTH) throw malformed('reply nested too deep');
-  const tag = from.byte();
+  const tag = reader.byte();
   switch (tag) {
     case TAG.null:
       return { kind: 'null' };
     case TAG.smallInteger: {
-      const zigzag = from.varint();
+      const zigzag = reader.varint();
       const small = zigzag % 2 === 0 ? zigzag / 2 : -(zigzag + 1) / 2;
       return { kind: 'integer', value: BigInt(small) };
     }
     case TAG.integer:
-      return { kind: 'integer', value: from.int64() };
+      return { kind: 'integer', value: reader.int64() };
     case TAG.bytes:
-      return { kind: 'bytes', bytes: from.bytes() };
+      return { kind: 'bytes', bytes: reader.bytes() };
     case TAG.item:
-      return { kind: 'item', ...readItem(from) };
+      return { kind: 'item', ...readItem(reader) };
     case TAG.written: {
-      const applied = readFlag(from);
-      const at = revision(from.varint());
+      const applied = readFlag(reader);
+      const keyRevision = revision(reader.varint());
       return {
         kind: 'written',
         applied,
-        revision: at,
-        previous: readFlag(from) ? from.bytes() : null,
+        revision: keyRevision,
+        previous: readFlag(reader) ? reader.bytes() : null,
       };
     }
     case TAG.list:
-      return readList(from, depth);
+      return readList(reader, depth);
     case TAG.page:
-      return readPage(from);
+      return readPage(reader);
     case TAG.applied:
       return { kind: 'applied' };
     case TAG.failed: {
-      const code = FAILURES.get(from.byte());
-      if (code === undefined) throw new UnknownEntry('failure code');
+      const code = FAILURES.get(reader.byte());
+      if (code === undefined) throw new UnknownEntryError('failure code');
       return { kind: 'failed', code };
     }
     default:
-      throw new UnknownEntry(`reply tag ${tag}`);
+      throw new UnknownEntryError(`reply tag ${tag}`);
   }
 }
 
 const writer = new ByteWriter();
 
 export function encodeReply(reply: Reply): Buffer {
-  writer.restart();
+  writer.reset();
   writer.byte(REPLY_VERSION);
   writeReply(writer, reply);
   return writer.finish();
@@ -206,17 +206,17 @@ export function encodeReply(reply: Reply): Buffer {
 
 /** Equivalent to `out.bytes(encodeReply(reply))`, without the intermediate copy. */
 export function appendReply(out: ByteWriter, reply: Reply): void {
-  writer.restart();
+  writer.reset();
   writer.byte(REPLY_VERSION);
   writeReply(writer, reply);
-  out.bytesOf(writer);
+  out.bytesFrom(writer);
 }
 
 /** Throws `UnknownEntryError` for a newer version, or `RkvError` `CORRUPT` if malformed. */
 export function decodeReply(bytes: Uint8Array): Reply {
   const reader = new ByteReader(bytes);
   const version = reader.byte();
-  if (version !== REPLY_VERSION) throw new UnknownEntry(`reply version ${version}`);
+  if (version !== REPLY_VERSION) throw new UnknownEntryError(`reply version ${version}`);
   const reply = readReply(reader);
   reader.end();
   return reply;

@@ -24,12 +24,12 @@ function writeSession(out: ByteWriter, session: string): void {
 }
 
 /** Writes a single request ID in the format that `RequestIdReader` reads. */
-export function writeStamp(out: ByteWriter, stamp: RequestId): void {
-  writeSession(out, stamp.session);
-  writeNumbers(out, stamp);
+export function writeRequestId(out: ByteWriter, requestId: RequestId): void {
+  writeSession(out, requestId.session);
+  writeNumbers(out, requestId);
 }
 
-export class SessionWriter {
+export class RequestIdWriter {
   readonly #out: ByteWriter;
   readonly #numbers = new Map<string, number>();
 
@@ -37,38 +37,38 @@ export class SessionWriter {
     this.#out = out;
   }
 
-  write(stamp: RequestId): void {
+  write(requestId: RequestId): void {
     const out = this.#out;
-    const number = this.#numbers.get(stamp.session);
+    const number = this.#numbers.get(requestId.session);
     if (number === undefined) {
-      this.#numbers.set(stamp.session, this.#numbers.size + 1);
-      writeSession(out, stamp.session);
+      this.#numbers.set(requestId.session, this.#numbers.size + 1);
+      writeSession(out, requestId.session);
     } else {
       out.varint(number);
     }
-    writeNumbers(out, stamp);
+    writeNumbers(out, requestId);
   }
 }
 
-export class SessionReader {
-  readonly #from: ByteReader;
+export class RequestIdReader {
+  readonly #reader: ByteReader;
   readonly #sessions: string[] = [];
 
-  constructor(from: ByteReader) {
-    this.#from = from;
+  constructor(reader: ByteReader) {
+    this.#reader = reader;
   }
 
   read(): RequestId {
-    const from = this.#from;
-    const session = this.#session(from.varint());
-    const sequence = from.varint();
-    const ackWatermark = from.varint();
-    return { session, sequence, ackWatermark, firstAttempt: epochMs(from.varint()) };
+    const reader = this.#reader;
+    const session = this.#session(reader.varint());
+    const sequence = reader.varint();
+    const ackWatermark = reader.varint();
+    return { session, sequence, ackWatermark, firstAttempt: epochMs(reader.varint()) };
   }
 
   #session(number: number): string {
     if (number === 0) {
-      const session = this.#from.latin1(SESSION_BYTES);
+      const session = this.#reader.latin1(SESSION_BYTES);
       this.#sessions.push(session);
       return session;
     }

@@ -7,23 +7,23 @@ import type { SplitRequest } from '../../../common/shard/split.js';
 import type { ConfChange } from '../../../raft/types.js';
 
 /** An expired key to delete. Ignored if the key's expiry has changed by the time it is applied. */
-export interface Due {
+export interface ExpiredKey {
   readonly database: number;
   readonly key: Uint8Array;
-  readonly deadline: EpochMs;
+  readonly expiresAt: EpochMs;
 }
 
 /** Expired fields of one hash. A field is ignored if its expiry has changed. */
-export interface DueFields {
+export interface ExpiredFields {
   readonly database: number;
   readonly key: Uint8Array;
   /** Collection generation of the hash when it was scanned. */
   readonly generation: number;
   /** Revision at which a field expiry was last set, as of the scan. */
-  readonly seen: Revision;
+  readonly expiryRevision: Revision;
   /** Lower bound on the expiry of the remaining fields, or null if none expires. */
   readonly next: EpochMs | null;
-  readonly fields: readonly { readonly field: Uint8Array; readonly deadline: EpochMs }[];
+  readonly fields: readonly { readonly field: Uint8Array; readonly expiresAt: EpochMs }[];
 }
 
 /** A write produced by evaluating a command. A null `value` deletes the key. */
@@ -31,25 +31,29 @@ export interface Effect {
   readonly database: number;
   readonly key: Uint8Array;
   readonly value: Uint8Array | null;
-  readonly deadline: EpochMs | null;
+  readonly expiresAt: EpochMs | null;
 }
 
 export type EntryPayload =
   /** Commands batched in one event-loop iteration: at most 256 commands or 256 KiB. */
   | {
       readonly kind: 'commands';
-      readonly stamp: EpochMs;
+      readonly timestamp: EpochMs;
       readonly commands: readonly ShardWrite[];
       /** The apply version to execute the commands with. Defaults to 1. */
-      readonly rules?: number;
+      readonly applyVersion?: number;
     }
   /** Advances log time, on behalf of a read that found an expired key. */
-  | { readonly kind: 'time'; readonly stamp: EpochMs }
-  | { readonly kind: 'expire'; readonly stamp: EpochMs; readonly due: readonly Due[] }
+  | { readonly kind: 'time'; readonly timestamp: EpochMs }
+  | {
+      readonly kind: 'expire';
+      readonly timestamp: EpochMs;
+      readonly expired: readonly ExpiredKey[];
+    }
   | {
       readonly kind: 'expireFields';
-      readonly stamp: EpochMs;
-      readonly hashes: readonly DueFields[];
+      readonly timestamp: EpochMs;
+      readonly hashes: readonly ExpiredFields[];
     }
   /**
    * Writes evaluated on the leader. Rejected as a conflict if a read revision or the term has
@@ -57,9 +61,9 @@ export type EntryPayload =
    */
   | {
       readonly kind: 'effects';
-      readonly stamp: EpochMs;
-      readonly proposer: Term;
-      readonly session: RequestId;
+      readonly timestamp: EpochMs;
+      readonly proposerTerm: Term;
+      readonly requestId: RequestId;
       readonly reads: readonly {
         readonly database: number;
         readonly key: Uint8Array;
@@ -69,7 +73,7 @@ export type EntryPayload =
       readonly reply: Reply;
     }
   /** Consistency check: each replica reports its state digest at this index to the leader. */
-  | { readonly kind: 'digest'; readonly stamp: EpochMs }
+  | { readonly kind: 'digest'; readonly timestamp: EpochMs }
   | {
       readonly kind: 'config';
       readonly change: ConfChange;
@@ -77,16 +81,20 @@ export type EntryPayload =
       readonly placed: readonly { readonly replica: ReplicaId; readonly node: NodeId }[];
     }
   /** Moves buckets to a new shard on the same nodes. Ignored if either epoch has changed. */
-  | { readonly kind: 'split'; readonly stamp: EpochMs; readonly order: SplitRequest }
+  | { readonly kind: 'split'; readonly timestamp: EpochMs; readonly request: SplitRequest }
   /** Prepares a shard for a merge, or rolls the preparation back. */
-  | { readonly kind: 'pact'; readonly stamp: EpochMs; readonly order: MergeStepRequest }
+  | { readonly kind: 'pact'; readonly timestamp: EpochMs; readonly request: MergeStepRequest }
   /**
    * Absorbs the buckets of a frozen adjacent shard. Ignored unless this shard is prepared for that
    * merge.
    */
-  | { readonly kind: 'takeover'; readonly stamp: EpochMs; readonly order: CommitMergeRequest }
+  | { readonly kind: 'takeover'; readonly timestamp: EpochMs; readonly request: CommitMergeRequest }
   /** Cluster metadata commands, encoded by the metadata group. */
-  | { readonly kind: 'meta'; readonly stamp: EpochMs; readonly commands: readonly Uint8Array[] };
+  | {
+      readonly kind: 'meta';
+      readonly timestamp: EpochMs;
+      readonly commands: readonly Uint8Array[];
+    };
 
 /**
  * The highest entry version this build can apply. A replica stops at an entry with a higher one. A

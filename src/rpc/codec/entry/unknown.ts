@@ -2,10 +2,10 @@
  * Thrown for an entry written by a newer version of rkv. The replica must stop: skipping the entry
  * would make it diverge from its peers.
  */
-export class UnknownEntry extends Error {
+export class UnknownEntryError extends Error {
   override readonly name = 'UnknownEntryError';
 
-  constructor(what: string) {
-    super(`log entry was written by a newer rkv (unknown ${what}); upgrade this node`);
+  constructor(detail: string) {
+    super(`log entry was written by a newer rkv (unknown ${detail}); upgrade this node`);
   }
 }

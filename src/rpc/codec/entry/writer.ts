@@ -1,16 +1,16 @@
-const START_BYTES = 64 * 1024;
+const INITIAL_BYTES = 64 * 1024;
 /** A buffer that has grown beyond this is released on reset. */
-const KEPT_BYTES = 1024 * 1024;
+const MAX_RETAINED_BYTES = 1024 * 1024;
 const MAX_VARINT_BYTES = 8;
 /** For copies up to this size, a loop is faster than a native call. */
 const SHORT_COPY_BYTES = 32;
 
 /** Encodes entries and replies into a reusable, growable buffer. `finish` copies the result out. */
 export class ByteWriter {
-  #buffer = Buffer.allocUnsafeSlow(START_BYTES);
+  #buffer = Buffer.allocUnsafeSlow(INITIAL_BYTES);
   #length = 0;
 
-  #room(bytes: number): void {
+  #ensureCapacity(bytes: number): void {
     const needed = this.#length + bytes;
     if (needed <= this.#buffer.length) return;
     const larger = Buffer.allocUnsafeSlow(Math.max(needed, this.#buffer.length * 2));
@@ -19,7 +19,7 @@ export class ByteWriter {
   }
 
   byte(value: number): void {
-    this.#room(1);
+    this.#ensureCapacity(1);
     this.#buffer[this.#length++] = value;
   }
 
@@ -28,65 +28,66 @@ export class ByteWriter {
     if (!Number.isSafeInteger(value) || value < 0) {
       throw new RangeError(`expected a non-negative safe integer, got ${value}`);
     }
-    this.#room(MAX_VARINT_BYTES);
+    this.#ensureCapacity(MAX_VARINT_BYTES);
     const buffer = this.#buffer;
     let rest = value;
-    let at = this.#length;
+    let offset = this.#length;
     while (rest > 0x7fff_ffff) {
-      buffer[at++] = (rest % 128) | 0x80;
+      buffer[offset++] = (rest % 128) | 0x80;
       rest = Math.floor(rest / 128);
     }
     while (rest > 0x7f) {
-      buffer[at++] = (rest & 0x7f) | 0x80;
+      buffer[offset++] = (rest & 0x7f) | 0x80;
       rest >>>= 7;
     }
-    buffer[at++] = rest;
-    this.#length = at;
+    buffer[offset++] = rest;
+    this.#length = offset;
   }
 
   /** Writes the contents of another writer as a length-prefixed byte string. */
-  bytesOf(other: ByteWriter): void {
+  bytesFrom(other: ByteWriter): void {
     const length = other.#length;
     this.varint(length);
-    this.#room(length);
+    this.#ensureCapacity(length);
     other.#buffer.copy(this.#buffer, this.#length, 0, length);
     this.#length += length;
   }
 
   int64(value: bigint): void {
-    this.#room(8);
+    this.#ensureCapacity(8);
     this.#length = this.#buffer.writeBigInt64BE(value, this.#length);
   }
 
   bytes(value: Uint8Array): void {
     const { length } = value;
     this.varint(length);
-    this.#room(length);
+    this.#ensureCapacity(length);
     if (length > SHORT_COPY_BYTES) this.#buffer.set(value, this.#length);
     else {
       const buffer = this.#buffer;
-      const at = this.#length;
-      for (let i = 0; i < length; i++) buffer[at + i] = value[i] as number;
+      const offset = this.#length;
+      for (let i = 0; i < length; i++) buffer[offset + i] = value[i] as number;
     }
     this.#length += length;
   }
 
   /** Writes a Latin-1 string without a length prefix. */
   latin1(value: string): void {
-    this.#room(value.length);
+    this.#ensureCapacity(value.length);
     this.#length += this.#buffer.write(value, this.#length, 'latin1');
   }
 
   /** Discards the contents. Call before each use, since the previous encoder may have thrown. */
-  restart(): void {
+  reset(): void {
     this.#length = 0;
-    if (this.#buffer.length > KEPT_BYTES) this.#buffer = Buffer.allocUnsafeSlow(START_BYTES);
+    if (this.#buffer.length > MAX_RETAINED_BYTES)
+      this.#buffer = Buffer.allocUnsafeSlow(INITIAL_BYTES);
   }
 
   /** Returns a copy of the written bytes. */
   finish(): Buffer {
-    const own = Buffer.allocUnsafe(this.#length);
-    this.#buffer.copy(own, 0, 0, this.#length);
-    return own;
+    const copy = Buffer.allocUnsafe(this.#length);
+    this.#buffer.copy(copy, 0, 0, this.#length);
+    return copy;
   }
 }

@@ -14,7 +14,7 @@ const MAX_UINT32 = 0xffff_ffff;
 
 export class ProtoReader {
   readonly #buffer: Buffer;
-  #at = 0;
+  #offset = 0;
   #end: number;
 
   constructor(bytes: Uint8Array) {
@@ -24,7 +24,7 @@ export class ProtoReader {
 
   /** Reads the next field tag, or returns 0 (never a valid tag) at the end of the message. */
   tag(): number {
-    if (this.#at >= this.#end) return 0;
+    if (this.#offset >= this.#end) return 0;
     const tag = this.varint();
     if (tag < 8 || tag > MAX_UINT32) throw new WireError('field number out of range');
     return tag;
@@ -32,15 +32,15 @@ export class ProtoReader {
 
   /** The read offset. Can be restored to an earlier value. */
   get position(): number {
-    return this.#at;
+    return this.#offset;
   }
 
-  set position(at: number) {
-    this.#at = at;
+  set position(offset: number) {
+    this.#offset = offset;
   }
 
   atEnd(): boolean {
-    return this.#at >= this.#end;
+    return this.#offset >= this.#end;
   }
 
   varint(): number {
@@ -48,8 +48,8 @@ export class ProtoReader {
     let value = 0;
     let scale = 1;
     for (let i = 0; i < 10; i++) {
-      if (this.#at >= this.#end) throw new WireError('truncated varint');
-      const byte = buffer[this.#at++] as number;
+      if (this.#offset >= this.#end) throw new WireError('truncated varint');
+      const byte = buffer[this.#offset++] as number;
       value += (byte & 0x7f) * scale;
       if (byte < 0x80) {
         if (!Number.isSafeInteger(value)) throw new WireError('varint exceeds 2^53');
@@ -74,8 +74,8 @@ export class ProtoReader {
   sint64(): bigint {
     let value = 0n;
     for (let shift = 0n; shift < 70n; shift += 7n) {
-      if (this.#at >= this.#end) throw new WireError('truncated varint');
-      const byte = this.#buffer[this.#at++] as number;
+      if (this.#offset >= this.#end) throw new WireError('truncated varint');
+      const byte = this.#buffer[this.#offset++] as number;
       value |= BigInt(byte & 0x7f) << shift;
       if (byte < 0x80) {
         if (value >> 64n !== 0n) throw new WireError('varint exceeds 64 bits');
@@ -87,31 +87,31 @@ export class ProtoReader {
 
   /** Returns a view, which keeps the whole message buffer alive. */
   bytes(): Buffer {
-    const from = this.#length();
-    return this.#buffer.subarray(from, this.#at);
+    const start = this.#skipDelimited();
+    return this.#buffer.subarray(start, this.#offset);
   }
 
   text(): string {
-    const from = this.#length();
-    return this.#buffer.toString('utf8', from, this.#at);
+    const start = this.#skipDelimited();
+    return this.#buffer.toString('utf8', start, this.#offset);
   }
 
   latin1(): string {
-    const from = this.#length();
-    return this.#buffer.toString('latin1', from, this.#at);
+    const start = this.#skipDelimited();
+    return this.#buffer.toString('latin1', start, this.#offset);
   }
 
   /** Enters a nested message. Pass the return value to `leave`. */
   enter(): number {
-    const from = this.#length();
+    const start = this.#skipDelimited();
     const outer = this.#end;
-    this.#end = this.#at;
-    this.#at = from;
+    this.#end = this.#offset;
+    this.#offset = start;
     return outer;
   }
 
   leave(outer: number): void {
-    this.#at = this.#end;
+    this.#offset = this.#end;
     this.#end = outer;
   }
 
@@ -125,7 +125,7 @@ export class ProtoReader {
         this.#advance(8);
         return;
       case BYTES:
-        this.#length();
+        this.#skipDelimited();
         return;
       case FIXED32:
         this.#advance(4);
@@ -137,23 +137,23 @@ export class ProtoReader {
 
   #skipVarint(): void {
     for (let i = 0; i < 10; i++) {
-      if (this.#at >= this.#end) throw new WireError('truncated varint');
-      if ((this.#buffer[this.#at++] as number) < 0x80) return;
+      if (this.#offset >= this.#end) throw new WireError('truncated varint');
+      if ((this.#buffer[this.#offset++] as number) < 0x80) return;
     }
     throw new WireError('varint is longer than 10 bytes');
   }
 
   /** Skips a length-delimited value and returns its start offset. */
-  #length(): number {
+  #skipDelimited(): number {
     const length = this.varint();
-    const from = this.#at;
+    const start = this.#offset;
     this.#advance(length);
-    return from;
+    return start;
   }
 
   #advance(length: number): void {
-    if (length > this.#end - this.#at)
+    if (length > this.#end - this.#offset)
       throw new WireError('field extends past the end of its message');
-    this.#at += length;
+    this.#offset += length;
   }
 }

@@ -34,7 +34,7 @@ const SHORT_COPY_BYTES = 32;
 
 export class ProtoWriter {
   readonly buffer: Buffer;
-  #at = 0;
+  #offset = 0;
 
   constructor(size: number) {
     this.buffer = Buffer.allocUnsafe(size);
@@ -42,39 +42,39 @@ export class ProtoWriter {
 
   /** Returns the message. Asserts that the buffer is full, so no uninitialized memory can leak. */
   finish(): Buffer {
-    assert(this.#at === this.buffer.length, 'encoded size differs from the computed size');
+    assert(this.#offset === this.buffer.length, 'encoded size differs from the computed size');
     return this.buffer;
   }
 
   tag(tag: number): void {
-    this.buffer[this.#at++] = tag;
+    this.buffer[this.#offset++] = tag;
   }
 
   /** Writes an integer in [0, 2^53 − 1]. */
   varint(value: number): void {
     const buffer = this.buffer;
-    let at = this.#at;
+    let offset = this.#offset;
     let rest = value;
     while (rest > 0x7fff_ffff) {
-      buffer[at++] = (rest % 128) | 0x80;
+      buffer[offset++] = (rest % 128) | 0x80;
       rest = Math.floor(rest / 128);
     }
     while (rest > 0x7f) {
-      buffer[at++] = (rest & 0x7f) | 0x80;
+      buffer[offset++] = (rest & 0x7f) | 0x80;
       rest >>>= 7;
     }
-    buffer[at++] = rest;
-    this.#at = at;
+    buffer[offset++] = rest;
+    this.#offset = offset;
   }
 
   /** Writes an unsigned 64-bit integer. */
   varint64(value: bigint): void {
     let rest = value;
     while (rest > 0x7fn) {
-      this.buffer[this.#at++] = Number(rest & 0x7fn) | 0x80;
+      this.buffer[this.#offset++] = Number(rest & 0x7fn) | 0x80;
       rest >>= 7n;
     }
-    this.buffer[this.#at++] = Number(rest);
+    this.buffer[this.#offset++] = Number(rest);
   }
 
   number(tag: number, value: number): void {
@@ -89,12 +89,12 @@ export class ProtoWriter {
     this.varint(length);
     if (length <= SHORT_COPY_BYTES) {
       const buffer = this.buffer;
-      let at = this.#at;
-      for (let i = 0; i < length; i++) buffer[at++] = bytes[i] as number;
-      this.#at = at;
+      let offset = this.#offset;
+      for (let i = 0; i < length; i++) buffer[offset++] = bytes[i] as number;
+      this.#offset = offset;
     } else {
-      this.buffer.set(bytes, this.#at);
-      this.#at += length;
+      this.buffer.set(bytes, this.#offset);
+      this.#offset += length;
     }
   }
 
@@ -102,12 +102,12 @@ export class ProtoWriter {
     if (text === '') return;
     this.tag(tag);
     this.varint(Buffer.byteLength(text, 'utf8'));
-    this.#at += this.buffer.write(text, this.#at, 'utf8');
+    this.#offset += this.buffer.write(text, this.#offset, 'utf8');
   }
 
   latin1(tag: number, text: string): void {
     this.tag(tag);
     this.varint(text.length);
-    this.#at += this.buffer.write(text, this.#at, 'latin1');
+    this.#offset += this.buffer.write(text, this.#offset, 'latin1');
   }
 }

@@ -9,18 +9,18 @@ import type { EpochMs, Revision } from '../../../../src/common/ids.js';
 import type { PageItem, Reply } from '../../../../src/common/reply.js';
 import type { ReadMode } from '../../../../src/common/request.js';
 import type { Topology } from '../../../../src/common/status.js';
-import { ADMIN_CALLS } from '../../../../src/rpc/codec/client-codec/admin.js';
+import { ADMIN_METHODS } from '../../../../src/rpc/codec/client-codec/admin.js';
 import {
   ClientFrameReader,
   encodeClientFrame,
   type WireRequest,
 } from '../../../../src/rpc/codec/client-codec/request.js';
 import {
-  type Answer,
   encodeResponses,
   encodeTopologyFrame,
+  type ReplyOrError,
   readServerFrame,
-  sizeOfAnswer,
+  sizeOfResult,
 } from '../../../../src/rpc/codec/client-codec/response.js';
 import { WireError } from '../../../../src/rpc/codec/wire-error.js';
 
@@ -112,7 +112,7 @@ const error = fc
       ...(leader === null ? {} : { leader }),
     });
   });
-const answer: fc.Arbitrary<Answer> = fc.oneof(reply, error);
+const answer: fc.Arbitrary<ReplyOrError> = fc.oneof(reply, error);
 
 /** All of a frame, `slice` requests at a time. */
 function decodeClientFrame(bytes: Uint8Array, slice = 3) {
@@ -127,8 +127,8 @@ function decodeClientFrame(bytes: Uint8Array, slice = 3) {
   return { session, requests };
 }
 
-function readAnswers(frame: Uint8Array): [number, Answer][] {
-  const found: [number, Answer][] = [];
+function readAnswers(frame: Uint8Array): [number, ReplyOrError][] {
+  const found: [number, ReplyOrError][] = [];
   readServerFrame(frame, {
     onResponse: (id, one) => void found.push([id, one]),
     onTopology: () => undefined,
@@ -137,7 +137,7 @@ function readAnswers(frame: Uint8Array): [number, Answer][] {
   return found;
 }
 
-const described = (one: Answer) =>
+const described = (one: ReplyOrError) =>
   one instanceof RkvError ? [one.code, one.message, one.details] : one;
 
 describe('client frames', () => {
@@ -211,7 +211,7 @@ describe('client frames', () => {
         id: 1,
         command: { code: 2, database: 0, args: [Buffer.from('key'), Buffer.alloc(200)] },
         sequence: 5,
-        mark: 3,
+        ackWatermark: 3,
         firstAttempt: 1_700_000_000_000 as EpochMs,
         timeoutMs: 5000,
         read: { kind: 'linearizable' },
@@ -241,7 +241,7 @@ describe('server frames', () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(safe, answer), { maxLength: 6 }), (answers) => {
         const frame = encodeResponses(
-          answers.map(([id, one]) => ({ id, answer: one, size: sizeOfAnswer(one) })),
+          answers.map(([id, one]) => ({ id, answer: one, size: sizeOfResult(one) })),
         );
         const found = readAnswers(frame).map(([id, one]) => [id, described(one)]);
         expect(found).toEqual(answers.map(([id, one]) => [id, described(one)]));
@@ -292,7 +292,7 @@ describe('server frames', () => {
     );
     let nested: Reply = { kind: 'null' };
     for (let i = 0; i < 6; i++) nested = { kind: 'list', items: [nested] };
-    const frame = encodeResponses([{ id: 1, answer: nested, size: sizeOfAnswer(nested) }]);
+    const frame = encodeResponses([{ id: 1, result: nested, size: sizeOfResult(nested) }]);
     expect(() => readAnswers(frame)).toThrow(WireError);
   });
 
@@ -308,7 +308,7 @@ describe('server frames', () => {
 
 describe('admin messages', () => {
   it('come back as they went, and are what admin.proto says', () => {
-    const calls = ADMIN_CALLS;
+    const calls = ADMIN_METHODS;
     const transfer = { shard: 4, toNode: 2, timeoutMs: 5000 };
     expect(
       calls.transferLeader.request.decode(calls.transferLeader.request.encode(transfer)),

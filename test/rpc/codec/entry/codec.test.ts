@@ -7,7 +7,7 @@ import type { Reply } from '../../../../src/common/reply.js';
 import { decodeConfig, decodeEntry, encodeEntry } from '../../../../src/rpc/codec/entry/codec.js';
 import { decodeReply, encodeReply } from '../../../../src/rpc/codec/entry/reply.js';
 import { ENTRY_VERSION, type EntryPayload } from '../../../../src/rpc/codec/entry/types.js';
-import { UnknownEntry } from '../../../../src/rpc/codec/entry/unknown.js';
+import { UnknownEntryError } from '../../../../src/rpc/codec/entry/unknown.js';
 import { payload, plain, reply } from './arbitraries.js';
 
 /** Bad bytes may be refused in one of two ways, and in no other. */
@@ -15,7 +15,7 @@ function refused(run: () => unknown): void {
   try {
     run();
   } catch (error) {
-    if (error instanceof UnknownEntry) return;
+    if (error instanceof UnknownEntryError) return;
     if (error instanceof RkvError && error.code === 'CORRUPT') return;
     throw error;
   }
@@ -23,7 +23,7 @@ function refused(run: () => unknown): void {
 
 const oneSet = (sequence: number): EntryPayload => ({
   kind: 'commands',
-  stamp: 1_700_000_000_000 as EpochMs,
+  timestamp: 1_700_000_000_000 as EpochMs,
   commands: Array.from({ length: 64 }, () => ({
     command: { code: 2, database: 0, args: [Buffer.alloc(10, 1), Buffer.alloc(100, 2)] },
     stamp: {
@@ -75,13 +75,13 @@ describe('entry codec', () => {
   });
 
   it('stops at a newer version and at an unknown kind', () => {
-    const bytes = encodeEntry({ kind: 'time', stamp: 5 as EpochMs });
+    const bytes = encodeEntry({ kind: 'time', timestamp: 5 as EpochMs });
     const newer = Buffer.from(bytes);
     newer[0] = ENTRY_VERSION + 1;
-    expect(() => decodeEntry(newer)).toThrow(UnknownEntry);
+    expect(() => decodeEntry(newer)).toThrow(UnknownEntryError);
     const unknown = Buffer.from(bytes);
     unknown[1] = 99;
-    expect(() => decodeEntry(unknown)).toThrow(UnknownEntry);
+    expect(() => decodeEntry(unknown)).toThrow(UnknownEntryError);
   });
 
   it('takes a config entry of no bytes for the end of a joint configuration', () => {
@@ -90,7 +90,7 @@ describe('entry codec', () => {
       change: { kind: 'leave' },
       placed: [],
     });
-    expect(() => decodeConfig(encodeEntry({ kind: 'time', stamp: 1 as EpochMs }))).toThrow(
+    expect(() => decodeConfig(encodeEntry({ kind: 'time', timestamp: 1 as EpochMs }))).toThrow(
       RkvError,
     );
   });
@@ -130,7 +130,7 @@ describe('reply codec', () => {
     for (let i = 0; i < 20; i++) deep = { kind: 'list', items: [deep] };
     const bytes = encodeReply(deep);
     expect(() => decodeReply(bytes)).toThrow(RkvError);
-    expect(() => decodeReply(Buffer.of(1, 200))).toThrow(UnknownEntry);
-    expect(() => decodeReply(Buffer.of(9, 0))).toThrow(UnknownEntry);
+    expect(() => decodeReply(Buffer.of(1, 200))).toThrow(UnknownEntryError);
+    expect(() => decodeReply(Buffer.of(9, 0))).toThrow(UnknownEntryError);
   });
 });

@@ -155,8 +155,8 @@ export function transportConformance(name: string, createWorld: () => World): vo
 
     it('carries beats; what a replaced one said of leaders is not lost', async () => {
       const leads = [{ group: groupId(3), term: term(5), replica: replicaId(8) }];
-      a.beat(two, { node: one, wallMs: 10, clusterMs: 11, leads });
-      a.beat(two, { node: one, wallMs: 20, clusterMs: 21, leads: null });
+      a.heartbeat(two, { node: one, wallMs: 10, clusterMs: 11, leads });
+      a.heartbeat(two, { node: one, wallMs: 20, clusterMs: 21, leads: null });
       a.flush();
       await until(() => atB.events.some(({ kind }) => kind === 'beat'), 'the beat');
       expect(atB.events.filter(({ kind }) => kind === 'beat')).toEqual([

@@ -78,7 +78,7 @@ export class DoorMachine {
     }
     const applied = await driver.apply({
       kind: 'commands',
-      stamp: now,
+      timestamp: now,
       commands: [
         {
           command: resolveRelativeExpiry(command, now as EpochMs),
