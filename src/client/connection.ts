@@ -15,14 +15,14 @@ import { AdaptiveBatcher } from '../common/adaptive-batcher.js';
 import type { Clock, Timer } from '../common/clock.js';
 import type { EpochMs } from '../common/ids.js';
 import type { Topology } from '../common/status.js';
-import { KV_SESSION_PATH } from '../rpc/codec/client-codec/admin.js';
-import { encodeClientFrame } from '../rpc/codec/client-codec/request.js';
+import { KV_SESSION_PATH } from '../rpc/codec/client/admin.js';
+import { encodeClientFrame } from '../rpc/codec/client/request.js';
 import {
   type ReplyOrError,
   readServerFrame,
   type ServerFrameHandler,
-} from '../rpc/codec/client-codec/response.js';
-import { WireError } from '../rpc/codec/wire-error.js';
+} from '../rpc/codec/client/response.js';
+import { WireError } from '../rpc/codec/wire.js';
 import { setIoTimeout } from './io-timeout.js';
 import type { PendingRequest } from './pending-request.js';
 

@@ -15,7 +15,7 @@ import { SESSION_WINDOW_MS } from '../common/limits.js';
 import { createPrng, type Prng } from '../common/prng.js';
 import { type Command, LINEARIZABLE, type ReadMode } from '../common/request.js';
 import type { Topology } from '../common/status.js';
-import type { ReplyOrError } from '../rpc/codec/client-codec/response.js';
+import type { ReplyOrError } from '../rpc/codec/client/response.js';
 import type { Connection, ConnectionOwner } from './connection.js';
 import { DeadlineTimer } from './deadline-timer.js';
 import { setIoTimeout } from './io-timeout.js';

@@ -6,8 +6,8 @@
 import { RkvError } from '../common/errors.js';
 import type { EpochMs } from '../common/ids.js';
 import type { Command, ReadMode } from '../common/request.js';
-import type { WireRequest } from '../rpc/codec/client-codec/request.js';
-import type { ReplyOrError } from '../rpc/codec/client-codec/response.js';
+import type { WireRequest } from '../rpc/codec/client/request.js';
+import type { ReplyOrError } from '../rpc/codec/client/response.js';
 import type { Connection } from './connection.js';
 
 export class PendingRequest implements WireRequest {

@@ -8,7 +8,7 @@ import { groupId, type NodeId, nodeId } from '../../src/common/ids.js';
 import { Host } from '../../src/raftstore/host.js';
 import type { AppendFrame } from '../../src/rpc/codec/peer-codec.js';
 import { DEFAULT_TRANSPORT_LIMITS } from '../../src/rpc/transport/limits.js';
-import { PeerQueues } from '../../src/rpc/transport/peer-lanes.js';
+import { PeerQueues } from '../../src/rpc/transport/peer-queues.js';
 import type { TransportHandler } from '../../src/rpc/transport/transport.js';
 import { at, id, Solo } from '../raft/support/build.js';
 import { manualClock } from '../support/manual-clock.js';

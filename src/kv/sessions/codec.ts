@@ -9,7 +9,7 @@ import { epochMs } from '../../common/ids.js';
 import type { Reply } from '../../common/reply.js';
 import { ByteReader, malformed } from '../../rpc/codec/entry/reader.js';
 import { appendReply, decodeReply } from '../../rpc/codec/entry/reply.js';
-import { SESSION_BYTES } from '../../rpc/codec/entry/stamps.js';
+import { SESSION_BYTES } from '../../rpc/codec/entry/request-ids.js';
 import { UnknownEntryError } from '../../rpc/codec/entry/unknown.js';
 import { ByteWriter } from '../../rpc/codec/entry/writer.js';
 

@@ -5,7 +5,6 @@
 import { rkv } from './generated/peer.js';
 import {
   decodeWith,
-  finish,
   type PieceFrame,
   pieceFrom,
   type Received,
@@ -14,6 +13,7 @@ import {
 } from './peer-codec.js';
 import type { ProtoReader } from './proto/reader.js';
 import { bytesField, ProtoWriter, sizeOfBytes, sizeOfNumber, varintField } from './proto/writer.js';
+import { finish } from './wire.js';
 
 const { peer } = rkv;
 const NO_BYTES = Buffer.alloc(0);

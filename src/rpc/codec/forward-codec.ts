@@ -10,7 +10,7 @@ import type { PageItem, Reply } from '../../common/reply.js';
 import { type Command, LINEARIZABLE, type ReadConsistency } from '../../common/request.js';
 import { ByteReader, malformed } from './entry/reader.js';
 import { readReply, writeReply } from './entry/reply.js';
-import { RequestIdReader, writeRequestId } from './entry/stamps.js';
+import { RequestIdReader, writeRequestId } from './entry/request-ids.js';
 import { ByteWriter } from './entry/writer.js';
 
 const WRITE = 1;

@@ -9,7 +9,7 @@ import { ProtoReader } from './proto/reader.js';
 import { bytesField, ProtoWriter, sizeOfBytes, sizeOfNumber, varintField } from './proto/writer.js';
 import { readMessage } from './raft-decode.js';
 import { type GroupMessage, sizeOfMessage, writeMessage } from './raft-encode.js';
-import { validateCount, validateField, WireError } from './wire-error.js';
+import { finish, parse, validateCount, validateField, WireError } from './wire.js';
 
 const { peer } = rkv;
 
@@ -71,22 +71,6 @@ export type Received<Frame> =
   | { readonly kind: 'frame'; readonly frame: Frame };
 
 const NO_BYTES = Buffer.alloc(0);
-
-interface GeneratedWriter {
-  finish(): Uint8Array;
-}
-/** protobufjs returns a Buffer on Node.js, although it is typed as Uint8Array. */
-export const finish = (writer: GeneratedWriter): Buffer => writer.finish() as Buffer;
-
-/** Runs a decoder and converts any exception to a `WireError`. */
-export function parse<T>(decode: (bytes: Uint8Array) => T, bytes: Uint8Array): T {
-  try {
-    return decode(bytes);
-  } catch (error) {
-    if (error instanceof WireError) throw error;
-    throw new WireError(`malformed: ${error instanceof Error ? error.message : String(error)}`);
-  }
-}
 
 export function helloProperties(hello: HelloFrame): rkv.peer.Hello.$Properties {
   const { versions, earlierBoots, ...rest } = hello;

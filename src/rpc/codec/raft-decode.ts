@@ -10,7 +10,7 @@ import type { ConfState, EntryKind, EntryMeta, Message, MessageOf } from '../../
 import type { ProtoReader } from './proto/reader.js';
 import { BODY_FIELD, type GroupMessage } from './raft-encode.js';
 import { copyToSlab } from './slab.js';
-import { validateField, WireError } from './wire-error.js';
+import { validateField, WireError } from './wire.js';
 
 type Kind = Message['kind'];
 

@@ -3,16 +3,14 @@ import type { GroupId, LogIndex, ReplicaId, Term } from '../../common/ids.js';
 import { groupId, logIndex, replicaId, term } from '../../common/ids.js';
 import { rkv } from './generated/peer.js';
 import {
-  finish,
   type HelloFrame,
   helloFrom,
   helloProperties,
-  parse,
   type WelcomeFrame,
   welcomeFrom,
   welcomeProperties,
 } from './peer-codec.js';
-import { validateCount, validateField, WireError } from './wire-error.js';
+import { finish, parse, validateCount, validateField, WireError } from './wire.js';
 
 const { peer } = rkv;
 

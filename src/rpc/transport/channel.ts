@@ -18,7 +18,7 @@ import {
 } from '@grpc/grpc-js';
 import { listenError } from '../../common/errors.js';
 import { type Listener, listen } from '../../common/listener.js';
-import { jsonCodec } from '../codec/client-codec/admin.js';
+import { jsonCodec } from '../codec/client/admin.js';
 import type { TransportLimits } from './limits.js';
 
 /** The long-lived streams of a peer connection. Snapshots use separate connections. */

@@ -6,7 +6,7 @@ import type { Timer } from '../../common/clock.js';
 import type { MonoMs } from '../../common/ids.js';
 import type { HelloFrame } from '../codec/peer-codec.js';
 import { type Backoff, createBackoff } from './backoff.js';
-import { DialAttempt, type DialEvents } from './dial.js';
+import { DialAttempt, type DialEvents } from './dial-attempt.js';
 import type { GrpcTransportOptions } from './types.js';
 
 /** An attempt with no response for this long is abandoned when the peer dials this node. */

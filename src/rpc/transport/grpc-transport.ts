@@ -19,17 +19,17 @@ import type { Listener } from '../../common/listener.js';
 import { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
 import { decodeHello, encodeWelcome, type HelloFrame } from '../codec/peer-codec.js';
 import type { SnapshotTotals } from '../codec/snapshot-codec.js';
-import { WireError } from '../codec/wire-error.js';
-import type { CallCallback } from './call-lane.js';
+import { WireError } from '../codec/wire.js';
+import type { CallCallback } from './call-queue.js';
 import { addPeerService, bindPeerServer, createPeerServer, type StreamName } from './channel.js';
-import { PendingHandshakes } from './doorstep.js';
 import { CallError, SnapshotError } from './errors.js';
 import { validateHello } from './handshake.js';
 import { checkTransportLimits } from './limits.js';
 import { Peer, type PeerContext } from './peer.js';
+import { PendingHandshakes } from './pending-handshakes.js';
 import { SnapshotFetch } from './snapshot-fetch.js';
 import { SnapshotOffers } from './snapshot-offers.js';
-import type { SnapshotCall } from './snapshot-pump.js';
+import type { SnapshotCall } from './snapshot-send.js';
 import type {
   NodeHeartbeat,
   PeerMessage,

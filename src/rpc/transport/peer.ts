@@ -9,11 +9,11 @@
 import type { NodeId } from '../../common/ids.js';
 import { encodeWelcome, type HelloFrame } from '../codec/peer-codec.js';
 import type { StreamName } from './channel.js';
-import type { DialAttempt } from './dial.js';
+import type { DialAttempt } from './dial-attempt.js';
 import { Dialer } from './dialer.js';
-import { SendStreams } from './outgoing.js';
-import type { WritableCall } from './outlet.js';
-import { PeerQueues } from './peer-lanes.js';
+import { PeerQueues } from './peer-queues.js';
+import { SendStreams } from './send-streams.js';
+import type { WritableCall } from './stream-writer.js';
 import type { PeerProcess } from './transport.js';
 import type { GrpcTransportOptions, RefusalReason } from './types.js';
 

@@ -15,9 +15,9 @@ import {
   type SnapshotTotals,
   type SnapshotUp,
 } from '../codec/snapshot-codec.js';
-import { WireError } from '../codec/wire-error.js';
+import { WireError } from '../codec/wire.js';
 import { createPeerClient, openSnapshotStream } from './channel.js';
-import { type Assembler, createAssembler } from './pieces.js';
+import { type Assembler, createAssembler } from './fragments.js';
 import type { SnapshotSink } from './transport.js';
 import type { GrpcTransportOptions } from './types.js';
 

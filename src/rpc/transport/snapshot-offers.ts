@@ -7,14 +7,14 @@ import type { NodeId } from '../../common/ids.js';
 import { createRateLimiter, type RateLimiter } from '../../common/rate-limiter.js';
 import type { HelloFrame } from '../codec/peer-codec.js';
 import { decodeSnapshotUp, encodeSnapshotDown, type SnapshotUp } from '../codec/snapshot-codec.js';
-import { WireError } from '../codec/wire-error.js';
+import { WireError } from '../codec/wire.js';
 import { SnapshotError } from './errors.js';
 import {
   type SnapshotCall,
   SnapshotReplies,
   type SnapshotSource,
   streamSnapshot,
-} from './snapshot-pump.js';
+} from './snapshot-send.js';
 import type { GrpcTransportOptions } from './types.js';
 
 interface Offer extends SnapshotSource {

@@ -17,8 +17,8 @@ import {
   type Codec,
   ERROR_TRAILER,
   type UnaryMethod,
-} from '../../rpc/codec/client-codec/admin.js';
-import { encodeError } from '../../rpc/codec/client-codec/error.js';
+} from '../../rpc/codec/client/admin.js';
+import { encodeError } from '../../rpc/codec/client/error.js';
 import type { Admin, JobsAdmin } from '../ports.js';
 import type { GrpcDoorLimits } from './types.js';
 

@@ -15,7 +15,7 @@ import type { Clock } from '../../common/clock.js';
 import { listenError } from '../../common/errors.js';
 import { type Listener, listen as openListener, peerAddress } from '../../common/listener.js';
 import { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
-import { KV_SESSION_PATH } from '../../rpc/codec/client-codec/admin.js';
+import { KV_SESSION_PATH } from '../../rpc/codec/client/admin.js';
 import { ADMIN_SERVICE, adminHandlers } from './admin-service.js';
 import { SessionStream } from './session-stream.js';
 import {

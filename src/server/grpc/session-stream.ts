@@ -12,15 +12,15 @@ import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/ids.js';
 import type { RequestId } from '../../common/request.js';
 import type { Topology } from '../../common/status.js';
-import { ClientFrameReader, type WireRequest } from '../../rpc/codec/client-codec/request.js';
+import { ClientFrameReader, type WireRequest } from '../../rpc/codec/client/request.js';
 import {
   encodeResponses,
   encodeTopologyFrame,
   type ReplyOrError,
   sizeOfResult,
   type WireResponse,
-} from '../../rpc/codec/client-codec/response.js';
-import { WireError } from '../../rpc/codec/wire-error.js';
+} from '../../rpc/codec/client/response.js';
+import { WireError } from '../../rpc/codec/wire.js';
 import { withPart } from './part.js';
 import type { GrpcDoorLimits, GrpcDoorOptions } from './types.js';
 

@@ -12,7 +12,7 @@ import type { StateMachine } from '../../kv/types.js';
 import type { TraceEvent } from '../../raft/types.js';
 import type { Host } from '../../raftstore/host.js';
 import { type GrpcTransport, openGrpcTransport } from '../../rpc/transport/grpc-transport.js';
-import { resolveAddresses, sendPreJoin } from '../../rpc/transport/knock.js';
+import { resolveAddresses, sendPreJoin } from '../../rpc/transport/pre-join.js';
 import type { GrpcTransportOptions } from '../../rpc/transport/types.js';
 import { openLevelStore } from '../../storage/engine/level-store.js';
 import { openMemoryStore } from '../../storage/engine/memory-store.js';

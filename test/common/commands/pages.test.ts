@@ -13,7 +13,7 @@ import {
 } from '../../../src/common/limits.js';
 import type { PageItem, Reply } from '../../../src/common/reply.js';
 import { SCAN_LIMITS } from '../../../src/kv/state-machine.js';
-import { sizeOfReply } from '../../../src/rpc/codec/client-codec/reply.js';
+import { sizeOfReply } from '../../../src/rpc/codec/client/reply.js';
 import { DEFAULT_GRPC_LIMITS } from '../../../src/server/grpc/types.js';
 
 type Page = Extract<Reply, { kind: 'page' }>;

@@ -14,7 +14,7 @@ import {
   encodeWelcome,
   type HelloFrame,
 } from '../../../src/rpc/codec/peer-codec.js';
-import { WireError } from '../../../src/rpc/codec/wire-error.js';
+import { WireError } from '../../../src/rpc/codec/wire.js';
 import { anyGroup, anyMessage, anyReplica, anyTerm } from './arbitraries.js';
 
 const HELLO: HelloFrame = {

@@ -10,7 +10,7 @@ import {
   sizeOfMessage,
   writeMessage,
 } from '../../../src/rpc/codec/raft-encode.js';
-import { WireError } from '../../../src/rpc/codec/wire-error.js';
+import { WireError } from '../../../src/rpc/codec/wire.js';
 import { anyMessage } from './arbitraries.js';
 import { propertiesOf } from './generated-twin.js';
 

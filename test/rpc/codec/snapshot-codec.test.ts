@@ -11,7 +11,7 @@ import {
   type SnapshotDown,
   type SnapshotUp,
 } from '../../../src/rpc/codec/snapshot-codec.js';
-import { WireError } from '../../../src/rpc/codec/wire-error.js';
+import { WireError } from '../../../src/rpc/codec/wire.js';
 import { anyGroup, anyIndex, anyReplica, anyTerm } from './arbitraries.js';
 
 const HELLO: HelloFrame = {

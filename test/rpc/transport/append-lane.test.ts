@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { AppendQueue } from '../../../src/rpc/transport/append-lane.js';
+import { AppendQueue } from '../../../src/rpc/transport/append-queue.js';
 import { DEFAULT_TRANSPORT_LIMITS } from '../../../src/rpc/transport/limits.js';
 import { append, appendReply, previousOf } from './harness.js';
 

@@ -1,7 +1,10 @@
 /** Strangers at the peers' port: bounded, and never in the way of a peer. */
 import net, { type Socket } from 'node:net';
 import { afterEach, expect, test } from 'vitest';
-import { MAX_PENDING_HANDSHAKES, PendingHandshakes } from '../../../src/rpc/transport/doorstep.js';
+import {
+  MAX_PENDING_HANDSHAKES,
+  PendingHandshakes,
+} from '../../../src/rpc/transport/pending-handshakes.js';
 import { bothUp, introduce, openNode, until } from './harness.js';
 
 const endings: (() => void | Promise<void>)[] = [];

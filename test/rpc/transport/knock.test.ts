@@ -1,6 +1,6 @@
 /** What a name stands for, asked by a node that is no peer yet. */
 import { describe, expect, it } from 'vitest';
-import { resolveAddresses } from '../../../src/rpc/transport/knock.js';
+import { resolveAddresses } from '../../../src/rpc/transport/pre-join.js';
 
 describe('the records of a name', () => {
   it('are all its addresses, each with the port', async () => {

@@ -2,17 +2,17 @@ import { describe, expect, test } from 'vitest';
 import { groupId, type MonoMs, monoMs, nodeId, replicaId, term } from '../../../src/common/ids.js';
 import { createPrng } from '../../../src/common/prng.js';
 import type { HelloFrame } from '../../../src/rpc/codec/peer-codec.js';
-import { WireError } from '../../../src/rpc/codec/wire-error.js';
+import { WireError } from '../../../src/rpc/codec/wire.js';
 import { createBackoff } from '../../../src/rpc/transport/backoff.js';
-import { CallQueue, NO_BODY } from '../../../src/rpc/transport/call-lane.js';
-import { ControlQueue } from '../../../src/rpc/transport/control-lane.js';
+import { CallQueue, NO_BODY } from '../../../src/rpc/transport/call-queue.js';
+import { ControlQueue } from '../../../src/rpc/transport/control-queue.js';
 import type { CallError } from '../../../src/rpc/transport/errors.js';
+import { createAssembler, splitIntoFragments } from '../../../src/rpc/transport/fragments.js';
 import { commonVersion, validateHello } from '../../../src/rpc/transport/handshake.js';
 import {
   checkTransportLimits,
   DEFAULT_TRANSPORT_LIMITS,
 } from '../../../src/rpc/transport/limits.js';
-import { createAssembler, splitIntoFragments } from '../../../src/rpc/transport/pieces.js';
 import { heartbeat } from './harness.js';
 
 const LIMITS = DEFAULT_TRANSPORT_LIMITS;

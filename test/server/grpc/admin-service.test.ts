@@ -1,8 +1,8 @@
 /** Administrative calls of other people's clients: proto/admin.proto promises each an `Error`. */
 import { Client, credentials, type ServiceError, status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { ADMIN_METHODS, ERROR_TRAILER } from '../../../src/rpc/codec/client-codec/admin.js';
-import { decodeError } from '../../../src/rpc/codec/client-codec/error.js';
+import { ADMIN_METHODS, ERROR_TRAILER } from '../../../src/rpc/codec/client/admin.js';
+import { decodeError } from '../../../src/rpc/codec/client/error.js';
 import { type FakeNode, startFakeNode } from '../../client/support/fake-node.js';
 
 let node: FakeNode;

@@ -13,15 +13,9 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { commandCode } from '../../../src/common/commands/table.js';
 import { RkvError } from '../../../src/common/errors.js';
 import { MAX_REQUEST_BYTES } from '../../../src/common/limits.js';
-import { KV_SESSION_PATH } from '../../../src/rpc/codec/client-codec/admin.js';
-import {
-  encodeClientFrame,
-  type WireRequest,
-} from '../../../src/rpc/codec/client-codec/request.js';
-import {
-  type ReplyOrError,
-  readServerFrame,
-} from '../../../src/rpc/codec/client-codec/response.js';
+import { KV_SESSION_PATH } from '../../../src/rpc/codec/client/admin.js';
+import { encodeClientFrame, type WireRequest } from '../../../src/rpc/codec/client/request.js';
+import { type ReplyOrError, readServerFrame } from '../../../src/rpc/codec/client/response.js';
 import { type FakeNode, startFakeNode } from '../../client/support/fake-node.js';
 
 const ends: (() => void | Promise<void>)[] = [];

@@ -2,11 +2,8 @@
 import { describe, expect, it } from 'vitest';
 import { commandCode } from '../../../src/common/commands/table.js';
 import type { RkvError } from '../../../src/common/errors.js';
-import {
-  encodeClientFrame,
-  type WireRequest,
-} from '../../../src/rpc/codec/client-codec/request.js';
-import { readServerFrame } from '../../../src/rpc/codec/client-codec/response.js';
+import { encodeClientFrame, type WireRequest } from '../../../src/rpc/codec/client/request.js';
+import { readServerFrame } from '../../../src/rpc/codec/client/response.js';
 import { createGate } from '../../../src/server/gate.js';
 import { SessionStream } from '../../../src/server/grpc/session-stream.js';
 import {

@@ -5,10 +5,10 @@
  */
 import type { NodeId } from '../../../src/common/ids.js';
 import type { SnapshotTotals } from '../../../src/rpc/codec/snapshot-codec.js';
-import { type CallCallback, NO_BODY } from '../../../src/rpc/transport/call-lane.js';
+import { type CallCallback, NO_BODY } from '../../../src/rpc/transport/call-queue.js';
 import { CallError, SnapshotError } from '../../../src/rpc/transport/errors.js';
 import type { GrpcTransport } from '../../../src/rpc/transport/grpc-transport.js';
-import { type EnvelopeSink, PeerQueues } from '../../../src/rpc/transport/peer-lanes.js';
+import { type EnvelopeSink, PeerQueues } from '../../../src/rpc/transport/peer-queues.js';
 import type {
   NodeHeartbeat,
   PeerMessage,

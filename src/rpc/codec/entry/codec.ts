@@ -7,7 +7,6 @@
 import { unreachable } from '../../../common/assert.js';
 import type { EpochMs, Revision } from '../../../common/ids.js';
 import { epoch, epochMs, revision, term } from '../../../common/ids.js';
-import { readChange, writeChange } from './change.js';
 import {
   readCommitMerge,
   readLocations,
@@ -17,10 +16,11 @@ import {
   writeLocations,
   writeMergeStep,
   writeSplit,
-} from './orders.js';
+} from './admin-requests.js';
+import { readChange, writeChange } from './conf-change.js';
 import { ByteReader, malformed } from './reader.js';
 import { readFlag, readReply, writeReply } from './reply.js';
-import { RequestIdReader, RequestIdWriter } from './stamps.js';
+import { RequestIdReader, RequestIdWriter } from './request-ids.js';
 import type { Effect, EntryPayload, ExpiredFields, ExpiredKey } from './types.js';
 import { ENTRY_VERSION, MIN_ENTRY_VERSION } from './types.js';
 import { UnknownEntryError } from './unknown.js';

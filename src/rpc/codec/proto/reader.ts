@@ -3,7 +3,7 @@
  * are rejected, and byte fields are returned as views.
  */
 import { asBuffer } from '../../../common/bytes.js';
-import { WireError } from '../wire-error.js';
+import { WireError } from '../wire.js';
 
 const VARINT = 0;
 const FIXED64 = 1;

@@ -9,20 +9,20 @@ import type { EpochMs, Revision } from '../../../../src/common/ids.js';
 import type { PageItem, Reply } from '../../../../src/common/reply.js';
 import type { ReadMode } from '../../../../src/common/request.js';
 import type { Topology } from '../../../../src/common/status.js';
-import { ADMIN_METHODS } from '../../../../src/rpc/codec/client-codec/admin.js';
+import { ADMIN_METHODS } from '../../../../src/rpc/codec/client/admin.js';
 import {
   ClientFrameReader,
   encodeClientFrame,
   type WireRequest,
-} from '../../../../src/rpc/codec/client-codec/request.js';
+} from '../../../../src/rpc/codec/client/request.js';
 import {
   encodeResponses,
   encodeTopologyFrame,
   type ReplyOrError,
   readServerFrame,
   sizeOfResult,
-} from '../../../../src/rpc/codec/client-codec/response.js';
-import { WireError } from '../../../../src/rpc/codec/wire-error.js';
+} from '../../../../src/rpc/codec/client/response.js';
+import { WireError } from '../../../../src/rpc/codec/wire.js';
 
 const root = new protobuf.Root();
 root.loadSync(['proto/kv.proto', 'proto/admin.proto'], { keepCase: false });

@@ -10,7 +10,7 @@ import {
   sizeOfNumber,
   varintField,
 } from '../proto/writer.js';
-import { WireError } from '../wire-error.js';
+import { WireError } from '../wire.js';
 import { readError, sizeOfError, writeError } from './error.js';
 import { readReply, sizeOfReply, writeReply } from './reply.js';
 import { readTopology, sizeOfTopology, writeTopology } from './topology.js';

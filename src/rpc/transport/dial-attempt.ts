@@ -16,10 +16,10 @@ import {
   type Received,
   type WelcomeFrame,
 } from '../codec/peer-codec.js';
-import { WireError } from '../codec/wire-error.js';
+import { WireError } from '../codec/wire.js';
 import { createPeerClient, openStream, STREAM_NAMES, type StreamName } from './channel.js';
+import { type Assembler, createAssembler } from './fragments.js';
 import type { TransportLimits } from './limits.js';
-import { type Assembler, createAssembler } from './pieces.js';
 import type { PeerProcess } from './transport.js';
 
 export interface DialEvents {

@@ -20,7 +20,7 @@ import {
   sizeOfVarint,
   varintField,
 } from '../proto/writer.js';
-import { WireError } from '../wire-error.js';
+import { WireError } from '../wire.js';
 
 const NULL = bytesField(1);
 const INTEGER = varintField(2);

@@ -16,7 +16,7 @@ import {
   sizeOfVarint,
   varintField,
 } from '../proto/writer.js';
-import { WireError } from '../wire-error.js';
+import { WireError } from '../wire.js';
 
 export const SESSION_BYTES = 16;
 

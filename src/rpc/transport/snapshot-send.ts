@@ -14,8 +14,8 @@ import {
   type SnapshotUp,
 } from '../codec/snapshot-codec.js';
 import { SnapshotError } from './errors.js';
+import { splitIntoFragments } from './fragments.js';
 import type { TransportLimits } from './limits.js';
-import { splitIntoFragments } from './pieces.js';
 import type { SnapshotHeader } from './transport.js';
 
 export type SnapshotCall = ServerDuplexStream<Buffer, Buffer>;

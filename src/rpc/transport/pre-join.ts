@@ -8,7 +8,7 @@ import { Client, credentials, type ServiceError, status } from '@grpc/grpc-js';
 import { splitAddress } from '../../common/address.js';
 import { systemClock } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
-import { jsonCodec } from '../codec/client-codec/admin.js';
+import { jsonCodec } from '../codec/client/admin.js';
 import { JOIN_PATH } from './channel.js';
 
 /**

@@ -14,9 +14,9 @@ import {
   type PieceFrame,
 } from '../codec/peer-codec.js';
 import { STREAM_NAMES, type StreamName } from './channel.js';
+import { splitIntoFragments } from './fragments.js';
 import type { TransportLimits } from './limits.js';
-import { createStreamWriter, type StreamWriter, type WritableCall } from './outlet.js';
-import { splitIntoFragments } from './pieces.js';
+import { createStreamWriter, type StreamWriter, type WritableCall } from './stream-writer.js';
 
 export interface SendStreamsEvents {
   /** The stream is writable again. */

@@ -3,7 +3,7 @@
  * arrived, up to a limit, and never allocates from a declared length.
  */
 import { asBuffer } from '../../common/bytes.js';
-import { WireError } from '../codec/wire-error.js';
+import { WireError } from '../codec/wire.js';
 
 /** Splits `bytes` into views of at most `fragmentBytes`. */
 export function splitIntoFragments(bytes: Buffer, fragmentBytes: number): Buffer[] {

@@ -23,3 +23,19 @@ export function validateCount(name: string, value: number | null | undefined): n
   }
   return count;
 }
+
+interface GeneratedWriter {
+  finish(): Uint8Array;
+}
+/** protobufjs returns a Buffer on Node.js, although it is typed as Uint8Array. */
+export const finish = (writer: GeneratedWriter): Buffer => writer.finish() as Buffer;
+
+/** Runs a decoder and converts any exception to a `WireError`. */
+export function parse<T>(decode: (bytes: Uint8Array) => T, bytes: Uint8Array): T {
+  try {
+    return decode(bytes);
+  } catch (error) {
+    if (error instanceof WireError) throw error;
+    throw new WireError(`malformed: ${error instanceof Error ? error.message : String(error)}`);
+  }
+}
