@@ -1,30 +1,31 @@
 /**
- * Room for a snapshot that comes in. A disk that one has filled to the end may keep its node from
- * ever starting again, and a node at its critical level takes no appends for any of its shards: so
- * it is refused before, as soon as what is yet to come does not fit. One that brings much less than
- * it replaces is the way out of such a level, and may go below it.
+ * Rejects an incoming snapshot as soon as the rest of it would not fit on disk. At the critical
+ * level a node accepts no appends for any shard, and with a full disk it may be unable to restart.
+ * A snapshot much smaller than the data it replaces frees space, so it may go below that level.
  */
 import { type Clock, sleep } from '../common/clock.js';
 import { RkvError } from '../common/errors.js';
 
-/** Other snapshots and logs take room meanwhile, and the size that was told is about right only. */
+/**
+ * Space is rechecked because other writers also consume it and the announced size is an estimate.
+ */
 const LOOK_EVERY_BYTES = 4 * 1024 * 1024;
-/** Who is refused tries again at once. */
+/** Delays the rejection, because the sender retries immediately. */
 const PAUSE_MS = 1_000;
 
 export interface RoomParts {
   readonly clock: Clock;
   /**
-   * Looks now: so much may be written before the disk is at its critical level; `shrinks`: before
-   * it is too full to make room on it.
+   * Measures the bytes that can be written before disk space becomes critical or, if `shrinks` is
+   * set, before the disk is too full to reclaim space.
    */
   readonly spareBytes: (shrinks: boolean) => Promise<number>;
 }
 
 export interface ArrivalSizes {
-  /** About as much will come; 0: nothing, or nobody knows. */
+  /** Estimated size of the snapshot. 0 if empty or unknown. */
   readonly dataBytes: number;
-  /** Of the rows that are given up for it. */
+  /** Size of the local data that the snapshot replaces. */
   readonly replacedBytes: number;
 }
 
@@ -41,14 +42,17 @@ export class ArrivalRoom {
     this.#replacedBytes = replacedBytes;
   }
 
-  /** Before so much is written; rejects with FULL, after a pause, when the rest does not fit. */
+  /** Call before writing a chunk. Rejects with `FULL` if the rest of the snapshot does not fit. */
   async take(bytes: number): Promise<void> {
     if (this.#untilLook <= 0) {
       const shrinks = 2 * (this.#came + this.#toCome) < this.#replacedBytes;
       const spare = await this.#parts.spareBytes(shrinks);
       if (spare < this.#toCome) {
         await sleep(this.#parts.clock, PAUSE_MS);
-        throw new RkvError('FULL', 'the disk has no room for the snapshot');
+        throw new RkvError(
+          'FULL',
+          'Cannot receive the snapshot: not enough disk space. Free some space on this node.',
+        );
       }
       this.#untilLook = LOOK_EVERY_BYTES;
     }

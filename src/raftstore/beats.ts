@@ -1,7 +1,7 @@
 /**
- * Proof of life between nodes: one small beat per peer and heartbeat, with the sender's clock and
- * what it leads. Idle groups rest on it: when a node falls silent, every group it led is woken
- * (DESIGN section 4, "Quiescing").
+ * Node-level liveness. Each node periodically sends every peer a heartbeat with its clocks and the
+ * groups it leads. Quiesced groups rely on this instead of Raft heartbeats: when a node goes
+ * silent, every group it led is woken.
  */
 import type { Timer } from '../common/clock.js';
 import type { MonoMs, NodeId } from '../common/ids.js';
@@ -9,15 +9,14 @@ import type { NodeHeartbeat } from '../rpc/transport/transport.js';
 import type { Host } from './host.js';
 import type { HostParts } from './types.js';
 
-/** What a node leads is told again every so many beats, in case one was lost. */
+/** The list of led groups is resent this often, in case a heartbeat was lost. */
 const REPEAT_BEATS = 10;
 
-/** Nobody counts on a node that was silent for so long. */
 const LOST_MS = 5 * 60_000;
 
 const NOBODY: ReadonlySet<NodeId> = new Set();
 
-/** Beats in an election timeout while every group rests. */
+/** Heartbeats per election timeout while all groups are quiesced. */
 const REST_BEATS = 4;
 
 export class Beats {
@@ -25,19 +24,18 @@ export class Beats {
   readonly #parts: HostParts;
   readonly #heard = new Map<NodeId, MonoMs>();
   readonly #unfit = new Set<NodeId>();
-  /** Since when nothing was heard of who was lost. */
+  /** For nodes that are down, the time at which they were last seen. */
   readonly #lostAt = new Map<NodeId, MonoMs>();
   readonly #startedAt: MonoMs;
   #peers: readonly NodeId[] = [];
   #outside = NOBODY;
-  /** All nodes that are not outside, this one too. */
+  /** Nodes that count toward a majority, which may include this one. */
   #deciders: readonly NodeId[];
-  /** Connected; one that has just joined may not be among the peers yet, and waits to hear. */
+  /** Connected peers. A node that just joined needs heartbeats before it appears in `#peers`. */
   readonly #near = new Set<NodeId>();
   #timer: Timer | null = null;
   #count = 0;
   #leadsChanged = true;
-  /** A beat leaves at the end of this turn. */
   #asked = false;
   readonly #waitForTime: (() => void)[] = [];
 
@@ -55,7 +53,7 @@ export class Beats {
 
   #arm(): void {
     const { heartbeatMs, electionMs } = this.#parts.limits;
-    // Where nobody works, nobody waits for a fast election: four beats to a timeout are enough.
+    // An idle cluster does not need fast failure detection.
     const ms = this.#host.resting ? Math.max(heartbeatMs, electionMs / REST_BEATS) : heartbeatMs;
     this.#timer = this.#parts.clock.after(ms, () => this.#onTimer());
   }
@@ -66,8 +64,8 @@ export class Beats {
   }
 
   /**
-   * `outside`: nodes that no majority waits for, readers and those that are drained. They may be
-   * off for good while the others go on, start anew and tell the time.
+   * @param nonVoting - Nodes excluded from majorities (read-only and drained nodes). The others
+   *   must be able to restart and agree on the time even if these never return.
    */
   setPeers(peers: readonly NodeId[], outside: ReadonlySet<NodeId> = NOBODY): void {
     const isNews = peers.join() !== this.#peers.join();
@@ -78,17 +76,17 @@ export class Beats {
     if (isNews) this.onLeadsChanged();
   }
 
-  /** Called once, as soon as the cluster clock is trusted; not if it is already. */
+  /** Calls `listener` when the cluster clock becomes trusted. Never calls it if it already is. */
   whenTimeIsKnown(call: () => void): void {
     this.#waitForTime.push(call);
   }
 
-  /** It has joined, or comes again with another disk: its silence begins now. */
+  /** Starts the silence timer for a node that has just joined or rejoined with a new disk. */
   expect(node: NodeId): void {
     if (!this.#heard.has(node)) this.#lostAt.set(node, this.#parts.clock.monotonic());
   }
 
-  /** Callers elsewhere may wait for it: it does not wait for the next beat. */
+  /** Sends an extra heartbeat now, since requests on other nodes may be waiting for a leader. */
   onLeadsChanged(): void {
     this.#leadsChanged = true;
     if (this.#asked) return;
@@ -99,7 +97,7 @@ export class Beats {
     });
   }
 
-  /** Whether the node was heard of within an election timeout (or is this one). */
+  /** Whether `node` is this node or sent a heartbeat within the last election timeout. */
   alive(node: NodeId): boolean {
     if (node === this.#host.node) return true;
     const heard = this.#heard.get(node);
@@ -107,25 +105,25 @@ export class Beats {
     return this.#parts.clock.monotonic() - heard <= this.#parts.limits.electionMs;
   }
 
-  /** For how long nothing was heard of a node; 0 while it lives. */
+  /** Time since the node was last seen, or 0 if it is alive. */
   silentMs(node: NodeId): number {
     if (this.alive(node)) return 0;
     const since = this.#heard.get(node) ?? this.#lostAt.get(node) ?? this.#startedAt;
     return this.#parts.clock.monotonic() - since;
   }
 
-  /** Silent for so long that others take its place. */
+  /** Whether the node has been silent long enough to be replaced. */
   lost(node: NodeId): boolean {
     return this.silentMs(node) > LOST_MS;
   }
 
-  /** Whether the node lives and may be given leadership. */
+  /** Whether the node is alive and eligible for a leadership transfer. */
   takesLead(node: NodeId): boolean {
     if (node === this.#host.node) return this.#fit;
     return this.alive(node) && !this.#unfit.has(node);
   }
 
-  /** Whom this node does not hear cannot elect it, and would be disturbed by its campaign. */
+  /** A node cut off from the majority cannot win an election and would only disrupt the group. */
   get #fit(): boolean {
     return this.#host.duties.fit && this.hearsMajority;
   }
@@ -164,7 +162,7 @@ export class Beats {
     const wasTrusted = clusterClock.trusted;
     clusterClock.adjust(this.#deciders.length, this.#outside, this.#outside.has(node));
     if (wasTrusted || !clusterClock.trusted) return;
-    // What waited for the time of day goes on.
+    // Resume proposals that were waiting for a trusted clock.
     this.#host.onDrained();
     for (const call of this.#waitForTime) call();
   }
@@ -219,8 +217,8 @@ export class Beats {
   #leads(): NodeHeartbeat['leads'] {
     const led = [];
     for (const [group, replica] of this.#host.replicas) {
-      // Both of one moment: the core may be in another's term already, and the replica's next turn
-      // is yet to come.
+      // Read role and term from the same view. `replica.isLeader` lags behind the Raft core, which
+      // may already be in another leader's term.
       const { role, term } = replica.view();
       if (role === 'leader') led.push({ group, term, replica: replica.self });
     }

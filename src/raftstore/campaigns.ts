@@ -1,9 +1,10 @@
 /**
- * Groups that this node means to lead as soon as they live: children of a split beside their
- * parent's leader, and at its own start those it is preferred for, once all nodes have met. Callers
- * wait, so nobody waits for an election timeout; who has a leader already refuses the pre-vote, and
- * nothing else comes of it. While a node is away the others decide by their timeouts, and by then
- * have heard whose clock is right.
+ * Starts elections without waiting for the election timeout, for split children on the parent
+ * leader's node and, at startup, for groups that prefer this node. This is harmless if the group
+ * has a leader, because the pre-vote is rejected.
+ *
+ * Startup campaigns require all nodes to be alive. Otherwise the normal timeout applies, which
+ * gives the nodes time to agree on the cluster clock.
  */
 import type { GroupId, MonoMs } from '../common/ids.js';
 import type { Host } from './host.js';
@@ -24,7 +25,7 @@ export class Campaigns {
     this.#parts = parts;
   }
 
-  /** For an election timeout: after it everybody may try. `amongAll`: when every node is heard. */
+  /** Keeps campaigning for one election timeout, after which normal elections take over. */
   begin(group: GroupId, amongAll: boolean): void {
     const { clock, limits } = this.#parts;
     const until = (clock.monotonic() + limits.electionMs) as MonoMs;
@@ -37,7 +38,7 @@ export class Campaigns {
     for (const [group, { until, amongAll }] of this.#groups) {
       const view = this.#host.replicas.get(group)?.view();
       if (view === undefined || view.leader !== null || now >= until) this.#groups.delete(group);
-      // What was asked of a replica that was not open yet is lost: ask again.
+      // Retry, since vote requests to replicas that were not open yet are lost.
       else if (view.role !== 'candidate') this.#campaign(group, amongAll);
     }
   }

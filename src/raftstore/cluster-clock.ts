@@ -1,28 +1,27 @@
 /**
- * The cluster clock of one node: its monotonic clock plus an offset that is slewed towards the
- * median of the live nodes' wall clocks, never back (DESIGN section 6, "Time"). One wrong clock
- * among three moves nothing.
+ * A node's view of cluster time: its monotonic clock plus an offset that is slewed toward the
+ * median of the live nodes' wall clocks. It never goes backward, and one wrong clock out of three
+ * has no effect.
  */
 import type { Clock } from '../common/clock.js';
 import type { EpochMs, MonoMs, NodeId } from '../common/ids.js';
 
-/** At most this share of the time that passed is added or held back. */
+/** Maximum correction, as a fraction of the elapsed time. */
 const SLEW = 0.1;
-/** A lead of the median above this is stepped, forward only, and not slewed. */
+/** If the median is further ahead than this, the clock steps forward instead of slewing. */
 const STEP_MS = 10_000;
 /**
- * So long it must stand first: nodes on one machine share one clock, which an operator may set
- * wrong and right again, and deadlines that a step has passed are gone for good.
+ * How long the skew must persist before a step. Nodes on one host share a clock that may be set
+ * wrongly for a moment, and keys expired by a step cannot be restored.
  */
 const STAND_MS = 60_000;
-/** A clock not heard of for so long says nothing any more. */
 const STALE_MS = 3_000;
 const NOBODY: ReadonlySet<NodeId> = new Set();
 
 interface Heard {
-  /** The peer's wall clock minus our monotonic clock when it came. */
+  /** The peer's wall clock minus the local monotonic clock at receipt. */
   readonly offset: number;
-  /** The same of its cluster clock; null: it has none to trust yet. */
+  /** The same for the peer's cluster clock, or null if that is not trusted yet. */
   readonly cluster: number | null;
   readonly at: MonoMs;
 }
@@ -33,14 +32,11 @@ export class ClusterClock {
   #offset: number;
   #adjustedAt: MonoMs;
   #last = 0;
-  /** A lead above a step that has not stood for long enough, and since when; null: none. */
+  /** A forward step that is waiting for `STEP_DELAY_MS` to pass. */
   #doubtful: { readonly lead: number; readonly since: MonoMs } | null = null;
   #trusted = false;
 
-  /**
-   * Goes on from `appliedTime`, the newest time in the state machine, until enough clocks are
-   * heard.
-   */
+  /** Runs from `appliedTime`, the latest applied log time, until enough peers have reported. */
   constructor(clock: Clock, appliedTime: EpochMs) {
     this.#clock = clock;
     this.#adjustedAt = clock.monotonic();
@@ -48,7 +44,7 @@ export class ClusterClock {
     this.#last = appliedTime;
   }
 
-  /** False: too few clocks were heard since the start; nothing may be stamped yet. */
+  /** False until enough clocks have been sampled. No entry may be timestamped before then. */
   get trusted(): boolean {
     return this.#trusted;
   }
@@ -60,35 +56,37 @@ export class ClusterClock {
   }
 
   /**
-   * What the time may turn out to be: deadlines from now on count from here. While a lead is in
-   * doubt that is the later of the two, for a machine that has slept is as likely as a wrong clock.
+   * The current time including any pending step. TTLs count from here so that the step cannot
+   * expire them early: a suspended host is as likely as a wrong clock.
    */
   latest(): EpochMs {
     return (this.now() + (this.#doubtful?.lead ?? 0)) as EpochMs;
   }
 
-  /** An entry applied here carried this time: the clock is never behind it, and goes on from it. */
+  /** Ensures that the clock is not behind the timestamp of an applied entry. */
   atLeast(time: EpochMs): void {
     if (time <= this.#last) return;
     this.#last = time;
     this.#offset = Math.max(this.#offset, time - this.#clock.monotonic());
   }
 
-  /** `clusterMs`: the peer's cluster clock; 0: it does not trust it yet. */
+  /** @param clusterMs - The peer's cluster time, or 0 if it is not trusted yet. */
   onBeat(node: NodeId, wallMs: number, clusterMs = 0): void {
     const at = this.#clock.monotonic();
     const cluster = clusterMs === 0 ? null : clusterMs - at;
     this.#heard.set(node, { offset: wallMs - at, cluster, at });
   }
 
-  /** Whoever is gone has no say: a wrong clock of its would side with the next that goes wrong. */
+  /** Drops the peer's sample, which could otherwise form a majority with the next wrong clock. */
   onPeerDown(node: NodeId): void {
     this.#heard.delete(node);
   }
 
   /**
-   * Once per heartbeat: towards the median of the live clocks of the `nodes` that decide. Those in
-   * `outside` do not; `isOutside`: this one neither.
+   * Moves toward the median of the live voting nodes' clocks. Called once per heartbeat.
+   *
+   * @param nonVoting - Peers whose clocks are ignored.
+   * @param isNonVoting - Whether this node's own clock is ignored too.
    */
   adjust(nodes: number, outside: ReadonlySet<NodeId> = NOBODY, isOutside = false): void {
     const now = this.#clock.monotonic();
@@ -101,16 +99,18 @@ export class ClusterClock {
     const offsets = heard.map(({ offset }) => offset);
     if (!isOutside) offsets.unshift(this.#clock.wall() - now);
     if (offsets.length === 0) return;
-    // Of fewer the median is nobody's: one wrong clock that is cut off would follow itself. Two can
-    // never outvote each other; there the one that is left must serve what it holds alone.
+    // Require a majority, or an isolated node would follow its own wrong clock. Two-node clusters
+    // are exempt: neither node can outvote the other, and the survivor must keep serving its
+    // shards.
     if (offsets.length * 2 <= nodes && nodes !== 2) return;
-    // Who ran on has the time that deadlines were made with; applied time stood still meanwhile.
+    // After a restart, adopt the time of peers that kept running. Expiry times are based on it,
+    // whereas the local applied time stopped while this node was down.
     const known = this.#trusted ? [] : heard.flatMap(({ cluster }) => cluster ?? []);
     this.#offset = Math.max(this.#offset, ...known);
     const first = !this.#trusted && known.length === 0;
     this.#trusted = true;
     const lead = leadOfMedian(offsets, this.#offset);
-    // Before its first median this node stamped nothing that a step could make expire early.
+    // The first sync may step immediately: this node has not assigned any expiry times yet.
     if (first && lead > 0) this.#offset += lead;
     else if (lead > STEP_MS) this.#step(lead, now);
     else {
@@ -119,7 +119,7 @@ export class ClusterClock {
     }
   }
 
-  /** Takes the whole lead once it has stood. */
+  /** Steps forward once the skew has persisted for `STEP_DELAY_MS`. */
   #step(lead: number, now: MonoMs): void {
     const since = this.#doubtful?.since ?? now;
     const hasStood = now - since >= STAND_MS;
@@ -129,9 +129,9 @@ export class ClusterClock {
 }
 
 /**
- * How far the median of `offsets` is ahead of `offset`, the clock's own. Of an even number all
- * between the two in the middle are medians, and a clock that stands there stays: of two that
- * disagree nobody knows which is wrong, and cluster time is what both once agreed on.
+ * Returns how far the median of `offsets` is ahead of `offset`. With an even count, any value
+ * between the two middle samples counts as the median: there is no way to tell which of the two is
+ * wrong, so a clock between them stays where it is.
  */
 function leadOfMedian(offsets: number[], offset: number): number {
   offsets.sort((a, b) => a - b);

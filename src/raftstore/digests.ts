@@ -1,6 +1,6 @@
 /**
- * Silent divergence made loud: every replica tells its leader the digest of its state at one index,
- * and who differs from the majority of the voters is fenced (DESIGN section 6, "Integrity").
+ * Detects silent divergence. Every replica reports a digest of its state at the same log index, and
+ * the leader quarantines replicas that disagree with the majority of voters.
  */
 import type { GroupId, LogIndex, ReplicaId } from '../common/ids.js';
 import type { DigestReport } from './types.js';
@@ -13,7 +13,7 @@ export interface KnownDigest {
 interface Round {
   readonly index: LogIndex;
   readonly digests: Map<ReplicaId, string>;
-  /** Already said who differs. */
+  /** Replicas already returned as divergent in this round. */
   readonly judged: Set<ReplicaId>;
 }
 
@@ -21,14 +21,14 @@ export class Digests {
   readonly #rounds = new Map<GroupId, Round>();
   readonly #last = new Map<GroupId, Map<ReplicaId, KnownDigest>>();
 
-  /** The newest digest each member has told. */
+  /** Returns the replica's most recently reported digest. */
   of(group: GroupId, replica: ReplicaId): KnownDigest | null {
     return this.#last.get(group)?.get(replica) ?? null;
   }
 
   /**
-   * Takes a report; returns the replicas that differ from what a majority of `voters` says at the
-   * same index. Without a majority nobody differs.
+   * Records a report and returns the replicas newly found to disagree with a majority of `voters`
+   * at the same index. Returns none until a majority agrees.
    */
   onReport(report: DigestReport, voters: readonly ReplicaId[]): readonly ReplicaId[] {
     const { group, replica, index, digest } = report;

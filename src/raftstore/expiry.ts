@@ -1,6 +1,5 @@
 /**
- * Keys whose time is over, on the ticker: where a shard is led here, what is due is searched for
- * and proposed, a batch at a time.
+ * Active expiry: on each tick, every leader scans for expired keys and proposes deleting a batch.
  */
 
 import { RkvError } from '../common/errors.js';
@@ -9,13 +8,13 @@ import type { Host } from './host.js';
 import type { Replica } from './replica/replica.js';
 
 const EXPIRY_BATCH = 256;
-/** Batches that may follow another at once, until the next tick: callers need time, too. */
+/** Limits catch-up work so that client requests are not starved. */
 const MORE_BATCHES = 2;
 
 export class Expiry {
   readonly #host: Host;
   readonly #expiring = new Set<GroupId>();
-  /** Groups with a full batch on its way: more will be due behind it. */
+  /** Groups with a full batch in flight, which probably have more expired keys. */
   readonly #behind = new Set<GroupId>();
   #moreBatches = 0;
 
@@ -26,12 +25,13 @@ export class Expiry {
   onTick(): void {
     this.#moreBatches = MORE_BATCHES;
     for (const replica of this.#host.replicas.values()) {
-      // Until it is applied a search would find the same again; but it may have been lost.
+      // Skip a backlogged group, since a scan would find the same keys until its batch is applied.
+      // Skip it only once, in case the proposal was lost.
       if (replica.leads && !this.#behind.delete(replica.group)) this.#expire(replica);
     }
   }
 
-  /** With a backlog a batch a tick would be too slow. */
+  /** Starts the next batch immediately if there is a backlog. One per tick would be too slow. */
   onExpired(group: GroupId): void {
     const replica = this.#host.replicas.get(group);
     if (!this.#behind.delete(group) || !replica?.leads || this.#moreBatches === 0) return;
@@ -57,9 +57,9 @@ export class Expiry {
       },
       (error: unknown) => {
         this.#expiring.delete(group);
-        // Too many read beside it, or a snapshot has replaced the rows: the next tick asks again.
+        // Too many concurrent scans, or a snapshot replaced the data. The next tick retries.
         if (error instanceof RkvError && error.kind === 'refused') return;
-        // Its rows are gone with it when it was removed meanwhile.
+        // Errors are expected if the replica was removed during the scan.
         if (!replica.stopped) this.#host.fencing.onReplicaFatal(group, error);
       },
     );

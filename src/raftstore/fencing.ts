@@ -1,6 +1,6 @@
 /**
- * Replicas that can no longer be believed, or go on: a wrong row or digest fences one until its
- * leader's snapshot has rebuilt it. Who has no room for entries is given a snapshot, too.
+ * Quarantines replicas with a corrupt record or a divergent digest until a snapshot from the leader
+ * rebuilds them. Also requests snapshots for replicas that lack the disk space to append.
  */
 
 import { RkvError } from '../common/errors.js';
@@ -16,9 +16,9 @@ const REBUILD_EVERY_MS = 1_000;
 export class Fencing {
   readonly #host: Host;
   readonly #parts: HostParts;
-  /** What was found wrong with a group's rows, since its last snapshot at most. */
+  /** The corruption found in each group since its last snapshot install. */
   readonly #wrong = new Map<GroupId, string>();
-  /** Groups whose entries were not taken for want of room since it last asked for less. */
+  /** Groups whose appends were dropped for lack of disk space since the last snapshot request. */
   readonly #untaken = new Set<GroupId>();
   #rebuildDue: MonoMs;
 
@@ -37,8 +37,8 @@ export class Fencing {
   }
 
   /**
-   * Opens the rows that a snapshot has brought. What is found wrong with them meanwhile refuses
-   * them: the replica they are for is fenced, or is about to be made whole by them.
+   * Opens the state machine on a received snapshot and throws `CORRUPT` if corruption is reported
+   * meanwhile. Otherwise the report would be lost when the install lifts the quarantine.
    */
   async opened(group: GroupId, open: () => Promise<StateMachine>): Promise<StateMachine> {
     this.#wrong.delete(group);
@@ -52,7 +52,7 @@ export class Fencing {
     this.#wrong.set(group, reason);
     const replica = this.#host.replicas.get(group);
     if (replica === undefined || replica.fenced) return;
-    this.#parts.say('replica fenced', { group, replica: replica.self, reason });
+    this.#parts.say('replica quarantined', { group, replica: replica.self, reason });
     replica.fence();
   }
 
@@ -62,14 +62,14 @@ export class Fencing {
     }
   }
 
-  /** From the leader, when another node is known to lead. */
+  /** Does nothing unless another node is known to be the leader. */
   #requestSnapshot(group: GroupId, { self }: Replica): void {
     const leader = this.#host.leaders.of(group);
     if (leader === null || leader === this.#host.node) return;
     this.#parts.peers.requestSnapshot(leader, group, self);
   }
 
-  /** Only entries need room. */
+  /** Returns false for appends while disk space is critical. Other messages are always admitted. */
   takes(group: GroupId, kind: Message['kind']): boolean {
     if (kind !== 'append' || this.#host.duties.takesAppends) return true;
     this.#untaken.add(group);
@@ -77,8 +77,9 @@ export class Fencing {
   }
 
   /**
-   * What was deleted meanwhile would come with entries that find no room. A snapshot without it
-   * does, and one that is not much smaller than what is here is refused at its first chunk.
+   * Deletions that would free space arrive as appends, which are being dropped. A snapshot delivers
+   * their effect instead. It is rejected at the first chunk unless it is much smaller than the
+   * local data.
    */
   #askForLess(): void {
     const groups = [...this.#untaken];
@@ -91,7 +92,7 @@ export class Fencing {
     }
   }
 
-  /** A row that fails its check fences the replica; anything else unforeseen ends the node. */
+  /** Corruption quarantines the replica. Any other error is fatal to the node. */
   onReplicaFatal(group: GroupId, error: unknown): void {
     if (error instanceof RkvError && error.code === 'CORRUPT') {
       this.fence(group, error.message);

@@ -1,4 +1,4 @@
-/** Records of all groups on their way to the log: what one turn owes it becomes one frame. */
+/** Group commit: collects all groups' records from one event-loop iteration into one WAL frame. */
 import type { Log, LogRecord } from '../storage/wal/log.js';
 
 interface QueuedRecords {
@@ -20,7 +20,7 @@ export class FrameQueue {
     this.#sync ||= sync;
   }
 
-  /** All of it as one unit: one frame, one sync. */
+  /** Writes the queued records as one frame, with at most one sync. */
   flush(): void {
     if (this.#queued.length === 0) return;
     const queued = this.#queued;

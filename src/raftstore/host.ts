@@ -1,7 +1,7 @@
 /**
- * All replicas of a node. One turn for all groups: what woke is stepped, messages leave in one
- * envelope per peer, records go into one frame of the log; one ticker, one heartbeat (DESIGN
- * section 2). It serves the transport and calls the replicas; it knows nothing of doors or routes.
+ * Multi-Raft: owns all replicas on a node, wires up the components that manage them, and dispatches
+ * ticks and transport events. All groups share one WAL, one ticker and one node heartbeat. Client
+ * protocols and request routing are handled by higher layers.
  */
 import {
   epochMs,
@@ -106,7 +106,7 @@ export class Host implements Omit<TransportHandler, 'onCall'> {
       wake: (group) => this.wake(group),
     });
     parts.log.afterFrames(() => {
-      // Proposals that gathered while the frame was written go now.
+      // Propose the writes that queued up while the frame was being written.
       for (const replica of this.replicas.values()) if (replica.leads) replica.wakeIfOwed();
     });
     const electionTicks = Math.ceil(parts.limits.electionMs / parts.limits.tickMs);
@@ -119,7 +119,11 @@ export class Host implements Omit<TransportHandler, 'onCall'> {
     );
   }
 
-  /** Opens every replica that store or log know of. `newborn`: their logs begin with this start. */
+  /**
+   * Opens every replica found in the store or the WAL.
+   *
+   * @param isBootstrap - Whether the groups were created during this start.
+   */
   async open(newborn: boolean): Promise<void> {
     const { state, log } = this.#parts;
     for (const group of state.descriptors.keys()) {
@@ -186,7 +190,7 @@ export class Host implements Omit<TransportHandler, 'onCall'> {
     return this.#wishes;
   }
 
-  /** With each change of the catalogue. */
+  /** Called whenever the cluster metadata changes. */
   setWishes(wishes: Wishes): void {
     this.#wishes = wishes;
     this.reconciler.onNews();
@@ -266,7 +270,8 @@ export class Host implements Omit<TransportHandler, 'onCall'> {
   }
 
   onMessages(from: NodeId, messages: readonly PeerMessage[]): void {
-    // Who hears a leader promises it a lease from now on, not from before a pause.
+    // Deliver overdue ticks first. A message from the leader renews the follower's lease promise,
+    // and ticks left over from a pause must not shorten it.
     if (this.#parts.limits.leaseReads) this.#ticker.catchUp();
     for (const peerMessage of messages) {
       const { group, message, payloads } = peerMessage;
@@ -293,14 +298,17 @@ export class Host implements Omit<TransportHandler, 'onCall'> {
       if (!replica.leads) {
         if (this.#leaderNode(replica) === peer) replica.core.setLeaderConnected(true);
       } else if (replica.where.memberOn(peer) !== null) {
-        // A learner never campaigns: at rest nobody else would look where it stands.
+        // Wake a quiesced leader to probe the peer. A learner never campaigns, so nothing else
+        // would.
         replica.core.wake();
         this.wake(group);
       }
     }
   }
 
-  /** The connection is gone: for a follower of that node a hint that its leader is dead. */
+  /**
+   * Followers treat a lost connection to the leader's node as a hint that the leader has failed.
+   */
   onPeerDown(peer: NodeId): void {
     for (const [group, replica] of this.replicas) {
       const lost = replica.where.memberOn(peer);
@@ -321,7 +329,9 @@ export class Host implements Omit<TransportHandler, 'onCall'> {
     return leader === null ? null : replica.where.nodeOf(leader);
   }
 
-  /** An append for that node did not fit into its queue: the core probes where it stands. */
+  /**
+   * An append was dropped because the peer's send queue is full. Switches the follower to probing.
+   */
   onDropped(peer: NodeId, group: GroupId): void {
     const replica = this.replicas.get(group);
     const member = replica?.where.memberOn(peer) ?? null;
@@ -342,7 +352,7 @@ export class Host implements Omit<TransportHandler, 'onCall'> {
     this.#snapshots.send(group, to);
   }
 
-  /** Leadership of a group led here to the member on that node, if it can take it. */
+  /** Starts a leadership transfer to node `to`. Does nothing unless this node leads the group. */
   transfer(group: GroupId, to: NodeId): void {
     const replica = this.replicas.get(group);
     const member = replica?.where.memberOn(to) ?? null;
@@ -351,7 +361,9 @@ export class Host implements Omit<TransportHandler, 'onCall'> {
     this.wake(group);
   }
 
-  /** The entry may yet be overwritten: the descriptor tells. `placed`: where new ones live. */
+  /**
+   * Proposes a membership change. It may still be overwritten; the descriptor shows the outcome.
+   */
   changeMembers(
     group: GroupId,
     change: ConfChange,
@@ -361,7 +373,7 @@ export class Host implements Omit<TransportHandler, 'onCall'> {
     return replica?.changeMembers(change, placed) ?? { ok: false, reason: 'not-leader' };
   }
 
-  /** The store is durable up to here: the log decides how long a tail it keeps for followers. */
+  /** The store is durable up to these indexes, so the WAL may release the entries up to them. */
   onFlushed(
     groups: readonly { readonly group: GroupId; readonly index: LogIndex; readonly term: Term }[],
   ): void {
@@ -372,10 +384,10 @@ export class Host implements Omit<TransportHandler, 'onCall'> {
     }
   }
 
-  /** Hands leadership away where somebody can take it; nothing waits for the outcome. */
+  /** Starts transferring all leaderships away before shutdown. Does not wait for the transfers. */
   handOver(): void {
     this.duties.handingOver = true;
-    // Others may be about to hand over to this node.
+    // Announce it now, since peers may be about to transfer leadership to this node.
     this.beats.onLeadsChanged();
     for (const [group, replica] of this.replicas) {
       if (!replica.leads) continue;
@@ -384,7 +396,7 @@ export class Host implements Omit<TransportHandler, 'onCall'> {
     }
   }
 
-  /** Whether a group is led here that another living node could lead. */
+  /** Whether this node still leads a group that another live node could take. */
   get handsOver(): boolean {
     return [...this.replicas.values()].some(
       ({ leads, descriptor }) =>

@@ -1,6 +1,6 @@
 /**
- * Who leads which group, as far as this node knows: from its own replicas and from the beats of the
- * other nodes; the larger term wins.
+ * The last known leader of each group, learned from local replicas and node heartbeats. The highest
+ * term wins.
  */
 import type { GroupId, NodeId, Term } from '../common/ids.js';
 
@@ -21,7 +21,7 @@ export class Leaders {
     return this.#known.get(group)?.term ?? null;
   }
 
-  /** `node` null: in this term, or since, nobody is known to lead. */
+  /** @param node - The leader in `term`, or null if none is known. */
   learn(group: GroupId, node: NodeId | null, term: Term): void {
     const known = this.#known.get(group);
     if (known !== undefined) {
@@ -32,7 +32,7 @@ export class Leaders {
     this.#tell(group);
   }
 
-  /** A node is gone: what it led is led by nobody until somebody says otherwise. */
+  /** Marks every group led by `node` as having no known leader. */
   lose(node: NodeId): void {
     for (const [group, led] of this.#known) {
       if (led.node !== node) continue;

@@ -1,23 +1,21 @@
 /**
- * Leaders back to where they belong: each group has a preferred node, so that a cluster's leaders
- * are spread again after a restart. A hand-over waits until the preferred replica has kept up for a
- * while, so that a node that flaps is left alone.
+ * Transfers each group's leadership back to its preferred node, which rebalances leaders after a
+ * restart. The preferred replica must stay caught up for a while first, so flapping nodes are
+ * skipped.
  */
 import type { GroupId, LogIndex, MonoMs, NodeId, ReplicaId } from '../common/ids.js';
 import type { Descriptor } from '../common/shard/descriptor.js';
 import { preferredLeader } from '../common/shard/preferred-leader.js';
 import type { RaftStatus } from '../raft/types.js';
 
-/** How long the preferred replica must have kept up. */
 const STEADY_MS = 2_000;
-/** After a hand-over that came to nothing the next waits twice as long, so many times over. */
+/** Each failed transfer doubles the wait before the next, up to this many times. */
 const MAX_DOUBLINGS = 5;
-/** A hand-over so long ago says nothing any more. */
 const FORGET_MS = 5 * 60_000;
-/** How far behind it may be when leadership is handed over. */
+/** Maximum lag of the transferee, in entries. */
 const MAX_LAG = 64;
 
-/** The node that should lead, unless somebody chose another: members take turns by shard. */
+/** Returns `chosen` if it hosts a voter, otherwise the shard's default preferred leader. */
 export const preferredNode = (
   descriptor: Pick<Descriptor, 'shard' | 'members'>,
   chosen: NodeId | null,
@@ -25,10 +23,10 @@ export const preferredNode = (
 
 export class Leadership {
   readonly #steadySince = new Map<GroupId, MonoMs>();
-  /** Hand-overs after which this node leads the group still, or again. */
+  /** Recent transfers per group. If this node is the leader again, they failed. */
   readonly #tries = new Map<GroupId, { readonly count: number; readonly at: MonoMs }>();
 
-  /** For a group led here: the replica to hand over to now, or null. */
+  /** For a group this node leads, returns the replica to transfer leadership to now, or null. */
   next(
     descriptor: Descriptor,
     view: RaftStatus,

@@ -1,13 +1,13 @@
 /**
- * Replicas that come and go (DESIGN section 7, "Move").
+ * Creates and destroys replicas.
  *
- * A replica comes when a leader or a candidate speaks to one that is not here: it is empty then,
- * and a snapshot or a split fills it. It goes when the change that removes it is applied here, or a
- * member says that it was removed; its tombstone is durable in the log before the first byte of its
- * data goes, and no message makes it, or one before it, ever again.
+ * A replica is created, uninitialized, when a leader or candidate sends it a message; a snapshot or
+ * a split then initializes it. It is destroyed when its removal is applied locally or reported by a
+ * member. Its tombstone is durable in the WAL before any data is deleted, and prevents stale
+ * messages from recreating that replica ID or a lower one.
  *
- * Only learners are removed (`replica/members.ts`). So whoever is removed was needed by nobody any
- * more when that was decided, and may go at once, without having seen that others know of it.
+ * Only learners are removed (see `replica/conf-change.ts`). No quorum depends on a removed replica,
+ * so it can be destroyed without waiting for the other members to learn of the removal.
  */
 import type { GroupId, MonoMs, NodeId, ReplicaId } from '../common/ids.js';
 import type { Descriptor, Member } from '../common/shard/descriptor.js';
@@ -19,12 +19,12 @@ import type { Replica } from './replica/replica.js';
 import type { ReplicaFactory } from './replica-factory.js';
 import type { AppliedGroup, HostParts, ReplicaName } from './types.js';
 
-/** Who follows nobody asks so often whether it was removed meanwhile. */
+/** How often a replica without a leader asks its peers whether it has been removed. */
 const ASK_EVERY_MS = 1_000;
-/** So many times less often does who has a leader: that one may have forgotten it. */
+/** Every Nth check includes replicas that have a leader, which may have stopped tracking them. */
 const ASK_ALL = 10;
 
-/** What only a member is told, by who leads it or wants to. */
+/** Messages that leaders and candidates send only to members. */
 const MAKES: ReadonlySet<Message['kind']> = new Set(['append', 'heartbeat', 'vote', 'pre-vote']);
 
 export class Life {
@@ -32,7 +32,7 @@ export class Life {
   readonly #parts: HostParts;
   readonly #factory: ReplicaFactory;
   readonly #buried: Map<GroupId, ReplicaId>;
-  /** Groups whose replica here is on its way out. */
+  /** Groups whose local replica is being destroyed. */
   readonly #ending = new Set<GroupId>();
   readonly #listeners: ((shard: Descriptor) => void)[] = [];
   #open = false;
@@ -50,17 +50,17 @@ export class Life {
     this.#askDue = parts.clock.monotonic();
   }
 
-  /** Called where a group is led whose members have changed: the next change waits to be told. */
+  /** Subscribes to completed membership changes of groups that this node leads. */
   onPlaced(listener: (shard: Descriptor) => void): void {
     this.#listeners.push(listener);
   }
 
-  /** Everything that store and log know of is here; from now on others may come. */
+  /** Allows messages to create replicas. Call it after all persisted replicas are open. */
   begin(): void {
     this.#open = true;
   }
 
-  /** The replica that a message is for; null: it is for nobody who is here, or is to be. */
+  /** Returns the message's recipient, or null if the message was buffered or should be dropped. */
   meet(from: NodeId, peerMessage: PeerMessage): Replica | null {
     const { group, message } = peerMessage;
     if (this.#host.splits.keepsFor(from, peerMessage)) return null;
@@ -75,17 +75,20 @@ export class Life {
     return null;
   }
 
-  /** No replica of the group is on its way out, and this one was never buried. */
+  /**
+   * Whether the ID is above the group's tombstone and no older replica is still being destroyed.
+   */
   mayLive(group: GroupId, self: ReplicaId): boolean {
     return !this.#ending.has(group) && self > (this.#buried.get(group) ?? 0);
   }
 
-  /** What it held is another shard's now; its tombstone comes when that is stored. */
+  /**
+   * Tombstones a merge source in memory. The durable tombstone follows once the merge is flushed.
+   */
   forbid({ group, replica }: ReplicaName): void {
     this.#buried.set(group, replica);
   }
 
-  /** There was a replica of the group here, and it is gone for good. */
   isBuried(group: GroupId): boolean {
     return this.#buried.has(group);
   }
@@ -94,42 +97,46 @@ export class Life {
     if (!this.#open || !this.mayLive(group, self)) return null;
     const present = this.#host.replicas.get(group);
     if (present !== undefined) {
-      // A node gets a replica only when it has none: the older one was removed, and missed it. What
-      // is for the newer one comes again.
-      if (present.self < self) this.remove(group, present.self, 'a newer replica takes its place');
+      // A node holds at most one replica per group, so the older one must have missed its removal.
+      // The sender will retry the message.
+      if (present.self < self) this.remove(group, present.self, 'superseded by a newer replica');
       return null;
     }
     const made = this.#factory.empty(group, self);
     this.#host.replicas.set(group, made);
-    this.#parts.say('an empty replica is here', { group, replica: self });
+    this.#parts.say('uninitialized replica created', { group, replica: self });
     return made;
   }
 
-  /** Whether it was a member once, and is none any more, as far as this node has applied. */
+  /** Whether the replica is a former member, according to the locally applied configuration. */
   isGone({ group, replica }: ReplicaName): boolean {
     const descriptor = this.#host.replicas.get(group)?.descriptor;
     if (descriptor === undefined || replica >= descriptor.nextReplica) return false;
     return !descriptor.members.some((member) => member.replica === replica);
   }
 
-  /** A change is applied here: who is no member any more hears it from its leader. */
+  /**
+   * Destroys the local replica if the change removed it. The leader also notifies removed peers.
+   */
   onMembers(group: GroupId, before: readonly Member[]): void {
     const here = this.#host.replicas.get(group);
     const leads = here?.leads === true;
-    // Of a joint change only its end is news.
+    // A joint change is reported only when it completes.
     if (leads && !isJoint(here.descriptor)) {
       for (const listener of this.#listeners) listener(here.descriptor);
     }
     for (const { replica, node } of before) {
       if (!this.isGone({ group, replica })) continue;
       if (node === this.#host.node) {
-        // Not in the midst of its own entries.
-        this.#parts.clock.defer(() => this.remove(group, replica, 'it is no member any more'));
+        // Deferred because the replica is in the middle of applying entries.
+        this.#parts.clock.defer(() =>
+          this.remove(group, replica, 'removed by a membership change'),
+        );
       } else if (leads) this.#parts.peers.tellGone(node, { group, replica });
     }
   }
 
-  /** Ends a replica for good; one that is not here, or no more, is none of our business. */
+  /** Permanently destroys a replica. Does nothing if it is not on this node. */
   remove(group: GroupId, self: ReplicaId, reason: string): void {
     const replica = this.#host.replicas.get(group);
     if (replica === undefined || replica.self !== self) return;
@@ -149,7 +156,7 @@ export class Life {
     this.#ending.delete(replica.group);
   }
 
-  /** Who was cut off while it was removed finds out by asking, and never has to campaign. */
+  /** Polls peers, so that a replica removed during a partition finds out without campaigning. */
   onTick(): void {
     const now = this.#parts.clock.monotonic();
     if (now < this.#askDue) return;
@@ -169,18 +176,19 @@ export class Life {
     }
     for (const [node, replicas] of questions) {
       this.#parts.peers.askGone(node, replicas, this.onGone);
-      // Who has not heard that a change of members is committed may need the vote of one who has
-      // lost it by that very change, and whose log goes on further: neither could ever lead.
+      // Also ask for the commit index. A replica unaware that a membership change has committed may
+      // need the vote of a member that the change demoted and that has a longer log. Neither could
+      // win.
       const groups = replicas.map(({ group }) => group).filter((group) => leaderless.has(group));
       if (groups.length > 0) this.#parts.peers.askApplied(node, groups, this.#onApplied);
     }
   }
 
-  /** A member says that this replica is none any more. */
+  /** Handles a peer's report that a local replica was removed from its group. */
   readonly onGone = ({ group, replica }: ReplicaName): void =>
-    this.remove(group, replica, 'a member says so');
+    this.remove(group, replica, 'a peer reported its removal');
 
-  /** What a member has applied is committed. */
+  /** An entry that any member has applied is committed. */
   readonly #onApplied = ({ group, ...entry }: AppliedGroup): void =>
     this.#host.replicas.get(group)?.learnCommit(entry);
 

@@ -1,13 +1,14 @@
 /**
- * Merges where they are led (DESIGN section 7, "Merge"). The catalogue names an attempt and says
- * what it has come to; the leaders of both shards work towards that, each in its own log:
+ * The leader's side of a merge. The cluster metadata holds the current attempt and its phase, and
+ * each shard's leader proposes the matching entries to its own log:
  *
- * 1. The target is held, then the source is frozen, while all of their replicas keep up.
- * 2. When every replica of the source holds the freeze, its leader asks the meta group to commit;
- *    either leader asks it to abort when something takes too long. Whoever comes first decides.
- * 3. Committed: the target takes the source over. Aborted: both are released.
+ * 1. The target is held, then the source is frozen. Each step requires all replicas to be caught
+ *   up.
+ * 2. Once every source replica has the freeze entry, its leader asks the metadata group to commit.
+ *   Either leader asks to abort on a timeout. The first request wins.
+ * 3. On commit, the target absorbs the source. On abort, both shards are released.
  *
- * Nothing is remembered but for since when: who leads next goes on from what the logs say.
+ * Only timers are kept in memory, so a new leader resumes from the replicated state.
  */
 import type { GroupId, MonoMs } from '../common/ids.js';
 import type { Descriptor, MergeState } from '../common/shard/descriptor.js';
@@ -19,20 +20,19 @@ import type { Replica } from './replica/replica.js';
 import type { HostParts } from './types.js';
 import type { MergeWish } from './wishes.js';
 
-/** What a leader asks the meta group to decide. */
+/** Asks the metadata group to commit or abort a merge attempt. */
 export type DecisionRequest =
   | { readonly kind: 'commit'; readonly attempt: number; readonly source: Descriptor }
   | { readonly kind: 'abort'; readonly attempt: number; readonly why: string };
 
-/** The source answers nobody between its freeze and the takeover: no longer than this. */
+/** Time allowed for replicating the freeze entry. The source is unavailable while frozen. */
 const FROZEN_MS = 2_000;
-/** Replicas that do not keep up may get over it. */
 const PATIENCE_MS = 5_000;
-/** A source that nobody leads does not freeze. */
+/** Time the target waits for the source to freeze. A source without a leader never does. */
 const HELD_MS = 15_000;
-/** After each attempt that was given up. */
+/** Added to the delay before the hold for each aborted attempt. */
 const PAUSE_MS = 1_000;
-/** A replica that is further behind has more to do than a moment's work. */
+/** Maximum lag, in entries, at which a replica counts as caught up. */
 const MAX_BEHIND = 1_000;
 const ASK_AGAIN_MS = 300;
 
@@ -45,11 +45,11 @@ export class Merges {
   readonly #host: Host;
   readonly #parts: HostParts;
   #decide: (request: DecisionRequest) => void = () => undefined;
-  /** Since when a shard led here stands where it does. */
+  /** The current merge stage of each shard this node leads, and when it began. */
   readonly #stages = new Map<GroupId, Stage>();
-  /** Proposals and requests of which nothing is known yet, until when that is believed. */
+  /** When to retry each group's outstanding proposal or decision request. */
   readonly #asked = new Map<GroupId, MonoMs>();
-  /** Frozen, and some of their replicas do not hold the freeze yet: callers wait for these. */
+  /** Frozen shards whose freeze entry has not reached all replicas. Their clients are blocked. */
   readonly #awaited = new Set<GroupId>();
   readonly #listeners: ((shard: Descriptor) => void)[] = [];
 
@@ -58,7 +58,7 @@ export class Merges {
     this.#parts = parts;
   }
 
-  /** Where attempts are decided. */
+  /** Sets the function that submits decision requests to the metadata group. */
   setDecider(decide: (request: DecisionRequest) => void): void {
     this.#decide = decide;
   }
@@ -73,7 +73,7 @@ export class Merges {
     }
   }
 
-  /** Called where a shard is led that was bound or let go: others wait to hear of it. */
+  /** Subscribes to holds, freezes and releases of shards that this node leads. */
   onPact(listener: (shard: Descriptor) => void): void {
     this.#listeners.push(listener);
   }
@@ -86,12 +86,12 @@ export class Merges {
     this.onNews();
   }
 
-  /** What they waited for may have happened: they look at once, not at the next tick. */
+  /** Re-evaluates all merges without waiting for the next tick. */
   onNews(): void {
     this.#parts.clock.defer(() => this.onTick());
   }
 
-  /** A replica of a group that is led here has told what it holds. */
+  /** Called when a follower replies to an append. */
   onProgress(group: GroupId): void {
     if (this.#awaited.size > 0 && this.#awaited.has(group)) this.onNews();
   }
@@ -117,7 +117,8 @@ export class Merges {
     const waited = now - stage.since;
     switch (wish.phase) {
       case 'hold':
-        if (pact.kind === 'held') this.#overdue(group, wish, waited > HELD_MS, 'it never froze');
+        if (pact.kind === 'held')
+          this.#overdue(group, wish, waited > HELD_MS, 'the source shard did not freeze in time');
         else if (waited >= wish.tries * PAUSE_MS) this.#bind(replica, wish, 'hold', waited);
         break;
       case 'freeze':
@@ -149,7 +150,9 @@ export class Merges {
     }
   }
 
-  /** Holds or freezes a shard whose replicas all keep up: one that does not would hold up all. */
+  /**
+   * Proposes the hold or freeze if all replicas are caught up. A lagging one would stall the merge.
+   */
   #bind(replica: Replica, wish: MergeWish, step: 'hold' | 'freeze', waited: number): void {
     const { group, descriptor, core } = replica;
     const why = this.#obstacle(replica);
@@ -160,7 +163,7 @@ export class Merges {
     const { attempt, partner } = wish;
     const request = createPrepareMergeRequest(descriptor, { step, attempt, partner });
     if (request === null) return;
-    // Another shard may soon answer for these keys: no lease may outlive that.
+    // The target may soon own these keys, so the source must stop serving lease reads.
     if (step === 'freeze') core.setLeaseAllowed(false);
     this.#propose(replica, { kind: 'pact', timestamp: this.#host.clusterClock.now(), request });
   }
@@ -178,18 +181,18 @@ export class Merges {
     this.#awaited.add(group);
     if (waited > FROZEN_MS) {
       const node = replica.where.nodeOf(without.replica);
-      const why = `node ${node} did not follow shard ${group} in time`;
+      const why = `node ${node} did not replicate the freeze of shard ${group} in time`;
       this.#ask(group, { kind: 'abort', attempt, why });
     }
   }
 
-  /** Why the shard had better not be bound now; null: all its replicas keep up. */
+  /** Returns the reason why the shard cannot be held or frozen now, or null. */
   #obstacle(replica: Replica): string | null {
     const { group, descriptor } = replica;
-    if (isJoint(descriptor)) return `the members of shard ${group} change`;
+    if (isJoint(descriptor)) return `shard ${group} has a membership change in progress`;
     const { progress, lastIndex } = replica.view();
     for (const { replica: self, node } of descriptor.members) {
-      if (!this.#host.beats.alive(node)) return `node ${node} does not answer`;
+      if (!this.#host.beats.alive(node)) return `node ${node} is unreachable`;
       const member = progress.find((one) => one.replica === self);
       const follows = member?.state === 'replicate' && lastIndex - member.match <= MAX_BEHIND;
       if (!follows) return `the replica of shard ${group} on node ${node} is behind`;
@@ -214,6 +217,6 @@ export class Merges {
   }
 }
 
-/** Nothing of this attempt can bind the shard any more. */
+/** Whether the shard has finished this merge attempt or seen a later one. */
 export const isPast = (pact: MergeState, attempt: number): boolean =>
   pact.attempt > attempt || (pact.kind === 'none' && pact.attempt === attempt);

@@ -1,43 +1,40 @@
 /**
- * When the groups of a node ask for read indexes. Each round costs a message to every peer and one
- * back, whoever rides on it; groups that ask each at its own time fill the loop with messages that
- * carry a read or two. So while a well-filled batch of rounds is under way, reads of all groups
- * gather for the next, which begins when the last of that batch is answered. Under light load, and
- * when answers take long (a peer is away, a link is slow), nobody waits: batching follows load.
+ * Aligns the ReadIndex rounds of all groups on a node so that they share network messages. A round
+ * costs a round trip to every peer however few reads it carries. While a large batch of rounds is
+ * in flight, new reads therefore wait for it to finish. They do not wait under light load or when
+ * replies are slow.
  */
 import type { Clock } from '../common/clock.js';
 import type { GroupId } from '../common/ids.js';
 
-/** Fewer reads under way hold nobody back. */
 const FILLED_READS = 8;
-/** A batch that takes longer holds nobody back. */
 const HOLD_MS = 2;
 
 export class ReadGate {
   readonly #clock: Clock;
   readonly #wake: (group: GroupId) => void;
   readonly #held = new Set<GroupId>();
-  /** Number of the newest batch, its reads, and its rounds without an answer. */
+  /** The latest batch's number, read count, outstanding rounds and start time. */
   #batch = 0;
   #reads = 0;
   #rounds = 0;
   #since = 0;
-  /** The batch began in the turn under way: who asks now belongs to it. */
+  /** Whether the batch started in this event-loop iteration, so that new rounds still join it. */
   #begun = false;
   #armed = false;
 
-  /** `wake`: the group was held back and may ask now. */
+  /** @param wake - Called when a delayed group may start its round. */
   constructor(clock: Clock, wake: (group: GroupId) => void) {
     this.#clock = clock;
     this.#wake = wake;
   }
 
-  /** What asks from now on, until the next turn, is one batch. */
+  /** Closes the current batch. Rounds started in the same event-loop iteration form one batch. */
   beginTurn(): void {
     this.#begun = false;
   }
 
-  /** Whether the group may begin a round now; if not, it is woken when it may. */
+  /** Whether the group may start a round now. If not, it is woken later. */
   mayAsk(group: GroupId): boolean {
     if (this.#begun || this.#rounds === 0 || this.#reads < FILLED_READS) return true;
     const left = HOLD_MS - (this.#clock.monotonic() - this.#since);
@@ -47,7 +44,7 @@ export class ReadGate {
     return false;
   }
 
-  /** A round of so many reads begins; returns the number to end it with. */
+  /** Registers a round and returns the batch number to pass to `endRound`. */
   begin(reads: number): number {
     if (!this.#begun) {
       this.#begun = true;
@@ -61,7 +58,7 @@ export class ReadGate {
     return this.#batch;
   }
 
-  /** The round was answered, or lost. */
+  /** Called when a round is confirmed or lost. */
   end(batch: number): void {
     if (batch === this.#batch && --this.#rounds === 0) this.#release();
   }

@@ -1,7 +1,6 @@
 /**
- * Works towards the wishes of the catalogue: where a group is led here, its replicas come to live
- * where they shall. One change at a time, each proposed only when the one before is applied; what
- * becomes of a proposal shows in the descriptor, so nothing has to be remembered.
+ * Moves each group that this node leads toward its desired placement, one membership change at a
+ * time. It tracks no proposals, because the descriptor shows which changes were applied.
  */
 import { META_GROUP, type MonoMs } from '../common/ids.js';
 import type { Host } from './host.js';
@@ -9,7 +8,7 @@ import type { Replica } from './replica/replica.js';
 import { nextStep, type Placement } from './steps.js';
 import type { HostParts } from './types.js';
 
-/** While nothing is to be done; else it looks with every tick. */
+/** Polling interval when idle. During a move, the reconciler runs on every tick. */
 const EVERY_MS = 200;
 
 export class Reconciler {
@@ -23,7 +22,7 @@ export class Reconciler {
     this.#due = parts.clock.monotonic();
   }
 
-  /** There may be something new to do. */
+  /** Runs the reconciler on the next tick. */
   onNews(): void {
     this.#due = this.#parts.clock.monotonic();
   }
@@ -37,7 +36,7 @@ export class Reconciler {
       const wanted = this.#host.wishes.members(replica.group);
       if (wanted === null) continue;
       this.#workOn(replica, wanted);
-      // Where the meta group shall live is always said.
+      // The metadata group always has a desired placement, even when nothing is moving.
       busy ||= replica.group !== META_GROUP;
     }
     this.#due = (busy ? now : now + EVERY_MS) as MonoMs;
@@ -53,6 +52,6 @@ export class Reconciler {
     if (step === null) return;
     const { change, placed } = step;
     const proposal = this.#host.changeMembers(group, change, placed);
-    if (proposal.ok) this.#parts.say('members change', { group, change, placed });
+    if (proposal.ok) this.#parts.say('membership change proposed', { group, change, placed });
   }
 }

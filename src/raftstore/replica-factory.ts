@@ -1,7 +1,6 @@
 /**
- * Makes the replicas of a node: from what store and log hold of them, from the log alone (a crash
- * took the batch that was to bring their rows, or they never had any), or empty, because somebody
- * speaks to a replica that is not here yet.
+ * Constructs replicas from the store and the WAL, from the WAL alone (their data was never flushed
+ * or never received), or uninitialized.
  */
 import { assert } from '../common/assert.js';
 import { type GroupId, META_GROUP, type ReplicaId, ZERO_INDEX, ZERO_TERM } from '../common/ids.js';
@@ -24,7 +23,7 @@ const NOTHING: Held = {
   floor: { index: ZERO_INDEX, term: ZERO_TERM },
   entries: [],
 };
-/** Who knows no members never campaigns; it votes, and acknowledges what its log can take. */
+/** A replica with an empty configuration never campaigns, but it votes and acknowledges appends. */
 const NOBODY: ConfState = {
   voters: [],
   outgoing: [],
@@ -49,10 +48,15 @@ export class ReplicaFactory {
     this.#random = random;
   }
 
-  /** One the store has a descriptor of; `newborn`: its log was begun by this very start. */
+  /**
+   * Opens a replica that has a descriptor in the store.
+   *
+   * @param isBootstrap - Whether its log was created during this start.
+   */
   async stored(group: GroupId, newborn: boolean): Promise<Replica> {
     const { state, log, openMachine } = this.#parts;
-    // As after a flush: a shard at rest has none to come, and its log would be copied on and on.
+    // Release flushed entries now. An idle shard never flushes again, so the WAL would keep
+    // rewriting them.
     const { index, term } = state.flushed(group);
     log.release(group, index, term);
     return this.living(group, await openMachine(group, state.shard(group)), newborn);
@@ -63,7 +67,8 @@ export class ReplicaFactory {
     const { descriptor } = machine.state;
     const held = log.held(group) ?? (newborn ? bornAt(descriptor) : undefined);
     assert(held !== undefined, `group ${group} has a descriptor but no log`);
-    // A store that has lost what the log let go of long ago: its rows are rebuilt by a snapshot.
+    // The store has lost entries that the log has already compacted. Only a snapshot can repair
+    // that.
     const storeLost = descriptor.applied.index < held.floor.index;
     const restored: InitialState = {
       hardState: held.hardState,
@@ -78,8 +83,8 @@ export class ReplicaFactory {
   }
 
   /**
-   * One that only the log knows. With a log of its own it goes on by that, and asks for its state;
-   * without, it is as empty as it was.
+   * Opens a replica found only in the WAL. If its log has been initialized, it is quarantined so
+   * that it requests a snapshot. Otherwise it stays uninitialized.
    */
   logged({ group, replica: self, hardState, floor, entries }: RestoredGroup): Replica {
     const restored = { hardState, floor, entries, applied: floor.index, members: NOBODY };
@@ -129,13 +134,12 @@ function raftConfig(limits: HostLimits, group: GroupId, self: ReplicaId): RaftCo
     maxInflightBytes: limits.maxInflightBytes,
     maxUncommittedBytes: limits.maxUncommittedBytes,
     quiesceTicks: ticks(limits.quiesceMs),
-    // What the catalogue decides others wait for: callers of a shard that merges, routers.
+    // Broadcast metadata commits immediately, since routers and merges wait for them.
     commitBroadcast: group === META_GROUP ? 'at-once' : 'heartbeat',
     promoteLag: 1000,
   };
 }
 
-/** What the log of a group holds at its birth. */
 function bornAt(descriptor: Descriptor): Held {
   const { index, term } = descriptor.applied;
   return { hardState: { term, vote: null, commit: index }, floor: { index, term }, entries: [] };

@@ -1,20 +1,20 @@
 /**
- * Snapshots that their receiver did not want, most often for want of room. The next one may fare as
- * badly, and each costs a view of the store and a part of the way: so the core hears of it later
- * each time, and begins the next one only then.
+ * Exponential backoff for snapshots that the receiver rejected, usually for lack of disk space.
+ * Each attempt costs a store snapshot and a partial transfer. Raft retries as soon as it learns of
+ * a failure, so the backoff works by delaying that report.
  */
 import type { Clock } from '../common/clock.js';
 
 const FIRST_WAIT_MS = 1_000;
 const LONGEST_WAIT_MS = 15_000;
 
-/** What a transport's errors say of a receiver that said no (SnapshotError). */
+/** Whether the error is a `SnapshotError` caused by the receiver's rejection. */
 export const isRefusal = (error: unknown): boolean =>
   (error as { readonly outcome?: unknown } | null)?.outcome === 'refused';
 
 export class SnapshotBackoff {
   readonly #clock: Clock;
-  /** By group and receiver: how long it waits after the next refusal. */
+  /** Keyed by group and receiver. */
   readonly #waits = new Map<string, number>();
   readonly #waiting = new Map<string, { readonly due: number; readonly tell: () => void }>();
 
@@ -22,7 +22,7 @@ export class SnapshotBackoff {
     this.#clock = clock;
   }
 
-  /** Tells at once after the first refusal in a row. */
+  /** Schedules `report` after a rejection. The first in a series is reported immediately. */
   add(key: string, tell: () => void): void {
     const wait = this.#waits.get(key) ?? 0;
     this.#waits.set(key, Math.min(Math.max(FIRST_WAIT_MS, 2 * wait), LONGEST_WAIT_MS));
@@ -30,7 +30,7 @@ export class SnapshotBackoff {
     else this.#waiting.set(key, { due: this.#clock.monotonic() + wait, tell });
   }
 
-  /** The last one was not refused. */
+  /** Call after any outcome other than a rejection. */
   forget(key: string): void {
     this.#waits.delete(key);
   }

@@ -1,6 +1,7 @@
 /**
- * Snapshots on their way out and in. Out: one unchanging view of the store, streamed; the log above
- * it is kept meanwhile. In: received whole into a space of its own before the core hears of it.
+ * Sends and receives Raft snapshots. The sender streams a point-in-time view of the store and
+ * retains the log after it. The receiver writes the whole snapshot under a new storage prefix
+ * before offering it to Raft.
  */
 import { type GroupId, META_GROUP, type NodeId, type ReplicaId } from '../common/ids.js';
 import type { RateLimiter } from '../common/rate-limiter.js';
@@ -18,7 +19,7 @@ import type { Replica } from './replica/replica.js';
 import { isRefusal, SnapshotBackoff } from './snapshot-backoff.js';
 import { Tails } from './tails.js';
 
-const MOVED = 'leadership has moved';
+const MOVED = 'this replica is no longer the leader';
 
 export interface SnapshotParts {
   readonly state: NodeState;
@@ -27,7 +28,7 @@ export interface SnapshotParts {
   readonly replica: (group: GroupId) => Replica | undefined;
   readonly openMachine: (group: GroupId, descriptor: Descriptor) => Promise<StateMachine>;
   readonly say: (line: string, fields?: Record<string, unknown>) => void;
-  /** Of copies to replicas that are new: nobody needs their vote yet. */
+  /** Throttles snapshots to learners, which no quorum is waiting for. */
   readonly pace: RateLimiter;
   readonly room: RoomParts;
   readonly wake: (group: GroupId) => void;
@@ -52,7 +53,7 @@ export class Snapshots {
     this.#backoff.onTick();
   }
 
-  /** Streams this replica's state to a member; the outcome goes back into its progress. */
+  /** Streams a snapshot to a member and reports the outcome to Raft. */
   send(group: GroupId, to: ReplicaId): void {
     const key = `${group}:${to}`;
     if (this.#sending.has(key)) return;
@@ -71,7 +72,7 @@ export class Snapshots {
         report('installed');
       },
       (error: unknown) => {
-        this.#parts.say('snapshot not delivered', { group, to, error: String(error) });
+        this.#parts.say('failed to send snapshot', { group, to, error: String(error) });
         this.#tails.end(group, to, 'failed');
         if (isRefusal(error)) return this.#backoff.add(key, () => report('failed'));
         this.#backoff.forget(key);
@@ -80,12 +81,12 @@ export class Snapshots {
     );
   }
 
-  /** Of the snapshot that is on its way to this member. */
+  /** Bytes sent so far of the snapshot in flight to this member, or 0. */
   sentBytes(group: GroupId, to: ReplicaId): number {
     return this.#sending.get(`${group}:${to}`) ?? 0;
   }
 
-  /** The catalogue is small, and a node without it is of little use. */
+  /** Metadata snapshots are never throttled: they are small and a node cannot work without them. */
   #isNew(group: GroupId, to: ReplicaId): boolean {
     const members = this.#parts.replica(group)?.descriptor.members ?? [];
     return (
@@ -112,14 +113,16 @@ export class Snapshots {
     const { state, transport } = this.#parts;
     const replica = this.#parts.replica(group);
     const node = replica?.where.nodeOf(to) ?? null;
-    if (replica === undefined || node === null) throw new Error('not a member');
+    if (replica === undefined || node === null)
+      throw new Error('the snapshot recipient is not a member');
     const { role, term } = replica.view();
     if (role !== 'leader') throw new Error(MOVED);
     const outgoing = await state.snapshot(group);
     const { descriptor } = outgoing;
     this.#tails.begin(group, to, descriptor.applied.index);
     try {
-      // The flush took its time, and who gets a snapshot follows its sender in the term it names.
+      // The term may have changed during the flush, and the receiver treats the sender as the
+      // leader.
       if (replica.view().term !== term) throw new Error(MOVED);
       const header: SnapshotHeader = {
         group,
@@ -143,7 +146,7 @@ export class Snapshots {
     const { group } = header;
     const replica = this.#parts.replica(group);
     if (replica === undefined || replica.self !== header.to || replica.stopped) {
-      throw new Error(`no replica ${header.to} of group ${group} here`);
+      throw new Error(`replica ${header.to} of group ${group} is not on this node`);
     }
     this.#parts.say('receiving a snapshot', { group, from, index: header.index });
     const incoming = this.#parts.state.receive(group, header.to, header.descriptor);
@@ -151,7 +154,8 @@ export class Snapshots {
       dataBytes: header.dataBytes,
       replacedBytes: replica.machine?.state.counts().bytes ?? 0,
     });
-    // From its end on the snapshot is the core's: its record may be durable when the stream breaks.
+    // Once `finish` starts, an abort must not delete the data: its WAL record may already be
+    // durable.
     let ending = false;
     let broken: string | null = null;
     return {
@@ -217,7 +221,7 @@ export class Snapshots {
   }
 }
 
-/** What is refused is nobody's: its rows go before the sender hears of it and tries again. */
+/** Deletes the partial snapshot on failure, before the sender sees the error and retries. */
 async function orDeleted<T>(incoming: IncomingSnapshot, work: () => Promise<T>): Promise<T> {
   try {
     return await work();

@@ -1,14 +1,13 @@
 /**
- * Splits on this node (DESIGN section 7, "Split"). Where a shard is led here and the catalogue
- * wants it cut, the split is proposed. Everywhere it is applied in these steps:
+ * Proposes the splits that the cluster metadata asks for, and applies them on every node:
  *
- * 1. The log of the child begins: a floor, durable before anything of the child reaches the store.
- *    A replica that a message or the last start has made of it ends here; its log stays.
- * 2. The entry is applied: both shards exist, and their descriptors go to disk in one batch.
- * 3. The child's replica opens on its rows and its log; beside the parent's leader it campaigns.
+ * 1. Initialize the child's log, durably, before any child state reaches the store. If a message or
+ *   a restart has already created the child replica, stop it but keep its log.
+ * 2. Apply the entry. Both descriptors are flushed in one batch.
+ * 3. Open the child replica. It campaigns if this node leads the parent.
  *
- * A crash before that batch leaves a log without rows. The parent's log then brings the split
- * again; until it does, the replica votes by its log (`ReplicaFactory.logged`).
+ * A crash before the flush leaves a child log without data. The parent then replays the split;
+ * until it does, the child votes using its log alone (`ReplicaFactory.fromWal`).
  */
 import type { GroupId, MonoMs, NodeId } from '../common/ids.js';
 import type { Descriptor } from '../common/shard/descriptor.js';
@@ -22,21 +21,21 @@ import type { Replica } from './replica/replica.js';
 import type { ReplicaFactory } from './replica-factory.js';
 import type { HostParts } from './types.js';
 
-/** Messages of the leader that a child being born gets: a few milliseconds' worth. */
+/** Per pending child. Enough for the few milliseconds it takes to open. */
 const MAX_KEPT = 64;
 
-/** A child between the beginning of its log and its opening. */
+/** A split child between steps 1 and 3. */
 interface Birth {
-  /** What others say to it meanwhile. */
+  /** Messages to deliver once the child is open. */
   readonly kept: { readonly from: NodeId; readonly message: PeerMessage }[];
-  /** Its replica is being made. */
+  /** Whether step 3 has started. */
   opens: boolean;
 }
 
 export interface SplitNews {
   readonly parent: Descriptor;
   readonly child: Descriptor;
-  /** The parent is led here. */
+  /** Whether this node leads the parent. */
   readonly leads: boolean;
 }
 
@@ -45,9 +44,11 @@ export class Splits {
   readonly #parts: HostParts;
   readonly #factory: ReplicaFactory;
   readonly #listeners: ((split: SplitNews) => void)[] = [];
-  /** Nobody else may make these, and their leader asks for votes at this very moment. */
+  /**
+   * Messages for these groups, typically vote requests, are buffered and must not create replicas.
+   */
   readonly #births = new Map<GroupId, Birth>();
-  /** Groups with a proposal of which nothing is known yet, until when that is believed. */
+  /** When to retry each group's outstanding split proposal. */
   readonly #proposed = new Map<GroupId, MonoMs>();
 
   constructor(host: Host, parts: HostParts, factory: ReplicaFactory) {
@@ -56,16 +57,16 @@ export class Splits {
     this.#factory = factory;
   }
 
-  /** Called as soon as both shards exist. */
+  /** Subscribes to splits applied on this node. */
   onSplit(listener: (split: SplitNews) => void): void {
     this.#listeners.push(listener);
   }
 
-  /** Whether the message is for a child that is not open yet; it hears it then. */
+  /** Buffers the message and returns true if it is for a child that is not open yet. */
   keepsFor(from: NodeId, message: PeerMessage): boolean {
     const kept = this.#births.get(message.group)?.kept;
     if (kept === undefined) return false;
-    // What is lost comes again, only later.
+    // Dropping the excess is safe because Raft retransmits.
     if (kept.length < MAX_KEPT) kept.push({ from, message });
     return true;
   }
@@ -75,7 +76,7 @@ export class Splits {
     this.#births.delete(group);
     this.#host.replicas.set(group, replica);
     if (kept.length === 0) return;
-    // Not in the midst of its parent's entries.
+    // Deferred because the parent is in the middle of applying entries.
     this.#parts.clock.defer(() => {
       for (const { from, message } of kept) this.#host.onMessages(from, [message]);
     });
@@ -99,13 +100,13 @@ export class Splits {
     }
     if (now < (this.#proposed.get(group) ?? 0)) return;
     this.#proposed.set(group, (now + this.#parts.limits.electionMs) as MonoMs);
-    // Another may soon lead, and change, what this lease still answers for.
+    // The child may soon elect another leader and modify keys that this lease covers.
     core.setLeaseAllowed(false);
     this.#parts.say('splitting a shard', { group, at: request.at, child: request.child });
     replica.queue({ kind: 'split', timestamp: this.#host.clusterClock.now(), request });
   }
 
-  /** Step 1; undefined: nothing to wait for. Nothing else is applied to the parent meanwhile. */
+  /** Step 1. The parent applies nothing until the returned promise, if any, resolves. */
   before(parent: Descriptor, entry: CommittedEntry): Promise<void> | undefined {
     const payload = entry.payload ?? decodeEntry(entry.bytes);
     const plan = payload.kind === 'split' ? planSplit(parent, payload.request) : null;
@@ -134,19 +135,22 @@ export class Splits {
     const born = { term, vote: null, commit: index };
     const records: LogRecord[] = [];
     if ((held?.floor.index ?? 0) < index) records.push({ kind: 'floor', ...own, index, term });
-    // What it has promised as an empty one stands, and is durable when this is.
+    // Preserve any term and vote from the uninitialized replica. This write makes them durable.
     const promised = held !== null && held.hardState.term >= term ? held.hardState : born;
     const commit = promised.commit > index ? promised.commit : index;
     records.push({ kind: 'hard-state', ...own, state: { ...promised, commit } });
     await new Promise<void>((resolve) => this.#host.write(records, true, resolve));
     if (!state.descriptors.has(group)) state.expectSplitChild(group);
-    // Not applied by then: a snapshot has taken the parent past the split, or it was removed.
+    // If the split is not applied by then, a snapshot moved the parent past it or the parent was
+    // removed.
     this.#parts.clock.defer(() => {
       if (this.#births.get(group)?.opens === false) this.#bornAlone(group);
     });
   }
 
-  /** Its parent does not split here: it goes on with what a snapshot has brought, or its log. */
+  /**
+   * Opens a child whose parent will not apply the split here, from a received snapshot or its log.
+   */
   #bornAlone(group: GroupId): void {
     const { state, log } = this.#parts;
     if (state.descriptors.has(group)) {
@@ -157,7 +161,7 @@ export class Splits {
     if (held !== null) this.#born(group, this.#factory.logged(held));
   }
 
-  /** Step 3; runs right behind the entry. */
+  /** Step 3. Runs synchronously after the entry is applied. */
   after(parent: Replica, { child, stateMachine }: AppliedSplit): void {
     const group = child.shard;
     const { leads, descriptor } = parent;
@@ -169,15 +173,15 @@ export class Splits {
     if (this.#births.has(group)) {
       this.#open(group, stateMachine, leads).catch((error: unknown) => this.#parts.onFatal(error));
     }
-    // A child that must not live here is told of by whoever has it, if anybody.
+    // If the child is tombstoned here, leave reporting it to the nodes that still have it.
     if (!this.#host.life.mayLive(group, child.replica)) return;
-    // Its commit goes to the others with the next entry, not with the next heartbeat.
+    // Propose an entry so that followers learn of the split's commit before the next heartbeat.
     if (leads) parent.queue({ kind: 'time', timestamp: this.#host.clusterClock.now() });
     const news = { parent: { ...descriptor }, child, leads };
     for (const listener of this.#listeners) listener(news);
   }
 
-  /** At once if the split has made it: its callers wait. */
+  /** Completes synchronously if the split supplied `machine`, since requests are waiting. */
   async #open(group: GroupId, machine: StateMachine | null, campaigns: boolean): Promise<void> {
     const birth = this.#births.get(group);
     if (birth !== undefined) birth.opens = true;
@@ -185,7 +189,8 @@ export class Splits {
       machine === null
         ? await this.#factory.stored(group, false)
         : this.#factory.living(group, this.#parts.bornMachine(group, machine), false);
-    // A snapshot was on its way to it before its parent got here, and has begun its log anew.
+    // Quarantine at this point means that a snapshot reset the child's log before the split
+    // applied.
     replica.late = replica.fenced;
     this.#born(group, replica);
     this.#host.wake(group);

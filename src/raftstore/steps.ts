@@ -1,12 +1,11 @@
 /**
- * The next change on the way from the members a shard has to where its replicas shall live. Pure,
- * and a function of what the shard's own log has decided: whoever leads it goes on where the leader
- * before was, and what is done already is not done again.
+ * Computes the next membership change toward a shard's desired placement. It is a pure function of
+ * the shard's current state, so a new leader continues where the previous one stopped.
  *
- * 1. Who is missing is added, as a learner.
- * 2. When all who shall vote have caught up, one joint change promotes them and makes learners of
- *    all who shall not: at no moment are there fewer voters than before or after.
- * 3. Learners that nobody wants are removed.
+ * 1. Add missing replicas as learners.
+ * 2. Once the future voters have caught up, promote them and demote the others in one joint change,
+ *   so the number of voters never dips.
+ * 3. Remove the learners that are no longer needed.
  */
 import type { NodeId, ReplicaId } from '../common/ids.js';
 import type { Descriptor, MemberRole } from '../common/shard/descriptor.js';
@@ -30,7 +29,7 @@ export interface Step {
   readonly placed: readonly ReplicaLocation[];
 }
 
-/** Null: nothing is to be done, or not now. */
+/** Returns null if no change is needed, or none is safe yet. */
 export function nextStep(wanted: readonly Placement[], situation: Situation): Step | null {
   if (isJoint(situation.descriptor)) {
     return situation.descriptor.autoLeave ? null : { change: { kind: 'leave' }, placed: [] };
@@ -57,7 +56,7 @@ function add(wanted: readonly Placement[], { descriptor, alive }: Situation): St
   return changeOf(steps, placed);
 }
 
-/** Of voters: how many of them may still fail. */
+/** The number of further voter failures the group can survive. Negative without a quorum. */
 const spare = (voters: readonly ReplicaId[], live: ReadonlySet<ReplicaId>): number =>
   voters.filter((replica) => live.has(replica)).length - (Math.floor(voters.length / 2) + 1);
 
@@ -76,7 +75,7 @@ function swap(
   if (then.length < wanted.filter(({ role }) => role === 'voter').length) return null;
   const live = new Set<ReplicaId>();
   for (const { replica, state, active } of progress) {
-    // What the progress of a group at rest says is old; the node's own beats go on.
+    // A quiesced group's progress is stale, so also check node heartbeats.
     const isHeard = members.some((member) => member.replica === replica && alive(member.node));
     if (state === 'replicate' && active && isHeard) live.add(replica);
   }
@@ -90,7 +89,9 @@ function swap(
   ]);
 }
 
-/** Not before everybody votes who shall: a learner that was a voter is a copy more until then. */
+/**
+ * Waits until all desired voters are promoted. Until then, a demoted voter is a useful extra copy.
+ */
 function remove(wanted: readonly Placement[], { descriptor: { members } }: Situation): Step | null {
   const votes = (node: NodeId): boolean =>
     members.some((member) => member.node === node && member.role === 'voter');

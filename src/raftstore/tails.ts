@@ -1,13 +1,13 @@
 /**
- * The log behind snapshots: it stays while one is on its way, and until its receiver has caught up.
- * Otherwise a replica that is copied while its shard is written to would find the entries behind
- * its copy gone, and need the next one, for ever (DESIGN section 5).
+ * Retains the log after a snapshot's index until the receiver has caught up. Otherwise, on a busy
+ * shard, those entries could be compacted during the transfer and the receiver would need one
+ * snapshot after another.
  */
 import type { GroupId, LogIndex, NodeId, ReplicaId } from '../common/ids.js';
 import type { Log } from '../storage/wal/log.js';
 import type { Replica } from './replica/replica.js';
 
-/** Entries that a receiver may lack and count as one that has caught up. */
+/** Maximum lag, in entries, at which a receiver counts as caught up. */
 const NEAR = 64;
 
 export interface TailParts {
@@ -17,21 +17,21 @@ export interface TailParts {
 }
 
 interface Tail {
-  /** What is above stays. */
+  /** Entries after this index are retained. */
   index: LogIndex;
   isDelivered: boolean;
 }
 
 export class Tails {
   readonly #parts: TailParts;
-  /** Several members of a group may be copied at a time. */
+  /** A group may send snapshots to several members at once. */
   readonly #tails = new Map<GroupId, Map<ReplicaId, Tail>>();
 
   constructor(parts: TailParts) {
     this.#parts = parts;
   }
 
-  /** A snapshot with all up to `index` leaves. */
+  /** Called before sending a snapshot taken at `index`. */
   begin(group: GroupId, to: ReplicaId, index: LogIndex): void {
     const tails = this.#tails.get(group) ?? new Map<ReplicaId, Tail>();
     this.#tails.set(group, tails.set(to, { index, isDelivered: false }));
@@ -47,7 +47,10 @@ export class Tails {
     this.#hold(group, tails);
   }
 
-  /** Receivers have come further, or are given up: gone, silent, or another's business by now. */
+  /**
+   * Advances holds. Releases one if its receiver is caught up, removed or down, or leadership
+   * moved.
+   */
   onTick(): void {
     for (const [group, tails] of this.#tails) {
       const replica = this.#parts.replica(group);

@@ -1,13 +1,15 @@
 /**
- * Takeovers where they are applied, on every node that holds both shards. The target's replica
- * waits before the entry until the source's replica beside it stands at its freeze: that is
- * committed, whoever leads the source by now. In one run then the target has all its rows and the
- * source's replica ends. Its log stays until that is in the store, then comes its tombstone: a
- * crash before finds both again, and the target's log brings the takeover once more.
+ * Applies commit-merge entries on every node that hosts both shards.
  *
- * It waits without end, and never gives itself up: after a power cut the source may still have to
- * come back from the log of the shard it was once split from, on all nodes alike. Only a snapshot
- * of a target that is past the takeover is better.
+ * 1. The target blocks before the entry until the local source replica has applied its freeze,
+ *   which is known to be committed.
+ * 2. In one synchronous step, the target absorbs the source's data and the source replica stops.
+ * 3. The source's tombstone is written after the merge is flushed. A crash before that restores
+ *   both replicas, and the target replays the merge.
+ *
+ * The target waits indefinitely and never quarantines itself: after a power failure, every node may
+ * first have to recreate the source by replaying the split that created it. The only shortcut is a
+ * snapshot from a target replica that has already applied the merge.
  */
 import type { GroupId, LogIndex, MonoMs, ReplicaId } from '../common/ids.js';
 import type { Descriptor } from '../common/shard/descriptor.js';
@@ -27,11 +29,11 @@ import type { Merged } from './wishes.js';
 export interface MergeNews {
   readonly target: Descriptor;
   readonly source: GroupId;
-  /** The target is led here. */
+  /** Whether this node leads the target. */
   readonly leads: boolean;
 }
 
-/** For so long a source may take to catch up before others are asked for help. */
+/** After this long, a blocked target gives up leadership and requests a snapshot. */
 const PATIENCE_MS = 2_000;
 const LOOK_EVERY_MS = 1_000;
 
@@ -43,7 +45,7 @@ interface Waiting {
 interface Grave {
   readonly group: GroupId;
   readonly replica: ReplicaId;
-  /** Its rows are safe when this group is stored up to there. */
+  /** The tombstone may be written once this group is flushed up to `index`. */
   readonly heir: GroupId;
   readonly index: LogIndex;
 }
@@ -62,12 +64,14 @@ export class Takeovers {
     this.#lookDue = parts.clock.monotonic();
   }
 
-  /** Called as soon as the target has the source's buckets. */
+  /** Subscribes to merges applied on this node. */
   onMerge(listener: (merge: MergeNews) => void): void {
     this.#listeners.push(listener);
   }
 
-  /** Whether this entry must wait for the source's replica here; the target is woken then. */
+  /**
+   * Whether the entry must wait for the local source to freeze. If so, the target is woken later.
+   */
   mustWait(target: Descriptor, entry: CommittedEntry): boolean {
     const { shard: group } = target;
     const payload = entry.payload ?? decodeEntry(entry.bytes);
@@ -98,14 +102,14 @@ export class Takeovers {
     return pact.kind === 'frozen' && pact.attempt === attempt;
   }
 
-  /** A shard here was bound or let go: a target may wait for its freeze. */
+  /** Wakes any target that is waiting for `group` to freeze. */
   onPact(group: GroupId): void {
     for (const [target, { order }] of this.#waiting) {
       if (order.source === group) this.#host.wake(target);
     }
   }
 
-  /** Runs right behind the entry: nothing of the source runs any more. */
+  /** Step 2. Runs synchronously after the entry is applied. */
   after(target: Replica, { request, source }: AppliedMerge): void {
     const { source: group } = request;
     const { replicas, life } = this.#host;
@@ -117,7 +121,7 @@ export class Takeovers {
     replica?.end().catch((error: unknown) => this.#parts.onFatal(error));
     life.forbid({ group, replica: source.replica });
     const { index } = descriptor.applied;
-    // What the source itself had taken over is safe when this is.
+    // Tombstones that were waiting for the source to flush now wait for the target.
     const inherited = this.#graves.map((grave) =>
       grave.heir === group ? { ...grave, heir, index } : grave,
     );
@@ -126,7 +130,7 @@ export class Takeovers {
     for (const listener of this.#listeners) listener(news);
   }
 
-  /** The store is durable up to here: logs that only a replay would have needed may go. */
+  /** Step 3. Tombstones the sources whose logs are no longer needed for replay. */
   onFlushed(groups: readonly { readonly group: GroupId; readonly index: LogIndex }[]): void {
     if (this.#graves.length === 0) return;
     const isSafe = ({ heir, index }: Grave): boolean =>
@@ -148,9 +152,9 @@ export class Takeovers {
     for (const { group, self } of [...this.#host.replicas.values()]) {
       const merged = this.#host.wishes.merged(group);
       if (merged === null) continue;
-      // Who had been removed before, and missed it, is needed by nobody.
+      // A replica that was removed before the merge, and missed its removal, can go immediately.
       if (merged.replicas.includes(self) && !this.#isOver(merged)) continue;
-      this.#host.life.remove(group, self, `shard ${group} is part of shard ${merged.into}`);
+      this.#host.life.remove(group, self, `shard ${group} was merged into shard ${merged.into}`);
     }
   }
 
@@ -160,7 +164,7 @@ export class Takeovers {
       this.#waiting.delete(group);
       return;
     }
-    // A snapshot has brought it past the takeover, and no entry came after it that would tell.
+    // A snapshot moved the target past the merge, and no later entry has triggered `mustWait`.
     if (!canCommitMerge(target.descriptor, order)) {
       this.#goOn(group);
       return;
@@ -168,7 +172,7 @@ export class Takeovers {
     this.#host.wake(group);
     this.#host.replicas.get(order.source)?.learnCommit(order.frozenAt);
     if (now - since < PATIENCE_MS) return;
-    // Where the source is whole, the shard can go on.
+    // Let a node with an up-to-date source replica lead instead.
     target.core.setMayLead(false);
     const leader = this.#host.leaders.of(group);
     const isThere = this.#host.wishes.merged(order.source) !== null;
@@ -177,9 +181,8 @@ export class Takeovers {
   }
 
   /**
-   * Who slept through a merge has a replica of the source that nobody else knows. It may go when
-   * the target's here is past the takeover, by a snapshot, or has left this node for good: until
-   * then it may be what the target needs.
+   * A node that was down during a merge is left with an orphaned source replica. The local target
+   * may need it until the target passes the merge through a snapshot or is removed from this node.
    */
   #isOver({ into, attempt }: Merged): boolean {
     const target = this.#host.replicas.get(into);

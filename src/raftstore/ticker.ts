@@ -1,12 +1,14 @@
 /**
- * The node's one ticker. It counts elapsed monotonic time, not timer calls; after a stall it lets
- * one poll phase deliver what has arrived before it ticks, and ticks at most one election timeout
- * at once, so that a pause alone starts no election (DESIGN section 4, "Timing").
+ * Drives Raft ticks for the whole node, based on elapsed monotonic time rather than timer firings.
+ * After a process stall it first lets pending I/O be delivered, then delivers at most one election
+ * timeout of ticks, so a pause alone does not trigger an election.
  */
 import type { Clock, Timer } from '../common/clock.js';
 import type { MonoMs } from '../common/ids.js';
 
-/** Ticks in one while every group rests: duties such as expiry go on. */
+/**
+ * While all groups are quiesced the timer slows down, but keeps running for tasks such as expiry.
+ */
 const REST_TICKS = 5;
 
 export class Ticker {
@@ -16,12 +18,12 @@ export class Ticker {
   readonly #onTicks: (count: number) => void;
   readonly #resting: () => boolean;
   #timer: Timer | null = null;
-  /** What the timer under way waits for. */
+  /** Delay of the current timer. */
   #waitMs: number;
   #last: MonoMs;
   #stopped = false;
 
-  /** `resting`: asked at every tick whether every group rests. */
+  /** @param allQuiesced - Checked after every tick to choose the next delay. */
   constructor(
     clock: Clock,
     tickMs: number,
@@ -48,7 +50,7 @@ export class Ticker {
     this.#timer?.cancel();
   }
 
-  /** A group woke: from now on its ticks count. */
+  /** Leaves the slow quiesced rate and counts ticks from now. */
   hurry(): void {
     if (this.#waitMs === this.#tickMs || this.#stopped) return;
     this.#timer?.cancel();
@@ -56,12 +58,12 @@ export class Ticker {
     this.#wait(this.#tickMs);
   }
 
-  /** Every tick that is due has been given: what the groups count in ticks is true now. */
+  /** Whether no tick is overdue, so that tick-based leases are accurate. */
   get exact(): boolean {
     return this.#clock.monotonic() - this.#last < this.#tickMs;
   }
 
-  /** What is due comes at once: for who must not hear of anything at a time that is over. */
+  /** Delivers overdue ticks immediately. */
   catchUp(): void {
     if (!this.#stopped && !this.exact) this.#give();
   }

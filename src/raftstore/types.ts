@@ -1,4 +1,4 @@
-/** What a host is built from, and what it asks of the node around it. */
+/** Configuration and external dependencies of the RaftStore. */
 import type { Clock } from '../common/clock.js';
 import type { GroupId, LogIndex, NodeId, ReplicaId, Term } from '../common/ids.js';
 import type { StateMachine } from '../kv/types.js';
@@ -20,11 +20,11 @@ export interface HostLimits extends ReplicaLimits {
   readonly maxInflightBytes: number;
   readonly maxUncommittedBytes: number;
   readonly digestEveryMs: number;
-  /** Of all copies to new replicas together. */
+  /** Combined rate limit for all snapshots sent to learners. */
   readonly jobBytesPerSecond: number;
 }
 
-/** Free disk space: `low`, this node takes no more data; `critical`, and no appends either. */
+/** At `low`, writes that add data are rejected. At `critical`, Raft appends are dropped too. */
 export type SpaceLevel = 'ok' | 'low' | 'critical';
 
 export interface DigestReport {
@@ -34,38 +34,37 @@ export interface DigestReport {
   readonly digest: string;
 }
 
-/** A replica by its full name: its number alone says nothing. */
+/** Identifies a replica cluster-wide. Replica IDs are unique only within a group. */
 export interface ReplicaName {
   readonly group: GroupId;
   readonly replica: ReplicaId;
 }
 
-/** Up to where a node has applied a group. */
+/** The last entry of a group that a node has applied. */
 export interface AppliedGroup {
   readonly group: GroupId;
   readonly index: LogIndex;
   readonly term: Term;
 }
 
-/**
- * Calls between hosts, carried by the node over the transport's call stream; none waits, and what
- * is asked may stay without an answer.
- */
+/** Best-effort RPCs to other nodes' RaftStores. They do not block, and callbacks may never run. */
 export interface HostPeers {
   reportDigest(to: NodeId, report: DigestReport): void;
-  /** The replica differs from the majority: it must stop answering and be rebuilt. */
+  /** Quarantines a replica whose digest differs from the majority's. */
   fence(to: NodeId, group: GroupId, replica: ReplicaId, reason: string): void;
-  /** A fenced replica asks the leader for its state. */
+  /** Asks the leader to send `replica` a snapshot. */
   requestSnapshot(to: NodeId, group: GroupId, replica: ReplicaId): void;
-  /** That replica is no member any more, and may go. */
+  /** Tells a node that its replica was removed from the group. */
   tellGone(to: NodeId, replica: ReplicaName): void;
-  /** Are these replicas of the asking node members still? `onGone`: that one is none any more. */
+  /**
+   * Asks whether these local replicas are still members. Calls `onRemoved` for each that is not.
+   */
   askGone(
     to: NodeId,
     replicas: readonly ReplicaName[],
     onGone: (replica: ReplicaName) => void,
   ): void;
-  /** How far has that node applied these groups? So far they are committed. */
+  /** Asks for a node's applied positions, which are lower bounds on the commit indexes. */
   askApplied(
     to: NodeId,
     groups: readonly GroupId[],
@@ -81,21 +80,23 @@ export interface HostParts {
   readonly transport: Transport;
   readonly peers: HostPeers;
   readonly limits: HostLimits;
-  /** The newest replica of each group that this node may have had on a disk it has lost. */
+  /**
+   * Per group, the highest replica ID this node may have had on a lost disk. Treated as tombstones.
+   */
   readonly former?: ReadonlyMap<GroupId, ReplicaId>;
   /** Seeds the election timeouts. */
   readonly seed: number;
-  /** See RoomParts. */
+  /** See `DiskSpaceDeps.spareBytes`. */
   readonly spareBytes: (shrinks: boolean) => Promise<number>;
-  /** What every node of the cluster speaks. */
+  /** The highest version that every node in the cluster supports. */
   readonly clusterVersion: () => number;
-  /** Opens the deterministic machine on a replica's rows. */
+  /** Opens the state machine on a replica's stored data. */
   readonly openMachine: (group: GroupId, state: ShardState) => Promise<StateMachine>;
-  /** One that a split has made, as the host shall see it. */
+  /** Lets the node wrap the state machine of a split child, which bypasses `openMachine`. */
   readonly bornMachine: (group: GroupId, machine: StateMachine) => StateMachine;
   readonly say: (line: string, fields?: Record<string, unknown>) => void;
-  /** Looks on at every group's core. */
+  /** Receives trace events from every group's Raft core. */
   readonly trace?: (group: GroupId, event: TraceEvent) => void;
-  /** The node must end: what failed can no longer be trusted. */
+  /** Reports an unrecoverable error. The node must shut down. */
   readonly onFatal: (error: unknown) => void;
 }

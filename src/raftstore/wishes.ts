@@ -1,24 +1,21 @@
-/**
- * What the catalogue wants of the groups on this node, and what it knows of them, in the host's
- * words. Each of its changes brings new ones; before the first, nothing is wanted.
- */
+/** The RaftStore's view of the cluster metadata. It is replaced whenever the metadata changes. */
 import type { GroupId, NodeId, ReplicaId, ShardId } from '../common/ids.js';
 import type { CommitMergeRequest } from '../common/shard/merge.js';
 import type { Placement } from './steps.js';
 
-/** Null everywhere: nothing is said of this group. */
+/** Each lookup returns null if the metadata specifies nothing for the group. */
 export interface Wishes {
-  /** The node that an operator wants a shard led by. */
+  /** The leader chosen by an operator. */
   readonly leader: (group: GroupId) => NodeId | null;
-  /** Where the replicas of a group shall live; null: where they are. */
+  /** The desired placement. Null keeps the current members. */
   readonly members: (group: GroupId) => readonly Placement[] | null;
-  /** Where a shard shall be split. */
+  /** The pending split. */
   readonly cut: (group: GroupId) => Cut | null;
-  /** What the merge that binds a shard asks of it. */
+  /** The shard's next step in a pending merge. */
   readonly merge: (group: GroupId) => MergeWish | null;
-  /** What has become of a shard that is no more. */
+  /** The merge that absorbed the shard. */
   readonly merged: (group: GroupId) => Merged | null;
-  /** The nodes that a group lives on. */
+  /** The nodes that host the group. */
   readonly homes: (group: GroupId) => readonly NodeId[];
 }
 
@@ -32,35 +29,34 @@ export const NO_WISHES: Wishes = {
 };
 
 export interface Cut {
-  /** The first bucket that shall leave. */
+  /** The child's first bucket. */
   readonly at: number;
   readonly child: ShardId;
-  /** Void for a shard that has taken part in this attempt to merge, or a later one. */
+  /** The split is obsolete if the shard has seen this merge attempt or a later one. */
   readonly attempt: number;
 }
 
-/** What the catalogue says of the attempt that binds a shard. */
+/** The current phase of a merge attempt, from one shard's point of view. */
 export type MergeWish = {
   readonly attempt: number;
   readonly partner: ShardId;
 } & (
   | {
       readonly phase: 'hold';
-      /** Attempts before this one that were given up. */
       readonly tries: number;
     }
-  /** The partner is held. */
+  /** The target is held, so the source should freeze. */
   | { readonly phase: 'freeze' }
   | { readonly phase: 'release' }
   | { readonly phase: 'take-over'; readonly order: CommitMergeRequest }
-  /** It is for the partner to act, or to be heard of. */
+  /** Waiting for the other shard to act or report. */
   | { readonly phase: 'wait' }
 );
 
-/** A shard that is part of another by now, as the catalogue knows it. */
+/** Records that a shard was merged into another. */
 export interface Merged {
   readonly into: GroupId;
   readonly attempt: number;
-  /** Those it had at the end. */
+  /** The source's replicas at the time of the merge. */
   readonly replicas: readonly ReplicaId[];
 }

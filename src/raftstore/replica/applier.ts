@@ -1,7 +1,7 @@
 /**
- * Committed entries, in order, into the machine. What an entry needs is brought into memory first
- * (asynchronously if it must), then it is applied at once; a run ends at an entry's end after so
- * many commands or so much time, so that no shard keeps the event loop from the others.
+ * Applies committed entries to the state machine in order. Each entry's data is prefetched,
+ * asynchronously if necessary, and the entry is then applied synchronously. The applier yields
+ * between entries once its command or time budget is spent, so no shard monopolizes the event loop.
  */
 import { assert } from '../../common/assert.js';
 import type { LogIndex, MonoMs } from '../../common/ids.js';
@@ -9,20 +9,20 @@ import type { AppliedEntry, CommittedEntry, StateMachine } from '../../kv/types.
 
 export interface ApplierHost {
   machine(): StateMachine | null;
-  /** The entry from memory; undefined: it has to be fetched. */
+  /** Returns the cached entry, or undefined if it must be fetched. */
   entry(index: LogIndex): CommittedEntry | undefined;
-  /** Brings entries from `from` on into memory, at least one. */
+  /** Loads at least one entry, starting at `from`, into the cache. */
   fetch(from: LogIndex, to: LogIndex): Promise<void>;
-  /** Not now: a turn asks again. */
+  /** Whether the entry cannot be applied yet. Checked again whenever the replica is woken. */
   mustWait(entry: CommittedEntry): boolean;
-  /** What must be done on this node before the entry may be applied; undefined: nothing. */
+  /** Starts any node-level work that must finish before the entry is applied. */
   before(entry: CommittedEntry): Promise<void> | undefined;
-  /** The overlay is full while a flush runs. */
+  /** Back-pressure: the overlay is full and a flush is in progress. */
   saturated(): boolean;
   monotonic(): MonoMs;
   onEntry(entry: CommittedEntry, applied: AppliedEntry): void;
   onRun(applied: LogIndex): void;
-  /** More is left than one run takes. */
+  /** Called when the budget is spent and entries remain. */
   again(): void;
   fail(error: unknown): void;
 }
@@ -32,7 +32,7 @@ export interface RunLimits {
   readonly runMs: number;
 }
 
-/** Of entries that are read back from the log to be applied. */
+/** Maximum bytes of entries read back from the WAL at a time. */
 export const FETCH_BYTES = 1024 * 1024;
 
 export class Applier {
@@ -43,7 +43,7 @@ export class Applier {
   #waiting = false;
   #waits = false;
   #paused = false;
-  /** Raised when the machine is replaced: what was waited for until then counts for nothing. */
+  /** Incremented on pause, to invalidate loads started for the previous state machine. */
   #generation = 0;
 
   constructor(host: ApplierHost, limits: RunLimits, applied: LogIndex) {
@@ -61,26 +61,26 @@ export class Applier {
     return !this.#paused && !this.#waiting && this.#applied < this.#committed;
   }
 
-  /** It stands before an entry that could not be applied when it was last looked at. */
+  /** Whether `mustWait` blocked the next entry at the last check. */
   get waits(): boolean {
     return this.#waits;
   }
 
   onCommitted(to: LogIndex): void {
-    assert(to >= this.#committed, 'commit goes back');
+    assert(to >= this.#committed, 'commit index must not decrease');
     this.#committed = to;
   }
 
-  /** Stops before the next entry (snapshot installation, fencing). */
+  /** Stops before the next entry, for a snapshot install or quarantine. */
   pause(): void {
     this.#paused = true;
     this.#generation++;
     this.#waiting = false;
   }
 
-  /** The machine now stands at `applied`. */
+  /** Resumes on a state machine whose applied index is `applied`. */
   restart(applied: LogIndex): void {
-    assert(applied >= this.#applied, 'applied goes back');
+    assert(applied >= this.#applied, 'applied index must not decrease');
     this.#applied = applied;
     if (this.#committed < applied) this.#committed = applied;
     this.#paused = false;
@@ -91,7 +91,7 @@ export class Applier {
     this.#run(this.#host.monotonic());
   }
 
-  /** `began`: when this turn's work for the shard did. */
+  /** @param startedAt - Start of the time budget. */
   #run(began: MonoMs): void {
     const machine = this.#host.machine();
     if (machine === null || !this.hasWork) return;
@@ -121,7 +121,7 @@ export class Applier {
     if (this.#applied > from) this.#host.onRun(this.#applied);
   }
 
-  /** Nothing is applied until `loading` is done and `next` has run; whatever they throw is told. */
+  /** Suspends applying until `loading` resolves and `next` has run. Errors go to `fail`. */
   #await(loading: Promise<void>, next: () => void): void {
     this.#waiting = true;
     const generation = this.#generation;
@@ -130,7 +130,7 @@ export class Applier {
         if (generation !== this.#generation) return;
         this.#waiting = false;
         try {
-          // An entry that had to be loaded may be a large one, and so may the next.
+          // Count the loaded entry against the time budget, since it may be large.
           const began = this.#host.monotonic();
           next();
           this.#run(began);
@@ -150,7 +150,7 @@ export class Applier {
   }
 
   #apply(machine: StateMachine, entry: CommittedEntry): number {
-    assert(entry.index === this.#applied + 1, 'entries are applied one after the other');
+    assert(entry.index === this.#applied + 1, 'entries must be applied in index order');
     const applied = machine.apply(entry);
     this.#applied = entry.index;
     this.#host.onEntry(entry, applied);

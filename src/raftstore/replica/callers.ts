@@ -1,6 +1,6 @@
 /**
- * Everybody who waits for a replica: writers, readers, the meta group's commands and the leader's
- * own entries. A turn proposes and asks for all of them at once; apply answers them.
+ * All requests waiting on a replica: writes, reads, metadata commands and internal proposals. They
+ * are submitted to Raft in batches and completed as entries are applied.
  */
 
 import { isBatchLargeEnough } from '../../common/adaptive-batcher.js';
@@ -23,10 +23,10 @@ import type {
 } from './types.js';
 import { type Keep, WriteQueue } from './writes.js';
 
-/** The state of the replica as its callers meet it. */
+/** The replica state that decides whether requests are accepted. */
 export interface Standing {
   readonly leads: boolean;
-  /** Stopped, fenced or without a machine: nothing is answered from here. */
+  /** Whether the replica is stopped, quarantined or has no state machine. */
   readonly silent: boolean;
   readonly applied: LogIndex;
   readonly machine: StateMachine | null;
@@ -71,7 +71,7 @@ export class Callers {
     });
   }
 
-  /** Requests taken since the start; for rates. */
+  /** Cumulative request counts, for computing rates. */
   get traffic(): { readonly writes: number; readonly reads: number } {
     return { writes: this.#writeCount, reads: this.#readCount };
   }
@@ -91,7 +91,7 @@ export class Callers {
       return;
     }
     const write = this.#settleTimes(pending.write, machine);
-    // A time from now on, and nobody here knows when that is: another node may, or this one soon.
+    // A relative TTL needs a trusted clock. Make the router retry, here or on another node.
     if (write !== pending.write && !this.#parts.host.clockTrusted()) {
       pending.done({ kind: 'not-leader' });
       return;
@@ -103,7 +103,7 @@ export class Callers {
     else pending.done({ kind: 'refused', code: 'OVERLOADED' });
   }
 
-  /** Relative times become deadlines before they are proposed, so that the log holds a fact. */
+  /** Converts relative TTLs to absolute expiry times, so that apply is deterministic. */
   #settleTimes(write: ShardWrite, machine: StateMachine): ShardWrite {
     const now = this.#parts.host.clusterLatest();
     const from = now > machine.clusterTime ? now : machine.clusterTime;
@@ -149,7 +149,7 @@ export class Callers {
     this.#parts.wake();
   }
 
-  /** What waits is proposed and asked for; writes gather while the log is busy. */
+  /** Proposes the queued writes and starts a ReadIndex round for the queued reads. */
   gather(keep: Keep): void {
     const { core, host, standing } = this.#parts;
     if (standing.leads && host.clockTrusted()) {
@@ -158,13 +158,13 @@ export class Callers {
       if (this.#mayPropose) this.#writes.propose(stamp, propose, keep);
       if (this.#house.hasWork) this.#house.propose(stamp, propose, keep);
     }
-    // A lease is counted in ticks: with some missing it may be over.
+    // The lease is measured in ticks, so it may have expired if ticks are overdue.
     this.#reads.begin((context, mode) => {
       core.readIndex(context, mode === 'lease' && host.onTime() ? 'lease' : 'confirmed');
     });
   }
 
-  /** While the log writes, or entries wait for their majority, the next batch gathers. */
+  /** Lets the next batch grow while the WAL is busy or earlier entries are uncommitted. */
   get #mayPropose(): boolean {
     const { host, limits } = this.#parts;
     const { waiting, waitingBytes, inFlight, underWay } = this.#writes;
@@ -173,7 +173,7 @@ export class Callers {
     return isBatchLargeEnough(waiting, underWay);
   }
 
-  /** Somebody waits for a turn. */
+  /** Whether any request is waiting for `submit`. */
   get waiting(): boolean {
     return this.#writes.waiting > 0 || this.#house.hasWork || this.#reads.hasWork;
   }
@@ -187,7 +187,7 @@ export class Callers {
     this.#house.onMeta(index, term, applied.metadataReplies ?? []);
   }
 
-  /** Applied moved on: reads whose index is reached run. */
+  /** Runs the reads that were waiting for this applied index. */
   onRun(applied: LogIndex): void {
     this.#reads.onApplied(applied);
     for (const read of this.#house.takeTimed(applied)) this.#reads.run(read, true);
@@ -198,7 +198,7 @@ export class Callers {
     this.#house.onLeadershipLost();
   }
 
-  /** Nobody is answered from here any more. */
+  /** Fails all pending requests. */
   drop(): void {
     this.#reads.drop();
     this.onLeadershipLost();

@@ -1,8 +1,7 @@
 /**
- * Entries of one group on their way from their arrival to the machine, with what is decoded of
- * them; not all of them while the machine is far behind. What was applied is let go of at once: the
- * log keeps the newest entries' bytes for followers, and an object that lives for seconds costs the
- * collector more than it is worth.
+ * Caches a group's unapplied entries, up to a size limit. Applied entries are evicted immediately:
+ * the WAL caches recent entries for followers, and objects that survive for seconds are expensive
+ * to garbage-collect.
  */
 import { must } from '../../common/assert.js';
 import { EMPTY_BYTES } from '../../common/bytes.js';
@@ -11,13 +10,13 @@ import type { EntryMeta } from '../../raft/types.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
 import type { LogEntry } from '../../storage/wal/log.js';
 
-/** Committed or not yet. */
+/** A log entry, which may be uncommitted. */
 export interface CachedEntry extends LogEntry {
-  /** Already decoded on the leader that made it. */
+  /** The decoded payload, available on the leader that proposed it. */
   readonly payload?: EntryPayload;
 }
 
-/** One payload; `others` came for the same index, of another term or once more. */
+/** A linked list of the payloads received for one index (duplicates or different terms). */
 interface Arrived {
   readonly term: Term;
   readonly bytes: Uint8Array;
@@ -31,7 +30,7 @@ export class EntryCache {
   #first = 1;
   #bytes = 0;
 
-  /** Beyond `maxBytes` what is durable is let go of before its turn, and read from the log then. */
+  /** Above `maxBytes`, durable entries are evicted and later read back from the WAL. */
   constructor(maxBytes: number) {
     this.#maxBytes = maxBytes;
   }
@@ -40,7 +39,7 @@ export class EntryCache {
     return this.#entries.size;
   }
 
-  /** Adds an entry; one of the same index is replaced (a conflict overwrote it). */
+  /** Adds an entry, replacing any conflicting entry at the same index. */
   put(entry: CachedEntry): void {
     if (this.#entries.size === 0) this.#first = entry.index;
     else if (entry.index < this.#first) this.#first = entry.index;
@@ -49,7 +48,7 @@ export class EntryCache {
     this.#bytes += entry.bytes.length;
   }
 
-  /** What was let go of, read from the log again. */
+  /** Adds entries that were read back from the WAL. */
   fill(entries: readonly CachedEntry[]): void {
     for (const entry of entries) this.put(entry);
   }
@@ -60,14 +59,14 @@ export class EntryCache {
     return entry;
   }
 
-  /** Lets go of what has been applied. */
+  /** Evicts applied entries. */
   trim(applied: LogIndex): void {
     for (; this.#first <= applied && this.#entries.size > 0; this.#first++) {
       this.#delete(this.#first as LogIndex);
     }
   }
 
-  /** The log has them for good: with much waiting to be applied, they need not wait here. */
+  /** Evicts newly durable entries if the cache is over its limit. */
   onDurable(entries: readonly EntryMeta[]): void {
     if (this.#bytes <= this.#maxBytes) return;
     for (const { index, term } of entries) {
@@ -82,7 +81,7 @@ export class EntryCache {
     this.#entries.delete(index);
   }
 
-  /** Payloads that came with an append, until the core has said which of them it takes. */
+  /** Holds an append's payloads until the Raft core decides which entries to accept. */
   arrive(entries: readonly EntryMeta[], payloads: readonly Uint8Array[]): void {
     for (let i = 0; i < entries.length; i++) {
       const { index, term } = entries[i] as EntryMeta;
@@ -91,7 +90,7 @@ export class EntryCache {
     }
   }
 
-  /** The entry the core wants in the log: proposed here, or just arrived. */
+  /** Returns an entry that the Raft core wants persisted, from the cache or the staged payloads. */
   take({ index, term, kind, size }: EntryMeta): CachedEntry {
     const known = this.get(index, term);
     if (known !== undefined) return known;

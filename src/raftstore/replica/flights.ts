@@ -1,11 +1,11 @@
 /**
- * Who waits for which proposed entry. Entries are answered in order of their index; one of another
- * term at the same index means that what was proposed here can never commit.
+ * Maps proposed log indexes to the requests waiting for them. If an entry with a different term is
+ * applied at a proposal's index, the proposal was overwritten and can never commit.
  */
 import { assert } from '../../common/assert.js';
 import type { LogIndex, MonoMs, Term } from '../../common/ids.js';
 
-/** A caller that waits for its entry; `late` once its deadline has passed. */
+/** A request waiting for its entry to be applied. */
 export interface Waiter<A> {
   readonly deadline: MonoMs;
   readonly done: (answer: A) => void;
@@ -14,7 +14,7 @@ export interface Waiter<A> {
 interface Flight<A> {
   readonly index: LogIndex;
   readonly term: Term;
-  /** Null: this one's deadline has passed and nobody waits any more. */
+  /** One per command. Null once that request has timed out. */
   readonly waiters: (Waiter<A> | null)[];
 }
 
@@ -25,7 +25,7 @@ export class Flights<A> {
     return this.#flights.length;
   }
 
-  /** Callers whose entries are on their way, also those who wait no more. */
+  /** Number of requests in pending proposals, including those that timed out. */
   get waiters(): number {
     let sum = 0;
     for (const { waiters } of this.#flights) sum += waiters.length;
@@ -36,7 +36,10 @@ export class Flights<A> {
     this.#flights.push({ index, term, waiters: [...waiters] });
   }
 
-  /** The entry at `index` was applied: `answer(i)` is what its i-th command came to. */
+  /**
+   * Completes the proposals up to `index`. `resultAt(i)` is the result of the entry's i-th command;
+   * overwritten proposals get `lost`.
+   */
   onApplied(index: LogIndex, term: Term, count: number, answer: (i: number) => A, lost: A): void {
     for (;;) {
       const flight = this.#flights[0];
@@ -46,21 +49,21 @@ export class Flights<A> {
         for (const waiter of flight.waiters) waiter?.done(lost);
         continue;
       }
-      assert(flight.waiters.length === count, 'one outcome per command');
+      assert(flight.waiters.length === count, 'expected one outcome per command');
       flight.waiters.forEach((waiter, i) => {
         waiter?.done(answer(i));
       });
     }
   }
 
-  /** Leadership is gone: what is in flight may still commit. */
+  /** Fails all waiters on loss of leadership. Their entries may still commit. */
   drop(dropped: A): void {
     const flights = this.#flights;
     this.#flights = [];
     for (const flight of flights) for (const waiter of flight.waiters) waiter?.done(dropped);
   }
 
-  /** Answers those past their deadline; their entries keep their place. */
+  /** Fails waiters past their deadline. Their proposals stay in the queue. */
   sweep(now: MonoMs, late: A): void {
     for (const { waiters } of this.#flights) {
       waiters.forEach((waiter, i) => {

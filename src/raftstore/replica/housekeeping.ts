@@ -1,7 +1,7 @@
 /**
- * Entries that no client asked for by name: time for reads that met a passed deadline, expiry of
- * due keys, digests, and the meta group's commands. Each kind has at most one entry waiting for a
- * turn.
+ * Proposals other than client writes: metadata commands, expiry, digests, splits, merges, and
+ * entries that advance log time for reads that found an expired key. At most one entry of each kind
+ * is queued.
  */
 import type { EpochMs, LogIndex, MonoMs, Term } from '../../common/ids.js';
 import type { ProposalResult } from '../../raft/types.js';
@@ -30,7 +30,7 @@ export class Housekeeping {
     this.#needTime.push(read);
   }
 
-  /** One of a kind is enough: the next is made from what the machine says by then. */
+  /** Ignores the payload if one of its kind is queued. The producer will retry from newer state. */
   queue(payload: EntryPayload): void {
     if (!this.#queued.some((waiting) => waiting.kind === payload.kind)) this.#queued.push(payload);
   }
@@ -66,7 +66,7 @@ export class Housekeeping {
     this.#metaFlights.onApplied(index, term, replies.length, answer, { kind: 'not-leader' });
   }
 
-  /** Reads whose time entry is applied: cluster time has passed their deadline's instant. */
+  /** Removes and returns the reads whose time entry has been applied. */
   takeTimed(applied: LogIndex): PendingRead[] {
     const reads: PendingRead[] = [];
     while (this.#timed[0] !== undefined && this.#timed[0].index <= applied) {
@@ -94,12 +94,12 @@ export class Housekeeping {
     this.#needTime = reads;
     this.#meta = meta;
     for (const read of lateReads) read.done({ kind: 'refused', code: 'TIMEOUT' });
-    // Never proposed: surely without effect.
+    // These were never proposed, so they are safe to retry.
     for (const pending of lateMeta) pending.done({ kind: 'not-leader' });
   }
 }
 
-/** Those who still wait, and those whose deadline has passed. */
+/** Returns `[pending, timedOut]`. */
 function partition<T extends { readonly deadline: MonoMs }>(all: T[], now: MonoMs): [T[], T[]] {
   if (!all.some(({ deadline }) => deadline <= now)) return [all, []];
   return [

@@ -1,7 +1,6 @@
 /**
- * A snapshot that was received whole, from the core's consent to a machine that stands on it: the
- * log's record is the commit point, then the store switches, then the replica goes on (DESIGN
- * section 6, "Snapshots").
+ * Installs a fully received snapshot once Raft accepts it. The WAL's snapshot record is the commit
+ * point. After it is durable, the store switches to the new data and the replica resumes.
  */
 import { assert, must } from '../../common/assert.js';
 import type { GroupId, LogIndex, ReplicaId } from '../../common/ids.js';
@@ -11,12 +10,15 @@ import type { ReplicaHost } from './types.js';
 
 export interface Received {
   readonly record: Extract<LogRecord, { readonly kind: 'snapshot' }>;
-  /** Switches the store to it and opens the machine on it. */
+  /** Switches the store to the snapshot and opens a state machine on it. */
   install(): Promise<StateMachine>;
-  /** One of these is called, once. Refused: nothing of it is durable, it may be deleted. */
+  /**
+   * No WAL record needs the data, so it may be deleted. Exactly one of the three callbacks is
+   * called.
+   */
   refused(reason: string): void;
   installed(): void;
-  /** Its record is durable, so it must stay: the next start finishes it. */
+  /** The WAL record is durable, so the data must stay. The next start completes the install. */
   failed(error: Error): void;
 }
 
@@ -24,11 +26,13 @@ export interface InstallationParts {
   readonly group: GroupId;
   readonly self: ReplicaId;
   readonly host: ReplicaHost;
-  /** Its record is on its way: what is applied from here on might reach beyond it. */
+  /**
+   * The WAL record is about to be written. Apply must pause, or it could pass the snapshot index.
+   */
   readonly taken: () => void;
-  /** Nothing is read from here on. */
+  /** The old state machine must no longer be read. */
   readonly begin: () => void;
-  /** The machine stands at `index`. */
+  /** The new state machine is open at applied index `index`. */
   readonly done: (machine: StateMachine, index: LogIndex) => void;
 }
 
@@ -43,7 +47,7 @@ export class Installation {
     this.#parts = parts;
   }
 
-  /** False: another one is under way. */
+  /** Returns false if another snapshot is pending. */
   offer(received: Received): boolean {
     if (this.#received !== null) return false;
     this.#received = received;
@@ -51,34 +55,33 @@ export class Installation {
     return true;
   }
 
-  /** The core takes it: the record that makes it so. */
+  /** Marks the snapshot as accepted and returns the WAL record that commits it. */
   take(keepsAbove: boolean): LogRecord {
     this.#taken = true;
     this.#parts.taken();
     return { ...must(this.#received, 'received snapshot').record, keepsAbove };
   }
 
-  /** The core had its chance: what it did not take is of no use. `late`: of a term that is over. */
+  /** Discards the offered snapshot if Raft ignored it. */
   dropUntaken(late: boolean): void {
     const received = this.#received;
     if (received === null || this.#taken) return;
     this.#received = null;
     received.refused(
-      late ? 'leadership has moved since it was begun' : 'the snapshot is older than what is here',
+      late
+        ? 'the leader changed during the snapshot transfer'
+        : "the snapshot is older than the replica's state",
     );
   }
 
-  /** A fenced replica takes the state of what its log already holds: the log stays as it is. */
+  /** Replaces the state machine with a snapshot that the log already covers, keeping the log. */
   rebuild(done: () => void, fail: (error: unknown) => void): void {
     this.#parts.host.write([this.take(true)], true, () => {
       if (!this.#ended) this.complete().then(done).catch(fail);
     });
   }
 
-  /**
-   * The replica is no more, and its tombstone is durable: what was not begun is given back, what is
-   * under way is waited for.
-   */
+  /** Called when the replica is destroyed. Waits for a running install or rejects a pending one. */
   async end(): Promise<void> {
     this.#ended = true;
     if (this.#running !== null) {
@@ -90,7 +93,7 @@ export class Installation {
     received?.refused('the replica was removed');
   }
 
-  /** The record is durable: the snapshot is this replica's state now, whatever happens. */
+  /** Installs the snapshot after its WAL record is durable. It can no longer be rolled back. */
   complete(): Promise<void> {
     this.#running = this.#install().finally(() => {
       this.#running = null;
@@ -101,7 +104,7 @@ export class Installation {
   async #install(): Promise<void> {
     const { group, self, host, begin, done } = this.#parts;
     const received = must(this.#received, 'received snapshot');
-    assert(this.#taken, 'only what the core took is installed');
+    assert(this.#taken, 'a snapshot must be accepted before it is installed');
     begin();
     try {
       const machine = await received.install();

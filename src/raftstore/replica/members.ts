@@ -1,8 +1,9 @@
 /**
- * Changes of a replica's members on their way into the log and out of it. In: whatever cannot be
- * carried out is refused before anything is appended. Out: the entry that was applied changes the
- * core's configuration and the descriptor in one step, so that a restarted replica stands where
- * its applied index does, also in the middle of a joint change (Ongaro 2014, chapter 4).
+ * Proposes and applies membership changes. Invalid changes are rejected before they are appended.
+ * Applying one updates the Raft configuration and the descriptor together, so after a restart the
+ * configuration matches the applied index, even during a joint change.
+ *
+ * @see Raft dissertation, chapter 4
  */
 import type { LogIndex, ReplicaId, Term } from '../../common/ids.js';
 import type { Descriptor } from '../../common/shard/descriptor.js';
@@ -11,12 +12,13 @@ import type { ConfChange, ProposalResult, Raft } from '../../raft/types.js';
 import { encodeEntry } from '../../rpc/codec/entry/codec.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
 
-/** Hands over the bytes of the config entry that was appended. */
+/** Receives the payload of the appended config entry. */
 type KeepConfig = (index: LogIndex, term: Term, bytes: Uint8Array, payload: EntryPayload) => void;
 
 /**
- * Appends the entry that carries `change`; `placed` names the nodes of replicas that are no members
- * yet. What comes of it shows when it is applied: another leader may overwrite it.
+ * Appends a config entry, which a later leader may still overwrite.
+ *
+ * @param placed - The nodes of the replicas that the change adds.
  */
 export function proposeMembers(
   core: Raft,
@@ -35,10 +37,11 @@ export function proposeMembers(
 }
 
 /**
- * Who is added is a member, or new under a ReplicaId that was never given out, on a node that holds
- * no replica of this group: every replica that applies the entry relies on it. Who is removed is a
- * learner: a voter becomes one first, so that nobody needs its vote, or what its log holds, when it
- * ends itself (it may hear of its removal before any other member knows that it is committed).
+ * Checks the invariants that apply relies on:
+ *
+ * - A new replica has an unused ID and is on a node with no other replica of the group.
+ * - Only learners are removed. A replica may destroy itself before other members know that its
+ *   removal is committed, so no quorum may depend on its vote or its log.
  */
 function isPlaced(
   { members, nextReplica }: Descriptor,
@@ -61,8 +64,8 @@ function isPlaced(
 }
 
 /**
- * The entry at `index` is applied: the core first, then what the descriptor says of it. Behind one
- * that binds the shard for a merge it is void: who merges counts on every replica of today.
+ * Applies a config entry to Raft and returns the descriptor changes. It is a no-op while the shard
+ * is held or frozen, because a merge relies on fixed membership.
  */
 export function applyMembers(
   core: Raft,

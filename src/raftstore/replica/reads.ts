@@ -1,8 +1,10 @@
 /**
- * Linearizable reads of one shard: all that wait at a turn share one read index, then wait until it
- * is applied here, then read the machine (thesis 6.4). Contexts are never used twice, so a retry
- * after a pause cannot ride on an old confirmation. A stale read runs at once while the last round
- * that was served here is young enough, else it joins the next.
+ * Serves a shard's reads with ReadIndex. Queued reads share one round, wait until its index is
+ * applied locally, and then read the state machine. Round contexts are never reused, so a retry
+ * cannot match an old confirmation. A stale read runs immediately if the last completed round is
+ * recent enough; otherwise it joins the next round.
+ *
+ * @see Raft dissertation, section 6.4
  */
 
 import { RkvError } from '../../common/errors.js';
@@ -20,32 +22,33 @@ interface Confirmed {
 
 interface Round {
   reads: readonly PendingRead[];
-  /** When it began: its index covers all that was acknowledged before. */
+  /** The round's index covers every write acknowledged before this time. */
   readonly since: MonoMs;
-  /** What the node counts it under. */
+  /** The batch number returned by `startRound`. */
   readonly batch: number;
 }
 
-/** What the reads need of their replica. */
 export interface ReadHost {
   machine(): StateMachine | null;
   applied(): LogIndex;
   monotonic(): MonoMs;
   clusterNow(): EpochMs;
-  /** A read met a deadline that has passed: have time advanced through the log. */
+  /** The read found an expired key. Advances log time and reruns the read. */
   needTime(read: PendingRead): void;
   leaseHolds(): boolean;
-  /** Somebody waits for a turn again. */
+  /** Schedules the replica for processing. */
   wake(): void;
   fail(error: unknown): void;
-  /** Whether a round may begin now; if not, the replica is woken when it may. */
+  /** Whether a round may start now. If not, the replica is woken later. */
   mayAsk(): boolean;
-  /** A round of so many reads begins; the number it gets is told when it ends. */
+  /** Registers a round and returns the batch number to pass to `endRound`. */
   roundBegins(reads: number): number;
   roundEnds(batch: number): void;
 }
 
-/** It waits to become part of a neighbour, which may have its keys already, and newer values. */
+/**
+ * A frozen shard serves nothing, since the merge target may already have newer values of its keys.
+ */
 export const isFrozen = (machine: StateMachine | null): boolean =>
   machine?.state.descriptor.pact.kind === 'frozen';
 
@@ -56,7 +59,7 @@ export class ReadQueue {
   #rounds = new Map<number, Round>();
   #confirmed: Confirmed[] = [];
   #nextContext = 1;
-  /** All that was acknowledged anywhere before this moment is applied here. */
+  /** Every write acknowledged before this time has been applied locally. */
   #freshSince: MonoMs | null = null;
 
   constructor(limits: ReplicaLimits, host: ReadHost) {
@@ -73,23 +76,23 @@ export class ReadQueue {
     return this.#waiting.length + this.#rounds.size + this.#confirmed.length;
   }
 
-  /** Runs a stale read if what is applied here is young enough; else it waits as any other. */
+  /** Runs a stale read if the local state is fresh enough. Returns false if it must be queued. */
   runFresh(read: PendingRead): boolean {
     if (read.mode.kind !== 'stale' || this.#freshSince === null) return false;
-    // Below, not at: with a bound of 0 every read is confirmed.
+    // The bound is exclusive, so a bound of 0 always requires a round.
     if (this.#host.monotonic() - this.#freshSince >= read.mode.maxStalenessMs) return false;
     this.run(read, false);
     return true;
   }
 
-  /** False: too much waits already. */
+  /** Returns false if the queue is full. */
   add(read: PendingRead): boolean {
     if (this.#waiting.length >= this.#limits.maxWaitingRequests) return false;
     this.#waiting.push(read);
     return true;
   }
 
-  /** Begins a round for everything that waits; `ask` hands its context to the core. */
+  /** Starts rounds for all queued reads. `readIndex` passes a round's context to the Raft core. */
   begin(ask: (context: number, mode: 'confirmed' | 'lease') => void): void {
     this.onApplied(this.#host.applied());
     if (!this.hasWork) return;
@@ -124,7 +127,7 @@ export class ReadQueue {
     else this.#confirmed.push(confirmed);
   }
 
-  /** Reads whose index is reached run, also those that a turn before this one had no time for. */
+  /** Runs the reads whose index is applied, including those deferred by the time budget. */
   onApplied(applied: LogIndex): void {
     if (this.#confirmed.length === 0) return;
     const reached = this.#confirmed.filter((confirmed) => confirmed.index <= applied);
@@ -133,7 +136,7 @@ export class ReadQueue {
     this.#runAll(reached);
   }
 
-  /** Runs them for as long as a turn may take; the next goes on, when others had the event loop. */
+  /** Runs reads until the time budget is spent and defers the rest to the next iteration. */
   #runAll(all: readonly Confirmed[]): void {
     const end = this.#host.monotonic() + this.#limits.runMs;
     let isLeft = false;
@@ -152,7 +155,7 @@ export class ReadQueue {
     if (isNews && !isFrozen(this.#host.machine())) this.#freshSince = since;
   }
 
-  /** How many ran: at least one. */
+  /** Runs at least one read and returns the number run. */
   #runUntil(end: number, reads: readonly PendingRead[]): number {
     let done = 0;
     for (const read of reads) {
@@ -163,7 +166,7 @@ export class ReadQueue {
     return done;
   }
 
-  /** Reads the machine as it is now; `settled` after time was advanced for it. */
+  /** Executes a read. `timeAdvanced` is true if log time was already advanced for it. */
   run(read: PendingRead, settled: boolean): void {
     const machine = this.#host.machine();
     if (machine === null) {
@@ -196,19 +199,22 @@ export class ReadQueue {
       this.#host.needTime(read);
       return;
     }
-    // Scenario 22: a pause between lease check and read; a lost lease sends the read round again.
+    // The process may have paused since the lease check. If the lease expired, retry with
+    // ReadIndex.
     if (read.mode.kind === 'lease' && !this.#host.leaseHolds()) {
       if (this.add({ ...read, mode: LINEARIZABLE })) this.#host.wake();
       else read.done({ kind: 'refused', code: 'OVERLOADED' });
       return;
     }
-    // Epochs only rise: if it is still this one, it was so all along, however long the read took.
+    // Epochs only increase, so a match now means that the range was unchanged throughout the read.
     const { rangeEpoch } = read;
     const isOther = (): boolean => rangeEpoch !== this.#host.machine()?.state.descriptor.rangeEpoch;
     read.done(rangeEpoch !== undefined && isOther() ? { kind: 'moved' } : result);
   }
 
-  /** What the machine refuses is no failure: it was replaced meanwhile, or too much waits. */
+  /**
+   * `refused` errors (state machine replaced or overloaded) fail only the read, not the replica.
+   */
   #fail(read: PendingRead, error: unknown): void {
     if (error instanceof RkvError && error.kind === 'refused') {
       const { code } = error;
@@ -219,7 +225,7 @@ export class ReadQueue {
     this.#host.fail(error);
   }
 
-  /** The replica stops or is rebuilt: everybody has to ask elsewhere. */
+  /** Fails all reads with `not-leader`, so that they are retried on another replica. */
   drop(): void {
     const reads = [
       ...this.#waiting,

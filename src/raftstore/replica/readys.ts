@@ -1,7 +1,6 @@
 /**
- * What the core has handed out and what became of it: the log records of a Ready, and the order in
- * which completions go back. Several Readys may be on their way to disk; the core hears of them one
- * after the other, whatever order log and installations come back in (DESIGN section 4).
+ * Tracks Ready batches that are being persisted. WAL writes and snapshot installs can finish out of
+ * order, but the Raft core must be advanced in order.
  */
 import type { GroupId, ReplicaId } from '../../common/ids.js';
 import type { Message, Raft, Ready } from '../../raft/types.js';
@@ -17,7 +16,7 @@ export class Readys {
   readonly #send: (message: Message) => void;
   readonly #inFlight: InFlight[] = [];
 
-  /** `send`: for the messages that had to wait for a Ready to be durable. */
+  /** @param send - Sends a message that was waiting for its Ready to become durable. */
   constructor(core: Raft, send: (message: Message) => void) {
     this.#core = core;
     this.#send = send;
@@ -29,7 +28,7 @@ export class Readys {
     return inFlight;
   }
 
-  /** This one is durable; true when messages were let go because of it. */
+  /** Marks a Ready as durable. Returns true if that released any messages. */
   complete(done: InFlight): boolean {
     done.durable = true;
     let sent = false;
@@ -44,10 +43,7 @@ export class Readys {
   }
 }
 
-/**
- * What must be written for a Ready, in the order of its duties; `snapshot` gives the record of the
- * one it installs.
- */
+/** Returns a Ready's WAL records in the required order: snapshot, entries, hard state. */
 export function recordsOf(
   ready: Ready,
   own: { readonly group: GroupId; readonly self: ReplicaId },

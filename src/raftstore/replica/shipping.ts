@@ -1,7 +1,7 @@
 /**
- * Messages of one replica on their way out. An append names a range; its bytes come from memory, or
- * from the log while that member's progress is paused. A range that is gone makes the core think
- * again (and send a snapshot).
+ * Sends a replica's Raft messages. The core's appends carry only entry metadata, so payloads are
+ * attached here, from memory or from the WAL (pausing replication to that follower during the
+ * read). If the entries were compacted, the core is notified and falls back to a snapshot.
  */
 import { must } from '../../common/assert.js';
 import { EMPTY_BYTES } from '../../common/bytes.js';
@@ -11,14 +11,14 @@ import type { LogEntry } from '../../storage/wal/log.js';
 import type { EntryCache } from './entry-cache.js';
 import type { ReplicaHost } from './types.js';
 
-/** Reads entries back from the log; null when a part of them is gone. */
+/** Reads entries from the WAL. Returns null if any were compacted. */
 export type ReadLog = (
   from: LogIndex,
   to: LogIndex,
   maxBytes: number,
 ) => Promise<readonly LogEntry[] | null>;
 
-/** The same from the log's memory, at once; null when a part of them is not there. */
+/** Reads entries from the WAL's in-memory cache. Returns null if any are missing. */
 export type RecentLog = (
   from: LogIndex,
   to: LogIndex,
@@ -33,7 +33,7 @@ export interface ShippingParts {
   readonly readLog: ReadLog;
   readonly recentLog: RecentLog;
   readonly nodeOf: (replica: ReplicaId) => NodeId | null;
-  /** The log has let go of entries that the core believes in. */
+  /** Tells the Raft core which entries the WAL has discarded. */
   readonly compact: () => void;
   readonly stopped: () => boolean;
 }
@@ -41,8 +41,8 @@ export interface ShippingParts {
 export class Shipping {
   readonly #parts: ShippingParts;
   /**
-   * By member, while the log is read for it: its appends in their order. It refuses one that
-   * overtakes another, and everything from there on would be sent again.
+   * Appends queued behind a WAL read, per follower. They must stay in order, or the follower would
+   * reject one and force a resend of all that follow.
    */
   readonly #reading = new Map<ReplicaId, MessageOf<'append'>[]>();
 
@@ -69,7 +69,7 @@ export class Shipping {
     else this.#readBack(node, message);
   }
 
-  /** Null: not all of them are in memory. */
+  /** Returns null unless all payloads are in memory. */
   #payloads(message: MessageOf<'append'>): Uint8Array[] | null {
     const payloads: Uint8Array[] = [];
     for (const { index, term, size } of message.entries) {
@@ -80,7 +80,7 @@ export class Shipping {
     return payloads;
   }
 
-  /** What was applied here is in the log's memory for a while. */
+  /** Applied entries leave the entry cache but stay in the WAL's cache for a while. */
   #recent(message: MessageOf<'append'>): Uint8Array[] | null {
     const { from, to } = rangeOf(message);
     const found = this.#parts.recentLog(from, to, Number.MAX_SAFE_INTEGER);
@@ -98,7 +98,7 @@ export class Shipping {
     );
   }
 
-  /** Those that come meanwhile are sent as well. */
+  /** Also sends appends that are added to `appends` while it runs. */
   async #sendInOrder(
     node: NodeId,
     member: ReplicaId,
@@ -123,7 +123,7 @@ export class Shipping {
 
   async #fromLog(message: MessageOf<'append'>): Promise<Uint8Array[] | null> {
     const { from, to } = rangeOf(message);
-    // What this turn has added reaches the log at the turn's end.
+    // Yield first: new entries reach the WAL only at the end of the scheduler's current run.
     await Promise.resolve();
     const found = await this.#parts.readLog(from, to, Number.MAX_SAFE_INTEGER);
     return found !== null && fits(found, message) ? found.map(({ bytes }) => bytes) : null;
@@ -135,7 +135,7 @@ const rangeOf = ({ entries }: MessageOf<'append'>): { from: LogIndex; to: LogInd
   to: must(entries.at(-1), 'last entry').index,
 });
 
-/** The log still holds what the message speaks of. */
+/** Whether the log still holds exactly the entries that the message refers to. */
 const fits = (found: readonly LogEntry[], message: MessageOf<'append'>): boolean =>
   found.length === message.entries.length &&
   found.every((entry, i) => entry.term === message.entries[i]?.term);

@@ -1,4 +1,4 @@
-/** What a replica answers its callers, and what it needs from the host around it. */
+/** A replica's request types and its dependencies on the node. */
 
 import type { RouteResult } from '../../common/forward.js';
 import type {
@@ -18,7 +18,7 @@ import type { EntryId, Message, Raft, SoftState } from '../../raft/types.js';
 import type { LogRecord } from '../../storage/wal/log.js';
 import type { ReadLog, RecentLog } from './shipping.js';
 
-/** Never `unreachable`: the replica is here. */
+/** The result of a request to a local replica. */
 export type ShardAnswer = Exclude<RouteResult, { readonly kind: 'unreachable' }>;
 
 export type Answer = (answer: ShardAnswer) => void;
@@ -32,15 +32,15 @@ export interface PendingWrite {
 export interface PendingRead {
   readonly command: Command;
   readonly mode: ReadConsistency;
-  /** Of a command of all keys: refused once the shard has others than its sender believes. */
+  /** For whole-shard commands: the read fails with `moved` if the shard's range epoch differs. */
   readonly rangeEpoch?: Epoch;
   readonly deadline: MonoMs;
-  /** Until when it may wait for its turn, if another replica can be asked afterwards. */
+  /** An earlier deadline for queueing, which leaves time to try another replica. */
   readonly waitUntil?: MonoMs;
   readonly done: Answer;
 }
 
-/** A command of the meta group: opaque here, answered by its runner's bytes. */
+/** A metadata group command. Both the command and its reply are opaque to the replica. */
 export interface PendingMeta {
   readonly command: Uint8Array;
   readonly deadline: MonoMs;
@@ -51,11 +51,11 @@ export type MetaAnswer =
   | { readonly kind: 'reply'; readonly reply: Uint8Array }
   | { readonly kind: 'not-leader' | 'dropped' | 'late' };
 
-/** When the replicas of a node may ask for read indexes. */
+/** Paces ReadIndex rounds across all groups on the node. */
 export interface ReadPace {
-  /** If not, the group is woken when it may. */
+  /** If this returns false, the group is woken later. */
   mayAsk(group: GroupId): boolean;
-  /** A round of so many reads begins; the number that is returned ends it. */
+  /** Registers a round and returns the batch number to pass to `endRound`. */
   begin(reads: number): number;
   end(batch: number): void;
 }
@@ -112,14 +112,14 @@ export interface ReplicaHost {
 export interface ReplicaLimits {
   readonly maxBatchCommands: number;
   readonly maxBatchBytes: number;
-  /** Entries of a group without their majority, beyond which writes gather for the next. */
+  /** Uncommitted entries per group above which writes queue for the next batch. */
   readonly maxEntriesInFlight: number;
   readonly maxWaitingRequests: number;
   readonly maxWaitingBytes: number;
   readonly maxReadRounds: number;
-  /** Of entries held in memory until they are applied; beyond it they come from the log again. */
+  /** Memory limit for unapplied entries. The excess is read back from the WAL. */
   readonly maxUnappliedBytes: number;
-  /** A run of apply ends after this many commands or this much time. */
+  /** Apply yields to the event loop after this many commands or `runMs` milliseconds. */
   readonly runCommands: number;
   readonly runMs: number;
 }
@@ -128,7 +128,7 @@ export interface ReplicaParts {
   readonly group: GroupId;
   readonly self: ReplicaId;
   readonly core: Raft;
-  /** Null: an empty replica; a snapshot brings one. */
+  /** Null for a replica that is waiting for a snapshot. */
   readonly machine: StateMachine | null;
   readonly host: ReplicaHost;
   readonly limits: ReplicaLimits;

@@ -1,7 +1,7 @@
 /**
- * On which nodes the members of a group live: as the descriptor says, and for those it does not
- * name (yet) as their messages came. An empty replica knows nobody else; and one that lags behind a
- * change of members must be able to answer who was added by it.
+ * Maps a group's replica IDs to nodes, using the descriptor and then the origin of received
+ * messages. The fallback lets an uninitialized or lagging replica reply to members it does not know
+ * yet.
  */
 import type { NodeId, ReplicaId } from '../../common/ids.js';
 import type { Descriptor } from '../../common/shard/descriptor.js';
@@ -23,12 +23,11 @@ export class Whereabouts {
     return member?.node ?? this.#heard.get(replica) ?? null;
   }
 
-  /** The member that lives on `node`, or null. */
   memberOn(node: NodeId): ReplicaId | null {
     return this.#descriptor().members.find((member) => member.node === node)?.replica ?? null;
   }
 
-  /** Who was heard or is named, this node's own replica included. */
+  /** The nodes of all members and observed senders, including this node. */
   get nodes(): ReadonlySet<NodeId> {
     const named = this.#descriptor().members.map(({ node }) => node);
     return new Set([...named, ...this.#heard.values()]);

@@ -1,6 +1,5 @@
 /**
- * Writes of one shard on their way into its log: waiting for their turn, then in flight under the
- * index of the entry that carries them. One turn's writes share an entry (DESIGN section 2).
+ * Queues a shard's writes, batches them into log entries and tracks them until they are applied.
  */
 import type { EpochMs, LogIndex, MonoMs, Term } from '../../common/ids.js';
 import type { ShardWrite } from '../../common/request.js';
@@ -11,7 +10,7 @@ import { ENTRY_VERSION, type EntryPayload } from '../../rpc/codec/entry/types.js
 import { Flights } from './flights.js';
 import type { PendingWrite, ReplicaLimits, ShardAnswer } from './types.js';
 
-/** Hands over the bytes of an entry that was appended. */
+/** Receives the payload of an entry that was just appended. */
 export type Keep = (index: LogIndex, term: Term, bytes: Uint8Array, payload: EntryPayload) => void;
 
 export type Propose = (sizes: readonly number[]) => ProposalResult;
@@ -48,17 +47,17 @@ export class WriteQueue {
     return this.#waitingBytes;
   }
 
-  /** Entries proposed here whose outcome is not known yet. */
+  /** Number of proposed entries whose outcome is not known yet. */
   get inFlight(): number {
     return this.#flights.size;
   }
 
-  /** Writes in those entries. */
+  /** Number of writes in those entries. */
   get underWay(): number {
     return this.#flights.waiters;
   }
 
-  /** False: too much waits already; nothing was taken. */
+  /** Returns false if the queue is full. */
   add(pending: PendingWrite): boolean {
     const size = sizeOf(pending.write);
     const room = this.#limits.maxWaitingBytes - this.#waitingBytes;
@@ -68,7 +67,7 @@ export class WriteQueue {
     return true;
   }
 
-  /** Proposes everything that waits, cut into entries; a refusal leaves it waiting. */
+  /** Proposes all queued writes. They stay queued if Raft rejects the proposal. */
   propose(stamp: EpochMs, propose: Propose, keep: Keep): ProposalResult | null {
     if (this.#waiting.length === 0) return null;
     const batches = this.#cut(stamp);
@@ -114,7 +113,7 @@ export class WriteQueue {
     });
   }
 
-  /** What waits was never proposed; what is in flight may still commit. */
+  /** Queued writes were never proposed and are safe to retry. Proposed writes may still commit. */
   onLeadershipLost(): void {
     const waiting = this.#waiting;
     this.#waiting = [];
