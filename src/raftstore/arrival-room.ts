@@ -9,11 +9,11 @@ import { RkvError } from '../common/errors.js';
 /**
  * Space is rechecked because other writers also consume it and the announced size is an estimate.
  */
-const LOOK_EVERY_BYTES = 4 * 1024 * 1024;
+const CHECK_INTERVAL_BYTES = 4 * 1024 * 1024;
 /** Delays the rejection, because the sender retries immediately. */
-const PAUSE_MS = 1_000;
+const REJECT_DELAY_MS = 1_000;
 
-export interface RoomParts {
+export interface DiskSpaceDeps {
   readonly clock: Clock;
   /**
    * Measures the bytes that can be written before disk space becomes critical or, if `shrinks` is
@@ -22,42 +22,42 @@ export interface RoomParts {
   readonly spareBytes: (shrinks: boolean) => Promise<number>;
 }
 
-export interface ArrivalSizes {
+export interface SnapshotSizes {
   /** Estimated size of the snapshot. 0 if empty or unknown. */
   readonly dataBytes: number;
   /** Size of the local data that the snapshot replaces. */
   readonly replacedBytes: number;
 }
 
-export class ArrivalRoom {
-  readonly #parts: RoomParts;
+export class SnapshotSpaceGuard {
+  readonly #deps: DiskSpaceDeps;
   readonly #replacedBytes: number;
-  #toCome: number;
-  #came = 0;
-  #untilLook = 0;
+  #remainingBytes: number;
+  #receivedBytes = 0;
+  #bytesUntilCheck = 0;
 
-  constructor(parts: RoomParts, { dataBytes, replacedBytes }: ArrivalSizes) {
-    this.#parts = parts;
-    this.#toCome = dataBytes;
+  constructor(deps: DiskSpaceDeps, { dataBytes, replacedBytes }: SnapshotSizes) {
+    this.#deps = deps;
+    this.#remainingBytes = dataBytes;
     this.#replacedBytes = replacedBytes;
   }
 
   /** Call before writing a chunk. Rejects with `FULL` if the rest of the snapshot does not fit. */
-  async take(bytes: number): Promise<void> {
-    if (this.#untilLook <= 0) {
-      const shrinks = 2 * (this.#came + this.#toCome) < this.#replacedBytes;
-      const spare = await this.#parts.spareBytes(shrinks);
-      if (spare < this.#toCome) {
-        await sleep(this.#parts.clock, PAUSE_MS);
+  async admit(bytes: number): Promise<void> {
+    if (this.#bytesUntilCheck <= 0) {
+      const shrinks = 2 * (this.#receivedBytes + this.#remainingBytes) < this.#replacedBytes;
+      const spare = await this.#deps.spareBytes(shrinks);
+      if (spare < this.#remainingBytes) {
+        await sleep(this.#deps.clock, REJECT_DELAY_MS);
         throw new RkvError(
           'FULL',
           'Cannot receive the snapshot: not enough disk space. Free some space on this node.',
         );
       }
-      this.#untilLook = LOOK_EVERY_BYTES;
+      this.#bytesUntilCheck = CHECK_INTERVAL_BYTES;
     }
-    this.#untilLook -= bytes;
-    this.#came += bytes;
-    this.#toCome = Math.max(0, this.#toCome - bytes);
+    this.#bytesUntilCheck -= bytes;
+    this.#receivedBytes += bytes;
+    this.#remainingBytes = Math.max(0, this.#remainingBytes - bytes);
   }
 }

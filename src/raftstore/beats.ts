@@ -6,44 +6,44 @@
 import type { Timer } from '../common/clock.js';
 import type { MonoMs, NodeId } from '../common/ids.js';
 import type { NodeHeartbeat } from '../rpc/transport/transport.js';
-import type { Host } from './host.js';
-import type { HostParts } from './types.js';
+import type { RaftStore } from './host.js';
+import type { RaftStoreDeps } from './types.js';
 
 /** The list of led groups is resent this often, in case a heartbeat was lost. */
-const REPEAT_BEATS = 10;
+const LEADERSHIP_RESEND_HEARTBEATS = 10;
 
-const LOST_MS = 5 * 60_000;
+const DEAD_AFTER_MS = 5 * 60_000;
 
-const NOBODY: ReadonlySet<NodeId> = new Set();
+const NO_NODES: ReadonlySet<NodeId> = new Set();
 
 /** Heartbeats per election timeout while all groups are quiesced. */
-const REST_BEATS = 4;
+const QUIESCED_HEARTBEATS_PER_ELECTION = 4;
 
-export class Beats {
-  readonly #host: Host;
-  readonly #parts: HostParts;
-  readonly #heard = new Map<NodeId, MonoMs>();
-  readonly #unfit = new Set<NodeId>();
+export class NodeHeartbeats {
+  readonly #host: RaftStore;
+  readonly #deps: RaftStoreDeps;
+  readonly #lastSeenAt = new Map<NodeId, MonoMs>();
+  readonly #ineligible = new Set<NodeId>();
   /** For nodes that are down, the time at which they were last seen. */
-  readonly #lostAt = new Map<NodeId, MonoMs>();
+  readonly #silentSince = new Map<NodeId, MonoMs>();
   readonly #startedAt: MonoMs;
   #peers: readonly NodeId[] = [];
-  #outside = NOBODY;
+  #nonVoting = NO_NODES;
   /** Nodes that count toward a majority, which may include this one. */
-  #deciders: readonly NodeId[];
+  #votingNodes: readonly NodeId[];
   /** Connected peers. A node that just joined needs heartbeats before it appears in `#peers`. */
-  readonly #near = new Set<NodeId>();
+  readonly #connected = new Set<NodeId>();
   #timer: Timer | null = null;
   #count = 0;
-  #leadsChanged = true;
-  #asked = false;
-  readonly #waitForTime: (() => void)[] = [];
+  #leadershipChanged = true;
+  #sendScheduled = false;
+  readonly #clockListeners: (() => void)[] = [];
 
-  constructor(host: Host, parts: HostParts) {
+  constructor(host: RaftStore, deps: RaftStoreDeps) {
     this.#host = host;
-    this.#parts = parts;
-    this.#startedAt = parts.clock.monotonic();
-    this.#deciders = [host.node];
+    this.#deps = deps;
+    this.#startedAt = deps.clock.monotonic();
+    this.#votingNodes = [host.node];
   }
 
   start(): void {
@@ -52,10 +52,12 @@ export class Beats {
   }
 
   #arm(): void {
-    const { heartbeatMs, electionMs } = this.#parts.limits;
+    const { heartbeatMs, electionMs } = this.#deps.limits;
     // An idle cluster does not need fast failure detection.
-    const ms = this.#host.resting ? Math.max(heartbeatMs, electionMs / REST_BEATS) : heartbeatMs;
-    this.#timer = this.#parts.clock.after(ms, () => this.#onTimer());
+    const ms = this.#host.allQuiesced
+      ? Math.max(heartbeatMs, electionMs / QUIESCED_HEARTBEATS_PER_ELECTION)
+      : heartbeatMs;
+    this.#timer = this.#deps.clock.after(ms, () => this.#onTimer());
   }
 
   stop(): void {
@@ -67,154 +69,157 @@ export class Beats {
    * @param nonVoting - Nodes excluded from majorities (read-only and drained nodes). The others
    *   must be able to restart and agree on the time even if these never return.
    */
-  setPeers(peers: readonly NodeId[], outside: ReadonlySet<NodeId> = NOBODY): void {
-    const isNews = peers.join() !== this.#peers.join();
+  setPeers(peers: readonly NodeId[], nonVoting: ReadonlySet<NodeId> = NO_NODES): void {
+    const changed = peers.join() !== this.#peers.join();
     this.#peers = peers;
-    const decide = [this.#host.node, ...peers].filter((node) => !outside.has(node));
-    this.#outside = decide.length === 0 ? NOBODY : outside;
-    this.#deciders = decide.length === 0 ? [this.#host.node, ...peers] : decide;
-    if (isNews) this.onLeadsChanged();
+    const voting = [this.#host.node, ...peers].filter((node) => !nonVoting.has(node));
+    this.#nonVoting = voting.length === 0 ? NO_NODES : nonVoting;
+    this.#votingNodes = voting.length === 0 ? [this.#host.node, ...peers] : voting;
+    if (changed) this.onLeadershipChanged();
   }
 
   /** Calls `listener` when the cluster clock becomes trusted. Never calls it if it already is. */
-  whenTimeIsKnown(call: () => void): void {
-    this.#waitForTime.push(call);
+  onClockTrusted(listener: () => void): void {
+    this.#clockListeners.push(listener);
   }
 
   /** Starts the silence timer for a node that has just joined or rejoined with a new disk. */
-  expect(node: NodeId): void {
-    if (!this.#heard.has(node)) this.#lostAt.set(node, this.#parts.clock.monotonic());
+  expectNode(node: NodeId): void {
+    if (!this.#lastSeenAt.has(node)) this.#silentSince.set(node, this.#deps.clock.monotonic());
   }
 
   /** Sends an extra heartbeat now, since requests on other nodes may be waiting for a leader. */
-  onLeadsChanged(): void {
-    this.#leadsChanged = true;
-    if (this.#asked) return;
-    this.#asked = true;
-    this.#parts.clock.defer(() => {
-      this.#asked = false;
+  onLeadershipChanged(): void {
+    this.#leadershipChanged = true;
+    if (this.#sendScheduled) return;
+    this.#sendScheduled = true;
+    this.#deps.clock.defer(() => {
+      this.#sendScheduled = false;
       this.#send();
     });
   }
 
   /** Whether `node` is this node or sent a heartbeat within the last election timeout. */
-  alive(node: NodeId): boolean {
+  isAlive(node: NodeId): boolean {
     if (node === this.#host.node) return true;
-    const heard = this.#heard.get(node);
-    if (heard === undefined) return false;
-    return this.#parts.clock.monotonic() - heard <= this.#parts.limits.electionMs;
+    const lastSeenAt = this.#lastSeenAt.get(node);
+    if (lastSeenAt === undefined) return false;
+    return this.#deps.clock.monotonic() - lastSeenAt <= this.#deps.limits.electionMs;
   }
 
   /** Time since the node was last seen, or 0 if it is alive. */
   silentMs(node: NodeId): number {
-    if (this.alive(node)) return 0;
-    const since = this.#heard.get(node) ?? this.#lostAt.get(node) ?? this.#startedAt;
-    return this.#parts.clock.monotonic() - since;
+    if (this.isAlive(node)) return 0;
+    const since = this.#lastSeenAt.get(node) ?? this.#silentSince.get(node) ?? this.#startedAt;
+    return this.#deps.clock.monotonic() - since;
   }
 
   /** Whether the node has been silent long enough to be replaced. */
-  lost(node: NodeId): boolean {
-    return this.silentMs(node) > LOST_MS;
+  isDead(node: NodeId): boolean {
+    return this.silentMs(node) > DEAD_AFTER_MS;
   }
 
   /** Whether the node is alive and eligible for a leadership transfer. */
-  takesLead(node: NodeId): boolean {
-    if (node === this.#host.node) return this.#fit;
-    return this.alive(node) && !this.#unfit.has(node);
+  acceptsLeadership(node: NodeId): boolean {
+    if (node === this.#host.node) return this.#isEligible;
+    return this.isAlive(node) && !this.#ineligible.has(node);
   }
 
   /** A node cut off from the majority cannot win an election and would only disrupt the group. */
-  get #fit(): boolean {
-    return this.#host.duties.fit && this.hearsMajority;
+  get #isEligible(): boolean {
+    return this.#host.duties.fit && this.majorityAlive;
   }
 
-  get hearsAll(): boolean {
-    return this.#deciders.every((node) => this.alive(node));
+  get allAlive(): boolean {
+    return this.#votingNodes.every((node) => this.isAlive(node));
   }
 
-  get hearsMajority(): boolean {
-    return 2 * this.#deciders.filter((node) => this.alive(node)).length > this.#deciders.length;
+  get majorityAlive(): boolean {
+    return (
+      2 * this.#votingNodes.filter((node) => this.isAlive(node)).length > this.#votingNodes.length
+    );
   }
 
   onPeerUp(peer: NodeId): void {
-    this.#near.add(peer);
-    this.onLeadsChanged();
+    this.#connected.add(peer);
+    this.onLeadershipChanged();
   }
 
   onPeerDown(peer: NodeId): void {
-    this.#near.delete(peer);
-    this.#lose(peer);
+    this.#connected.delete(peer);
+    this.#markDown(peer);
     this.#host.clusterClock.onPeerDown(peer);
   }
 
-  onBeat(from: NodeId, beat: NodeHeartbeat): void {
-    this.#heard.set(from, this.#parts.clock.monotonic());
-    if (beat.unfit) this.#unfit.add(from);
-    else this.#unfit.delete(from);
+  onHeartbeat(from: NodeId, heartbeat: NodeHeartbeat): void {
+    this.#lastSeenAt.set(from, this.#deps.clock.monotonic());
+    if (heartbeat.unfit) this.#ineligible.add(from);
+    else this.#ineligible.delete(from);
     const { clusterClock } = this.#host;
-    clusterClock.onBeat(from, beat.wallMs, beat.clusterMs);
+    clusterClock.onHeartbeat(from, heartbeat.wallMs, heartbeat.clusterMs);
     if (!clusterClock.trusted) this.#adjustClock();
-    for (const led of beat.leads ?? []) this.#host.leaders.learn(led.group, from, led.term);
+    for (const led of heartbeat.leads ?? []) this.#host.leaders.update(led.group, from, led.term);
   }
 
   #adjustClock(): void {
     const { clusterClock, node } = this.#host;
     const wasTrusted = clusterClock.trusted;
-    clusterClock.adjust(this.#deciders.length, this.#outside, this.#outside.has(node));
+    clusterClock.adjust(this.#votingNodes.length, this.#nonVoting, this.#nonVoting.has(node));
     if (wasTrusted || !clusterClock.trusted) return;
     // Resume proposals that were waiting for a trusted clock.
-    this.#host.onDrained();
-    for (const call of this.#waitForTime) call();
+    this.#host.wakeAll();
+    for (const listener of this.#clockListeners) listener();
   }
 
   #onTimer(): void {
     if (this.#timer === null) return;
     this.#adjustClock();
-    this.#loseSilent();
+    this.#expireSilentPeers();
     this.#send();
     this.#arm();
   }
 
-  #loseSilent(): void {
-    const now = this.#parts.clock.monotonic();
-    for (const [node, at] of this.#heard) {
-      if (now - at <= this.#parts.limits.electionMs) continue;
-      this.#lose(node);
+  #expireSilentPeers(): void {
+    const now = this.#deps.clock.monotonic();
+    for (const [node, at] of this.#lastSeenAt) {
+      if (now - at <= this.#deps.limits.electionMs) continue;
+      this.#markDown(node);
       for (const [group, replica] of this.#host.replicas) {
-        if (this.#host.leaders.of(group) !== node) continue;
-        replica.core.wake();
+        if (this.#host.leaders.get(group) !== node) continue;
+        replica.raft.wake();
         this.#host.wake(group);
       }
-      this.#host.leaders.lose(node);
+      this.#host.leaders.invalidateNode(node);
     }
   }
 
-  #lose(node: NodeId): void {
-    const at = this.#heard.get(node);
-    if (at !== undefined) this.#lostAt.set(node, at);
-    this.#heard.delete(node);
+  #markDown(node: NodeId): void {
+    const at = this.#lastSeenAt.get(node);
+    if (at !== undefined) this.#silentSince.set(node, at);
+    this.#lastSeenAt.delete(node);
   }
 
   #send(): void {
     if (this.#timer === null) return;
-    const tellsLeads = this.#leadsChanged || this.#count % REPEAT_BEATS === 0;
+    const includeLeadership =
+      this.#leadershipChanged || this.#count % LEADERSHIP_RESEND_HEARTBEATS === 0;
     this.#count++;
-    this.#leadsChanged = false;
+    this.#leadershipChanged = false;
     const { clusterClock } = this.#host;
-    const beat: NodeHeartbeat = {
+    const heartbeat: NodeHeartbeat = {
       node: this.#host.node,
-      wallMs: this.#parts.clock.wall(),
+      wallMs: this.#deps.clock.wall(),
       clusterMs: clusterClock.trusted ? clusterClock.now() : 0,
-      leads: tellsLeads ? this.#leads() : null,
-      ...(this.#fit ? {} : { unfit: true as const }),
+      leads: includeLeadership ? this.#ledGroups() : null,
+      ...(this.#isEligible ? {} : { unfit: true as const }),
     };
-    for (const peer of new Set([...this.#peers, ...this.#near])) {
-      this.#parts.transport.heartbeat(peer, beat);
+    for (const peer of new Set([...this.#peers, ...this.#connected])) {
+      this.#deps.transport.heartbeat(peer, heartbeat);
     }
-    this.#parts.transport.flush();
+    this.#deps.transport.flush();
   }
 
-  #leads(): NodeHeartbeat['leads'] {
+  #ledGroups(): NodeHeartbeat['leads'] {
     const led = [];
     for (const [group, replica] of this.#host.replicas) {
       // Read role and term from the same view. `replica.isLeader` lags behind the Raft core, which

@@ -7,45 +7,45 @@
  * gives the nodes time to agree on the cluster clock.
  */
 import type { GroupId, MonoMs } from '../common/ids.js';
-import type { Host } from './host.js';
-import type { HostParts } from './types.js';
+import type { RaftStore } from './host.js';
+import type { RaftStoreDeps } from './types.js';
 
-interface Aim {
+interface Campaign {
   readonly until: MonoMs;
-  readonly amongAll: boolean;
+  readonly requireAllNodes: boolean;
 }
 
-export class Campaigns {
-  readonly #host: Host;
-  readonly #parts: HostParts;
-  readonly #groups = new Map<GroupId, Aim>();
+export class EagerCampaigns {
+  readonly #host: RaftStore;
+  readonly #deps: RaftStoreDeps;
+  readonly #groups = new Map<GroupId, Campaign>();
 
-  constructor(host: Host, parts: HostParts) {
+  constructor(host: RaftStore, deps: RaftStoreDeps) {
     this.#host = host;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /** Keeps campaigning for one election timeout, after which normal elections take over. */
-  begin(group: GroupId, amongAll: boolean): void {
-    const { clock, limits } = this.#parts;
+  start(group: GroupId, requireAllNodes: boolean): void {
+    const { clock, limits } = this.#deps;
     const until = (clock.monotonic() + limits.electionMs) as MonoMs;
-    this.#groups.set(group, { until, amongAll });
-    this.#campaign(group, amongAll);
+    this.#groups.set(group, { until, requireAllNodes });
+    this.#campaign(group, requireAllNodes);
   }
 
   onTick(): void {
-    const now = this.#parts.clock.monotonic();
-    for (const [group, { until, amongAll }] of this.#groups) {
+    const now = this.#deps.clock.monotonic();
+    for (const [group, { until, requireAllNodes }] of this.#groups) {
       const view = this.#host.replicas.get(group)?.view();
       if (view === undefined || view.leader !== null || now >= until) this.#groups.delete(group);
       // Retry, since vote requests to replicas that were not open yet are lost.
-      else if (view.role !== 'candidate') this.#campaign(group, amongAll);
+      else if (view.role !== 'candidate') this.#campaign(group, requireAllNodes);
     }
   }
 
-  #campaign(group: GroupId, amongAll: boolean): void {
-    if (amongAll && !this.#host.beats.hearsAll) return;
-    this.#host.replicas.get(group)?.core.campaign();
+  #campaign(group: GroupId, requireAllNodes: boolean): void {
+    if (requireAllNodes && !this.#host.heartbeats.allAlive) return;
+    this.#host.replicas.get(group)?.raft.campaign();
     this.#host.wake(group);
   }
 }

@@ -7,33 +7,33 @@ import type { Clock } from '../common/clock.js';
 import type { EpochMs, MonoMs, NodeId } from '../common/ids.js';
 
 /** Maximum correction, as a fraction of the elapsed time. */
-const SLEW = 0.1;
+const MAX_SLEW_RATE = 0.1;
 /** If the median is further ahead than this, the clock steps forward instead of slewing. */
-const STEP_MS = 10_000;
+const STEP_THRESHOLD_MS = 10_000;
 /**
  * How long the skew must persist before a step. Nodes on one host share a clock that may be set
  * wrongly for a moment, and keys expired by a step cannot be restored.
  */
-const STAND_MS = 60_000;
-const STALE_MS = 3_000;
-const NOBODY: ReadonlySet<NodeId> = new Set();
+const STEP_DELAY_MS = 60_000;
+const SAMPLE_TTL_MS = 3_000;
+const NO_NODES: ReadonlySet<NodeId> = new Set();
 
-interface Heard {
+interface ClockSample {
   /** The peer's wall clock minus the local monotonic clock at receipt. */
   readonly offset: number;
   /** The same for the peer's cluster clock, or null if that is not trusted yet. */
-  readonly cluster: number | null;
+  readonly clusterOffset: number | null;
   readonly at: MonoMs;
 }
 
 export class ClusterClock {
   readonly #clock: Clock;
-  readonly #heard = new Map<NodeId, Heard>();
+  readonly #samples = new Map<NodeId, ClockSample>();
   #offset: number;
   #adjustedAt: MonoMs;
   #last = 0;
   /** A forward step that is waiting for `STEP_DELAY_MS` to pass. */
-  #doubtful: { readonly lead: number; readonly since: MonoMs } | null = null;
+  #pendingStep: { readonly skew: number; readonly since: MonoMs } | null = null;
   #trusted = false;
 
   /** Runs from `appliedTime`, the latest applied log time, until enough peers have reported. */
@@ -59,27 +59,27 @@ export class ClusterClock {
    * The current time including any pending step. TTLs count from here so that the step cannot
    * expire them early: a suspended host is as likely as a wrong clock.
    */
-  latest(): EpochMs {
-    return (this.now() + (this.#doubtful?.lead ?? 0)) as EpochMs;
+  upperBound(): EpochMs {
+    return (this.now() + (this.#pendingStep?.skew ?? 0)) as EpochMs;
   }
 
   /** Ensures that the clock is not behind the timestamp of an applied entry. */
-  atLeast(time: EpochMs): void {
+  advanceTo(time: EpochMs): void {
     if (time <= this.#last) return;
     this.#last = time;
     this.#offset = Math.max(this.#offset, time - this.#clock.monotonic());
   }
 
   /** @param clusterMs - The peer's cluster time, or 0 if it is not trusted yet. */
-  onBeat(node: NodeId, wallMs: number, clusterMs = 0): void {
+  onHeartbeat(node: NodeId, wallMs: number, clusterMs = 0): void {
     const at = this.#clock.monotonic();
-    const cluster = clusterMs === 0 ? null : clusterMs - at;
-    this.#heard.set(node, { offset: wallMs - at, cluster, at });
+    const clusterOffset = clusterMs === 0 ? null : clusterMs - at;
+    this.#samples.set(node, { offset: wallMs - at, clusterOffset, at });
   }
 
   /** Drops the peer's sample, which could otherwise form a majority with the next wrong clock. */
   onPeerDown(node: NodeId): void {
-    this.#heard.delete(node);
+    this.#samples.delete(node);
   }
 
   /**
@@ -88,43 +88,49 @@ export class ClusterClock {
    * @param nonVoting - Peers whose clocks are ignored.
    * @param isNonVoting - Whether this node's own clock is ignored too.
    */
-  adjust(nodes: number, outside: ReadonlySet<NodeId> = NOBODY, isOutside = false): void {
+  adjust(
+    votingNodes: number,
+    nonVoting: ReadonlySet<NodeId> = NO_NODES,
+    isNonVoting = false,
+  ): void {
     const now = this.#clock.monotonic();
     const elapsed = Math.max(0, now - this.#adjustedAt);
     this.#adjustedAt = now;
-    const heard: Heard[] = [];
-    for (const [node, one] of this.#heard) {
-      if (now - one.at <= STALE_MS && !outside.has(node)) heard.push(one);
+    const samples: ClockSample[] = [];
+    for (const [node, sample] of this.#samples) {
+      if (now - sample.at <= SAMPLE_TTL_MS && !nonVoting.has(node)) samples.push(sample);
     }
-    const offsets = heard.map(({ offset }) => offset);
-    if (!isOutside) offsets.unshift(this.#clock.wall() - now);
+    const offsets = samples.map(({ offset }) => offset);
+    if (!isNonVoting) offsets.unshift(this.#clock.wall() - now);
     if (offsets.length === 0) return;
     // Require a majority, or an isolated node would follow its own wrong clock. Two-node clusters
     // are exempt: neither node can outvote the other, and the survivor must keep serving its
     // shards.
-    if (offsets.length * 2 <= nodes && nodes !== 2) return;
+    if (offsets.length * 2 <= votingNodes && votingNodes !== 2) return;
     // After a restart, adopt the time of peers that kept running. Expiry times are based on it,
     // whereas the local applied time stopped while this node was down.
-    const known = this.#trusted ? [] : heard.flatMap(({ cluster }) => cluster ?? []);
-    this.#offset = Math.max(this.#offset, ...known);
-    const first = !this.#trusted && known.length === 0;
+    const peerOffsets = this.#trusted
+      ? []
+      : samples.flatMap(({ clusterOffset }) => clusterOffset ?? []);
+    this.#offset = Math.max(this.#offset, ...peerOffsets);
+    const isInitialSync = !this.#trusted && peerOffsets.length === 0;
     this.#trusted = true;
-    const lead = leadOfMedian(offsets, this.#offset);
+    const skew = skewToMedian(offsets, this.#offset);
     // The first sync may step immediately: this node has not assigned any expiry times yet.
-    if (first && lead > 0) this.#offset += lead;
-    else if (lead > STEP_MS) this.#step(lead, now);
+    if (isInitialSync && skew > 0) this.#offset += skew;
+    else if (skew > STEP_THRESHOLD_MS) this.#step(skew, now);
     else {
-      this.#doubtful = null;
-      this.#offset += Math.max(-SLEW * elapsed, Math.min(SLEW * elapsed, lead));
+      this.#pendingStep = null;
+      this.#offset += Math.max(-MAX_SLEW_RATE * elapsed, Math.min(MAX_SLEW_RATE * elapsed, skew));
     }
   }
 
   /** Steps forward once the skew has persisted for `STEP_DELAY_MS`. */
-  #step(lead: number, now: MonoMs): void {
-    const since = this.#doubtful?.since ?? now;
-    const hasStood = now - since >= STAND_MS;
-    this.#doubtful = hasStood ? null : { lead: Math.floor(lead), since };
-    if (hasStood) this.#offset += lead;
+  #step(skew: number, now: MonoMs): void {
+    const since = this.#pendingStep?.since ?? now;
+    const isConfirmed = now - since >= STEP_DELAY_MS;
+    this.#pendingStep = isConfirmed ? null : { skew: Math.floor(skew), since };
+    if (isConfirmed) this.#offset += skew;
   }
 }
 
@@ -133,7 +139,7 @@ export class ClusterClock {
  * between the two middle samples counts as the median: there is no way to tell which of the two is
  * wrong, so a clock between them stays where it is.
  */
-function leadOfMedian(offsets: number[], offset: number): number {
+function skewToMedian(offsets: number[], offset: number): number {
   offsets.sort((a, b) => a - b);
   const lower = offsets[Math.floor((offsets.length - 1) / 2)] as number;
   const upper = offsets[Math.floor(offsets.length / 2)] as number;

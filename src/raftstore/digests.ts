@@ -5,7 +5,7 @@
 import type { GroupId, LogIndex, ReplicaId } from '../common/ids.js';
 import type { DigestReport } from './types.js';
 
-export interface KnownDigest {
+export interface ReportedDigest {
   readonly index: LogIndex;
   readonly value: string;
 }
@@ -14,15 +14,15 @@ interface Round {
   readonly index: LogIndex;
   readonly digests: Map<ReplicaId, string>;
   /** Replicas already returned as divergent in this round. */
-  readonly judged: Set<ReplicaId>;
+  readonly flagged: Set<ReplicaId>;
 }
 
-export class Digests {
+export class DigestTracker {
   readonly #rounds = new Map<GroupId, Round>();
-  readonly #last = new Map<GroupId, Map<ReplicaId, KnownDigest>>();
+  readonly #last = new Map<GroupId, Map<ReplicaId, ReportedDigest>>();
 
   /** Returns the replica's most recently reported digest. */
-  of(group: GroupId, replica: ReplicaId): KnownDigest | null {
+  latest(group: GroupId, replica: ReplicaId): ReportedDigest | null {
     return this.#last.get(group)?.get(replica) ?? null;
   }
 
@@ -32,33 +32,33 @@ export class Digests {
    */
   onReport(report: DigestReport, voters: readonly ReplicaId[]): readonly ReplicaId[] {
     const { group, replica, index, digest } = report;
-    const last = this.#last.get(group) ?? new Map<ReplicaId, KnownDigest>();
+    const last = this.#last.get(group) ?? new Map<ReplicaId, ReportedDigest>();
     this.#last.set(group, last);
     if ((last.get(replica)?.index ?? 0) <= index) last.set(replica, { index, value: digest });
 
     let round = this.#rounds.get(group);
     if (round === undefined || index > round.index) {
-      round = { index, digests: new Map(), judged: new Set() };
+      round = { index, digests: new Map(), flagged: new Set() };
       this.#rounds.set(group, round);
     }
     if (index < round.index) return [];
     round.digests.set(replica, digest);
-    return this.#judge(round, voters);
+    return this.#findDivergent(round, voters);
   }
 
-  #judge(round: Round, voters: readonly ReplicaId[]): ReplicaId[] {
+  #findDivergent(round: Round, voters: readonly ReplicaId[]): ReplicaId[] {
     const counts = new Map<string, number>();
     for (const voter of voters) {
       const digest = round.digests.get(voter);
       if (digest !== undefined) counts.set(digest, (counts.get(digest) ?? 0) + 1);
     }
-    const right = [...counts].find(([, count]) => count * 2 > voters.length)?.[0];
-    if (right === undefined) return [];
-    const differing = [...round.digests.entries()]
-      .filter(([replica, digest]) => digest !== right && !round.judged.has(replica))
+    const majorityDigest = [...counts].find(([, count]) => count * 2 > voters.length)?.[0];
+    if (majorityDigest === undefined) return [];
+    const divergent = [...round.digests.entries()]
+      .filter(([replica, digest]) => digest !== majorityDigest && !round.flagged.has(replica))
       .map(([replica]) => replica);
-    for (const replica of differing) round.judged.add(replica);
-    return differing;
+    for (const replica of divergent) round.flagged.add(replica);
+    return divergent;
   }
 
   forget(group: GroupId): void {

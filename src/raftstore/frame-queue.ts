@@ -6,13 +6,13 @@ interface QueuedRecords {
   readonly onDurable: () => void;
 }
 
-export class FrameQueue {
-  readonly #log: Log;
+export class WalBatcher {
+  readonly #wal: Log;
   #queued: QueuedRecords[] = [];
   #sync = false;
 
-  constructor(log: Log) {
-    this.#log = log;
+  constructor(wal: Log) {
+    this.#wal = wal;
   }
 
   add(records: readonly LogRecord[], sync: boolean, onDurable: () => void): void {
@@ -29,7 +29,7 @@ export class FrameQueue {
     this.#sync = false;
     const records: LogRecord[] = [];
     for (const item of queued) for (const record of item.records) records.push(record);
-    this.#log.write(records, sync, () => {
+    this.#wal.write(records, sync, () => {
       for (const item of queued) item.onDurable();
     });
   }

@@ -22,100 +22,100 @@ import type {
   TransportHandler,
 } from '../rpc/transport/transport.js';
 import type { LogRecord } from '../storage/wal/log.js';
-import { Beats } from './beats.js';
-import { Campaigns } from './campaigns.js';
+import { NodeHeartbeats } from './beats.js';
+import { EagerCampaigns } from './campaigns.js';
 import { ClusterClock } from './cluster-clock.js';
-import { Expiry } from './expiry.js';
-import { Fencing } from './fencing.js';
-import { FrameQueue } from './frame-queue.js';
-import { Leaders } from './leaders.js';
+import { ExpiryScheduler } from './expiry.js';
+import { Quarantine } from './fencing.js';
+import { WalBatcher } from './frame-queue.js';
+import { LeaderCache } from './leaders.js';
 import { preferredNode } from './leadership.js';
-import { Life } from './life.js';
-import { Merges } from './merges.js';
+import { ReplicaLifecycle } from './life.js';
+import { MergeProposer } from './merges.js';
 import { PeriodicTasks } from './periodic-tasks.js';
-import { ReadGate } from './read-gate.js';
-import { Reconciler } from './reconciler.js';
+import { ReadIndexBatcher } from './read-gate.js';
+import { PlacementReconciler } from './reconciler.js';
 import type { Replica } from './replica/replica.js';
 import type { ReplicaHost } from './replica/types.js';
 import { ReplicaFactory } from './replica-factory.js';
-import { Snapshots } from './snapshots.js';
-import { Splits } from './splits.js';
-import { Takeovers } from './takeovers.js';
+import { SnapshotManager } from './snapshots.js';
+import { SplitManager } from './splits.js';
+import { MergeApplier } from './takeovers.js';
 import { Ticker } from './ticker.js';
-import type { HostParts } from './types.js';
-import { NO_WISHES, type Wishes } from './wishes.js';
+import type { RaftStoreDeps } from './types.js';
+import { type DesiredState, EMPTY_DESIRED_STATE } from './wishes.js';
 
-export class Host implements Omit<TransportHandler, 'onCall'> {
+export class RaftStore implements Omit<TransportHandler, 'onCall'> {
   readonly node: NodeId;
   readonly clusterClock: ClusterClock;
-  readonly leaders = new Leaders();
+  readonly leaders = new LeaderCache();
   readonly replicas = new Map<GroupId, Replica>();
   readonly duties: PeriodicTasks;
-  readonly expiry = new Expiry(this);
-  readonly fencing: Fencing;
-  readonly beats: Beats;
-  readonly life: Life;
-  readonly reconciler: Reconciler;
-  readonly splits: Splits;
-  readonly campaigns: Campaigns;
-  readonly merges: Merges;
-  readonly takeovers: Takeovers;
-  readonly #parts: HostParts;
-  readonly #snapshots: Snapshots;
+  readonly expiry = new ExpiryScheduler(this);
+  readonly quarantine: Quarantine;
+  readonly heartbeats: NodeHeartbeats;
+  readonly lifecycle: ReplicaLifecycle;
+  readonly reconciler: PlacementReconciler;
+  readonly splits: SplitManager;
+  readonly campaigns: EagerCampaigns;
+  readonly merges: MergeProposer;
+  readonly mergeApplier: MergeApplier;
+  readonly #deps: RaftStoreDeps;
+  readonly #snapshots: SnapshotManager;
   readonly #ticker: Ticker;
   readonly #factory: ReplicaFactory;
-  readonly #readGate: ReadGate;
-  readonly #frames: FrameQueue;
-  #wishes = NO_WISHES;
+  readonly #readGate: ReadIndexBatcher;
+  readonly #frames: WalBatcher;
+  #desired = EMPTY_DESIRED_STATE;
   #dirty = new Set<GroupId>();
   /** True until all replicas are there: what one applies may make another, and none twice. */
   #scheduled = true;
   #inTurn = false;
   #stopped = false;
 
-  constructor(parts: HostParts) {
-    this.node = parts.node;
-    this.#parts = parts;
-    this.#frames = new FrameQueue(parts.log);
-    this.#readGate = new ReadGate(parts.clock, (group) => this.wake(group));
-    const times = [...parts.state.descriptors.values()].map(({ clusterTime }) => clusterTime);
-    this.clusterClock = new ClusterClock(parts.clock, epochMs(Math.max(0, ...times)));
-    this.beats = new Beats(this, parts);
-    this.duties = new PeriodicTasks(this, parts);
-    this.fencing = new Fencing(this, parts);
-    this.#factory = new ReplicaFactory(parts, this.#replicaHost, createPrng(parts.seed));
-    this.splits = new Splits(this, parts, this.#factory);
-    this.campaigns = new Campaigns(this, parts);
-    this.merges = new Merges(this, parts);
-    this.takeovers = new Takeovers(this, parts);
-    this.life = new Life(this, parts, this.#factory);
-    this.reconciler = new Reconciler(this, parts);
-    this.#snapshots = new Snapshots({
-      state: parts.state,
-      log: parts.log,
-      transport: parts.transport,
+  constructor(deps: RaftStoreDeps) {
+    this.node = deps.node;
+    this.#deps = deps;
+    this.#frames = new WalBatcher(deps.wal);
+    this.#readGate = new ReadIndexBatcher(deps.clock, (group) => this.wake(group));
+    const times = [...deps.store.descriptors.values()].map(({ clusterTime }) => clusterTime);
+    this.clusterClock = new ClusterClock(deps.clock, epochMs(Math.max(0, ...times)));
+    this.heartbeats = new NodeHeartbeats(this, deps);
+    this.duties = new PeriodicTasks(this, deps);
+    this.quarantine = new Quarantine(this, deps);
+    this.#factory = new ReplicaFactory(deps, this.#replicaHost, createPrng(deps.seed));
+    this.splits = new SplitManager(this, deps, this.#factory);
+    this.campaigns = new EagerCampaigns(this, deps);
+    this.merges = new MergeProposer(this, deps);
+    this.mergeApplier = new MergeApplier(this, deps);
+    this.lifecycle = new ReplicaLifecycle(this, deps, this.#factory);
+    this.reconciler = new PlacementReconciler(this, deps);
+    this.#snapshots = new SnapshotManager({
+      store: deps.store,
+      wal: deps.wal,
+      transport: deps.transport,
       replica: (group) => this.replicas.get(group),
-      alive: (node) => this.beats.alive(node),
+      isAlive: (node) => this.heartbeats.isAlive(node),
       openMachine: (group, descriptor) =>
-        this.fencing.opened(group, async () =>
-          parts.openMachine(group, await parts.state.install(group, descriptor)),
+        this.quarantine.openVerified(group, async () =>
+          deps.openMachine(group, await deps.store.install(group, descriptor)),
         ),
-      say: parts.say,
-      pace: createRateLimiter(parts.limits.jobBytesPerSecond, parts.clock),
-      room: parts,
+      logEvent: deps.logEvent,
+      rateLimiter: createRateLimiter(deps.limits.jobBytesPerSecond, deps.clock),
+      diskSpace: deps,
       wake: (group) => this.wake(group),
     });
-    parts.log.afterFrames(() => {
+    deps.wal.afterFrames(() => {
       // Propose the writes that queued up while the frame was being written.
-      for (const replica of this.replicas.values()) if (replica.leads) replica.wakeIfOwed();
+      for (const replica of this.replicas.values()) if (replica.isLeader) replica.wakeIfNeeded();
     });
-    const electionTicks = Math.ceil(parts.limits.electionMs / parts.limits.tickMs);
+    const electionTicks = Math.ceil(deps.limits.electionMs / deps.limits.tickMs);
     this.#ticker = new Ticker(
-      parts.clock,
-      parts.limits.tickMs,
+      deps.clock,
+      deps.limits.tickMs,
       electionTicks,
       (count) => this.#onTicks(count),
-      () => this.resting,
+      () => this.allQuiesced,
     );
   }
 
@@ -124,115 +124,115 @@ export class Host implements Omit<TransportHandler, 'onCall'> {
    *
    * @param isBootstrap - Whether the groups were created during this start.
    */
-  async open(newborn: boolean): Promise<void> {
-    const { state, log } = this.#parts;
-    for (const group of state.descriptors.keys()) {
-      this.replicas.set(group, await this.#factory.stored(group, newborn));
+  async open(isBootstrap: boolean): Promise<void> {
+    const { store, wal } = this.#deps;
+    for (const group of store.descriptors.keys()) {
+      this.replicas.set(group, await this.#factory.fromStore(group, isBootstrap));
     }
-    for (const [group, held] of log.restored.groups) {
-      if (!this.replicas.has(group)) this.replicas.set(group, this.#factory.logged(held));
+    for (const [group, restored] of wal.restored.groups) {
+      if (!this.replicas.has(group)) this.replicas.set(group, this.#factory.fromWal(restored));
     }
     this.#scheduled = false;
-    this.life.begin();
+    this.lifecycle.start();
     this.#ticker.start();
-    this.beats.start();
+    this.heartbeats.start();
     for (const [group, replica] of this.replicas) {
-      if (preferredNode(replica.descriptor, null) === this.node) this.campaigns.begin(group, true);
+      if (preferredNode(replica.descriptor, null) === this.node) this.campaigns.start(group, true);
       this.wake(group);
     }
   }
 
   readonly #replicaHost: ReplicaHost = {
     readPace: {
-      mayAsk: (group) => this.#readGate.mayAsk(group),
-      begin: (reads) => this.#readGate.begin(reads),
-      end: (batch) => this.#readGate.end(batch),
+      canStartRound: (group) => this.#readGate.canStartRound(group),
+      startRound: (reads) => this.#readGate.startRound(reads),
+      endRound: (batch) => this.#readGate.endRound(batch),
     },
-    monotonic: () => this.#parts.clock.monotonic(),
+    monotonic: () => this.#deps.clock.monotonic(),
     clusterNow: () => this.clusterClock.now(),
-    clusterLatest: () => this.clusterClock.latest(),
-    atLeast: (time) => this.clusterClock.atLeast(time),
+    clusterLatest: () => this.clusterClock.upperBound(),
+    atLeast: (time) => this.clusterClock.advanceTo(time),
     clockTrusted: () => this.clusterClock.trusted,
-    clusterVersion: () => this.#parts.clusterVersion(),
+    clusterVersion: () => this.#deps.clusterVersion(),
     wake: (group) => this.wake(group),
-    stir: () => this.#ticker.hurry(),
-    onTime: () => this.#ticker.exact,
+    stir: () => this.#ticker.resumeFullRate(),
+    onTime: () => this.#ticker.upToDate,
     spaceLow: () => this.duties.spaceLow,
-    logBusy: () => this.#parts.log.busy,
-    logFloor: (group) => this.#parts.log.floor(group),
+    logBusy: () => this.#deps.wal.busy,
+    logFloor: (group) => this.#deps.wal.floor(group),
     write: (records, sync, onDurable) => this.write(records, sync, onDurable),
     send: (group, to, message, payloads) =>
-      this.#parts.transport.send(to, { group, message, payloads }),
+      this.#deps.transport.send(to, { group, message, payloads }),
     onSoftState: (group, soft) => this.#onSoftState(group, soft),
     mayLead: () => this.duties.mayLead,
-    beforeSplit: (parent, entry) => this.splits.before(parent, entry),
+    beforeSplit: (parent, entry) => this.splits.beforeApply(parent, entry),
     onSplit: (group, split) => {
       const parent = this.replicas.get(group);
-      if (parent !== undefined) this.splits.after(parent, split);
+      if (parent !== undefined) this.splits.afterApply(parent, split);
     },
-    mustWait: (target, entry) => this.takeovers.mustWait(target, entry),
+    mustWait: (target, entry) => this.mergeApplier.mustWait(target, entry),
     onMerge: (group, merge) => {
       const target = this.replicas.get(group);
-      if (target !== undefined) this.takeovers.after(target, merge);
+      if (target !== undefined) this.mergeApplier.afterApply(target, merge);
     },
     onPact: (group) => {
-      this.takeovers.onPact(group);
-      this.merges.bound(group);
+      this.mergeApplier.onMergeStepApplied(group);
+      this.merges.onMergeStepApplied(group);
     },
     onExpired: (group) => this.expiry.onExpired(group),
-    onMembers: (group, before) => this.life.onMembers(group, before),
+    onMembers: (group, before) => this.lifecycle.onConfigApplied(group, before),
     sendSnapshot: (group, to) => this.#snapshots.send(group, to),
     onDigest: (group, index, digest) => this.duties.onOwnDigest(group, index, digest),
-    onFatal: (group, error) => this.fencing.onReplicaFatal(group, error),
+    onFatal: (group, error) => this.quarantine.onReplicaFatal(group, error),
   };
 
-  get wishes(): Wishes {
-    return this.#wishes;
+  get desired(): DesiredState {
+    return this.#desired;
   }
 
   /** Called whenever the cluster metadata changes. */
-  setWishes(wishes: Wishes): void {
-    this.#wishes = wishes;
-    this.reconciler.onNews();
-    this.merges.onNews();
+  setDesiredState(desired: DesiredState): void {
+    this.#desired = desired;
+    this.reconciler.scheduleCheck();
+    this.merges.scheduleCheck();
   }
 
   /** Every group rests: nothing here waits for the next tick. */
-  get resting(): boolean {
+  get allQuiesced(): boolean {
     for (const replica of this.replicas.values()) if (!replica.view().quiesced) return false;
     return true;
   }
 
   wake(group: GroupId): void {
     this.#dirty.add(group);
-    this.#ticker.hurry();
+    this.#ticker.resumeFullRate();
     this.#schedule();
   }
 
   #schedule(): void {
     if (this.#scheduled || this.#stopped) return;
     this.#scheduled = true;
-    this.#parts.clock.defer(() => this.#turn());
+    this.#deps.clock.defer(() => this.#turn());
   }
 
   #turn(): void {
     this.#scheduled = false;
     if (this.#stopped) return;
     this.#inTurn = true;
-    this.#readGate.beginTurn();
+    this.#readGate.beginIteration();
     const dirty = this.#dirty;
     this.#dirty = new Set();
     for (const group of dirty) this.#turnOf(group);
     this.#inTurn = false;
-    this.#parts.transport.flush();
+    this.#deps.transport.flush();
     this.#frames.flush();
   }
 
   #turnOf(group: GroupId): void {
     try {
-      this.replicas.get(group)?.turn();
+      this.replicas.get(group)?.process();
     } catch (error) {
-      this.fencing.onReplicaFatal(group, error);
+      this.quarantine.onReplicaFatal(group, error);
     }
   }
 
@@ -244,63 +244,64 @@ export class Host implements Omit<TransportHandler, 'onCall'> {
 
   #onSoftState(group: GroupId, soft: SoftState): void {
     const replica = this.replicas.get(group);
-    const node = soft.leader === null ? null : (replica?.where.nodeOf(soft.leader) ?? null);
-    this.leaders.learn(group, node, soft.term);
-    this.beats.onLeadsChanged();
+    const node =
+      soft.leader === null ? null : (replica?.locations.nodeForReplica(soft.leader) ?? null);
+    this.leaders.update(group, node, soft.term);
+    this.heartbeats.onLeadershipChanged();
   }
 
   #onTicks(count: number): void {
     for (const replica of this.replicas.values()) {
       for (let i = 0; i < count; i++) replica.tick();
-      replica.sweep();
+      replica.rejectTimedOut();
     }
     this.duties.onTick();
-    this.life.onTick();
+    this.lifecycle.onTick();
     this.reconciler.onTick();
     this.splits.onTick();
     this.campaigns.onTick();
     this.merges.onTick();
-    this.takeovers.onTick();
+    this.mergeApplier.onTick();
     this.#snapshots.onTick();
   }
 
   /** What held every group up is over (a full overlay, an unknown time): all go on. */
-  onDrained(): void {
+  wakeAll(): void {
     for (const group of this.replicas.keys()) this.wake(group);
   }
 
   onMessages(from: NodeId, messages: readonly PeerMessage[]): void {
     // Deliver overdue ticks first. A message from the leader renews the follower's lease promise,
     // and ticks left over from a pause must not shorten it.
-    if (this.#parts.limits.leaseReads) this.#ticker.catchUp();
+    if (this.#deps.limits.leaseReads) this.#ticker.catchUp();
     for (const peerMessage of messages) {
       const { group, message, payloads } = peerMessage;
-      const replica = this.life.meet(from, peerMessage);
-      if (replica === null || !this.fencing.takes(group, message.kind)) continue;
+      const replica = this.lifecycle.getOrCreate(from, peerMessage);
+      if (replica === null || !this.quarantine.admitMessage(group, message.kind)) continue;
       try {
-        replica.where.hear(message.from, from);
+        replica.locations.observe(message.from, from);
         replica.step(message, payloads);
         if (message.kind === 'append-reply') this.merges.onProgress(group);
       } catch (error) {
-        this.fencing.onReplicaFatal(group, error);
+        this.quarantine.onReplicaFatal(group, error);
       }
     }
   }
 
-  onHeartbeat(from: NodeId, beat: NodeHeartbeat): void {
-    this.beats.onBeat(from, beat);
+  onHeartbeat(from: NodeId, heartbeat: NodeHeartbeat): void {
+    this.heartbeats.onHeartbeat(from, heartbeat);
   }
 
   onPeerUp(peer: NodeId): void {
-    this.beats.onPeerUp(peer);
+    this.heartbeats.onPeerUp(peer);
     for (const [group, replica] of this.replicas) {
       if (replica.stopped) continue;
-      if (!replica.leads) {
-        if (this.#leaderNode(replica) === peer) replica.core.setLeaderConnected(true);
-      } else if (replica.where.memberOn(peer) !== null) {
+      if (!replica.isLeader) {
+        if (this.#leaderNode(replica) === peer) replica.raft.setLeaderConnected(true);
+      } else if (replica.locations.replicaOnNode(peer) !== null) {
         // Wake a quiesced leader to probe the peer. A learner never campaigns, so nothing else
         // would.
-        replica.core.wake();
+        replica.raft.wake();
         this.wake(group);
       }
     }
@@ -311,22 +312,22 @@ export class Host implements Omit<TransportHandler, 'onCall'> {
    */
   onPeerDown(peer: NodeId): void {
     for (const [group, replica] of this.replicas) {
-      const lost = replica.where.memberOn(peer);
-      if (lost === null || replica.stopped) continue;
-      if (replica.leads) replica.core.reportUnreachable(lost);
+      const member = replica.locations.replicaOnNode(peer);
+      if (member === null || replica.stopped) continue;
+      if (replica.isLeader) replica.raft.reportUnreachable(member);
       else if (this.#leaderNode(replica) === peer) {
-        replica.core.setLeaderConnected(false);
-        replica.core.connectionLost();
+        replica.raft.setLeaderConnected(false);
+        replica.raft.connectionLost();
       }
       this.wake(group);
     }
-    this.leaders.lose(peer);
-    this.beats.onPeerDown(peer);
+    this.leaders.invalidateNode(peer);
+    this.heartbeats.onPeerDown(peer);
   }
 
   #leaderNode(replica: Replica): NodeId | null {
     const { leader } = replica.view();
-    return leader === null ? null : replica.where.nodeOf(leader);
+    return leader === null ? null : replica.locations.nodeForReplica(leader);
   }
 
   /**
@@ -334,9 +335,9 @@ export class Host implements Omit<TransportHandler, 'onCall'> {
    */
   onDropped(peer: NodeId, group: GroupId): void {
     const replica = this.replicas.get(group);
-    const member = replica?.where.memberOn(peer) ?? null;
+    const member = replica?.locations.replicaOnNode(peer) ?? null;
     if (replica === undefined || member === null || replica.stopped) return;
-    replica.core.reportUnreachable(member);
+    replica.raft.reportUnreachable(member);
     this.wake(group);
   }
 
@@ -344,7 +345,7 @@ export class Host implements Omit<TransportHandler, 'onCall'> {
     return this.#snapshots.receive(from, header);
   }
 
-  sentBytes(group: GroupId, to: ReplicaId): number {
+  snapshotBytesSent(group: GroupId, to: ReplicaId): number {
     return this.#snapshots.sentBytes(group, to);
   }
 
@@ -353,11 +354,11 @@ export class Host implements Omit<TransportHandler, 'onCall'> {
   }
 
   /** Starts a leadership transfer to node `to`. Does nothing unless this node leads the group. */
-  transfer(group: GroupId, to: NodeId): void {
+  transferLeader(group: GroupId, to: NodeId): void {
     const replica = this.replicas.get(group);
-    const member = replica?.where.memberOn(to) ?? null;
-    if (replica === undefined || member === null || !replica.leads) return;
-    replica.core.transferLeader(member);
+    const member = replica?.locations.replicaOnNode(to) ?? null;
+    if (replica === undefined || member === null || !replica.isLeader) return;
+    replica.raft.transferLeader(member);
     this.wake(group);
   }
 
@@ -377,39 +378,41 @@ export class Host implements Omit<TransportHandler, 'onCall'> {
   onFlushed(
     groups: readonly { readonly group: GroupId; readonly index: LogIndex; readonly term: Term }[],
   ): void {
-    this.takeovers.onFlushed(groups);
+    this.mergeApplier.onFlushed(groups);
     for (const { group, index, term } of groups) {
-      this.#parts.log.release(group, index, term);
+      this.#deps.wal.release(group, index, term);
       this.replicas.get(group)?.compact();
     }
   }
 
   /** Starts transferring all leaderships away before shutdown. Does not wait for the transfers. */
-  handOver(): void {
+  drainLeaders(): void {
     this.duties.handingOver = true;
     // Announce it now, since peers may be about to transfer leadership to this node.
-    this.beats.onLeadsChanged();
+    this.heartbeats.onLeadershipChanged();
     for (const [group, replica] of this.replicas) {
-      if (!replica.leads) continue;
-      replica.core.setMayLead(false);
+      if (!replica.isLeader) continue;
+      replica.raft.setMayLead(false);
       this.wake(group);
     }
   }
 
   /** Whether this node still leads a group that another live node could take. */
-  get handsOver(): boolean {
+  get hasLeadersToDrain(): boolean {
     return [...this.replicas.values()].some(
-      ({ leads, descriptor }) =>
-        leads &&
-        descriptor.members.some(({ node }) => node !== this.node && this.beats.takesLead(node)),
+      ({ isLeader, descriptor }) =>
+        isLeader &&
+        descriptor.members.some(
+          ({ node }) => node !== this.node && this.heartbeats.acceptsLeadership(node),
+        ),
     );
   }
 
   stop(): void {
     this.#ticker.stop();
-    this.beats.stop();
+    this.heartbeats.stop();
     for (const replica of this.replicas.values()) replica.stop();
-    this.#parts.transport.flush();
+    this.#deps.transport.flush();
     this.#stopped = true;
   }
 }

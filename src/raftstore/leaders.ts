@@ -4,16 +4,16 @@
  */
 import type { GroupId, NodeId, Term } from '../common/ids.js';
 
-export interface Led {
+export interface LeaderInfo {
   readonly node: NodeId | null;
   readonly term: Term;
 }
 
-export class Leaders {
-  readonly #known = new Map<GroupId, Led>();
+export class LeaderCache {
+  readonly #known = new Map<GroupId, LeaderInfo>();
   readonly #listeners = new Set<(group: GroupId) => void>();
 
-  of(group: GroupId): NodeId | null {
+  get(group: GroupId): NodeId | null {
     return this.#known.get(group)?.node ?? null;
   }
 
@@ -22,22 +22,22 @@ export class Leaders {
   }
 
   /** @param node - The leader in `term`, or null if none is known. */
-  learn(group: GroupId, node: NodeId | null, term: Term): void {
+  update(group: GroupId, node: NodeId | null, term: Term): void {
     const known = this.#known.get(group);
     if (known !== undefined) {
       if (term < known.term) return;
       if (term === known.term && (node === known.node || node === null)) return;
     }
     this.#known.set(group, { node, term });
-    this.#tell(group);
+    this.#notify(group);
   }
 
   /** Marks every group led by `node` as having no known leader. */
-  lose(node: NodeId): void {
-    for (const [group, led] of this.#known) {
-      if (led.node !== node) continue;
-      this.#known.set(group, { node: null, term: led.term });
-      this.#tell(group);
+  invalidateNode(node: NodeId): void {
+    for (const [group, leader] of this.#known) {
+      if (leader.node !== node) continue;
+      this.#known.set(group, { node: null, term: leader.term });
+      this.#notify(group);
     }
   }
 
@@ -46,7 +46,7 @@ export class Leaders {
     return () => this.#listeners.delete(listener);
   }
 
-  #tell(group: GroupId): void {
+  #notify(group: GroupId): void {
     for (const listener of this.#listeners) listener(group);
   }
 }

@@ -8,10 +8,10 @@ import type { Descriptor } from '../common/shard/descriptor.js';
 import { preferredLeader } from '../common/shard/preferred-leader.js';
 import type { RaftStatus } from '../raft/types.js';
 
-const STEADY_MS = 2_000;
+const MIN_CAUGHT_UP_MS = 2_000;
 /** Each failed transfer doubles the wait before the next, up to this many times. */
-const MAX_DOUBLINGS = 5;
-const FORGET_MS = 5 * 60_000;
+const MAX_BACKOFF_EXPONENT = 5;
+const BACKOFF_RESET_MS = 5 * 60_000;
 /** Maximum lag of the transferee, in entries. */
 const MAX_LAG = 64;
 
@@ -21,46 +21,47 @@ export const preferredNode = (
   chosen: NodeId | null,
 ): NodeId | null => preferredLeader(descriptor.shard, descriptor.members, chosen);
 
-export class Leadership {
-  readonly #steadySince = new Map<GroupId, MonoMs>();
+export class LeaderTransferPolicy {
+  readonly #caughtUpSince = new Map<GroupId, MonoMs>();
   /** Recent transfers per group. If this node is the leader again, they failed. */
-  readonly #tries = new Map<GroupId, { readonly count: number; readonly at: MonoMs }>();
+  readonly #attempts = new Map<GroupId, { readonly count: number; readonly at: MonoMs }>();
 
   /** For a group this node leads, returns the replica to transfer leadership to now, or null. */
-  next(
+  pickTransferee(
     descriptor: Descriptor,
     view: RaftStatus,
     self: NodeId,
     chosen: NodeId | null,
-    takesLead: (node: NodeId) => boolean,
+    acceptsLeadership: (node: NodeId) => boolean,
     now: MonoMs,
   ): ReplicaId | null {
     const group = descriptor.shard;
     const target = preferredNode(descriptor, chosen);
-    const member = descriptor.members.find((one) => one.node === target);
-    const progress = view.progress.find((one) => one.replica === member?.replica);
-    const keepsUp =
+    const member = descriptor.members.find((peer) => peer.node === target);
+    const progress = view.progress.find((peer) => peer.replica === member?.replica);
+    const isCaughtUp =
       target !== null &&
       target !== self &&
-      takesLead(target) &&
+      acceptsLeadership(target) &&
       progress?.state === 'replicate' &&
       progress.active &&
       lag(view.lastIndex, progress.match) <= MAX_LAG;
-    if (!keepsUp || member === undefined) {
-      this.#steadySince.delete(group);
+    if (!isCaughtUp || member === undefined) {
+      this.#caughtUpSince.delete(group);
       return null;
     }
-    const since = this.#steadySince.get(group);
+    const since = this.#caughtUpSince.get(group);
     if (since === undefined) {
-      this.#steadySince.set(group, now);
+      this.#caughtUpSince.set(group, now);
       return null;
     }
-    const tried = this.#tries.get(group);
-    const count = tried !== undefined && now - tried.at < FORGET_MS ? tried.count : 0;
-    const steadyMs = STEADY_MS * 2 ** Math.min(count, MAX_DOUBLINGS);
-    if (now - since < steadyMs || view.transferTo !== null) return null;
-    this.#steadySince.delete(group);
-    this.#tries.set(group, { count: count + 1, at: now });
+    const previous = this.#attempts.get(group);
+    const count =
+      previous !== undefined && now - previous.at < BACKOFF_RESET_MS ? previous.count : 0;
+    const requiredMs = MIN_CAUGHT_UP_MS * 2 ** Math.min(count, MAX_BACKOFF_EXPONENT);
+    if (now - since < requiredMs || view.transferTo !== null) return null;
+    this.#caughtUpSince.delete(group);
+    this.#attempts.set(group, { count: count + 1, at: now });
     return member.replica;
   }
 }

@@ -14,102 +14,109 @@ import type { Descriptor, Member } from '../common/shard/descriptor.js';
 import { isJoint } from '../common/shard/split.js';
 import type { Message } from '../raft/types.js';
 import type { PeerMessage } from '../rpc/transport/transport.js';
-import type { Host } from './host.js';
+import type { RaftStore } from './host.js';
 import type { Replica } from './replica/replica.js';
 import type { ReplicaFactory } from './replica-factory.js';
-import type { AppliedGroup, HostParts, ReplicaName } from './types.js';
+import type { AppliedGroup, RaftStoreDeps, ReplicaRef } from './types.js';
 
 /** How often a replica without a leader asks its peers whether it has been removed. */
-const ASK_EVERY_MS = 1_000;
+const REMOVAL_CHECK_INTERVAL_MS = 1_000;
 /** Every Nth check includes replicas that have a leader, which may have stopped tracking them. */
-const ASK_ALL = 10;
+const FULL_CHECK_PERIOD = 10;
 
 /** Messages that leaders and candidates send only to members. */
-const MAKES: ReadonlySet<Message['kind']> = new Set(['append', 'heartbeat', 'vote', 'pre-vote']);
+const CREATES_REPLICA: ReadonlySet<Message['kind']> = new Set([
+  'append',
+  'heartbeat',
+  'vote',
+  'pre-vote',
+]);
 
-export class Life {
-  readonly #host: Host;
-  readonly #parts: HostParts;
+export class ReplicaLifecycle {
+  readonly #host: RaftStore;
+  readonly #deps: RaftStoreDeps;
   readonly #factory: ReplicaFactory;
-  readonly #buried: Map<GroupId, ReplicaId>;
+  readonly #tombstones: Map<GroupId, ReplicaId>;
   /** Groups whose local replica is being destroyed. */
-  readonly #ending = new Set<GroupId>();
+  readonly #destroying = new Set<GroupId>();
   readonly #listeners: ((shard: Descriptor) => void)[] = [];
-  #open = false;
-  #askDue: MonoMs;
-  #asked = 0;
+  #started = false;
+  #nextCheckAt: MonoMs;
+  #checkCount = 0;
 
-  constructor(host: Host, parts: HostParts, factory: ReplicaFactory) {
+  constructor(host: RaftStore, deps: RaftStoreDeps, factory: ReplicaFactory) {
     this.#host = host;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#factory = factory;
-    this.#buried = new Map(parts.log.restored.tombstones);
-    for (const [group, replica] of parts.former ?? []) {
-      if (replica > (this.#buried.get(group) ?? 0)) this.#buried.set(group, replica);
+    this.#tombstones = new Map(deps.wal.restored.tombstones);
+    for (const [group, replica] of deps.lostReplicas ?? []) {
+      if (replica > (this.#tombstones.get(group) ?? 0)) this.#tombstones.set(group, replica);
     }
-    this.#askDue = parts.clock.monotonic();
+    this.#nextCheckAt = deps.clock.monotonic();
   }
 
   /** Subscribes to completed membership changes of groups that this node leads. */
-  onPlaced(listener: (shard: Descriptor) => void): void {
+  onMembershipChange(listener: (shard: Descriptor) => void): void {
     this.#listeners.push(listener);
   }
 
   /** Allows messages to create replicas. Call it after all persisted replicas are open. */
-  begin(): void {
-    this.#open = true;
+  start(): void {
+    this.#started = true;
   }
 
   /** Returns the message's recipient, or null if the message was buffered or should be dropped. */
-  meet(from: NodeId, peerMessage: PeerMessage): Replica | null {
+  getOrCreate(from: NodeId, peerMessage: PeerMessage): Replica | null {
     const { group, message } = peerMessage;
-    if (this.#host.splits.keepsFor(from, peerMessage)) return null;
+    if (this.#host.splits.bufferIfPending(from, peerMessage)) return null;
     const replica = this.#host.replicas.get(group);
     if (replica === undefined || replica.self !== message.to) {
-      return MAKES.has(message.kind) ? this.#newcomer(group, message.to) : null;
+      return CREATES_REPLICA.has(message.kind)
+        ? this.#createUninitialized(group, message.to)
+        : null;
     }
     if (message.kind !== 'vote' && message.kind !== 'pre-vote') return replica;
     const candidate = { group, replica: message.from };
-    if (!this.isGone(candidate)) return replica;
-    this.#parts.peers.tellGone(from, candidate);
+    if (!this.isRemoved(candidate)) return replica;
+    this.#deps.peers.notifyRemoved(from, candidate);
     return null;
   }
 
   /**
    * Whether the ID is above the group's tombstone and no older replica is still being destroyed.
    */
-  mayLive(group: GroupId, self: ReplicaId): boolean {
-    return !this.#ending.has(group) && self > (this.#buried.get(group) ?? 0);
+  canCreate(group: GroupId, self: ReplicaId): boolean {
+    return !this.#destroying.has(group) && self > (this.#tombstones.get(group) ?? 0);
   }
 
   /**
    * Tombstones a merge source in memory. The durable tombstone follows once the merge is flushed.
    */
-  forbid({ group, replica }: ReplicaName): void {
-    this.#buried.set(group, replica);
+  markMerged({ group, replica }: ReplicaRef): void {
+    this.#tombstones.set(group, replica);
   }
 
-  isBuried(group: GroupId): boolean {
-    return this.#buried.has(group);
+  hasTombstone(group: GroupId): boolean {
+    return this.#tombstones.has(group);
   }
 
-  #newcomer(group: GroupId, self: ReplicaId): Replica | null {
-    if (!this.#open || !this.mayLive(group, self)) return null;
-    const present = this.#host.replicas.get(group);
-    if (present !== undefined) {
+  #createUninitialized(group: GroupId, self: ReplicaId): Replica | null {
+    if (!this.#started || !this.canCreate(group, self)) return null;
+    const existing = this.#host.replicas.get(group);
+    if (existing !== undefined) {
       // A node holds at most one replica per group, so the older one must have missed its removal.
       // The sender will retry the message.
-      if (present.self < self) this.remove(group, present.self, 'superseded by a newer replica');
+      if (existing.self < self) this.remove(group, existing.self, 'superseded by a newer replica');
       return null;
     }
-    const made = this.#factory.empty(group, self);
-    this.#host.replicas.set(group, made);
-    this.#parts.say('uninitialized replica created', { group, replica: self });
-    return made;
+    const created = this.#factory.uninitialized(group, self);
+    this.#host.replicas.set(group, created);
+    this.#deps.logEvent('uninitialized replica created', { group, replica: self });
+    return created;
   }
 
   /** Whether the replica is a former member, according to the locally applied configuration. */
-  isGone({ group, replica }: ReplicaName): boolean {
+  isRemoved({ group, replica }: ReplicaRef): boolean {
     const descriptor = this.#host.replicas.get(group)?.descriptor;
     if (descriptor === undefined || replica >= descriptor.nextReplica) return false;
     return !descriptor.members.some((member) => member.replica === replica);
@@ -118,21 +125,19 @@ export class Life {
   /**
    * Destroys the local replica if the change removed it. The leader also notifies removed peers.
    */
-  onMembers(group: GroupId, before: readonly Member[]): void {
-    const here = this.#host.replicas.get(group);
-    const leads = here?.leads === true;
+  onConfigApplied(group: GroupId, before: readonly Member[]): void {
+    const local = this.#host.replicas.get(group);
+    const isLeader = local?.isLeader === true;
     // A joint change is reported only when it completes.
-    if (leads && !isJoint(here.descriptor)) {
-      for (const listener of this.#listeners) listener(here.descriptor);
+    if (isLeader && !isJoint(local.descriptor)) {
+      for (const listener of this.#listeners) listener(local.descriptor);
     }
     for (const { replica, node } of before) {
-      if (!this.isGone({ group, replica })) continue;
+      if (!this.isRemoved({ group, replica })) continue;
       if (node === this.#host.node) {
         // Deferred because the replica is in the middle of applying entries.
-        this.#parts.clock.defer(() =>
-          this.remove(group, replica, 'removed by a membership change'),
-        );
-      } else if (leads) this.#parts.peers.tellGone(node, { group, replica });
+        this.#deps.clock.defer(() => this.remove(group, replica, 'removed by a membership change'));
+      } else if (isLeader) this.#deps.peers.notifyRemoved(node, { group, replica });
     }
   }
 
@@ -140,61 +145,62 @@ export class Life {
   remove(group: GroupId, self: ReplicaId, reason: string): void {
     const replica = this.#host.replicas.get(group);
     if (replica === undefined || replica.self !== self) return;
-    this.#parts.say('replica removed', { group, replica: self, reason });
-    this.#ending.add(group);
+    this.#deps.logEvent('replica removed', { group, replica: self, reason });
+    this.#destroying.add(group);
     replica.stop();
     this.#host.replicas.delete(group);
     this.#host.write([{ kind: 'tombstone', group, replica: self }], true, () => {
-      this.#buried.set(group, self);
-      this.#bury(replica).catch((error: unknown) => this.#parts.onFatal(error));
+      this.#tombstones.set(group, self);
+      this.#destroy(replica).catch((error: unknown) => this.#deps.onFatal(error));
     });
   }
 
-  async #bury(replica: Replica): Promise<void> {
-    await replica.end();
-    this.#parts.state.drop(replica.group);
-    this.#ending.delete(replica.group);
+  async #destroy(replica: Replica): Promise<void> {
+    await replica.close();
+    this.#deps.store.drop(replica.group);
+    this.#destroying.delete(replica.group);
   }
 
   /** Polls peers, so that a replica removed during a partition finds out without campaigning. */
   onTick(): void {
-    const now = this.#parts.clock.monotonic();
-    if (now < this.#askDue) return;
-    this.#askDue = (now + ASK_EVERY_MS) as MonoMs;
-    const everybody = this.#asked++ % ASK_ALL === 0;
-    const questions = new Map<NodeId, ReplicaName[]>();
+    const now = this.#deps.clock.monotonic();
+    if (now < this.#nextCheckAt) return;
+    this.#nextCheckAt = (now + REMOVAL_CHECK_INTERVAL_MS) as MonoMs;
+    const checkAll = this.#checkCount++ % FULL_CHECK_PERIOD === 0;
+    const queries = new Map<NodeId, ReplicaRef[]>();
     const leaderless = new Set<GroupId>();
     for (const [group, replica] of this.#host.replicas) {
-      if (replica.leads) continue;
+      if (replica.isLeader) continue;
       if (replica.view().leader === null) leaderless.add(group);
-      else if (!everybody) continue;
-      for (const node of this.#whoKnows(replica)) {
-        const asked = questions.get(node) ?? [];
-        asked.push({ group, replica: replica.self });
-        questions.set(node, asked);
+      else if (!checkAll) continue;
+      for (const node of this.#nodesToQuery(replica)) {
+        const query = queries.get(node) ?? [];
+        query.push({ group, replica: replica.self });
+        queries.set(node, query);
       }
     }
-    for (const [node, replicas] of questions) {
-      this.#parts.peers.askGone(node, replicas, this.onGone);
+    for (const [node, replicas] of queries) {
+      this.#deps.peers.queryRemoved(node, replicas, this.onRemoved);
       // Also ask for the commit index. A replica unaware that a membership change has committed may
       // need the vote of a member that the change demoted and that has a longer log. Neither could
       // win.
       const groups = replicas.map(({ group }) => group).filter((group) => leaderless.has(group));
-      if (groups.length > 0) this.#parts.peers.askApplied(node, groups, this.#onApplied);
+      if (groups.length > 0) this.#deps.peers.queryApplied(node, groups, this.#onApplied);
     }
   }
 
   /** Handles a peer's report that a local replica was removed from its group. */
-  readonly onGone = ({ group, replica }: ReplicaName): void =>
+  readonly onRemoved = ({ group, replica }: ReplicaRef): void =>
     this.remove(group, replica, 'a peer reported its removal');
 
   /** An entry that any member has applied is committed. */
   readonly #onApplied = ({ group, ...entry }: AppliedGroup): void =>
     this.#host.replicas.get(group)?.learnCommit(entry);
 
-  #whoKnows({ group, where }: Replica): readonly NodeId[] {
-    const leader = this.#host.leaders.of(group);
-    const nodes = leader === null ? [...where.nodes, ...this.#host.wishes.homes(group)] : [leader];
+  #nodesToQuery({ group, locations }: Replica): readonly NodeId[] {
+    const leader = this.#host.leaders.get(group);
+    const nodes =
+      leader === null ? [...locations.nodes, ...this.#host.desired.nodes(group)] : [leader];
     return [...new Set(nodes)].filter((node) => node !== this.#host.node);
   }
 }

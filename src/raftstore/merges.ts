@@ -15,47 +15,47 @@ import type { Descriptor, MergeState } from '../common/shard/descriptor.js';
 import { createPrepareMergeRequest } from '../common/shard/merge.js';
 import { isJoint } from '../common/shard/split.js';
 import type { EntryPayload } from '../rpc/codec/entry/types.js';
-import type { Host } from './host.js';
+import type { RaftStore } from './host.js';
 import type { Replica } from './replica/replica.js';
-import type { HostParts } from './types.js';
-import type { MergeWish } from './wishes.js';
+import type { RaftStoreDeps } from './types.js';
+import type { DesiredMerge } from './wishes.js';
 
 /** Asks the metadata group to commit or abort a merge attempt. */
 export type DecisionRequest =
   | { readonly kind: 'commit'; readonly attempt: number; readonly source: Descriptor }
-  | { readonly kind: 'abort'; readonly attempt: number; readonly why: string };
+  | { readonly kind: 'abort'; readonly attempt: number; readonly reason: string };
 
 /** Time allowed for replicating the freeze entry. The source is unavailable while frozen. */
-const FROZEN_MS = 2_000;
-const PATIENCE_MS = 5_000;
+const MAX_FROZEN_MS = 2_000;
+const CATCH_UP_TIMEOUT_MS = 5_000;
 /** Time the target waits for the source to freeze. A source without a leader never does. */
-const HELD_MS = 15_000;
+const MAX_HELD_MS = 15_000;
 /** Added to the delay before the hold for each aborted attempt. */
-const PAUSE_MS = 1_000;
+const RETRY_BACKOFF_MS = 1_000;
 /** Maximum lag, in entries, at which a replica counts as caught up. */
-const MAX_BEHIND = 1_000;
-const ASK_AGAIN_MS = 300;
+const MAX_LAG = 1_000;
+const DECISION_RETRY_MS = 300;
 
 interface Stage {
   readonly name: string;
   readonly since: MonoMs;
 }
 
-export class Merges {
-  readonly #host: Host;
-  readonly #parts: HostParts;
+export class MergeProposer {
+  readonly #host: RaftStore;
+  readonly #deps: RaftStoreDeps;
   #decide: (request: DecisionRequest) => void = () => undefined;
   /** The current merge stage of each shard this node leads, and when it began. */
   readonly #stages = new Map<GroupId, Stage>();
   /** When to retry each group's outstanding proposal or decision request. */
-  readonly #asked = new Map<GroupId, MonoMs>();
+  readonly #retryAt = new Map<GroupId, MonoMs>();
   /** Frozen shards whose freeze entry has not reached all replicas. Their clients are blocked. */
-  readonly #awaited = new Set<GroupId>();
+  readonly #replicatingFreeze = new Set<GroupId>();
   readonly #listeners: ((shard: Descriptor) => void)[] = [];
 
-  constructor(host: Host, parts: HostParts) {
+  constructor(host: RaftStore, deps: RaftStoreDeps) {
     this.#host = host;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /** Sets the function that submits decision requests to the metadata group. */
@@ -64,70 +64,77 @@ export class Merges {
   }
 
   onTick(): void {
-    const now = this.#parts.clock.monotonic();
+    const now = this.#deps.clock.monotonic();
     for (const replica of this.#host.replicas.values()) {
-      const leads = replica.leads && !replica.silent;
-      const wish = leads ? this.#host.wishes.merge(replica.group) : null;
-      if (wish !== null) this.#workOn(replica, wish, now);
+      const isLeader = replica.isLeader && !replica.unavailable;
+      const desired = isLeader ? this.#host.desired.merge(replica.group) : null;
+      if (desired !== null) this.#advance(replica, desired, now);
       else this.#forget(replica);
     }
   }
 
   /** Subscribes to holds, freezes and releases of shards that this node leads. */
-  onPact(listener: (shard: Descriptor) => void): void {
+  onMergeStateChange(listener: (shard: Descriptor) => void): void {
     this.#listeners.push(listener);
   }
 
-  bound(group: GroupId): void {
+  onMergeStepApplied(group: GroupId): void {
     const replica = this.#host.replicas.get(group);
-    if (replica?.leads === true) {
+    if (replica?.isLeader === true) {
       for (const listener of this.#listeners) listener(replica.descriptor);
     }
-    this.onNews();
+    this.scheduleCheck();
   }
 
   /** Re-evaluates all merges without waiting for the next tick. */
-  onNews(): void {
-    this.#parts.clock.defer(() => this.onTick());
+  scheduleCheck(): void {
+    this.#deps.clock.defer(() => this.onTick());
   }
 
   /** Called when a follower replies to an append. */
   onProgress(group: GroupId): void {
-    if (this.#awaited.size > 0 && this.#awaited.has(group)) this.onNews();
+    if (this.#replicatingFreeze.size > 0 && this.#replicatingFreeze.has(group))
+      this.scheduleCheck();
   }
 
-  #forget({ group, core }: Replica): void {
-    this.#awaited.delete(group);
+  #forget({ group, raft }: Replica): void {
+    this.#replicatingFreeze.delete(group);
     if (!this.#stages.delete(group)) return;
-    this.#asked.delete(group);
-    core.setLeaseAllowed(true);
+    this.#retryAt.delete(group);
+    raft.setLeaseAllowed(true);
   }
 
-  #workOn(replica: Replica, wish: MergeWish, now: MonoMs): void {
+  #advance(replica: Replica, desired: DesiredMerge, now: MonoMs): void {
     const { group, descriptor } = replica;
     const { pact } = descriptor;
-    const name = `${wish.attempt} ${wish.phase} ${pact.kind}`;
+    const name = `${desired.attempt} ${desired.phase} ${pact.kind}`;
     const known = this.#stages.get(group);
     const stage = known?.name === name ? known : { name, since: now };
     if (stage !== known) {
       this.#stages.set(group, stage);
-      this.#asked.delete(group);
+      this.#retryAt.delete(group);
     }
-    if (now < (this.#asked.get(group) ?? 0)) return;
-    const waited = now - stage.since;
-    switch (wish.phase) {
+    if (now < (this.#retryAt.get(group) ?? 0)) return;
+    const waitedMs = now - stage.since;
+    switch (desired.phase) {
       case 'hold':
         if (pact.kind === 'held')
-          this.#overdue(group, wish, waited > HELD_MS, 'the source shard did not freeze in time');
-        else if (waited >= wish.tries * PAUSE_MS) this.#bind(replica, wish, 'hold', waited);
+          this.#abortIfTimedOut(
+            group,
+            desired,
+            waitedMs > MAX_HELD_MS,
+            'the source shard did not freeze in time',
+          );
+        else if (waitedMs >= desired.abortedAttempts * RETRY_BACKOFF_MS)
+          this.#prepare(replica, desired, 'hold', waitedMs);
         break;
       case 'freeze':
-        if (pact.kind === 'frozen') this.#maybeCommit(replica, wish, waited);
-        else this.#bind(replica, wish, 'freeze', waited);
+        if (pact.kind === 'frozen') this.#maybeCommit(replica, desired, waitedMs);
+        else this.#prepare(replica, desired, 'freeze', waitedMs);
         break;
       case 'release':
-        if (!isPast(pact, wish.attempt)) {
-          const request = { step: 'release', attempt: wish.attempt } as const;
+        if (!isAttemptFinished(pact, desired.attempt)) {
+          const request = { step: 'release', attempt: desired.attempt } as const;
           this.#propose(replica, {
             kind: 'pact',
             timestamp: this.#host.clusterClock.now(),
@@ -136,8 +143,8 @@ export class Merges {
         }
         break;
       case 'take-over':
-        if (pact.kind === 'held' && pact.attempt === wish.attempt) {
-          const { order: request } = wish;
+        if (pact.kind === 'held' && pact.attempt === desired.attempt) {
+          const { request } = desired;
           this.#propose(replica, {
             kind: 'takeover',
             timestamp: this.#host.clusterClock.now(),
@@ -153,70 +160,80 @@ export class Merges {
   /**
    * Proposes the hold or freeze if all replicas are caught up. A lagging one would stall the merge.
    */
-  #bind(replica: Replica, wish: MergeWish, step: 'hold' | 'freeze', waited: number): void {
-    const { group, descriptor, core } = replica;
-    const why = this.#obstacle(replica);
-    if (why !== null) {
-      this.#overdue(group, wish, waited > PATIENCE_MS, why);
+  #prepare(
+    replica: Replica,
+    desired: DesiredMerge,
+    step: 'hold' | 'freeze',
+    waitedMs: number,
+  ): void {
+    const { group, descriptor, raft } = replica;
+    const reason = this.#findBlocker(replica);
+    if (reason !== null) {
+      this.#abortIfTimedOut(group, desired, waitedMs > CATCH_UP_TIMEOUT_MS, reason);
       return;
     }
-    const { attempt, partner } = wish;
+    const { attempt, partner } = desired;
     const request = createPrepareMergeRequest(descriptor, { step, attempt, partner });
     if (request === null) return;
     // The target may soon own these keys, so the source must stop serving lease reads.
-    if (step === 'freeze') core.setLeaseAllowed(false);
+    if (step === 'freeze') raft.setLeaseAllowed(false);
     this.#propose(replica, { kind: 'pact', timestamp: this.#host.clusterClock.now(), request });
   }
 
-  #maybeCommit(replica: Replica, { attempt }: MergeWish, waited: number): void {
+  #maybeCommit(replica: Replica, { attempt }: DesiredMerge, waitedMs: number): void {
     const { group, descriptor } = replica;
     const { pact } = descriptor;
     if (pact.kind !== 'frozen' || pact.attempt !== attempt) return;
-    const without = replica.view().progress.find(({ match }) => match < pact.at.index);
-    this.#awaited.delete(group);
-    if (without === undefined) {
-      this.#ask(group, { kind: 'commit', attempt, source: descriptor });
+    const lagging = replica.view().progress.find(({ match }) => match < pact.at.index);
+    this.#replicatingFreeze.delete(group);
+    if (lagging === undefined) {
+      this.#requestDecision(group, { kind: 'commit', attempt, source: descriptor });
       return;
     }
-    this.#awaited.add(group);
-    if (waited > FROZEN_MS) {
-      const node = replica.where.nodeOf(without.replica);
-      const why = `node ${node} did not replicate the freeze of shard ${group} in time`;
-      this.#ask(group, { kind: 'abort', attempt, why });
+    this.#replicatingFreeze.add(group);
+    if (waitedMs > MAX_FROZEN_MS) {
+      const node = replica.locations.nodeForReplica(lagging.replica);
+      const reason = `node ${node} did not replicate the freeze of shard ${group} in time`;
+      this.#requestDecision(group, { kind: 'abort', attempt, reason });
     }
   }
 
   /** Returns the reason why the shard cannot be held or frozen now, or null. */
-  #obstacle(replica: Replica): string | null {
+  #findBlocker(replica: Replica): string | null {
     const { group, descriptor } = replica;
     if (isJoint(descriptor)) return `shard ${group} has a membership change in progress`;
     const { progress, lastIndex } = replica.view();
     for (const { replica: self, node } of descriptor.members) {
-      if (!this.#host.beats.alive(node)) return `node ${node} is unreachable`;
-      const member = progress.find((one) => one.replica === self);
-      const follows = member?.state === 'replicate' && lastIndex - member.match <= MAX_BEHIND;
-      if (!follows) return `the replica of shard ${group} on node ${node} is behind`;
+      if (!this.#host.heartbeats.isAlive(node)) return `node ${node} is unreachable`;
+      const member = progress.find((peer) => peer.replica === self);
+      const isCaughtUp = member?.state === 'replicate' && lastIndex - member.match <= MAX_LAG;
+      if (!isCaughtUp) return `the replica of shard ${group} on node ${node} is behind`;
     }
     return null;
   }
 
-  #overdue(group: GroupId, { attempt }: MergeWish, isLate: boolean, why: string): void {
-    if (isLate) this.#ask(group, { kind: 'abort', attempt, why });
+  #abortIfTimedOut(
+    group: GroupId,
+    { attempt }: DesiredMerge,
+    timedOut: boolean,
+    reason: string,
+  ): void {
+    if (timedOut) this.#requestDecision(group, { kind: 'abort', attempt, reason });
   }
 
-  #ask(group: GroupId, request: DecisionRequest): void {
-    this.#asked.set(group, (this.#parts.clock.monotonic() + ASK_AGAIN_MS) as MonoMs);
+  #requestDecision(group: GroupId, request: DecisionRequest): void {
+    this.#retryAt.set(group, (this.#deps.clock.monotonic() + DECISION_RETRY_MS) as MonoMs);
     this.#decide(request);
   }
 
   #propose(replica: Replica, payload: EntryPayload): void {
-    const { electionMs } = this.#parts.limits;
-    this.#asked.set(replica.group, (this.#parts.clock.monotonic() + electionMs) as MonoMs);
-    this.#parts.say('merging', { group: replica.group, step: payload });
-    replica.queue(payload);
+    const { electionMs } = this.#deps.limits;
+    this.#retryAt.set(replica.group, (this.#deps.clock.monotonic() + electionMs) as MonoMs);
+    this.#deps.logEvent('merging', { group: replica.group, step: payload });
+    replica.proposeInternal(payload);
   }
 }
 
 /** Whether the shard has finished this merge attempt or seen a later one. */
-export const isPast = (pact: MergeState, attempt: number): boolean =>
+export const isAttemptFinished = (pact: MergeState, attempt: number): boolean =>
   pact.attempt > attempt || (pact.kind === 'none' && pact.attempt === attempt);

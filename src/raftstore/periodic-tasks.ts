@@ -3,41 +3,41 @@
  * leadership back to the preferred leader.
  */
 import type { GroupId, LogIndex, MonoMs, NodeId, ReplicaId } from '../common/ids.js';
-import { Digests } from './digests.js';
-import type { Host } from './host.js';
-import { Leadership } from './leadership.js';
+import { DigestTracker } from './digests.js';
+import type { RaftStore } from './host.js';
+import { LeaderTransferPolicy } from './leadership.js';
 import type { Replica } from './replica/replica.js';
-import type { DigestReport, HostParts, SpaceLevel } from './types.js';
+import type { DigestReport, DiskSpaceLevel, RaftStoreDeps } from './types.js';
 
 const LEADERSHIP_INTERVAL_MS = 500;
 
 export class PeriodicTasks {
-  readonly digests = new Digests();
-  readonly #host: Host;
-  readonly #parts: HostParts;
-  readonly #leadership = new Leadership();
+  readonly digests = new DigestTracker();
+  readonly #host: RaftStore;
+  readonly #deps: RaftStoreDeps;
+  readonly #leadership = new LeaderTransferPolicy();
   readonly #digestAt = new Map<GroupId, LogIndex>();
   #nextDigestAt: MonoMs;
   #leadershipDue: MonoMs;
   #diskHangs = false;
   /** The node is stopping: it takes nothing back. */
   handingOver = false;
-  #space: SpaceLevel = 'ok';
+  #space: DiskSpaceLevel = 'ok';
 
-  constructor(host: Host, parts: HostParts) {
+  constructor(host: RaftStore, deps: RaftStoreDeps) {
     this.#host = host;
-    this.#parts = parts;
-    const now = parts.clock.monotonic();
-    this.#nextDigestAt = (now + parts.limits.digestEveryMs) as MonoMs;
+    this.#deps = deps;
+    const now = deps.clock.monotonic();
+    this.#nextDigestAt = (now + deps.limits.digestEveryMs) as MonoMs;
     this.#leadershipDue = now;
   }
 
   /** Below the reserve of free space this node leads nothing it can hand over. */
-  setSpace(level: SpaceLevel): void {
+  setSpace(level: DiskSpaceLevel): void {
     this.#space = level;
     const low = this.spaceLow;
-    this.#parts.state.setDiskLow(low);
-    this.#parts.log.setSpaceLow(low);
+    this.#deps.store.setDiskLow(low);
+    this.#deps.wal.setSpaceLow(low);
   }
 
   /** Whether this node may be given leadership. */
@@ -63,28 +63,28 @@ export class PeriodicTasks {
   }
 
   onTick(): void {
-    const now = this.#parts.clock.monotonic();
+    const now = this.#deps.clock.monotonic();
     this.#watchDisk();
     this.#host.expiry.onTick();
     if (now >= this.#nextDigestAt) {
-      this.#nextDigestAt = (now + this.#parts.limits.digestEveryMs) as MonoMs;
+      this.#nextDigestAt = (now + this.#deps.limits.digestEveryMs) as MonoMs;
       this.#proposeDigests();
     }
     if (now >= this.#leadershipDue) {
       this.#leadershipDue = (now + LEADERSHIP_INTERVAL_MS) as MonoMs;
       this.#returnLeaders(now);
     }
-    this.#host.fencing.onTick();
+    this.#host.quarantine.onTick();
   }
 
   /**
    * A frame that takes longer than an election timeout: heartbeats would flow, writes would not.
    */
   #watchDisk(): void {
-    const stalled = this.#parts.log.frameAgeMs() > this.#parts.limits.electionMs;
+    const stalled = this.#deps.wal.frameAgeMs() > this.#deps.limits.electionMs;
     if (stalled === this.#diskHangs) return;
     this.#diskHangs = stalled;
-    this.#parts.say(
+    this.#deps.logEvent(
       stalled ? 'disk write stalled; transferring leadership' : 'the disk answers again',
     );
     this.#judgeFitness();
@@ -92,20 +92,20 @@ export class PeriodicTasks {
 
   #judgeFitness(): void {
     for (const [group, replica] of this.#host.replicas) {
-      if (replica.stopped || replica.fenced) continue;
-      replica.core.setMayLead(this.mayLead);
+      if (replica.stopped || replica.quarantined) continue;
+      replica.raft.setMayLead(this.mayLead);
       this.#host.wake(group);
     }
   }
 
   #proposeDigests(): void {
     for (const [group, replica] of this.#host.replicas) {
-      if (!replica.leads) continue;
+      if (!replica.isLeader) continue;
       const { applied } = replica;
       if (applied <= (this.#digestAt.get(group) ?? 0)) continue;
       // The entry itself moves the index by one: nothing new after it means nothing to compare.
       this.#digestAt.set(group, (applied + 1) as LogIndex);
-      replica.queue({ kind: 'digest', timestamp: this.#host.clusterClock.now() });
+      replica.proposeInternal({ kind: 'digest', timestamp: this.#host.clusterClock.now() });
     }
   }
 
@@ -119,9 +119,9 @@ export class PeriodicTasks {
     if (replica === undefined) return;
     const report: DigestReport = { group, replica: replica.self, index, digest };
     this.onDigestReport(report);
-    const leader = this.#host.leaders.of(group);
+    const leader = this.#host.leaders.get(group);
     if (leader !== null && leader !== this.#host.node)
-      this.#parts.peers.reportDigest(leader, report);
+      this.#deps.peers.reportDigest(leader, report);
   }
 
   onDigestReport(report: DigestReport): void {
@@ -132,30 +132,30 @@ export class PeriodicTasks {
       report,
       voters.map((member) => member.replica),
     );
-    if (!replica.leads) return;
+    if (!replica.isLeader) return;
     for (const other of differing) this.#onDiffers(replica, other, report.index);
   }
 
   #onDiffers(leader: Replica, replica: ReplicaId, index: LogIndex): void {
     const reason = `its digest at index ${index} differs from the majority's`;
-    const node = leader.where.nodeOf(replica);
-    if (replica === leader.self) this.#host.fencing.fence(leader.group, reason);
-    else if (node !== null) this.#parts.peers.fence(node, leader.group, replica, reason);
+    const node = leader.locations.nodeForReplica(replica);
+    if (replica === leader.self) this.#host.quarantine.add(leader.group, reason);
+    else if (node !== null) this.#deps.peers.quarantine(node, leader.group, replica, reason);
   }
 
   #returnLeaders(now: MonoMs): void {
     for (const [group, replica] of this.#host.replicas) {
-      if (!replica.leads || replica.machine === null) continue;
-      const to = this.#leadership.next(
+      if (!replica.isLeader || replica.machine === null) continue;
+      const to = this.#leadership.pickTransferee(
         replica.descriptor,
         replica.view(),
         this.#host.node,
-        this.spaceLow ? this.#otherThanMe(replica) : this.#host.wishes.leader(group),
-        (node) => this.#host.beats.takesLead(node),
+        this.spaceLow ? this.#otherThanMe(replica) : this.#host.desired.leader(group),
+        (node) => this.#host.heartbeats.acceptsLeadership(node),
         now,
       );
       if (to === null) continue;
-      replica.core.transferLeader(to);
+      replica.raft.transferLeader(to);
       this.#host.wake(group);
     }
   }
@@ -164,8 +164,10 @@ export class PeriodicTasks {
   #otherThanMe(replica: Replica): NodeId | null {
     const others = replica.descriptor.members.filter(
       ({ role, node }) =>
-        role === 'voter' && node !== this.#host.node && this.#host.beats.takesLead(node),
+        role === 'voter' &&
+        node !== this.#host.node &&
+        this.#host.heartbeats.acceptsLeadership(node),
     );
-    return others[0]?.node ?? this.#host.wishes.leader(replica.group);
+    return others[0]?.node ?? this.#host.desired.leader(replica.group);
   }
 }

@@ -7,20 +7,20 @@
 import type { Clock } from '../common/clock.js';
 import type { GroupId } from '../common/ids.js';
 
-const FILLED_READS = 8;
-const HOLD_MS = 2;
+const MIN_READS_TO_DELAY = 8;
+const MAX_DELAY_MS = 2;
 
-export class ReadGate {
+export class ReadIndexBatcher {
   readonly #clock: Clock;
   readonly #wake: (group: GroupId) => void;
-  readonly #held = new Set<GroupId>();
+  readonly #delayed = new Set<GroupId>();
   /** The latest batch's number, read count, outstanding rounds and start time. */
   #batch = 0;
   #reads = 0;
   #rounds = 0;
-  #since = 0;
+  #startedAt = 0;
   /** Whether the batch started in this event-loop iteration, so that new rounds still join it. */
-  #begun = false;
+  #batchOpen = false;
   #armed = false;
 
   /** @param wake - Called when a delayed group may start its round. */
@@ -30,28 +30,28 @@ export class ReadGate {
   }
 
   /** Closes the current batch. Rounds started in the same event-loop iteration form one batch. */
-  beginTurn(): void {
-    this.#begun = false;
+  beginIteration(): void {
+    this.#batchOpen = false;
   }
 
   /** Whether the group may start a round now. If not, it is woken later. */
-  mayAsk(group: GroupId): boolean {
-    if (this.#begun || this.#rounds === 0 || this.#reads < FILLED_READS) return true;
-    const left = HOLD_MS - (this.#clock.monotonic() - this.#since);
-    if (left <= 0) return true;
-    this.#held.add(group);
-    this.#arm(left);
+  canStartRound(group: GroupId): boolean {
+    if (this.#batchOpen || this.#rounds === 0 || this.#reads < MIN_READS_TO_DELAY) return true;
+    const remainingMs = MAX_DELAY_MS - (this.#clock.monotonic() - this.#startedAt);
+    if (remainingMs <= 0) return true;
+    this.#delayed.add(group);
+    this.#arm(remainingMs);
     return false;
   }
 
   /** Registers a round and returns the batch number to pass to `endRound`. */
-  begin(reads: number): number {
-    if (!this.#begun) {
-      this.#begun = true;
+  startRound(reads: number): number {
+    if (!this.#batchOpen) {
+      this.#batchOpen = true;
       this.#batch++;
       this.#reads = 0;
       this.#rounds = 0;
-      this.#since = this.#clock.monotonic();
+      this.#startedAt = this.#clock.monotonic();
     }
     this.#reads += reads;
     this.#rounds++;
@@ -59,15 +59,15 @@ export class ReadGate {
   }
 
   /** Called when a round is confirmed or lost. */
-  end(batch: number): void {
+  endRound(batch: number): void {
     if (batch === this.#batch && --this.#rounds === 0) this.#release();
   }
 
   #release(): void {
-    if (this.#held.size === 0) return;
-    const held = [...this.#held];
-    this.#held.clear();
-    for (const group of held) this.#wake(group);
+    if (this.#delayed.size === 0) return;
+    const delayed = [...this.#delayed];
+    this.#delayed.clear();
+    for (const group of delayed) this.#wake(group);
   }
 
   #arm(ms: number): void {

@@ -3,55 +3,55 @@
  * time. It tracks no proposals, because the descriptor shows which changes were applied.
  */
 import { META_GROUP, type MonoMs } from '../common/ids.js';
-import type { Host } from './host.js';
+import type { RaftStore } from './host.js';
 import type { Replica } from './replica/replica.js';
-import { nextStep, type Placement } from './steps.js';
-import type { HostParts } from './types.js';
+import { nextMembershipStep, type Placement } from './steps.js';
+import type { RaftStoreDeps } from './types.js';
 
 /** Polling interval when idle. During a move, the reconciler runs on every tick. */
-const EVERY_MS = 200;
+const IDLE_INTERVAL_MS = 200;
 
-export class Reconciler {
-  readonly #host: Host;
-  readonly #parts: HostParts;
-  #due: MonoMs;
+export class PlacementReconciler {
+  readonly #host: RaftStore;
+  readonly #deps: RaftStoreDeps;
+  #nextCheckAt: MonoMs;
 
-  constructor(host: Host, parts: HostParts) {
+  constructor(host: RaftStore, deps: RaftStoreDeps) {
     this.#host = host;
-    this.#parts = parts;
-    this.#due = parts.clock.monotonic();
+    this.#deps = deps;
+    this.#nextCheckAt = deps.clock.monotonic();
   }
 
   /** Runs the reconciler on the next tick. */
-  onNews(): void {
-    this.#due = this.#parts.clock.monotonic();
+  scheduleCheck(): void {
+    this.#nextCheckAt = this.#deps.clock.monotonic();
   }
 
   onTick(): void {
-    const now = this.#parts.clock.monotonic();
-    if (now < this.#due) return;
+    const now = this.#deps.clock.monotonic();
+    if (now < this.#nextCheckAt) return;
     let busy = false;
     for (const replica of this.#host.replicas.values()) {
-      if (!replica.leads || replica.silent) continue;
-      const wanted = this.#host.wishes.members(replica.group);
-      if (wanted === null) continue;
-      this.#workOn(replica, wanted);
+      if (!replica.isLeader || replica.unavailable) continue;
+      const desired = this.#host.desired.members(replica.group);
+      if (desired === null) continue;
+      this.#reconcile(replica, desired);
       // The metadata group always has a desired placement, even when nothing is moving.
       busy ||= replica.group !== META_GROUP;
     }
-    this.#due = (busy ? now : now + EVERY_MS) as MonoMs;
+    this.#nextCheckAt = (busy ? now : now + IDLE_INTERVAL_MS) as MonoMs;
   }
 
-  #workOn(replica: Replica, wanted: readonly Placement[]): void {
+  #reconcile(replica: Replica, desired: readonly Placement[]): void {
     const { group, descriptor } = replica;
-    const step = nextStep(wanted, {
+    const step = nextMembershipStep(desired, {
       descriptor,
       progress: replica.view().progress,
-      alive: (node) => this.#host.beats.alive(node),
+      isAlive: (node) => this.#host.heartbeats.isAlive(node),
     });
     if (step === null) return;
     const { change, placed } = step;
     const proposal = this.#host.changeMembers(group, change, placed);
-    if (proposal.ok) this.#parts.say('membership change proposed', { group, change, placed });
+    if (proposal.ok) this.#deps.logEvent('membership change proposed', { group, change, placed });
   }
 }

@@ -14,17 +14,17 @@ import type { ConfState, InitialState } from '../raft/types.js';
 import type { RestoredGroup } from '../storage/wal/log.js';
 import { Replica } from './replica/replica.js';
 import type { ReplicaHost } from './replica/types.js';
-import type { HostLimits, HostParts } from './types.js';
+import type { RaftStoreDeps, RaftStoreLimits } from './types.js';
 
-type Held = Pick<InitialState, 'hardState' | 'floor' | 'entries'>;
+type LogState = Pick<InitialState, 'hardState' | 'floor' | 'entries'>;
 
-const NOTHING: Held = {
+const EMPTY_LOG: LogState = {
   hardState: { term: ZERO_TERM, vote: null, commit: ZERO_INDEX },
   floor: { index: ZERO_INDEX, term: ZERO_TERM },
   entries: [],
 };
 /** A replica with an empty configuration never campaigns, but it votes and acknowledges appends. */
-const NOBODY: ConfState = {
+const NO_MEMBERS: ConfState = {
   voters: [],
   outgoing: [],
   learners: [],
@@ -32,18 +32,18 @@ const NOBODY: ConfState = {
   autoLeave: false,
 };
 
-interface Named {
+interface ReplicaIdentity {
   readonly group: GroupId;
   readonly self: ReplicaId;
 }
 
 export class ReplicaFactory {
-  readonly #parts: HostParts;
+  readonly #deps: RaftStoreDeps;
   readonly #host: ReplicaHost;
   readonly #random: Prng;
 
-  constructor(parts: HostParts, host: ReplicaHost, random: Prng) {
-    this.#parts = parts;
+  constructor(deps: RaftStoreDeps, host: ReplicaHost, random: Prng) {
+    this.#deps = deps;
     this.#host = host;
     this.#random = random;
   }
@@ -53,32 +53,32 @@ export class ReplicaFactory {
    *
    * @param isBootstrap - Whether its log was created during this start.
    */
-  async stored(group: GroupId, newborn: boolean): Promise<Replica> {
-    const { state, log, openMachine } = this.#parts;
+  async fromStore(group: GroupId, isBootstrap: boolean): Promise<Replica> {
+    const { store, wal, openMachine } = this.#deps;
     // Release flushed entries now. An idle shard never flushes again, so the WAL would keep
     // rewriting them.
-    const { index, term } = state.flushed(group);
-    log.release(group, index, term);
-    return this.living(group, await openMachine(group, state.shard(group)), newborn);
+    const { index, term } = store.flushed(group);
+    wal.release(group, index, term);
+    return this.fromStateMachine(group, await openMachine(group, store.shard(group)), isBootstrap);
   }
 
-  living(group: GroupId, machine: StateMachine, newborn: boolean): Replica {
-    const { log } = this.#parts;
+  fromStateMachine(group: GroupId, machine: StateMachine, isBootstrap: boolean): Replica {
+    const { wal } = this.#deps;
     const { descriptor } = machine.state;
-    const held = log.held(group) ?? (newborn ? bornAt(descriptor) : undefined);
-    assert(held !== undefined, `group ${group} has a descriptor but no log`);
+    const logState = wal.held(group) ?? (isBootstrap ? initialLogState(descriptor) : undefined);
+    assert(logState !== undefined, `group ${group} has a descriptor but no log`);
     // The store has lost entries that the log has already compacted. Only a snapshot can repair
     // that.
-    const storeLost = descriptor.applied.index < held.floor.index;
+    const storeLost = descriptor.applied.index < logState.floor.index;
     const restored: InitialState = {
-      hardState: held.hardState,
-      floor: held.floor,
-      entries: held.entries,
-      applied: storeLost ? held.floor.index : descriptor.applied.index,
+      hardState: logState.hardState,
+      floor: logState.floor,
+      entries: logState.entries,
+      applied: storeLost ? logState.floor.index : descriptor.applied.index,
       members: toRaftMembers(descriptor),
     };
-    const replica = this.#make({ group, self: descriptor.replica }, restored, machine);
-    if (descriptor.state === 'fenced' || storeLost) replica.fence();
+    const replica = this.#create({ group, self: descriptor.replica }, restored, machine);
+    if (descriptor.state === 'fenced' || storeLost) replica.quarantine();
     return replica;
   }
 
@@ -86,21 +86,25 @@ export class ReplicaFactory {
    * Opens a replica found only in the WAL. If its log has been initialized, it is quarantined so
    * that it requests a snapshot. Otherwise it stays uninitialized.
    */
-  logged({ group, replica: self, hardState, floor, entries }: RestoredGroup): Replica {
-    const restored = { hardState, floor, entries, applied: floor.index, members: NOBODY };
-    const replica = this.#make({ group, self }, restored, null);
-    if (floor.index > ZERO_INDEX) replica.fence();
+  fromWal({ group, replica: self, hardState, floor, entries }: RestoredGroup): Replica {
+    const restored = { hardState, floor, entries, applied: floor.index, members: NO_MEMBERS };
+    const replica = this.#create({ group, self }, restored, null);
+    if (floor.index > ZERO_INDEX) replica.quarantine();
     return replica;
   }
 
-  empty(group: GroupId, self: ReplicaId): Replica {
-    const restored = { ...NOTHING, applied: ZERO_INDEX, members: NOBODY };
-    return this.#make({ group, self }, restored, null);
+  uninitialized(group: GroupId, self: ReplicaId): Replica {
+    const restored = { ...EMPTY_LOG, applied: ZERO_INDEX, members: NO_MEMBERS };
+    return this.#create({ group, self }, restored, null);
   }
 
-  #make({ group, self }: Named, restored: InitialState, machine: StateMachine | null): Replica {
-    const { state, log, limits, trace } = this.#parts;
-    const core = createRaft(
+  #create(
+    { group, self }: ReplicaIdentity,
+    restored: InitialState,
+    machine: StateMachine | null,
+  ): Replica {
+    const { store, wal, limits, trace } = this.#deps;
+    const raft = createRaft(
       raftConfig(limits, group, self),
       restored,
       this.#random,
@@ -109,18 +113,18 @@ export class ReplicaFactory {
     return new Replica({
       group,
       self,
-      core,
+      raft,
       machine,
       host: this.#host,
       limits,
-      recentLog: (from, to, maxBytes) => log.recent(group, from, to, maxBytes),
-      readLog: (from, to, maxBytes) => log.entries(group, from, to, maxBytes),
-      saturated: () => state.saturated,
+      recentLog: (from, to, maxBytes) => wal.recent(group, from, to, maxBytes),
+      readLog: (from, to, maxBytes) => wal.entries(group, from, to, maxBytes),
+      saturated: () => store.saturated,
     });
   }
 }
 
-function raftConfig(limits: HostLimits, group: GroupId, self: ReplicaId): RaftConfig {
+function raftConfig(limits: RaftStoreLimits, group: GroupId, self: ReplicaId): RaftConfig {
   const ticks = (ms: number): number => Math.max(1, Math.round(ms / limits.tickMs));
   return {
     self,
@@ -140,7 +144,7 @@ function raftConfig(limits: HostLimits, group: GroupId, self: ReplicaId): RaftCo
   };
 }
 
-function bornAt(descriptor: Descriptor): Held {
+function initialLogState(descriptor: Descriptor): LogState {
   const { index, term } = descriptor.applied;
   return { hardState: { term, vote: null, commit: index }, floor: { index, term }, entries: [] };
 }

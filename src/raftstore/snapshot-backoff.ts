@@ -5,41 +5,41 @@
  */
 import type { Clock } from '../common/clock.js';
 
-const FIRST_WAIT_MS = 1_000;
-const LONGEST_WAIT_MS = 15_000;
+const INITIAL_DELAY_MS = 1_000;
+const MAX_DELAY_MS = 15_000;
 
 /** Whether the error is a `SnapshotError` caused by the receiver's rejection. */
-export const isRefusal = (error: unknown): boolean =>
+export const isRejection = (error: unknown): boolean =>
   (error as { readonly outcome?: unknown } | null)?.outcome === 'refused';
 
 export class SnapshotBackoff {
   readonly #clock: Clock;
   /** Keyed by group and receiver. */
-  readonly #waits = new Map<string, number>();
-  readonly #waiting = new Map<string, { readonly due: number; readonly tell: () => void }>();
+  readonly #nextDelayMs = new Map<string, number>();
+  readonly #pending = new Map<string, { readonly reportAt: number; readonly report: () => void }>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
   /** Schedules `report` after a rejection. The first in a series is reported immediately. */
-  add(key: string, tell: () => void): void {
-    const wait = this.#waits.get(key) ?? 0;
-    this.#waits.set(key, Math.min(Math.max(FIRST_WAIT_MS, 2 * wait), LONGEST_WAIT_MS));
-    if (wait === 0) tell();
-    else this.#waiting.set(key, { due: this.#clock.monotonic() + wait, tell });
+  add(key: string, report: () => void): void {
+    const delayMs = this.#nextDelayMs.get(key) ?? 0;
+    this.#nextDelayMs.set(key, Math.min(Math.max(INITIAL_DELAY_MS, 2 * delayMs), MAX_DELAY_MS));
+    if (delayMs === 0) report();
+    else this.#pending.set(key, { reportAt: this.#clock.monotonic() + delayMs, report });
   }
 
   /** Call after any outcome other than a rejection. */
-  forget(key: string): void {
-    this.#waits.delete(key);
+  reset(key: string): void {
+    this.#nextDelayMs.delete(key);
   }
 
   onTick(): void {
-    for (const [key, { due, tell }] of this.#waiting) {
-      if (this.#clock.monotonic() < due) continue;
-      this.#waiting.delete(key);
-      tell();
+    for (const [key, { reportAt, report }] of this.#pending) {
+      if (this.#clock.monotonic() < reportAt) continue;
+      this.#pending.delete(key);
+      report();
     }
   }
 }

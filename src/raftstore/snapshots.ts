@@ -13,43 +13,43 @@ import type { SnapshotHeader, SnapshotSink, Transport } from '../rpc/transport/t
 import type { IncomingSnapshot } from '../storage/store/snapshot-types.js';
 import type { NodeState } from '../storage/store/types.js';
 import type { Log } from '../storage/wal/log.js';
-import { ArrivalRoom, type RoomParts } from './arrival-room.js';
-import type { Received } from './replica/installation.js';
+import { type DiskSpaceDeps, SnapshotSpaceGuard } from './arrival-room.js';
+import type { ReceivedSnapshot } from './replica/installation.js';
 import type { Replica } from './replica/replica.js';
-import { isRefusal, SnapshotBackoff } from './snapshot-backoff.js';
-import { Tails } from './tails.js';
+import { isRejection, SnapshotBackoff } from './snapshot-backoff.js';
+import { LogRetention } from './tails.js';
 
-const MOVED = 'this replica is no longer the leader';
+const NOT_LEADER = 'this replica is no longer the leader';
 
-export interface SnapshotParts {
-  readonly state: NodeState;
-  readonly log: Log;
+export interface SnapshotManagerDeps {
+  readonly store: NodeState;
+  readonly wal: Log;
   readonly transport: Transport;
   readonly replica: (group: GroupId) => Replica | undefined;
   readonly openMachine: (group: GroupId, descriptor: Descriptor) => Promise<StateMachine>;
-  readonly say: (line: string, fields?: Record<string, unknown>) => void;
+  readonly logEvent: (message: string, fields?: Record<string, unknown>) => void;
   /** Throttles snapshots to learners, which no quorum is waiting for. */
-  readonly pace: RateLimiter;
-  readonly room: RoomParts;
+  readonly rateLimiter: RateLimiter;
+  readonly diskSpace: DiskSpaceDeps;
   readonly wake: (group: GroupId) => void;
-  readonly alive: (node: NodeId) => boolean;
+  readonly isAlive: (node: NodeId) => boolean;
 }
 
-export class Snapshots {
-  readonly #parts: SnapshotParts;
+export class SnapshotManager {
+  readonly #deps: SnapshotManagerDeps;
   /** Bytes sent so far, by group and receiver. */
   readonly #sending = new Map<string, number>();
-  readonly #tails: Tails;
+  readonly #retention: LogRetention;
   readonly #backoff: SnapshotBackoff;
 
-  constructor(parts: SnapshotParts) {
-    this.#parts = parts;
-    this.#backoff = new SnapshotBackoff(parts.room.clock);
-    this.#tails = new Tails(parts);
+  constructor(deps: SnapshotManagerDeps) {
+    this.#deps = deps;
+    this.#backoff = new SnapshotBackoff(deps.diskSpace.clock);
+    this.#retention = new LogRetention(deps);
   }
 
   onTick(): void {
-    this.#tails.onTick();
+    this.#retention.onTick();
     this.#backoff.onTick();
   }
 
@@ -60,22 +60,22 @@ export class Snapshots {
     this.#sending.set(key, 0);
     const report = (outcome: 'installed' | 'failed'): void => {
       this.#sending.delete(key);
-      const replica = this.#parts.replica(group);
+      const replica = this.#deps.replica(group);
       if (replica === undefined || replica.stopped) return;
-      replica.core.reportSnapshot(to, outcome);
-      this.#parts.wake(group);
+      replica.raft.reportSnapshot(to, outcome);
+      this.#deps.wake(group);
     };
     this.#stream(group, to).then(
       () => {
-        this.#tails.end(group, to, 'installed');
-        this.#backoff.forget(key);
+        this.#retention.end(group, to, 'installed');
+        this.#backoff.reset(key);
         report('installed');
       },
       (error: unknown) => {
-        this.#parts.say('failed to send snapshot', { group, to, error: String(error) });
-        this.#tails.end(group, to, 'failed');
-        if (isRefusal(error)) return this.#backoff.add(key, () => report('failed'));
-        this.#backoff.forget(key);
+        this.#deps.logEvent('failed to send snapshot', { group, to, error: String(error) });
+        this.#retention.end(group, to, 'failed');
+        if (isRejection(error)) return this.#backoff.add(key, () => report('failed'));
+        this.#backoff.reset(key);
         report('failed');
       },
     );
@@ -87,22 +87,22 @@ export class Snapshots {
   }
 
   /** Metadata snapshots are never throttled: they are small and a node cannot work without them. */
-  #isNew(group: GroupId, to: ReplicaId): boolean {
-    const members = this.#parts.replica(group)?.descriptor.members ?? [];
+  #isThrottled(group: GroupId, to: ReplicaId): boolean {
+    const members = this.#deps.replica(group)?.descriptor.members ?? [];
     return (
       group !== META_GROUP &&
       members.some(({ replica, role }) => replica === to && role === 'learner')
     );
   }
 
-  async *#counted(
+  async *#meterChunks(
     group: GroupId,
     to: ReplicaId,
     chunks: AsyncIterable<Uint8Array>,
   ): AsyncIterable<Uint8Array> {
-    const isNew = this.#isNew(group, to);
+    const isThrottled = this.#isThrottled(group, to);
     for await (const chunk of chunks) {
-      if (isNew) await this.#parts.pace.take(chunk.length);
+      if (isThrottled) await this.#deps.rateLimiter.take(chunk.length);
       yield chunk;
       const key = `${group}:${to}`;
       this.#sending.set(key, (this.#sending.get(key) ?? 0) + chunk.length);
@@ -110,20 +110,20 @@ export class Snapshots {
   }
 
   async #stream(group: GroupId, to: ReplicaId): Promise<void> {
-    const { state, transport } = this.#parts;
-    const replica = this.#parts.replica(group);
-    const node = replica?.where.nodeOf(to) ?? null;
+    const { store, transport } = this.#deps;
+    const replica = this.#deps.replica(group);
+    const node = replica?.locations.nodeForReplica(to) ?? null;
     if (replica === undefined || node === null)
       throw new Error('the snapshot recipient is not a member');
     const { role, term } = replica.view();
-    if (role !== 'leader') throw new Error(MOVED);
-    const outgoing = await state.snapshot(group);
+    if (role !== 'leader') throw new Error(NOT_LEADER);
+    const outgoing = await store.snapshot(group);
     const { descriptor } = outgoing;
-    this.#tails.begin(group, to, descriptor.applied.index);
+    this.#retention.begin(group, to, descriptor.applied.index);
     try {
       // The term may have changed during the flush, and the receiver treats the sender as the
       // leader.
-      if (replica.view().term !== term) throw new Error(MOVED);
+      if (replica.view().term !== term) throw new Error(NOT_LEADER);
       const header: SnapshotHeader = {
         group,
         from: replica.self,
@@ -132,10 +132,10 @@ export class Snapshots {
         index: descriptor.applied.index,
         indexTerm: descriptor.applied.term,
         formatVersion: descriptor.formatVersion,
-        descriptor: state.encodeDescriptor(descriptor),
+        descriptor: store.encodeDescriptor(descriptor),
         dataBytes: replica.machine?.state.counts().bytes ?? 0,
       };
-      const chunks = this.#counted(group, to, outgoing.chunks);
+      const chunks = this.#meterChunks(group, to, outgoing.chunks);
       await transport.sendSnapshot(node, header, chunks, () => outgoing.summary());
     } finally {
       await outgoing.close();
@@ -144,39 +144,39 @@ export class Snapshots {
 
   receive(from: NodeId, header: SnapshotHeader): SnapshotSink {
     const { group } = header;
-    const replica = this.#parts.replica(group);
+    const replica = this.#deps.replica(group);
     if (replica === undefined || replica.self !== header.to || replica.stopped) {
       throw new Error(`replica ${header.to} of group ${group} is not on this node`);
     }
-    this.#parts.say('receiving a snapshot', { group, from, index: header.index });
-    const incoming = this.#parts.state.receive(group, header.to, header.descriptor);
-    const room = new ArrivalRoom(this.#parts.room, {
+    this.#deps.logEvent('receiving a snapshot', { group, from, index: header.index });
+    const incoming = this.#deps.store.receive(group, header.to, header.descriptor);
+    const spaceGuard = new SnapshotSpaceGuard(this.#deps.diskSpace, {
       dataBytes: header.dataBytes,
       replacedBytes: replica.machine?.state.counts().bytes ?? 0,
     });
     // Once `finish` starts, an abort must not delete the data: its WAL record may already be
     // durable.
-    let ending = false;
-    let broken: string | null = null;
+    let finishing = false;
+    let abortReason: string | null = null;
     return {
       chunk: (bytes) =>
-        orDeleted(incoming, async () => {
-          await room.take(bytes.length);
+        abortOnError(incoming, async () => {
+          await spaceGuard.admit(bytes.length);
           await incoming.chunk(bytes);
         }),
       finish: async (summary) => {
-        ending = true;
-        const descriptor = await orDeleted(incoming, () => incoming.finish(summary));
-        if (broken !== null) {
+        finishing = true;
+        const descriptor = await abortOnError(incoming, () => incoming.finish(summary));
+        if (abortReason !== null) {
           await incoming.abort();
-          throw new Error(broken);
+          throw new Error(abortReason);
         }
         await this.#offer(replica, header, descriptor, incoming);
-        this.#parts.say('snapshot installed', { group, index: header.index });
+        this.#deps.logEvent('snapshot installed', { group, index: header.index });
       },
       abort(reason) {
-        broken = reason;
-        if (!ending) incoming.abort().catch(() => undefined);
+        abortReason = reason;
+        if (!finishing) incoming.abort().catch(() => undefined);
       },
     };
   }
@@ -188,9 +188,9 @@ export class Snapshots {
     incoming: IncomingSnapshot,
   ): Promise<void> {
     const { group, index, indexTerm } = header;
-    const encoded = this.#parts.state.encodeDescriptor(descriptor);
+    const encoded = this.#deps.store.encodeDescriptor(descriptor);
     return new Promise((resolve, reject) => {
-      const received: Received = {
+      const received: ReceivedSnapshot = {
         record: {
           kind: 'snapshot',
           group,
@@ -201,12 +201,12 @@ export class Snapshots {
           keepsAbove: false,
           descriptor: encoded,
         },
-        install: () => this.#parts.openMachine(group, descriptor),
-        refused(reason) {
+        install: () => this.#deps.openMachine(group, descriptor),
+        onRejected(reason) {
           incoming.abort().then(() => reject(new Error(reason)), reject);
         },
-        installed: resolve,
-        failed: reject,
+        onInstalled: resolve,
+        onFailed: reject,
       };
       const message: MessageOf<'snapshot'> = {
         kind: 'snapshot',
@@ -216,13 +216,13 @@ export class Snapshots {
         floor: { index, term: indexTerm },
         members: toRaftMembers(descriptor),
       };
-      replica.offer(received, message);
+      replica.offerSnapshot(received, message);
     });
   }
 }
 
 /** Deletes the partial snapshot on failure, before the sender sees the error and retries. */
-async function orDeleted<T>(incoming: IncomingSnapshot, work: () => Promise<T>): Promise<T> {
+async function abortOnError<T>(incoming: IncomingSnapshot, work: () => Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (error) {

@@ -16,184 +16,193 @@ import type { AppliedSplit, CommittedEntry, StateMachine } from '../kv/types.js'
 import { decodeEntry } from '../rpc/codec/entry/codec.js';
 import type { PeerMessage } from '../rpc/transport/transport.js';
 import type { LogRecord } from '../storage/wal/log.js';
-import type { Host } from './host.js';
+import type { RaftStore } from './host.js';
 import type { Replica } from './replica/replica.js';
 import type { ReplicaFactory } from './replica-factory.js';
-import type { HostParts } from './types.js';
+import type { RaftStoreDeps } from './types.js';
 
 /** Per pending child. Enough for the few milliseconds it takes to open. */
-const MAX_KEPT = 64;
+const MAX_BUFFERED_MESSAGES = 64;
 
 /** A split child between steps 1 and 3. */
-interface Birth {
+interface PendingChild {
   /** Messages to deliver once the child is open. */
-  readonly kept: { readonly from: NodeId; readonly message: PeerMessage }[];
+  readonly buffered: { readonly from: NodeId; readonly message: PeerMessage }[];
   /** Whether step 3 has started. */
-  opens: boolean;
+  opening: boolean;
 }
 
-export interface SplitNews {
+export interface SplitEvent {
   readonly parent: Descriptor;
   readonly child: Descriptor;
   /** Whether this node leads the parent. */
-  readonly leads: boolean;
+  readonly isLeader: boolean;
 }
 
-export class Splits {
-  readonly #host: Host;
-  readonly #parts: HostParts;
+export class SplitManager {
+  readonly #host: RaftStore;
+  readonly #deps: RaftStoreDeps;
   readonly #factory: ReplicaFactory;
-  readonly #listeners: ((split: SplitNews) => void)[] = [];
+  readonly #listeners: ((split: SplitEvent) => void)[] = [];
   /**
    * Messages for these groups, typically vote requests, are buffered and must not create replicas.
    */
-  readonly #births = new Map<GroupId, Birth>();
+  readonly #pendingChildren = new Map<GroupId, PendingChild>();
   /** When to retry each group's outstanding split proposal. */
-  readonly #proposed = new Map<GroupId, MonoMs>();
+  readonly #retryAt = new Map<GroupId, MonoMs>();
 
-  constructor(host: Host, parts: HostParts, factory: ReplicaFactory) {
+  constructor(host: RaftStore, deps: RaftStoreDeps, factory: ReplicaFactory) {
     this.#host = host;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#factory = factory;
   }
 
   /** Subscribes to splits applied on this node. */
-  onSplit(listener: (split: SplitNews) => void): void {
+  onSplit(listener: (split: SplitEvent) => void): void {
     this.#listeners.push(listener);
   }
 
   /** Buffers the message and returns true if it is for a child that is not open yet. */
-  keepsFor(from: NodeId, message: PeerMessage): boolean {
-    const kept = this.#births.get(message.group)?.kept;
-    if (kept === undefined) return false;
+  bufferIfPending(from: NodeId, message: PeerMessage): boolean {
+    const buffered = this.#pendingChildren.get(message.group)?.buffered;
+    if (buffered === undefined) return false;
     // Dropping the excess is safe because Raft retransmits.
-    if (kept.length < MAX_KEPT) kept.push({ from, message });
+    if (buffered.length < MAX_BUFFERED_MESSAGES) buffered.push({ from, message });
     return true;
   }
 
-  #born(group: GroupId, replica: Replica): void {
-    const kept = this.#births.get(group)?.kept ?? [];
-    this.#births.delete(group);
+  #registerChild(group: GroupId, replica: Replica): void {
+    const buffered = this.#pendingChildren.get(group)?.buffered ?? [];
+    this.#pendingChildren.delete(group);
     this.#host.replicas.set(group, replica);
-    if (kept.length === 0) return;
+    if (buffered.length === 0) return;
     // Deferred because the parent is in the middle of applying entries.
-    this.#parts.clock.defer(() => {
-      for (const { from, message } of kept) this.#host.onMessages(from, [message]);
+    this.#deps.clock.defer(() => {
+      for (const { from, message } of buffered) this.#host.onMessages(from, [message]);
     });
   }
 
   onTick(): void {
-    const now = this.#parts.clock.monotonic();
+    const now = this.#deps.clock.monotonic();
     for (const replica of this.#host.replicas.values()) {
-      if (replica.leads && !replica.silent) this.#maybePropose(replica, now);
+      if (replica.isLeader && !replica.unavailable) this.#maybePropose(replica, now);
     }
   }
 
   #maybePropose(replica: Replica, now: MonoMs): void {
-    const { group, core, descriptor } = replica;
-    const cut = this.#host.wishes.cut(group);
-    const isOld = cut === null || descriptor.pact.attempt >= cut.attempt;
-    const request = isOld ? null : createSplitRequest(descriptor, cut.at, cut.child);
+    const { group, raft, descriptor } = replica;
+    const desired = this.#host.desired.split(group);
+    const isObsolete = desired === null || descriptor.pact.attempt >= desired.attempt;
+    const request = isObsolete ? null : createSplitRequest(descriptor, desired.at, desired.child);
     if (request === null) {
-      if (this.#proposed.delete(group)) core.setLeaseAllowed(true);
+      if (this.#retryAt.delete(group)) raft.setLeaseAllowed(true);
       return;
     }
-    if (now < (this.#proposed.get(group) ?? 0)) return;
-    this.#proposed.set(group, (now + this.#parts.limits.electionMs) as MonoMs);
+    if (now < (this.#retryAt.get(group) ?? 0)) return;
+    this.#retryAt.set(group, (now + this.#deps.limits.electionMs) as MonoMs);
     // The child may soon elect another leader and modify keys that this lease covers.
-    core.setLeaseAllowed(false);
-    this.#parts.say('splitting a shard', { group, at: request.at, child: request.child });
-    replica.queue({ kind: 'split', timestamp: this.#host.clusterClock.now(), request });
+    raft.setLeaseAllowed(false);
+    this.#deps.logEvent('splitting a shard', { group, at: request.at, child: request.child });
+    replica.proposeInternal({ kind: 'split', timestamp: this.#host.clusterClock.now(), request });
   }
 
   /** Step 1. The parent applies nothing until the returned promise, if any, resolves. */
-  before(parent: Descriptor, entry: CommittedEntry): Promise<void> | undefined {
+  beforeApply(parent: Descriptor, entry: CommittedEntry): Promise<void> | undefined {
     const payload = entry.payload ?? decodeEntry(entry.bytes);
     const plan = payload.kind === 'split' ? planSplit(parent, payload.request) : null;
     if (plan === null) return undefined;
     const { shard: group, replica: self } = plan.child;
-    if (this.#parts.state.descriptors.has(group)) return undefined;
-    const present = this.#host.replicas.get(group);
-    if (!this.#host.life.mayLive(group, self) || (present && present.self !== self)) {
+    if (this.#deps.store.descriptors.has(group)) return undefined;
+    const existing = this.#host.replicas.get(group);
+    if (!this.#host.lifecycle.canCreate(group, self) || (existing && existing.self !== self)) {
       return undefined;
     }
-    return this.#begin(plan.child, present);
+    return this.#initChildLog(plan.child, existing);
   }
 
-  async #begin(child: Descriptor, present: Replica | undefined): Promise<void> {
-    const { state, log } = this.#parts;
+  async #initChildLog(child: Descriptor, existing: Replica | undefined): Promise<void> {
+    const { store, wal } = this.#deps;
     const { shard: group, replica, applied } = child;
-    this.#births.set(group, { kept: [], opens: false });
-    if (present !== undefined) {
-      present.stop();
+    this.#pendingChildren.set(group, { buffered: [], opening: false });
+    if (existing !== undefined) {
+      existing.stop();
       this.#host.replicas.delete(group);
-      await present.end();
+      await existing.close();
     }
-    const own = { group, replica };
+    const identity = { group, replica };
     const { index, term } = applied;
-    const held = log.held(group);
-    const born = { term, vote: null, commit: index };
+    const logState = wal.held(group);
+    const initial = { term, vote: null, commit: index };
     const records: LogRecord[] = [];
-    if ((held?.floor.index ?? 0) < index) records.push({ kind: 'floor', ...own, index, term });
+    if ((logState?.floor.index ?? 0) < index)
+      records.push({ kind: 'floor', ...identity, index, term });
     // Preserve any term and vote from the uninitialized replica. This write makes them durable.
-    const promised = held !== null && held.hardState.term >= term ? held.hardState : born;
-    const commit = promised.commit > index ? promised.commit : index;
-    records.push({ kind: 'hard-state', ...own, state: { ...promised, commit } });
+    const hardState =
+      logState !== null && logState.hardState.term >= term ? logState.hardState : initial;
+    const commit = hardState.commit > index ? hardState.commit : index;
+    records.push({ kind: 'hard-state', ...identity, state: { ...hardState, commit } });
     await new Promise<void>((resolve) => this.#host.write(records, true, resolve));
-    if (!state.descriptors.has(group)) state.expectSplitChild(group);
+    if (!store.descriptors.has(group)) store.expectSplitChild(group);
     // If the split is not applied by then, a snapshot moved the parent past it or the parent was
     // removed.
-    this.#parts.clock.defer(() => {
-      if (this.#births.get(group)?.opens === false) this.#bornAlone(group);
+    this.#deps.clock.defer(() => {
+      if (this.#pendingChildren.get(group)?.opening === false) this.#openWithoutSplit(group);
     });
   }
 
   /**
    * Opens a child whose parent will not apply the split here, from a received snapshot or its log.
    */
-  #bornAlone(group: GroupId): void {
-    const { state, log } = this.#parts;
-    if (state.descriptors.has(group)) {
-      this.#open(group, null, false).catch((error: unknown) => this.#parts.onFatal(error));
+  #openWithoutSplit(group: GroupId): void {
+    const { store, wal } = this.#deps;
+    if (store.descriptors.has(group)) {
+      this.#open(group, null, false).catch((error: unknown) => this.#deps.onFatal(error));
       return;
     }
-    const held = log.held(group);
-    if (held !== null) this.#born(group, this.#factory.logged(held));
+    const logState = wal.held(group);
+    if (logState !== null) this.#registerChild(group, this.#factory.fromWal(logState));
   }
 
   /** Step 3. Runs synchronously after the entry is applied. */
-  after(parent: Replica, { child, stateMachine }: AppliedSplit): void {
+  afterApply(parent: Replica, { child, stateMachine }: AppliedSplit): void {
     const group = child.shard;
-    const { leads, descriptor } = parent;
-    this.#parts.say('shard split', {
+    const { isLeader, descriptor } = parent;
+    this.#deps.logEvent('shard split', {
       group: parent.group,
       child: group,
       born: stateMachine !== null,
     });
-    if (this.#births.has(group)) {
-      this.#open(group, stateMachine, leads).catch((error: unknown) => this.#parts.onFatal(error));
+    if (this.#pendingChildren.has(group)) {
+      this.#open(group, stateMachine, isLeader).catch((error: unknown) =>
+        this.#deps.onFatal(error),
+      );
     }
     // If the child is tombstoned here, leave reporting it to the nodes that still have it.
-    if (!this.#host.life.mayLive(group, child.replica)) return;
+    if (!this.#host.lifecycle.canCreate(group, child.replica)) return;
     // Propose an entry so that followers learn of the split's commit before the next heartbeat.
-    if (leads) parent.queue({ kind: 'time', timestamp: this.#host.clusterClock.now() });
-    const news = { parent: { ...descriptor }, child, leads };
-    for (const listener of this.#listeners) listener(news);
+    if (isLeader)
+      parent.proposeInternal({ kind: 'time', timestamp: this.#host.clusterClock.now() });
+    const event = { parent: { ...descriptor }, child, leads: isLeader };
+    for (const listener of this.#listeners) listener(event);
   }
 
   /** Completes synchronously if the split supplied `machine`, since requests are waiting. */
-  async #open(group: GroupId, machine: StateMachine | null, campaigns: boolean): Promise<void> {
-    const birth = this.#births.get(group);
-    if (birth !== undefined) birth.opens = true;
+  async #open(
+    group: GroupId,
+    machine: StateMachine | null,
+    shouldCampaign: boolean,
+  ): Promise<void> {
+    const pending = this.#pendingChildren.get(group);
+    if (pending !== undefined) pending.opening = true;
     const replica =
       machine === null
-        ? await this.#factory.stored(group, false)
-        : this.#factory.living(group, this.#parts.bornMachine(group, machine), false);
+        ? await this.#factory.fromStore(group, false)
+        : this.#factory.fromStateMachine(group, this.#deps.wrapChildMachine(group, machine), false);
     // Quarantine at this point means that a snapshot reset the child's log before the split
     // applied.
-    replica.late = replica.fenced;
-    this.#born(group, replica);
+    replica.awaitingInitialSnapshot = replica.quarantined;
+    this.#registerChild(group, replica);
     this.#host.wake(group);
-    if (campaigns) this.#host.campaigns.begin(group, false);
+    if (shouldCampaign) this.#host.campaigns.start(group, false);
   }
 }

@@ -18,72 +18,84 @@ export interface Placement {
   readonly role: MemberRole;
 }
 
-export interface Situation {
+export interface GroupState {
   readonly descriptor: Pick<Descriptor, 'members' | 'nextReplica' | 'autoLeave'>;
   readonly progress: RaftStatus['progress'];
-  readonly alive: (node: NodeId) => boolean;
+  readonly isAlive: (node: NodeId) => boolean;
 }
 
-export interface Step {
+export interface MembershipStep {
   readonly change: ConfChange;
   readonly placed: readonly ReplicaLocation[];
 }
 
 /** Returns null if no change is needed, or none is safe yet. */
-export function nextStep(wanted: readonly Placement[], situation: Situation): Step | null {
-  if (isJoint(situation.descriptor)) {
-    return situation.descriptor.autoLeave ? null : { change: { kind: 'leave' }, placed: [] };
+export function nextMembershipStep(
+  desired: readonly Placement[],
+  group: GroupState,
+): MembershipStep | null {
+  if (isJoint(group.descriptor)) {
+    return group.descriptor.autoLeave ? null : { change: { kind: 'leave' }, placed: [] };
   }
-  if (!wanted.some(({ role }) => role === 'voter')) return null;
-  return add(wanted, situation) ?? swap(wanted, situation) ?? remove(wanted, situation);
+  if (!desired.some(({ role }) => role === 'voter')) return null;
+  return (
+    addLearners(desired, group) ?? swapVoters(desired, group) ?? removeLearners(desired, group)
+  );
 }
 
-const changeOf = (
+const toStep = (
   steps: readonly ConfChangeSingle[],
   placed: readonly ReplicaLocation[] = [],
-): Step => ({
+): MembershipStep => ({
   change: { kind: 'change', steps, autoLeave: true },
   placed,
 });
 
-function add(wanted: readonly Placement[], { descriptor, alive }: Situation): Step | null {
+function addLearners(
+  desired: readonly Placement[],
+  { descriptor, isAlive }: GroupState,
+): MembershipStep | null {
   const { members, nextReplica } = descriptor;
-  const placed = wanted
-    .filter(({ node }) => alive(node) && !members.some((member) => member.node === node))
+  const placed = desired
+    .filter(({ node }) => isAlive(node) && !members.some((member) => member.node === node))
     .map(({ node }, i): ReplicaLocation => ({ node, replica: (nextReplica + i) as ReplicaId }));
   if (placed.length === 0) return null;
   const steps = placed.map(({ replica }): ConfChangeSingle => ({ op: 'add-learner', replica }));
-  return changeOf(steps, placed);
+  return toStep(steps, placed);
 }
 
 /** The number of further voter failures the group can survive. Negative without a quorum. */
-const spare = (voters: readonly ReplicaId[], live: ReadonlySet<ReplicaId>): number =>
+const faultTolerance = (voters: readonly ReplicaId[], live: ReadonlySet<ReplicaId>): number =>
   voters.filter((replica) => live.has(replica)).length - (Math.floor(voters.length / 2) + 1);
 
-function swap(
-  wanted: readonly Placement[],
-  { descriptor, progress, alive }: Situation,
-): Step | null {
+function swapVoters(
+  desired: readonly Placement[],
+  { descriptor, progress, isAlive }: GroupState,
+): MembershipStep | null {
   const { members } = descriptor;
-  const shallVote = (node: NodeId): boolean =>
-    wanted.some((place) => place.node === node && place.role === 'voter');
-  const now = members.filter(({ role }) => role === 'voter').map(({ replica }) => replica);
-  const then = members.filter(({ node }) => shallVote(node)).map(({ replica }) => replica);
-  const promoted = then.filter((replica) => !now.includes(replica));
-  const demoted = now.filter((replica) => !then.includes(replica));
+  const shouldVote = (node: NodeId): boolean =>
+    desired.some((placement) => placement.node === node && placement.role === 'voter');
+  const currentVoters = members
+    .filter(({ role }) => role === 'voter')
+    .map(({ replica }) => replica);
+  const nextVoters = members.filter(({ node }) => shouldVote(node)).map(({ replica }) => replica);
+  const promoted = nextVoters.filter((replica) => !currentVoters.includes(replica));
+  const demoted = currentVoters.filter((replica) => !nextVoters.includes(replica));
   if (promoted.length + demoted.length === 0) return null;
-  if (then.length < wanted.filter(({ role }) => role === 'voter').length) return null;
+  if (nextVoters.length < desired.filter(({ role }) => role === 'voter').length) return null;
   const live = new Set<ReplicaId>();
   for (const { replica, state, active } of progress) {
     // A quiesced group's progress is stale, so also check node heartbeats.
-    const isHeard = members.some((member) => member.replica === replica && alive(member.node));
-    if (state === 'replicate' && active && isHeard) live.add(replica);
+    const isNodeAlive = members.some(
+      (member) => member.replica === replica && isAlive(member.node),
+    );
+    if (state === 'replicate' && active && isNodeAlive) live.add(replica);
   }
   if (!promoted.every((replica) => live.has(replica))) return null;
-  const left = spare(then, live);
-  const whole = then.every((replica) => live.has(replica));
-  if (!whole && (left < 0 || left < spare(now, live))) return null;
-  return changeOf([
+  const tolerance = faultTolerance(nextVoters, live);
+  const allLive = nextVoters.every((replica) => live.has(replica));
+  if (!allLive && (tolerance < 0 || tolerance < faultTolerance(currentVoters, live))) return null;
+  return toStep([
     ...promoted.map((replica): ConfChangeSingle => ({ op: 'add-voter', replica })),
     ...demoted.map((replica): ConfChangeSingle => ({ op: 'add-learner', replica })),
   ]);
@@ -92,12 +104,18 @@ function swap(
 /**
  * Waits until all desired voters are promoted. Until then, a demoted voter is a useful extra copy.
  */
-function remove(wanted: readonly Placement[], { descriptor: { members } }: Situation): Step | null {
-  const votes = (node: NodeId): boolean =>
+function removeLearners(
+  desired: readonly Placement[],
+  { descriptor: { members } }: GroupState,
+): MembershipStep | null {
+  const isVoter = (node: NodeId): boolean =>
     members.some((member) => member.node === node && member.role === 'voter');
-  if (!wanted.every(({ node, role }) => role !== 'voter' || votes(node))) return null;
+  if (!desired.every(({ node, role }) => role !== 'voter' || isVoter(node))) return null;
   const steps = members
-    .filter(({ node, role }) => role === 'learner' && !wanted.some((place) => place.node === node))
+    .filter(
+      ({ node, role }) =>
+        role === 'learner' && !desired.some((placement) => placement.node === node),
+    )
     .map(({ replica }): ConfChangeSingle => ({ op: 'remove', replica }));
-  return steps.length === 0 ? null : changeOf(steps);
+  return steps.length === 0 ? null : toStep(steps);
 }

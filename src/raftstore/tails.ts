@@ -8,43 +8,43 @@ import type { Log } from '../storage/wal/log.js';
 import type { Replica } from './replica/replica.js';
 
 /** Maximum lag, in entries, at which a receiver counts as caught up. */
-const NEAR = 64;
+const MAX_CAUGHT_UP_LAG = 64;
 
-export interface TailParts {
-  readonly log: Pick<Log, 'hold'>;
+export interface LogRetentionDeps {
+  readonly wal: Pick<Log, 'hold'>;
   readonly replica: (group: GroupId) => Replica | undefined;
-  readonly alive: (node: NodeId) => boolean;
+  readonly isAlive: (node: NodeId) => boolean;
 }
 
-interface Tail {
+interface Hold {
   /** Entries after this index are retained. */
   index: LogIndex;
   isDelivered: boolean;
 }
 
-export class Tails {
-  readonly #parts: TailParts;
+export class LogRetention {
+  readonly #deps: LogRetentionDeps;
   /** A group may send snapshots to several members at once. */
-  readonly #tails = new Map<GroupId, Map<ReplicaId, Tail>>();
+  readonly #holds = new Map<GroupId, Map<ReplicaId, Hold>>();
 
-  constructor(parts: TailParts) {
-    this.#parts = parts;
+  constructor(deps: LogRetentionDeps) {
+    this.#deps = deps;
   }
 
   /** Called before sending a snapshot taken at `index`. */
   begin(group: GroupId, to: ReplicaId, index: LogIndex): void {
-    const tails = this.#tails.get(group) ?? new Map<ReplicaId, Tail>();
-    this.#tails.set(group, tails.set(to, { index, isDelivered: false }));
-    this.#hold(group, tails);
+    const holds = this.#holds.get(group) ?? new Map<ReplicaId, Hold>();
+    this.#holds.set(group, holds.set(to, { index, isDelivered: false }));
+    this.#updateWal(group, holds);
   }
 
   end(group: GroupId, to: ReplicaId, outcome: 'installed' | 'failed'): void {
-    const tails = this.#tails.get(group);
-    const tail = tails?.get(to);
-    if (tails === undefined || tail === undefined) return;
-    tail.isDelivered = true;
-    if (outcome === 'failed') tails.delete(to);
-    this.#hold(group, tails);
+    const holds = this.#holds.get(group);
+    const hold = holds?.get(to);
+    if (holds === undefined || hold === undefined) return;
+    hold.isDelivered = true;
+    if (outcome === 'failed') holds.delete(to);
+    this.#updateWal(group, holds);
   }
 
   /**
@@ -52,24 +52,24 @@ export class Tails {
    * moved.
    */
   onTick(): void {
-    for (const [group, tails] of this.#tails) {
-      const replica = this.#parts.replica(group);
+    for (const [group, holds] of this.#holds) {
+      const replica = this.#deps.replica(group);
       const view = replica?.view();
-      for (const [to, tail] of tails) {
-        if (!tail.isDelivered) continue;
-        const match = view?.progress.find((one) => one.replica === to)?.match;
-        const node = replica?.where.nodeOf(to) ?? null;
-        const follows = match !== undefined && node !== null && this.#parts.alive(node);
-        if (!follows || (view?.lastIndex ?? 0) - match <= NEAR) tails.delete(to);
-        else if (match > tail.index) tail.index = match;
+      for (const [to, hold] of holds) {
+        if (!hold.isDelivered) continue;
+        const match = view?.progress.find((peer) => peer.replica === to)?.match;
+        const node = replica?.locations.nodeForReplica(to) ?? null;
+        const isReplicating = match !== undefined && node !== null && this.#deps.isAlive(node);
+        if (!isReplicating || (view?.lastIndex ?? 0) - match <= MAX_CAUGHT_UP_LAG) holds.delete(to);
+        else if (match > hold.index) hold.index = match;
       }
-      this.#hold(group, tails);
+      this.#updateWal(group, holds);
     }
   }
 
-  #hold(group: GroupId, tails: ReadonlyMap<ReplicaId, Tail>): void {
-    if (tails.size === 0) this.#tails.delete(group);
-    const indexes = [...tails.values()].map(({ index }) => index);
-    this.#parts.log.hold(group, indexes.length === 0 ? null : (Math.min(...indexes) as LogIndex));
+  #updateWal(group: GroupId, holds: ReadonlyMap<ReplicaId, Hold>): void {
+    if (holds.size === 0) this.#holds.delete(group);
+    const indexes = [...holds.values()].map(({ index }) => index);
+    this.#deps.wal.hold(group, indexes.length === 0 ? null : (Math.min(...indexes) as LogIndex));
   }
 }

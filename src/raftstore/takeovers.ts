@@ -20,52 +20,52 @@ import {
 } from '../common/shard/merge.js';
 import type { CommittedEntry } from '../kv/types.js';
 import { decodeEntry } from '../rpc/codec/entry/codec.js';
-import type { Host } from './host.js';
-import { isPast } from './merges.js';
+import type { RaftStore } from './host.js';
+import { isAttemptFinished } from './merges.js';
 import type { Replica } from './replica/replica.js';
-import type { HostParts } from './types.js';
-import type { Merged } from './wishes.js';
+import type { RaftStoreDeps } from './types.js';
+import type { CompletedMerge } from './wishes.js';
 
-export interface MergeNews {
+export interface MergeEvent {
   readonly target: Descriptor;
   readonly source: GroupId;
   /** Whether this node leads the target. */
-  readonly leads: boolean;
+  readonly isLeader: boolean;
 }
 
 /** After this long, a blocked target gives up leadership and requests a snapshot. */
-const PATIENCE_MS = 2_000;
-const LOOK_EVERY_MS = 1_000;
+const SOURCE_CATCH_UP_TIMEOUT_MS = 2_000;
+const CHECK_INTERVAL_MS = 1_000;
 
-interface Waiting {
-  readonly order: CommitMergeRequest;
+interface BlockedMerge {
+  readonly request: CommitMergeRequest;
   readonly since: MonoMs;
 }
 
-interface Grave {
+interface PendingTombstone {
   readonly group: GroupId;
   readonly replica: ReplicaId;
   /** The tombstone may be written once this group is flushed up to `index`. */
-  readonly heir: GroupId;
+  readonly mergedInto: GroupId;
   readonly index: LogIndex;
 }
 
-export class Takeovers {
-  readonly #host: Host;
-  readonly #parts: HostParts;
-  readonly #waiting = new Map<GroupId, Waiting>();
-  #graves: readonly Grave[] = [];
-  readonly #listeners: ((merge: MergeNews) => void)[] = [];
-  #lookDue: MonoMs;
+export class MergeApplier {
+  readonly #host: RaftStore;
+  readonly #deps: RaftStoreDeps;
+  readonly #blocked = new Map<GroupId, BlockedMerge>();
+  #pendingTombstones: readonly PendingTombstone[] = [];
+  readonly #listeners: ((merge: MergeEvent) => void)[] = [];
+  #nextCheckAt: MonoMs;
 
-  constructor(host: Host, parts: HostParts) {
+  constructor(host: RaftStore, deps: RaftStoreDeps) {
     this.#host = host;
-    this.#parts = parts;
-    this.#lookDue = parts.clock.monotonic();
+    this.#deps = deps;
+    this.#nextCheckAt = deps.clock.monotonic();
   }
 
   /** Subscribes to merges applied on this node. */
-  onMerge(listener: (merge: MergeNews) => void): void {
+  onMerge(listener: (merge: MergeEvent) => void): void {
     this.#listeners.push(listener);
   }
 
@@ -75,69 +75,69 @@ export class Takeovers {
   mustWait(target: Descriptor, entry: CommittedEntry): boolean {
     const { shard: group } = target;
     const payload = entry.payload ?? decodeEntry(entry.bytes);
-    const order =
+    const request =
       payload.kind === 'takeover' && canCommitMerge(target, payload.request)
         ? payload.request
         : null;
-    if (order === null || this.#isReady(order)) {
-      this.#goOn(group);
+    if (request === null || this.#isSourceFrozen(request)) {
+      this.#unblock(group);
       return false;
     }
-    if (!this.#waiting.has(group)) {
-      this.#waiting.set(group, { order, since: this.#parts.clock.monotonic() });
-      this.#host.replicas.get(order.source)?.learnCommit(order.frozenAt);
+    if (!this.#blocked.has(group)) {
+      this.#blocked.set(group, { request, since: this.#deps.clock.monotonic() });
+      this.#host.replicas.get(request.source)?.learnCommit(request.frozenAt);
     }
     return true;
   }
 
-  #goOn(group: GroupId): void {
-    if (!this.#waiting.delete(group)) return;
-    this.#host.replicas.get(group)?.core.setMayLead(this.#host.duties.mayLead);
+  #unblock(group: GroupId): void {
+    if (!this.#blocked.delete(group)) return;
+    this.#host.replicas.get(group)?.raft.setMayLead(this.#host.duties.mayLead);
   }
 
-  #isReady({ source, attempt }: CommitMergeRequest): boolean {
+  #isSourceFrozen({ source, attempt }: CommitMergeRequest): boolean {
     const replica = this.#host.replicas.get(source);
-    if (replica === undefined || replica.silent) return false;
+    if (replica === undefined || replica.unavailable) return false;
     const { pact } = replica.descriptor;
     return pact.kind === 'frozen' && pact.attempt === attempt;
   }
 
   /** Wakes any target that is waiting for `group` to freeze. */
-  onPact(group: GroupId): void {
-    for (const [target, { order }] of this.#waiting) {
-      if (order.source === group) this.#host.wake(target);
+  onMergeStepApplied(group: GroupId): void {
+    for (const [target, { request }] of this.#blocked) {
+      if (request.source === group) this.#host.wake(target);
     }
   }
 
   /** Step 2. Runs synchronously after the entry is applied. */
-  after(target: Replica, { request, source }: AppliedMerge): void {
+  afterApply(target: Replica, { request, source }: AppliedMerge): void {
     const { source: group } = request;
-    const { replicas, life } = this.#host;
-    const { group: heir, descriptor, leads } = target;
-    this.#parts.say('shards merged', { group: heir, source: group });
+    const { replicas, lifecycle } = this.#host;
+    const { group: mergedInto, descriptor, isLeader } = target;
+    this.#deps.logEvent('shards merged', { group: mergedInto, source: group });
     const replica = replicas.get(group);
     replicas.delete(group);
     replica?.stop();
-    replica?.end().catch((error: unknown) => this.#parts.onFatal(error));
-    life.forbid({ group, replica: source.replica });
+    replica?.close().catch((error: unknown) => this.#deps.onFatal(error));
+    lifecycle.markMerged({ group, replica: source.replica });
     const { index } = descriptor.applied;
     // Tombstones that were waiting for the source to flush now wait for the target.
-    const inherited = this.#graves.map((grave) =>
-      grave.heir === group ? { ...grave, heir, index } : grave,
+    const inherited = this.#pendingTombstones.map((tombstone) =>
+      tombstone.mergedInto === group ? { ...tombstone, mergedInto, index } : tombstone,
     );
-    this.#graves = [...inherited, { group, replica: source.replica, heir, index }];
-    const news = { target: { ...descriptor }, source: group, leads };
-    for (const listener of this.#listeners) listener(news);
+    this.#pendingTombstones = [...inherited, { group, replica: source.replica, mergedInto, index }];
+    const event = { target: { ...descriptor }, source: group, leads: isLeader };
+    for (const listener of this.#listeners) listener(event);
   }
 
   /** Step 3. Tombstones the sources whose logs are no longer needed for replay. */
   onFlushed(groups: readonly { readonly group: GroupId; readonly index: LogIndex }[]): void {
-    if (this.#graves.length === 0) return;
-    const isSafe = ({ heir, index }: Grave): boolean =>
-      groups.some((one) => one.group === heir && one.index >= index);
-    const safe = this.#graves.filter(isSafe);
+    if (this.#pendingTombstones.length === 0) return;
+    const isSafe = ({ mergedInto, index }: PendingTombstone): boolean =>
+      groups.some((flushed) => flushed.group === mergedInto && flushed.index >= index);
+    const safe = this.#pendingTombstones.filter(isSafe);
     if (safe.length === 0) return;
-    this.#graves = this.#graves.filter((grave) => !isSafe(grave));
+    this.#pendingTombstones = this.#pendingTombstones.filter((tombstone) => !isSafe(tombstone));
     const records = safe.map(({ group, replica }) => {
       return { kind: 'tombstone', group, replica } as const;
     });
@@ -145,48 +145,52 @@ export class Takeovers {
   }
 
   onTick(): void {
-    const now = this.#parts.clock.monotonic();
-    if (now < this.#lookDue) return;
-    this.#lookDue = (now + LOOK_EVERY_MS) as MonoMs;
-    for (const [group, waiting] of this.#waiting) this.#help(group, waiting, now);
+    const now = this.#deps.clock.monotonic();
+    if (now < this.#nextCheckAt) return;
+    this.#nextCheckAt = (now + CHECK_INTERVAL_MS) as MonoMs;
+    for (const [group, blocked] of this.#blocked) this.#retryBlocked(group, blocked, now);
     for (const { group, self } of [...this.#host.replicas.values()]) {
-      const merged = this.#host.wishes.merged(group);
+      const merged = this.#host.desired.merged(group);
       if (merged === null) continue;
       // A replica that was removed before the merge, and missed its removal, can go immediately.
-      if (merged.replicas.includes(self) && !this.#isOver(merged)) continue;
-      this.#host.life.remove(group, self, `shard ${group} was merged into shard ${merged.into}`);
+      if (merged.replicas.includes(self) && !this.#isSourceObsolete(merged)) continue;
+      this.#host.lifecycle.remove(
+        group,
+        self,
+        `shard ${group} was merged into shard ${merged.into}`,
+      );
     }
   }
 
-  #help(group: GroupId, { order, since }: Waiting, now: MonoMs): void {
+  #retryBlocked(group: GroupId, { request, since }: BlockedMerge, now: MonoMs): void {
     const target = this.#host.replicas.get(group);
-    if (target === undefined || target.silent) {
-      this.#waiting.delete(group);
+    if (target === undefined || target.unavailable) {
+      this.#blocked.delete(group);
       return;
     }
     // A snapshot moved the target past the merge, and no later entry has triggered `mustWait`.
-    if (!canCommitMerge(target.descriptor, order)) {
-      this.#goOn(group);
+    if (!canCommitMerge(target.descriptor, request)) {
+      this.#unblock(group);
       return;
     }
     this.#host.wake(group);
-    this.#host.replicas.get(order.source)?.learnCommit(order.frozenAt);
-    if (now - since < PATIENCE_MS) return;
+    this.#host.replicas.get(request.source)?.learnCommit(request.frozenAt);
+    if (now - since < SOURCE_CATCH_UP_TIMEOUT_MS) return;
     // Let a node with an up-to-date source replica lead instead.
-    target.core.setMayLead(false);
-    const leader = this.#host.leaders.of(group);
-    const isThere = this.#host.wishes.merged(order.source) !== null;
-    if (!isThere || leader === null || leader === this.#host.node) return;
-    this.#parts.peers.requestSnapshot(leader, group, target.self);
+    target.raft.setMayLead(false);
+    const leader = this.#host.leaders.get(group);
+    const isMergedElsewhere = this.#host.desired.merged(request.source) !== null;
+    if (!isMergedElsewhere || leader === null || leader === this.#host.node) return;
+    this.#deps.peers.requestSnapshot(leader, group, target.self);
   }
 
   /**
    * A node that was down during a merge is left with an orphaned source replica. The local target
    * may need it until the target passes the merge through a snapshot or is removed from this node.
    */
-  #isOver({ into, attempt }: Merged): boolean {
+  #isSourceObsolete({ into, attempt }: CompletedMerge): boolean {
     const target = this.#host.replicas.get(into);
-    if (target === undefined) return this.#host.life.isBuried(into);
-    return target.machine !== null && isPast(target.descriptor.pact, attempt);
+    if (target === undefined) return this.#host.lifecycle.hasTombstone(into);
+    return target.machine !== null && isAttemptFinished(target.descriptor.pact, attempt);
   }
 }

@@ -9,18 +9,18 @@ import type { MonoMs } from '../common/ids.js';
 /**
  * While all groups are quiesced the timer slows down, but keeps running for tasks such as expiry.
  */
-const REST_TICKS = 5;
+const QUIESCED_TICKS_PER_TIMER = 5;
 
 export class Ticker {
   readonly #clock: Clock;
   readonly #tickMs: number;
   readonly #maxTicks: number;
   readonly #onTicks: (count: number) => void;
-  readonly #resting: () => boolean;
+  readonly #allQuiesced: () => boolean;
   #timer: Timer | null = null;
   /** Delay of the current timer. */
   #waitMs: number;
-  #last: MonoMs;
+  #lastTickAt: MonoMs;
   #stopped = false;
 
   /** @param allQuiesced - Checked after every tick to choose the next delay. */
@@ -29,19 +29,19 @@ export class Ticker {
     tickMs: number,
     maxTicks: number,
     onTicks: (count: number) => void,
-    resting: () => boolean = () => false,
+    allQuiesced: () => boolean = () => false,
   ) {
     this.#clock = clock;
-    this.#resting = resting;
+    this.#allQuiesced = allQuiesced;
     this.#waitMs = tickMs;
     this.#tickMs = tickMs;
     this.#maxTicks = maxTicks;
     this.#onTicks = onTicks;
-    this.#last = clock.monotonic();
+    this.#lastTickAt = clock.monotonic();
   }
 
   start(): void {
-    this.#last = this.#clock.monotonic();
+    this.#lastTickAt = this.#clock.monotonic();
     this.#arm();
   }
 
@@ -51,26 +51,26 @@ export class Ticker {
   }
 
   /** Leaves the slow quiesced rate and counts ticks from now. */
-  hurry(): void {
+  resumeFullRate(): void {
     if (this.#waitMs === this.#tickMs || this.#stopped) return;
     this.#timer?.cancel();
-    this.#last = this.#clock.monotonic();
+    this.#lastTickAt = this.#clock.monotonic();
     this.#wait(this.#tickMs);
   }
 
   /** Whether no tick is overdue, so that tick-based leases are accurate. */
-  get exact(): boolean {
-    return this.#clock.monotonic() - this.#last < this.#tickMs;
+  get upToDate(): boolean {
+    return this.#clock.monotonic() - this.#lastTickAt < this.#tickMs;
   }
 
   /** Delivers overdue ticks immediately. */
   catchUp(): void {
-    if (!this.#stopped && !this.exact) this.#give();
+    if (!this.#stopped && !this.upToDate) this.#deliverTicks();
   }
 
   #arm(): void {
     if (this.#stopped) return;
-    this.#wait(this.#resting() ? REST_TICKS * this.#tickMs : this.#tickMs);
+    this.#wait(this.#allQuiesced() ? QUIESCED_TICKS_PER_TIMER * this.#tickMs : this.#tickMs);
   }
 
   #wait(ms: number): void {
@@ -79,22 +79,22 @@ export class Ticker {
   }
 
   #onTimer(): void {
-    const late = this.#clock.monotonic() - this.#last > this.#waitMs + this.#tickMs;
+    const late = this.#clock.monotonic() - this.#lastTickAt > this.#waitMs + this.#tickMs;
     if (late) this.#clock.defer(() => this.#tick());
     else this.#tick();
   }
 
   #tick(): void {
     if (this.#stopped) return;
-    this.#give();
+    this.#deliverTicks();
     this.#arm();
   }
 
-  #give(): void {
-    const elapsed = this.#clock.monotonic() - this.#last;
-    const due = Math.floor(elapsed / this.#tickMs);
-    if (due === 0) return;
-    this.#last = (this.#last + due * this.#tickMs) as MonoMs;
-    this.#onTicks(Math.min(due, this.#maxTicks));
+  #deliverTicks(): void {
+    const elapsed = this.#clock.monotonic() - this.#lastTickAt;
+    const ticks = Math.floor(elapsed / this.#tickMs);
+    if (ticks === 0) return;
+    this.#lastTickAt = (this.#lastTickAt + ticks * this.#tickMs) as MonoMs;
+    this.#onTicks(Math.min(ticks, this.#maxTicks));
   }
 }

@@ -9,7 +9,7 @@ import type { Log } from '../storage/wal/log.js';
 import type { ReplicaLimits } from './replica/types.js';
 
 /** Times in milliseconds, sizes in bytes. */
-export interface HostLimits extends ReplicaLimits {
+export interface RaftStoreLimits extends ReplicaLimits {
   readonly tickMs: number;
   readonly heartbeatMs: number;
   readonly electionMs: number;
@@ -25,7 +25,7 @@ export interface HostLimits extends ReplicaLimits {
 }
 
 /** At `low`, writes that add data are rejected. At `critical`, Raft appends are dropped too. */
-export type SpaceLevel = 'ok' | 'low' | 'critical';
+export type DiskSpaceLevel = 'ok' | 'low' | 'critical';
 
 export interface DigestReport {
   readonly group: GroupId;
@@ -35,7 +35,7 @@ export interface DigestReport {
 }
 
 /** Identifies a replica cluster-wide. Replica IDs are unique only within a group. */
-export interface ReplicaName {
+export interface ReplicaRef {
   readonly group: GroupId;
   readonly replica: ReplicaId;
 }
@@ -48,42 +48,42 @@ export interface AppliedGroup {
 }
 
 /** Best-effort RPCs to other nodes' RaftStores. They do not block, and callbacks may never run. */
-export interface HostPeers {
+export interface PeerRpc {
   reportDigest(to: NodeId, report: DigestReport): void;
   /** Quarantines a replica whose digest differs from the majority's. */
-  fence(to: NodeId, group: GroupId, replica: ReplicaId, reason: string): void;
+  quarantine(to: NodeId, group: GroupId, replica: ReplicaId, reason: string): void;
   /** Asks the leader to send `replica` a snapshot. */
   requestSnapshot(to: NodeId, group: GroupId, replica: ReplicaId): void;
   /** Tells a node that its replica was removed from the group. */
-  tellGone(to: NodeId, replica: ReplicaName): void;
+  notifyRemoved(to: NodeId, replica: ReplicaRef): void;
   /**
    * Asks whether these local replicas are still members. Calls `onRemoved` for each that is not.
    */
-  askGone(
+  queryRemoved(
     to: NodeId,
-    replicas: readonly ReplicaName[],
-    onGone: (replica: ReplicaName) => void,
+    replicas: readonly ReplicaRef[],
+    onRemoved: (replica: ReplicaRef) => void,
   ): void;
   /** Asks for a node's applied positions, which are lower bounds on the commit indexes. */
-  askApplied(
+  queryApplied(
     to: NodeId,
     groups: readonly GroupId[],
     onApplied: (applied: AppliedGroup) => void,
   ): void;
 }
 
-export interface HostParts {
+export interface RaftStoreDeps {
   readonly node: NodeId;
   readonly clock: Clock;
-  readonly log: Log;
-  readonly state: NodeState;
+  readonly wal: Log;
+  readonly store: NodeState;
   readonly transport: Transport;
-  readonly peers: HostPeers;
-  readonly limits: HostLimits;
+  readonly peers: PeerRpc;
+  readonly limits: RaftStoreLimits;
   /**
    * Per group, the highest replica ID this node may have had on a lost disk. Treated as tombstones.
    */
-  readonly former?: ReadonlyMap<GroupId, ReplicaId>;
+  readonly lostReplicas?: ReadonlyMap<GroupId, ReplicaId>;
   /** Seeds the election timeouts. */
   readonly seed: number;
   /** See `DiskSpaceDeps.spareBytes`. */
@@ -91,10 +91,10 @@ export interface HostParts {
   /** The highest version that every node in the cluster supports. */
   readonly clusterVersion: () => number;
   /** Opens the state machine on a replica's stored data. */
-  readonly openMachine: (group: GroupId, state: ShardState) => Promise<StateMachine>;
+  readonly openMachine: (group: GroupId, store: ShardState) => Promise<StateMachine>;
   /** Lets the node wrap the state machine of a split child, which bypasses `openMachine`. */
-  readonly bornMachine: (group: GroupId, machine: StateMachine) => StateMachine;
-  readonly say: (line: string, fields?: Record<string, unknown>) => void;
+  readonly wrapChildMachine: (group: GroupId, machine: StateMachine) => StateMachine;
+  readonly logEvent: (message: string, fields?: Record<string, unknown>) => void;
   /** Receives trace events from every group's Raft core. */
   readonly trace?: (group: GroupId, event: TraceEvent) => void;
   /** Reports an unrecoverable error. The node must shut down. */

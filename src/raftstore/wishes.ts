@@ -4,31 +4,31 @@ import type { CommitMergeRequest } from '../common/shard/merge.js';
 import type { Placement } from './steps.js';
 
 /** Each lookup returns null if the metadata specifies nothing for the group. */
-export interface Wishes {
+export interface DesiredState {
   /** The leader chosen by an operator. */
   readonly leader: (group: GroupId) => NodeId | null;
   /** The desired placement. Null keeps the current members. */
   readonly members: (group: GroupId) => readonly Placement[] | null;
   /** The pending split. */
-  readonly cut: (group: GroupId) => Cut | null;
+  readonly split: (group: GroupId) => DesiredSplit | null;
   /** The shard's next step in a pending merge. */
-  readonly merge: (group: GroupId) => MergeWish | null;
+  readonly merge: (group: GroupId) => DesiredMerge | null;
   /** The merge that absorbed the shard. */
-  readonly merged: (group: GroupId) => Merged | null;
+  readonly merged: (group: GroupId) => CompletedMerge | null;
   /** The nodes that host the group. */
-  readonly homes: (group: GroupId) => readonly NodeId[];
+  readonly nodes: (group: GroupId) => readonly NodeId[];
 }
 
-export const NO_WISHES: Wishes = {
+export const EMPTY_DESIRED_STATE: DesiredState = {
   leader: () => null,
   members: () => null,
-  cut: () => null,
+  split: () => null,
   merge: () => null,
   merged: () => null,
-  homes: () => [],
+  nodes: () => [],
 };
 
-export interface Cut {
+export interface DesiredSplit {
   /** The child's first bucket. */
   readonly at: number;
   readonly child: ShardId;
@@ -37,24 +37,24 @@ export interface Cut {
 }
 
 /** The current phase of a merge attempt, from one shard's point of view. */
-export type MergeWish = {
+export type DesiredMerge = {
   readonly attempt: number;
   readonly partner: ShardId;
 } & (
   | {
       readonly phase: 'hold';
-      readonly tries: number;
+      readonly abortedAttempts: number;
     }
   /** The target is held, so the source should freeze. */
   | { readonly phase: 'freeze' }
   | { readonly phase: 'release' }
-  | { readonly phase: 'take-over'; readonly order: CommitMergeRequest }
+  | { readonly phase: 'take-over'; readonly request: CommitMergeRequest }
   /** Waiting for the other shard to act or report. */
   | { readonly phase: 'wait' }
 );
 
 /** Records that a shard was merged into another. */
-export interface Merged {
+export interface CompletedMerge {
   readonly into: GroupId;
   readonly attempt: number;
   /** The source's replicas at the time of the merge. */

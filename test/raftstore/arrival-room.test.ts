@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { ArrivalRoom } from '../../src/raftstore/arrival-room.js';
+import { SnapshotSpaceGuard } from '../../src/raftstore/arrival-room.js';
 import { manualClock } from '../support/manual-clock.js';
 
 const MIB = 2 ** 20;
@@ -9,7 +9,7 @@ function roomFor(dataBytes: number, ...looks: number[]) {
   const clock = manualClock();
   const spareBytes = async () => looks.shift() ?? expect.fail('one look too many');
   return {
-    room: new ArrivalRoom({ clock, spareBytes }, { dataBytes, replacedBytes: 0 }),
+    room: new SnapshotSpaceGuard({ clock, spareBytes }, { dataBytes, replacedBytes: 0 }),
     clock,
     looks,
   };
@@ -17,7 +17,7 @@ function roomFor(dataBytes: number, ...looks: number[]) {
 
 it('looks again only when a few MiB have come, and asks for the rest alone', async () => {
   const { room, looks } = roomFor(8 * MIB, 8 * MIB, 4 * MIB);
-  for (let i = 0; i < 8; i++) await room.take(MIB);
+  for (let i = 0; i < 8; i++) await room.admit(MIB);
   expect(looks).toEqual([]);
 });
 
@@ -28,7 +28,7 @@ it.each([
   const [, dataBytes, spare] = row;
   const { room, clock } = roomFor(dataBytes, spare);
   let said = '';
-  const taken = room.take(1).catch((error: { code: string }) => {
+  const taken = room.admit(1).catch((error: { code: string }) => {
     said = error.code;
   });
   await new Promise(setImmediate);
@@ -48,8 +48,11 @@ it.each([
   const [, dataBytes, fits] = row;
   const clock = manualClock();
   const spareBytes = async (shrinks: boolean) => (shrinks ? 16 * MIB : -MIB);
-  const room = new ArrivalRoom({ clock, spareBytes }, { dataBytes, replacedBytes: 10 * MIB });
-  const taken = room.take(1).then(
+  const room = new SnapshotSpaceGuard(
+    { clock, spareBytes },
+    { dataBytes, replacedBytes: 10 * MIB },
+  );
+  const taken = room.admit(1).then(
     () => true,
     () => false,
   );
@@ -61,9 +64,12 @@ it.each([
 it('believes what comes, not what was said', async () => {
   const clock = manualClock();
   const spareBytes = async (shrinks: boolean) => (shrinks ? 16 * MIB : -MIB);
-  const room = new ArrivalRoom({ clock, spareBytes }, { dataBytes: 0, replacedBytes: 10 * MIB });
-  for (let i = 0; i < 8; i++) await room.take(MIB);
-  const taken = room.take(MIB);
+  const room = new SnapshotSpaceGuard(
+    { clock, spareBytes },
+    { dataBytes: 0, replacedBytes: 10 * MIB },
+  );
+  for (let i = 0; i < 8; i++) await room.admit(MIB);
+  const taken = room.admit(MIB);
   const refused = expect(taken).rejects.toMatchObject({ code: 'FULL' });
   await new Promise(setImmediate);
   clock.advance(1000);

@@ -1,9 +1,9 @@
 /** Who may be given leadership, as the nodes tell each other. */
 import { describe, expect, it } from 'vitest';
 import { type NodeId, nodeId } from '../../src/common/ids.js';
-import { Beats } from '../../src/raftstore/beats.js';
-import type { Host } from '../../src/raftstore/host.js';
-import type { HostParts } from '../../src/raftstore/types.js';
+import { NodeHeartbeats } from '../../src/raftstore/beats.js';
+import type { RaftStore } from '../../src/raftstore/host.js';
+import type { RaftStoreDeps } from '../../src/raftstore/types.js';
 import type { NodeHeartbeat } from '../../src/rpc/transport/transport.js';
 import { manualClock } from '../support/manual-clock.js';
 
@@ -34,13 +34,13 @@ function setup(nodes: number) {
     beat: (_: NodeId, beat: NodeHeartbeat) => void sent.push(beat),
     flush: () => undefined,
   };
-  const parts = { clock, limits, transport } as unknown as HostParts;
-  const beats = new Beats(host as unknown as Host, parts);
+  const parts = { clock, limits, transport } as unknown as RaftStoreDeps;
+  const beats = new NodeHeartbeats(host as unknown as RaftStore, parts);
   beats.setPeers(Array.from({ length: nodes - 1 }, (_, i) => nodeId(i + 2)));
   beats.start();
   const hear = (...from: number[]): void => {
     for (const id of from) {
-      beats.onBeat(nodeId(id), { node: nodeId(id), wallMs: 0, clusterMs: 0, leads: null });
+      beats.onHeartbeat(nodeId(id), { node: nodeId(id), wallMs: 0, clusterMs: 0, leads: null });
     }
   };
   const says = (): boolean => {
@@ -68,10 +68,10 @@ describe('a node takes leadership', () => {
     const { duties, hear, says, beats } = setup(3);
     hear(2, 3);
     expect(says()).toBe(true);
-    expect(beats.takesLead(nodeId(1))).toBe(true);
+    expect(beats.acceptsLeadership(nodeId(1))).toBe(true);
     duties.fit = false;
     expect(says()).toBe(false);
-    expect(beats.takesLead(nodeId(1))).toBe(false);
+    expect(beats.acceptsLeadership(nodeId(1))).toBe(false);
   });
 
   it('however many are off that no majority waits for', () => {
@@ -79,20 +79,20 @@ describe('a node takes leadership', () => {
     const readers = new Set([4, 5, 6].map(nodeId));
     beats.setPeers([2, 3, 4, 5, 6].map(nodeId), readers);
     hear(4, 5, 6);
-    expect(beats.hearsMajority).toBe(false);
+    expect(beats.majorityAlive).toBe(false);
     hear(2);
-    expect(beats.hearsMajority).toBe(true);
-    expect(beats.hearsAll).toBe(false);
+    expect(beats.majorityAlive).toBe(true);
+    expect(beats.allAlive).toBe(false);
     hear(3);
-    expect(beats.hearsAll).toBe(true);
+    expect(beats.allAlive).toBe(true);
     // Where all are outside, somebody has to decide all the same.
     beats.setPeers([nodeId(2)], new Set([1, 2].map(nodeId)));
-    expect(beats.hearsMajority).toBe(true);
+    expect(beats.majorityAlive).toBe(true);
   });
 
   it('when it is alone in its cluster', () => {
     const { beats } = setup(1);
-    expect(beats.takesLead(nodeId(1))).toBe(true);
+    expect(beats.acceptsLeadership(nodeId(1))).toBe(true);
   });
 });
 
@@ -110,7 +110,7 @@ describe('a node says that it leads', () => {
     beats.setPeers([2, 3, 4].map(nodeId));
     clock.endTurns();
     replicas.set(1, replica('leader', 7));
-    beats.onLeadsChanged();
+    beats.onLeadershipChanged();
     const before = sent.length;
     clock.endTurns();
     expect(sent.slice(before).map(({ leads }) => leads?.length)).toEqual([1, 1, 1]);
@@ -132,11 +132,11 @@ describe('the silence of a node', () => {
     clock.advance(60_000);
     expect(beats.silentMs(nodeId(2))).toBe(60_000);
     // It comes again, with another disk.
-    beats.expect(nodeId(2));
+    beats.expectNode(nodeId(2));
     clock.advance(5_000);
     expect(beats.silentMs(nodeId(2))).toBe(5_000);
     hear(2);
-    beats.expect(nodeId(2));
+    beats.expectNode(nodeId(2));
     expect(beats.silentMs(nodeId(2))).toBe(0);
   });
 });

@@ -1,9 +1,9 @@
 /** Who asks for votes before an election timeout has passed. */
 import { expect, it } from 'vitest';
 import { groupId } from '../../src/common/ids.js';
-import { Campaigns } from '../../src/raftstore/campaigns.js';
-import type { Host } from '../../src/raftstore/host.js';
-import type { HostParts } from '../../src/raftstore/types.js';
+import { EagerCampaigns } from '../../src/raftstore/campaigns.js';
+import type { RaftStore } from '../../src/raftstore/host.js';
+import type { RaftStoreDeps } from '../../src/raftstore/types.js';
 import { manualClock } from '../support/manual-clock.js';
 
 const GROUP = groupId(1);
@@ -22,14 +22,14 @@ function campaigns() {
     clock,
     view,
     beats,
-    campaigns: new Campaigns(host as unknown as Host, parts as unknown as HostParts),
+    campaigns: new EagerCampaigns(host as unknown as RaftStore, parts as unknown as RaftStoreDeps),
     asked: () => asked,
   };
 }
 
 it('the child of a split asks at once, and again until somebody leads', () => {
   const one = campaigns();
-  one.campaigns.begin(GROUP, false);
+  one.campaigns.start(GROUP, false);
   one.campaigns.onTick();
   expect(one.asked()).toBe(2);
   one.view.leader = 2;
@@ -41,7 +41,7 @@ it('the child of a split asks at once, and again until somebody leads', () => {
 
 it('a node that starts asks when all have met, and leaves it to the timeouts when one is away', () => {
   const one = campaigns();
-  one.campaigns.begin(GROUP, true);
+  one.campaigns.start(GROUP, true);
   one.campaigns.onTick();
   expect(one.asked()).toBe(0);
   one.beats.hearsAll = true;

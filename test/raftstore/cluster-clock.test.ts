@@ -13,7 +13,7 @@ describe('the cluster clock', () => {
     clock.advance(100);
     cluster.adjust(3);
     expect(cluster.now()).toBe(1_100);
-    cluster.onBeat(nodeId(2), clock.wall());
+    cluster.onHeartbeat(nodeId(2), clock.wall());
     cluster.adjust(3);
     expect(cluster.now()).toBe(clock.wall());
   });
@@ -39,7 +39,7 @@ describe('the cluster clock', () => {
     const clock = manualClock(5 * HOUR);
     const readers = new Set([4, 5, 6].map(nodeId));
     const cluster = new ClusterClock(clock, at(0));
-    const hear = (id: number, ms: number): void => cluster.onBeat(nodeId(id), ms);
+    const hear = (id: number, ms: number): void => cluster.onHeartbeat(nodeId(id), ms);
     for (const id of [4, 5, 6]) hear(id, 9 * HOUR);
     cluster.adjust(3, readers);
     expect(cluster.trusted).toBe(false);
@@ -55,8 +55,8 @@ describe('the cluster clock', () => {
     const readers = new Set([nodeId(4)]);
     cluster.adjust(2, readers, true);
     expect(cluster.trusted).toBe(false);
-    cluster.onBeat(nodeId(1), 7 * HOUR);
-    cluster.onBeat(nodeId(2), 7 * HOUR);
+    cluster.onHeartbeat(nodeId(1), 7 * HOUR);
+    cluster.onHeartbeat(nodeId(2), 7 * HOUR);
     cluster.adjust(2, readers, true);
     expect(cluster.now()).toBe(7 * HOUR);
   });
@@ -67,8 +67,8 @@ describe('the cluster clock', () => {
       const cluster = new ClusterClock(clock, at(10 * HOUR));
       for (let i = 0; i < 100; i++) {
         clock.advance(100);
-        cluster.onBeat(nodeId(2), clock.wall());
-        cluster.onBeat(nodeId(3), clock.wall() + wrong);
+        cluster.onHeartbeat(nodeId(2), clock.wall());
+        cluster.onHeartbeat(nodeId(3), clock.wall() + wrong);
         cluster.adjust(3);
       }
       expect(Math.abs(cluster.now() - clock.wall())).toBeLessThanOrEqual(1);
@@ -81,15 +81,15 @@ describe('the cluster clock', () => {
     const right = () => 10 * HOUR + clock.monotonic();
     for (let i = 0; i < 50; i++) {
       clock.advance(100);
-      cluster.onBeat(nodeId(2), right() + HOUR);
-      cluster.onBeat(nodeId(3), right());
+      cluster.onHeartbeat(nodeId(2), right() + HOUR);
+      cluster.onHeartbeat(nodeId(3), right());
       cluster.adjust(3);
     }
     cluster.onPeerDown(nodeId(2));
     clock.setWall(clock.wall() + HOUR);
     for (let i = 0; i < 50; i++) {
       clock.advance(100);
-      cluster.onBeat(nodeId(3), right());
+      cluster.onHeartbeat(nodeId(3), right());
       cluster.adjust(3);
       expect(Math.abs(cluster.now() - right())).toBeLessThanOrEqual(1);
     }
@@ -102,8 +102,8 @@ describe('the cluster clock', () => {
     for (let i = 0; i < 50; i++) {
       if (i === 25) clock.setWall(clock.wall() - HOUR);
       clock.advance(100);
-      cluster.onBeat(nodeId(2), right());
-      cluster.onBeat(nodeId(3), right());
+      cluster.onHeartbeat(nodeId(2), right());
+      cluster.onHeartbeat(nodeId(3), right());
       cluster.adjust(3);
     }
     expect(Math.abs(cluster.now() - right())).toBeLessThanOrEqual(1);
@@ -118,7 +118,7 @@ describe('the cluster clock', () => {
       for (let i = 0; i < 600; i++) {
         if (i === 50) clock.setWall(clock.wall() + own);
         clock.advance(100);
-        cluster.onBeat(nodeId(2), right() + (i < 50 ? 0 : other));
+        cluster.onHeartbeat(nodeId(2), right() + (i < 50 ? 0 : other));
         cluster.adjust(3);
         expect(Math.abs(cluster.now() - right())).toBeLessThanOrEqual(1);
       }
@@ -131,10 +131,10 @@ describe('the cluster clock', () => {
     const right = () => 10 * HOUR + clock.monotonic();
     for (let i = 0; i < 50; i++) {
       clock.advance(100);
-      cluster.onBeat(nodeId(2), right() - 2 * HOUR);
+      cluster.onHeartbeat(nodeId(2), right() - 2 * HOUR);
       cluster.adjust(3);
       // Its leader knows the time.
-      if (i === 10) cluster.atLeast(at(right()));
+      if (i === 10) cluster.advanceTo(at(right()));
     }
     expect(Math.abs(cluster.now() - right())).toBeLessThanOrEqual(1);
   });
@@ -143,15 +143,15 @@ describe('the cluster clock', () => {
     for (const wrong of [-2 * HOUR, 2 * HOUR]) {
       const clock = manualClock(10 * HOUR + wrong);
       const cluster = new ClusterClock(clock, at(10 * HOUR - 4_000));
-      cluster.onBeat(nodeId(2), 10 * HOUR, 10 * HOUR + 20);
+      cluster.onHeartbeat(nodeId(2), 10 * HOUR, 10 * HOUR + 20);
       cluster.adjust(3);
       expect(cluster.now()).toBe(10 * HOUR + 20);
     }
     // Also when all agree on another: they are slewed towards that together.
     const clock = manualClock(10 * HOUR);
     const cluster = new ClusterClock(clock, at(10 * HOUR - 9_000));
-    cluster.onBeat(nodeId(2), 10 * HOUR, 10 * HOUR - 5_000);
-    cluster.onBeat(nodeId(3), 10 * HOUR, 10 * HOUR - 5_100);
+    cluster.onHeartbeat(nodeId(2), 10 * HOUR, 10 * HOUR - 5_000);
+    cluster.onHeartbeat(nodeId(3), 10 * HOUR, 10 * HOUR - 5_100);
     cluster.adjust(3);
     expect(cluster.now()).toBe(10 * HOUR - 5_000);
   });
@@ -164,8 +164,8 @@ describe('the cluster clock', () => {
       if (i === 50) clock.setWall(clock.wall() + HOUR);
       clock.advance(100);
       // Its peers fall silent at the moment at which it goes wrong.
-      if (i < 50) cluster.onBeat(nodeId(2), right());
-      if (i < 50) cluster.onBeat(nodeId(3), right());
+      if (i < 50) cluster.onHeartbeat(nodeId(2), right());
+      if (i < 50) cluster.onHeartbeat(nodeId(3), right());
       cluster.adjust(3);
     }
     expect(Math.abs(cluster.now() - right())).toBeLessThanOrEqual(1);
@@ -174,7 +174,7 @@ describe('the cluster clock', () => {
   it('is slewed by a tenth of the time that passed, and never goes back', () => {
     const clock = manualClock(10 * HOUR);
     const cluster = new ClusterClock(clock, at(10 * HOUR));
-    cluster.onBeat(nodeId(2), clock.wall());
+    cluster.onHeartbeat(nodeId(2), clock.wall());
     cluster.adjust(2);
     const start = cluster.now();
     // Both wall clocks turn out to be five seconds behind.
@@ -182,7 +182,7 @@ describe('the cluster clock', () => {
     let last = start;
     for (let i = 0; i < 10; i++) {
       clock.advance(1_000);
-      cluster.onBeat(nodeId(2), clock.wall());
+      cluster.onHeartbeat(nodeId(2), clock.wall());
       cluster.adjust(2);
       expect(cluster.now()).toBeGreaterThanOrEqual(last);
       last = cluster.now();
@@ -197,12 +197,12 @@ describe('the cluster clock', () => {
     const right = () => 10 * HOUR + clock.monotonic();
     for (let second = 0; second < 120; second++) {
       clock.setWall(right() + (second >= 10 && second < 40 ? HOUR : 0));
-      cluster.onBeat(nodeId(2), clock.wall());
+      cluster.onHeartbeat(nodeId(2), clock.wall());
       cluster.adjust(2);
       expect(Math.abs(cluster.now() - right())).toBeLessThanOrEqual(1);
       clock.advance(1_000);
     }
-    expect(cluster.latest()).toBe(cluster.now());
+    expect(cluster.upperBound()).toBe(cluster.now());
   });
 
   it('takes a long lead when it has stood for a minute, as after a sleep of the machine', () => {
@@ -214,7 +214,7 @@ describe('the cluster clock', () => {
       clock.advance(1_000);
       cluster.adjust(1);
       // What is given a time to live meanwhile has it also when the clock turns out to be right.
-      expect(cluster.latest()).toBe(clock.wall());
+      expect(cluster.upperBound()).toBe(clock.wall());
     }
     expect(cluster.now()).toBe(clock.wall());
   });
@@ -222,13 +222,13 @@ describe('the cluster clock', () => {
   it('takes the median at once when it first hears a majority: nothing was stamped before', () => {
     const clock = manualClock(10 * HOUR);
     const cluster = new ClusterClock(clock, at(10 * HOUR - 6_000));
-    cluster.onBeat(nodeId(2), clock.wall());
+    cluster.onHeartbeat(nodeId(2), clock.wall());
     cluster.adjust(3);
     expect(cluster.now()).toBe(10 * HOUR);
     // Later a lead of that size is slewed.
     clock.setWall(clock.wall() + 6_000);
     clock.advance(1_000);
-    cluster.onBeat(nodeId(2), clock.wall());
+    cluster.onHeartbeat(nodeId(2), clock.wall());
     cluster.adjust(3);
     expect(cluster.now()).toBeLessThanOrEqual(10 * HOUR + 1_100);
   });
@@ -236,8 +236,8 @@ describe('the cluster clock', () => {
   it('takes a lead of hours at once when it starts', () => {
     const clock = manualClock(10 * HOUR);
     const cluster = new ClusterClock(clock, at(HOUR));
-    cluster.onBeat(nodeId(2), clock.wall());
-    cluster.onBeat(nodeId(3), clock.wall());
+    cluster.onHeartbeat(nodeId(2), clock.wall());
+    cluster.onHeartbeat(nodeId(3), clock.wall());
     cluster.adjust(3);
     expect(cluster.now()).toBe(10 * HOUR);
   });
@@ -246,7 +246,7 @@ describe('the cluster clock', () => {
     const cluster = new ClusterClock(manualClock(5 * HOUR), at(0));
     cluster.adjust(3);
     expect(cluster.trusted).toBe(false);
-    cluster.onBeat(nodeId(2), 5 * HOUR);
+    cluster.onHeartbeat(nodeId(2), 5 * HOUR);
     cluster.adjust(3);
     expect(cluster.trusted).toBe(true);
   });
@@ -254,7 +254,7 @@ describe('the cluster clock', () => {
   it('is never behind a time that was applied here', () => {
     const clock = manualClock(HOUR);
     const cluster = new ClusterClock(clock, at(HOUR));
-    cluster.atLeast(at(HOUR + 500));
+    cluster.advanceTo(at(HOUR + 500));
     expect(cluster.now()).toBe(HOUR + 500);
   });
 });

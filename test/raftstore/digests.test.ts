@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { groupId, logIndex, replicaId } from '../../src/common/ids.js';
-import { Digests } from '../../src/raftstore/digests.js';
+import { DigestTracker } from '../../src/raftstore/digests.js';
 
 const group = groupId(1);
 const voters = [1, 2, 3].map(replicaId);
@@ -13,7 +13,7 @@ const report = (replica: number, index: number, digest: string) => ({
 
 describe('digests of the replicas', () => {
   it('who differs from the majority at the same index is named, once', () => {
-    const digests = new Digests();
+    const digests = new DigestTracker();
     expect(digests.onReport(report(1, 100, 'a'), voters)).toEqual([]);
     expect(digests.onReport(report(2, 100, 'b'), voters)).toEqual([]);
     expect(digests.onReport(report(3, 100, 'a'), voters)).toEqual([2]);
@@ -21,35 +21,35 @@ describe('digests of the replicas', () => {
   });
 
   it('the leader itself can be the one', () => {
-    const digests = new Digests();
+    const digests = new DigestTracker();
     digests.onReport(report(1, 100, 'x'), voters);
     digests.onReport(report(2, 100, 'a'), voters);
     expect(digests.onReport(report(3, 100, 'a'), voters)).toEqual([1]);
   });
 
   it('without a majority nobody differs', () => {
-    const digests = new Digests();
+    const digests = new DigestTracker();
     digests.onReport(report(1, 100, 'a'), voters);
     digests.onReport(report(2, 100, 'b'), voters);
     expect(digests.onReport(report(3, 100, 'c'), voters)).toEqual([]);
     const two = [1, 2].map(replicaId);
-    const pair = new Digests();
+    const pair = new DigestTracker();
     pair.onReport(report(1, 5, 'a'), two);
     expect(pair.onReport(report(2, 5, 'b'), two)).toEqual([]);
   });
 
   it('different indexes are never compared; a late report of an old round says nothing', () => {
-    const digests = new Digests();
+    const digests = new DigestTracker();
     digests.onReport(report(1, 100, 'a'), voters);
     digests.onReport(report(2, 120, 'b'), voters);
     expect(digests.onReport(report(3, 100, 'c'), voters)).toEqual([]);
-    expect(digests.of(group, replicaId(3))).toEqual({ index: 100, value: 'c' });
+    expect(digests.latest(group, replicaId(3))).toEqual({ index: 100, value: 'c' });
     expect(digests.onReport(report(1, 120, 'b'), voters)).toEqual([]);
     expect(digests.onReport(report(3, 120, 'z'), voters)).toEqual([3]);
   });
 
   it('a learner that differs is named, but does not vote on what is right', () => {
-    const digests = new Digests();
+    const digests = new DigestTracker();
     const learner = 4;
     digests.onReport(report(learner, 7, 'x'), voters);
     digests.onReport(report(1, 7, 'a'), voters);

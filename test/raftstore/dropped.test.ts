@@ -5,7 +5,7 @@
  */
 import { describe, expect, it } from 'vitest';
 import { groupId, type NodeId, nodeId } from '../../src/common/ids.js';
-import { Host } from '../../src/raftstore/host.js';
+import { RaftStore } from '../../src/raftstore/host.js';
 import type { AppendFrame } from '../../src/rpc/codec/peer-codec.js';
 import { DEFAULT_TRANSPORT_LIMITS } from '../../src/rpc/transport/limits.js';
 import { PeerQueues } from '../../src/rpc/transport/peer-queues.js';
@@ -33,10 +33,10 @@ function setup() {
     stopped: false,
     where: { memberOn: (node: NodeId) => (node === PEER ? id(2) : null) },
   };
-  const host = Object.create(Host.prototype, {
+  const host = Object.create(RaftStore.prototype, {
     replicas: { value: new Map([[GROUP, replica]]) },
     wake: { value: (group: number) => void woken.push(group) },
-  }) as Host;
+  }) as RaftStore;
   const dropped: number[] = [];
   const handler = {
     onDropped: (peer: NodeId, group: typeof GROUP) => {

@@ -2,8 +2,8 @@
 import { describe, expect, it } from 'vitest';
 import { RkvError } from '../../src/common/errors.js';
 import { type EpochMs, groupId } from '../../src/common/ids.js';
-import { Expiry } from '../../src/raftstore/expiry.js';
-import type { Host } from '../../src/raftstore/host.js';
+import { ExpiryScheduler } from '../../src/raftstore/expiry.js';
+import type { RaftStore } from '../../src/raftstore/host.js';
 import type { EntryPayload } from '../../src/rpc/codec/entry/types.js';
 
 const GROUP = groupId(1);
@@ -25,8 +25,8 @@ function leaderWith(due: () => Promise<EntryPayload>) {
     replicas: new Map([[GROUP, replica]]),
     clusterClock: { now: () => 2 },
     fencing: { onReplicaFatal: (_group: number, error: unknown) => fatal.push(error) },
-  } as unknown as Host;
-  return { expiry: new Expiry(host), fatal, queued };
+  } as unknown as RaftStore;
+  return { expiry: new ExpiryScheduler(host), fatal, queued };
 }
 
 const turn = () => new Promise((resolve) => setImmediate(resolve));

@@ -2,29 +2,29 @@
 import { describe, expect, it } from 'vitest';
 import { groupId, type MonoMs } from '../../src/common/ids.js';
 import type { StateMachine } from '../../src/kv/types.js';
-import { Fencing } from '../../src/raftstore/fencing.js';
-import type { Host } from '../../src/raftstore/host.js';
-import type { HostParts } from '../../src/raftstore/types.js';
+import { Quarantine } from '../../src/raftstore/fencing.js';
+import type { RaftStore } from '../../src/raftstore/host.js';
+import type { RaftStoreDeps } from '../../src/raftstore/types.js';
 
 const GROUP = groupId(1);
 const MACHINE = {} as StateMachine;
 
-function fencingOf(fenced: boolean): Fencing {
+function fencingOf(fenced: boolean): Quarantine {
   const replica = { fenced, self: 1, fence: () => undefined };
-  const host = { replicas: new Map([[GROUP, replica]]) } as unknown as Host;
+  const host = { replicas: new Map([[GROUP, replica]]) } as unknown as RaftStore;
   const parts = {
     clock: { monotonic: () => 0 as MonoMs },
     say: () => undefined,
-  } as unknown as HostParts;
-  return new Fencing(host, parts);
+  } as unknown as RaftStoreDeps;
+  return new Quarantine(host, parts);
 }
 
 describe('rows that a snapshot has brought', () => {
   it('are refused when something is found wrong with them before the replica stands on them', async () => {
     for (const fenced of [true, false]) {
       const fencing = fencingOf(fenced);
-      const opening = fencing.opened(GROUP, async () => {
-        fencing.fence(GROUP, 'a row behind the start is wrong');
+      const opening = fencing.openVerified(GROUP, async () => {
+        fencing.add(GROUP, 'a row behind the start is wrong');
         return MACHINE;
       });
       await expect(opening).rejects.toMatchObject({ code: 'CORRUPT' });
@@ -33,9 +33,9 @@ describe('rows that a snapshot has brought', () => {
 
   it('are taken whatever was wrong with those before them', async () => {
     const fencing = fencingOf(true);
-    fencing.fence(GROUP, 'a row of before');
-    fencing.fence(groupId(2), 'a row of another');
-    expect(await fencing.opened(GROUP, async () => MACHINE)).toBe(MACHINE);
+    fencing.add(GROUP, 'a row of before');
+    fencing.add(groupId(2), 'a row of another');
+    expect(await fencing.openVerified(GROUP, async () => MACHINE)).toBe(MACHINE);
   });
 });
 
@@ -54,7 +54,7 @@ describe('entries on a disk without room for them', () => {
       clock: { monotonic: () => now as MonoMs },
       peers: { requestSnapshot: (_to: number, group: number) => void asked.push(group) },
     };
-    const fencing = new Fencing(host as unknown as Host, parts as unknown as HostParts);
+    const fencing = new Quarantine(host as unknown as RaftStore, parts as unknown as RaftStoreDeps);
     const tick = () => {
       now += 1_000;
       fencing.onTick();
@@ -62,13 +62,13 @@ describe('entries on a disk without room for them', () => {
     };
     expect(tick()).toEqual([]);
     // There is nothing to be won where there is nothing.
-    for (const group of [1, 2]) expect(fencing.takes(groupId(group), 'append')).toBe(false);
-    expect(fencing.takes(groupId(3), 'heartbeat')).toBe(true);
+    for (const group of [1, 2]) expect(fencing.admitMessage(groupId(group), 'append')).toBe(false);
+    expect(fencing.admitMessage(groupId(3), 'heartbeat')).toBe(true);
     expect(tick()).toEqual([2]);
     expect(tick()).toEqual([]);
-    fencing.takes(groupId(3), 'append');
+    fencing.admitMessage(groupId(3), 'append');
     duties.takesAppends = true;
-    expect(fencing.takes(groupId(2), 'append')).toBe(true);
+    expect(fencing.admitMessage(groupId(2), 'append')).toBe(true);
     expect(tick()).toEqual([]);
   });
 });

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { type MonoMs, nodeId, replicaId, shardId } from '../../src/common/ids.js';
 import type { Descriptor, Member } from '../../src/common/shard/descriptor.js';
 import type { RaftStatus } from '../../src/raft/types.js';
-import { Leadership, preferredNode } from '../../src/raftstore/leadership.js';
+import { LeaderTransferPolicy, preferredNode } from '../../src/raftstore/leadership.js';
 
 const member = (replica: number, node: number): Member => ({
   replica: replicaId(replica),
@@ -41,18 +41,22 @@ describe('preferred leaders', () => {
 });
 
 describe('leaders go back', () => {
-  const next = (leadership: Leadership, raft: RaftStatus, ms: number, takes = everybody) =>
-    leadership.next(descriptor(2), raft, nodeId(1), null, takes, at(ms));
+  const next = (
+    leadership: LeaderTransferPolicy,
+    raft: RaftStatus,
+    ms: number,
+    takes = everybody,
+  ) => leadership.pickTransferee(descriptor(2), raft, nodeId(1), null, takes, at(ms));
 
   it('after the preferred replica has kept up for a while', () => {
-    const leadership = new Leadership();
+    const leadership = new LeaderTransferPolicy();
     expect(next(leadership, view(1000), 0)).toBeNull();
     expect(next(leadership, view(1000), 1_000)).toBeNull();
     expect(next(leadership, view(990), 2_000)).toBe(2);
   });
 
   it('ever later after hand-overs that came to nothing, and soon again after a while', () => {
-    const leadership = new Leadership();
+    const leadership = new LeaderTransferPolicy();
     const tries: number[] = [];
     const play = (from: number, to: number): void => {
       for (let ms = from; ms < to; ms += 500) {
@@ -70,21 +74,28 @@ describe('leaders go back', () => {
 
   it('not to one that lags, probes or is not alive; and the wait begins again', () => {
     for (const bad of [view(900), view(1000, 'probe')]) {
-      const leadership = new Leadership();
+      const leadership = new LeaderTransferPolicy();
       next(leadership, view(1000), 0);
       expect(next(leadership, bad, 1_000)).toBeNull();
       expect(next(leadership, view(1000), 2_500)).toBeNull();
       expect(next(leadership, view(1000), 4_500)).toBe(2);
     }
-    const leadership = new Leadership();
+    const leadership = new LeaderTransferPolicy();
     next(leadership, view(1000), 0);
     expect(next(leadership, view(1000), 5_000, () => false)).toBeNull();
   });
 
   it('never away from the node that should lead', () => {
-    const leadership = new Leadership();
+    const leadership = new LeaderTransferPolicy();
     for (const ms of [0, 5_000, 10_000]) {
-      const to = leadership.next(descriptor(1), view(1000), nodeId(1), null, everybody, at(ms));
+      const to = leadership.pickTransferee(
+        descriptor(1),
+        view(1000),
+        nodeId(1),
+        null,
+        everybody,
+        at(ms),
+      );
       expect(to).toBeNull();
     }
   });

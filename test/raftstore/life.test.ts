@@ -1,23 +1,23 @@
 /** Replicas that come, and that ask what became of them. */
 import { expect, it } from 'vitest';
 import { groupId, nodeId, type ReplicaId } from '../../src/common/ids.js';
-import type { Host } from '../../src/raftstore/host.js';
-import { Life } from '../../src/raftstore/life.js';
+import type { RaftStore } from '../../src/raftstore/host.js';
+import { ReplicaLifecycle } from '../../src/raftstore/life.js';
 import type { ReplicaFactory } from '../../src/raftstore/replica-factory.js';
-import type { HostParts, HostPeers } from '../../src/raftstore/types.js';
-import { NO_WISHES } from '../../src/raftstore/wishes.js';
+import type { PeerRpc, RaftStoreDeps } from '../../src/raftstore/types.js';
+import { EMPTY_DESIRED_STATE } from '../../src/raftstore/wishes.js';
 import type { PeerMessage } from '../../src/rpc/transport/transport.js';
 import { manualClock } from '../support/manual-clock.js';
 
 const GROUP = groupId(2);
 
-function lifeOf(former: number, buried: number, peers: Partial<HostPeers> = {}) {
+function lifeOf(former: number, buried: number, peers: Partial<PeerRpc> = {}) {
   const host = {
     node: nodeId(1),
     replicas: new Map<number, unknown>(),
     splits: { keepsFor: () => false },
     leaders: { of: (group: number) => (group === 3 ? nodeId(3) : null) },
-    wishes: NO_WISHES,
+    wishes: EMPTY_DESIRED_STATE,
   };
   const parts = {
     clock: manualClock(),
@@ -27,12 +27,12 @@ function lifeOf(former: number, buried: number, peers: Partial<HostPeers> = {}) 
     peers,
   };
   const factory = { empty: (_: number, self: ReplicaId) => ({ self }) };
-  const life = new Life(
-    host as unknown as Host,
-    parts as unknown as HostParts,
+  const life = new ReplicaLifecycle(
+    host as unknown as RaftStore,
+    parts as unknown as RaftStoreDeps,
     factory as unknown as ReplicaFactory,
   );
-  life.begin();
+  life.start();
   return { host, life };
 }
 
@@ -42,7 +42,9 @@ function makerOf(former: number, buried: number) {
   return (kind: string, to: number): boolean => {
     const message = { kind, to, from: 1 };
     host.replicas.clear();
-    return life.meet(nodeId(1), { group: GROUP, message } as unknown as PeerMessage) !== null;
+    return (
+      life.getOrCreate(nodeId(1), { group: GROUP, message } as unknown as PeerMessage) !== null
+    );
   };
 }
 
@@ -61,8 +63,8 @@ it.each([
 it('replicas without a leader ask the other members what is committed, the others do not', () => {
   const asked: unknown[] = [];
   const { host, life } = lifeOf(0, 0, {
-    askGone: () => undefined,
-    askApplied: (to, groups) => void asked.push([to, groups]),
+    queryRemoved: () => undefined,
+    queryApplied: (to, groups) => void asked.push([to, groups]),
   });
   const follower = (group: number, leader: number | null) => ({
     group,

@@ -1,7 +1,7 @@
 /** A group at rest whose learner restarts: nobody but its leader can end the rest for it. */
 import { expect, it } from 'vitest';
 import { groupId, type NodeId, nodeId } from '../../src/common/ids.js';
-import { Host } from '../../src/raftstore/host.js';
+import { RaftStore } from '../../src/raftstore/host.js';
 import { id, members, Solo } from '../raft/support/build.js';
 
 const GROUP = groupId(0);
@@ -34,12 +34,12 @@ it('a learner that comes back to a group at rest is found again without a new en
     },
   };
   const none = (): void => undefined;
-  const host = Object.create(Host.prototype, {
+  const host = Object.create(RaftStore.prototype, {
     replicas: { value: new Map([[GROUP, replica]]) },
     wake: { value: none },
     leaders: { value: { lose: none } },
     beats: { value: { onPeerUp: none, onPeerDown: none } },
-  }) as Host;
+  }) as RaftStore;
   host.onPeerDown(LEARNER);
   solo.drain();
   expect(progress()).toBe('probe');

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { isRefusal, SnapshotBackoff } from '../../src/raftstore/snapshot-backoff.js';
+import { isRejection, SnapshotBackoff } from '../../src/raftstore/snapshot-backoff.js';
 import { SnapshotError } from '../../src/rpc/transport/errors.js';
 import { manualClock } from '../support/manual-clock.js';
 
@@ -18,13 +18,13 @@ it('tells of refusals in a row later each time, and at once after another end', 
     }
   };
   expect([1, 2, 3, 4, 5, 6, 7].map(refuse)).toEqual([0, 1, 2, 4, 8, 15, 15]);
-  backoff.forget('1:2');
+  backoff.reset('1:2');
   expect(refuse()).toBe(0);
   expect(told).toBe(8);
 });
 
 it('knows a refusal from a stream that broke', () => {
-  expect(isRefusal(new SnapshotError('refused', 'no room'))).toBe(true);
-  expect(isRefusal(new SnapshotError('lost', 'it broke'))).toBe(false);
-  expect(isRefusal(null)).toBe(false);
+  expect(isRejection(new SnapshotError('refused', 'no room'))).toBe(true);
+  expect(isRejection(new SnapshotError('lost', 'it broke'))).toBe(false);
+  expect(isRejection(null)).toBe(false);
 });

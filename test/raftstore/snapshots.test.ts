@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { systemClock } from '../../src/common/clock.js';
 import { groupId, logIndex, nodeId, replicaId, term } from '../../src/common/ids.js';
-import type { Received } from '../../src/raftstore/replica/installation.js';
-import { type SnapshotParts, Snapshots } from '../../src/raftstore/snapshots.js';
+import type { ReceivedSnapshot } from '../../src/raftstore/replica/installation.js';
+import { SnapshotManager, type SnapshotManagerDeps } from '../../src/raftstore/snapshots.js';
 import type { SnapshotHeader } from '../../src/rpc/transport/transport.js';
 
 const HEADER: SnapshotHeader = {
@@ -21,7 +21,7 @@ const TOTALS = { chunks: 1, rows: 1, digest: 1, removals: Buffer.alloc(0) };
 /** A receiver that notes what happens to what it received, with so much room. */
 function receiver(spareBytes = HEADER.dataBytes) {
   const done: string[] = [];
-  const offered: Received[] = [];
+  const offered: ReceivedSnapshot[] = [];
   let finished = (): void => undefined;
   let refuse = (_error: Error): void => undefined;
   const incoming = {
@@ -37,15 +37,15 @@ function receiver(spareBytes = HEADER.dataBytes) {
   const replica = {
     self: replicaId(2),
     stopped: false,
-    offer: (received: Received) => void offered.push(received),
+    offer: (received: ReceivedSnapshot) => void offered.push(received),
   };
   const parts = {
     room: { clock: systemClock, spareBytes: async () => spareBytes },
     state: { receive: () => incoming, encodeDescriptor: () => new Uint8Array(0) },
     replica: () => replica,
     say: () => undefined,
-  } as unknown as SnapshotParts;
-  const sink = new Snapshots(parts).receive(nodeId(1), HEADER);
+  } as unknown as SnapshotManagerDeps;
+  const sink = new SnapshotManager(parts).receive(nodeId(1), HEADER);
   return { sink, done, offered, finish: () => finished(), refuse: (error: Error) => refuse(error) };
 }
 
@@ -87,7 +87,7 @@ describe('a snapshot that comes in', () => {
     sink.abort('gone');
     await settled();
     expect(done).toEqual([]);
-    offered[0]?.installed();
+    offered[0]?.onInstalled();
     await ended;
     expect(done).toEqual([]);
   });
@@ -107,7 +107,7 @@ describe('a snapshot that comes in', () => {
     const ended = sink.finish(TOTALS);
     finish();
     await settled();
-    offered[0]?.refused('older than what is here');
+    offered[0]?.onRejected('older than what is here');
     await expect(ended).rejects.toThrow('older');
     expect(done).toEqual(['deleted']);
   });
@@ -147,8 +147,8 @@ function sender(group = 1, role = 'voter') {
         for await (const chunk of source) sent.push(chunk.length);
       },
     },
-  } as unknown as SnapshotParts;
-  new Snapshots(parts).send(groupId(group), to);
+  } as unknown as SnapshotManagerDeps;
+  new SnapshotManager(parts).send(groupId(group), to);
   return { taken, sent, headers, done, standing };
 }
 

@@ -9,11 +9,11 @@ import {
 } from '../../src/common/ids.js';
 import { createSplitRequest, planSplit } from '../../src/common/shard/split.js';
 import type { CommittedEntry, StateMachine } from '../../src/kv/types.js';
-import type { Host } from '../../src/raftstore/host.js';
+import type { RaftStore } from '../../src/raftstore/host.js';
 import type { Replica } from '../../src/raftstore/replica/replica.js';
 import type { ReplicaFactory } from '../../src/raftstore/replica-factory.js';
-import { Splits } from '../../src/raftstore/splits.js';
-import type { HostParts } from '../../src/raftstore/types.js';
+import { SplitManager } from '../../src/raftstore/splits.js';
+import type { RaftStoreDeps } from '../../src/raftstore/types.js';
 import { descriptorWith } from '../support/descriptor.js';
 
 const CHILD = shardId(9);
@@ -37,7 +37,7 @@ it.each([true, false])('the child is late if its log is ahead of it: %s', async 
     campaigns: { begin: () => undefined },
     write: (_records: unknown, _sync: boolean, done: () => void) => done(),
     wake: () => undefined,
-  } as unknown as Host;
+  } as unknown as RaftStore;
   const parts = {
     state: { descriptors: new Map(), expect: () => undefined },
     log: { held: () => null },
@@ -45,15 +45,15 @@ it.each([true, false])('the child is late if its log is ahead of it: %s', async 
     say: () => undefined,
     bornMachine: (_group: number, machine: StateMachine) => machine,
     onFatal: expect.unreachable,
-  } as unknown as HostParts;
+  } as unknown as RaftStoreDeps;
   // The factory fences who stands below the beginning of its log.
-  const born = { fenced: isAhead, late: false } as Replica;
-  const splits = new Splits(host, parts, { living: () => born } as unknown as ReplicaFactory);
+  const born = { quarantined: isAhead, awaitingInitialSnapshot: false } as Replica;
+  const splits = new SplitManager(host, parts, { living: () => born } as unknown as ReplicaFactory);
 
-  await splits.before(PARENT, ENTRY);
+  await splits.beforeApply(PARENT, ENTRY);
   const parent = { group: PARENT.shard, leads: false, descriptor: PARENT } as unknown as Replica;
-  splits.after(parent, { child: plan.child, stateMachine: {} as StateMachine });
-  expect([replicas.get(CHILD), born.late]).toEqual([born, isAhead]);
+  splits.afterApply(parent, { child: plan.child, stateMachine: {} as StateMachine });
+  expect([replicas.get(CHILD), born.awaitingInitialSnapshot]).toEqual([born, isAhead]);
 });
 
 it('a child opens on its snapshot when its parent goes in the midst of its birth', async () => {
@@ -70,7 +70,7 @@ it('a child opens on its snapshot when its parent goes in the midst of its birth
     life: { mayLive: () => true },
     write: (_records: unknown, _sync: boolean, done: () => void) => done(),
     wake: () => undefined,
-  } as unknown as Host;
+  } as unknown as RaftStore;
   const held = { floor: { index: 11 }, hardState: { term: 6, vote: null, commit: 11 } };
   const turns: (() => void)[] = [];
   const parts = {
@@ -78,15 +78,15 @@ it('a child opens on its snapshot when its parent goes in the midst of its birth
     log: { held: () => held },
     clock: { endOfTurn: (run: () => void) => turns.push(run) },
     onFatal: expect.unreachable,
-  } as unknown as HostParts;
-  const child = { fenced: false } as Replica;
+  } as unknown as RaftStoreDeps;
+  const child = { quarantined: false } as Replica;
   const factory = {
     stored: async () => child,
     logged: expect.unreachable,
   } as unknown as ReplicaFactory;
-  const splits = new Splits(host, parts, factory);
+  const splits = new SplitManager(host, parts, factory);
 
-  await splits.before(PARENT, ENTRY);
+  await splits.beforeApply(PARENT, ENTRY);
   expect(replicas.size).toBe(0);
   // The parent is gone: its entry is never applied here.
   for (const run of turns) run();

@@ -5,7 +5,12 @@ import { epoch, type NodeId, nodeId, replicaId } from '../../src/common/ids.js';
 import type { Descriptor, Member } from '../../src/common/shard/descriptor.js';
 import { applyConfigToDescriptor, toRaftMembers } from '../../src/common/shard/members.js';
 import { nextConfState } from '../../src/raft/confchange.js';
-import { nextStep, type Placement, type Situation, type Step } from '../../src/raftstore/steps.js';
+import {
+  type GroupState,
+  type MembershipStep,
+  nextMembershipStep,
+  type Placement,
+} from '../../src/raftstore/steps.js';
 
 type Shard = Pick<Descriptor, 'members' | 'nextReplica' | 'autoLeave' | 'membersEpoch'>;
 
@@ -31,23 +36,23 @@ const bornOn = (...nodes: readonly number[]): Shard => ({
 });
 
 /** Everybody keeps up but who is `down`. */
-function situation(descriptor: Shard, down: readonly number[] = []): Situation {
-  const alive = (node: NodeId): boolean => !down.includes(node);
+function situation(descriptor: Shard, down: readonly number[] = []): GroupState {
+  const isAlive = (node: NodeId): boolean => !down.includes(node);
   return {
     descriptor,
-    alive,
+    isAlive,
     progress: descriptor.members.map(({ replica, node, role }) => ({
       replica,
       role: role ?? 'voter',
-      state: alive(node) ? 'replicate' : 'probe',
+      state: isAlive(node) ? 'replicate' : 'probe',
       match: 10 as never,
-      active: alive(node),
+      active: isAlive(node),
     })),
   };
 }
 
 /** What the shard's log makes of a step; a joint change is left by itself. */
-function take(shard: Shard, { change, placed }: Step): Shard {
+function take(shard: Shard, { change, placed }: MembershipStep): Shard {
   const changed = nextConfState(toRaftMembers(shard as Descriptor), change);
   if (!changed.ok) throw new Error(`the core refuses it: ${changed.reason}`);
   const next = applyConfigToDescriptor(shard as Descriptor, { placed }, changed.members);
@@ -62,10 +67,10 @@ describe('the way to where a shard shall live', () => {
     const wanted = [place(2), place(3), place(4)];
     let shard = bornOn(1, 2, 3);
     const steps: unknown[] = [];
-    for (let step = nextStep(wanted, situation(shard)); step !== null; ) {
+    for (let step = nextMembershipStep(wanted, situation(shard)); step !== null; ) {
       steps.push(step.change.kind === 'change' && step.change.steps);
       shard = take(shard, step);
-      step = nextStep(wanted, situation(shard));
+      step = nextMembershipStep(wanted, situation(shard));
     }
     expect(steps).toEqual([
       [{ op: 'add-learner', replica: 4 }],
@@ -94,7 +99,7 @@ describe('the way to where a shard shall live', () => {
         ] as const) {
           const wanted = nodes.map((node) => place(node));
           for (let i = 0; i < most; i++) {
-            const step = nextStep(wanted, situation(shard));
+            const step = nextMembershipStep(wanted, situation(shard));
             if (step === null) break;
             shard = take(shard, step);
             expect(votersOf(shard)).toBeGreaterThanOrEqual(least);
@@ -110,20 +115,20 @@ describe('the way to where a shard shall live', () => {
   it('waits for who is down, and for who has not caught up', () => {
     const wanted = [place(2), place(3), place(4)];
     const shard = bornOn(1, 2, 3);
-    expect(nextStep(wanted, situation(shard, [4]))).toBeNull();
-    const added = take(shard, nextStep(wanted, situation(shard)) as Step);
-    expect(nextStep(wanted, situation(added, [4]))).toBeNull();
+    expect(nextMembershipStep(wanted, situation(shard, [4]))).toBeNull();
+    const added = take(shard, nextMembershipStep(wanted, situation(shard)) as MembershipStep);
+    expect(nextMembershipStep(wanted, situation(added, [4]))).toBeNull();
   });
 
   it('replaces who is dead, but gives up no live voter for a dead one', () => {
     let shard = bornOn(1, 2, 3);
     const instead = [place(1), place(2), place(4)];
     for (let i = 0; i < 3; i++) {
-      shard = take(shard, nextStep(instead, situation(shard, [3])) as Step);
+      shard = take(shard, nextMembershipStep(instead, situation(shard, [3])) as MembershipStep);
     }
     expect(shard.members.map(({ node }) => node)).toEqual([1, 2, 4]);
     const fewer = [place(1), place(3)];
-    expect(nextStep(fewer, situation(bornOn(1, 2, 3), [3]))).toBeNull();
+    expect(nextMembershipStep(fewer, situation(bornOn(1, 2, 3), [3]))).toBeNull();
   });
 
   it('leaves a joint change that nobody leaves, and wants at least one voter', () => {
@@ -139,8 +144,8 @@ describe('the way to where a shard shall live', () => {
         autoLeave: false,
       },
     );
-    expect(nextStep([place(1)], situation(joint))?.change).toEqual({ kind: 'leave' });
-    expect(nextStep([place(1)], situation({ ...joint, autoLeave: true }))).toBeNull();
-    expect(nextStep([place(1, 'learner')], situation(shard))).toBeNull();
+    expect(nextMembershipStep([place(1)], situation(joint))?.change).toEqual({ kind: 'leave' });
+    expect(nextMembershipStep([place(1)], situation({ ...joint, autoLeave: true }))).toBeNull();
+    expect(nextMembershipStep([place(1, 'learner')], situation(shard))).toBeNull();
   });
 });

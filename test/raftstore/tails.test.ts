@@ -8,7 +8,7 @@ import {
   nodeId,
   replicaId,
 } from '../../src/common/ids.js';
-import { type TailParts, Tails } from '../../src/raftstore/tails.js';
+import { LogRetention, type LogRetentionDeps } from '../../src/raftstore/tails.js';
 
 const group = groupId(1);
 const [second, third] = [replicaId(2), replicaId(3)];
@@ -38,8 +38,8 @@ function setup() {
     },
     replica: () => replica,
     alive: () => seen.alive,
-  } as unknown as TailParts;
-  return { seen, tails: new Tails(parts) };
+  } as unknown as LogRetentionDeps;
+  return { seen, tails: new LogRetention(parts) };
 }
 
 describe('the log behind a snapshot', () => {

@@ -43,11 +43,11 @@ describe('the ticker', () => {
   it('can be told to catch up, and knows whether ticks are missing', () => {
     const { clock, counts, ticker, stall } = stalling();
     ticker.catchUp();
-    expect([ticker.exact, ...counts]).toEqual([true]);
+    expect([ticker.upToDate, ...counts]).toEqual([true]);
     stall(170);
-    expect(ticker.exact).toBe(false);
+    expect(ticker.upToDate).toBe(false);
     ticker.catchUp();
-    expect([ticker.exact, ...counts]).toEqual([true, 3]);
+    expect([ticker.upToDate, ...counts]).toEqual([true, 3]);
     clock.advance(50);
     expect(counts).toEqual([3, 1]);
   });
@@ -70,11 +70,11 @@ describe('the ticker', () => {
     expect(counts).toEqual([1, 1, 5]);
     clock.advance(200);
     resting = false;
-    ticker.hurry();
+    ticker.resumeFullRate();
     // The 200 ms before it woke are nobody's.
     clock.advance(50);
     expect(counts).toEqual([1, 1, 5, 1]);
-    ticker.hurry();
+    ticker.resumeFullRate();
     clock.advance(50);
     expect(counts).toEqual([1, 1, 5, 1, 1]);
     ticker.stop();

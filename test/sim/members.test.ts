@@ -37,7 +37,7 @@ const replicasOf = (cluster: Cluster, group: GroupId): Replica[] =>
   cluster.nodes.flatMap((node) => node.running?.host?.replicas.get(group) ?? []);
 
 function leaderOf(cluster: Cluster, group: GroupId): Replica {
-  const leader = replicasOf(cluster, group).find((replica) => replica.leads);
+  const leader = replicasOf(cluster, group).find((replica) => replica.isLeader);
   if (leader === undefined) throw new Error(`group ${group} has no leader`);
   return leader;
 }
@@ -51,7 +51,7 @@ function change(cluster: Cluster, what: ConfChange) {
 
 const followersOf = (cluster: Cluster): ReplicaId[] =>
   replicasOf(cluster, GROUP)
-    .filter((replica) => !replica.leads)
+    .filter((replica) => !replica.isLeader)
     .map(({ self }) => self);
 
 const wait = (cluster: Cluster, ms: number) => cluster.run(cluster.timeline.now + ms);
@@ -64,8 +64,8 @@ async function until(cluster: Cluster, so: () => boolean): Promise<void> {
 
 /** Who votes, in the descriptor and in the core of every replica; they must agree. */
 function votersOn(cluster: Cluster): (readonly ReplicaId[])[] {
-  return replicasOf(cluster, GROUP).map(({ descriptor, core }) => {
-    const { voters, outgoing } = core.status().members;
+  return replicasOf(cluster, GROUP).map(({ descriptor, raft }) => {
+    const { voters, outgoing } = raft.status().members;
     const described = descriptor.members.filter(({ role }) => role === 'voter');
     expect(described.map(({ replica }) => replica)).toEqual(voters);
     expect(outgoing).toEqual([]);
@@ -76,7 +76,7 @@ function votersOn(cluster: Cluster): (readonly ReplicaId[])[] {
 const allVote = (cluster: Cluster, voters: readonly ReplicaId[]): boolean =>
   replicasOf(cluster, GROUP).length === 3 &&
   replicasOf(cluster, GROUP).every(
-    ({ core }) => String(core.status().members.voters) === String(voters),
+    ({ raft }) => String(raft.status().members.voters) === String(voters),
   );
 
 describe('a change of members', () => {
@@ -128,7 +128,7 @@ describe('a change of members', () => {
     });
     const joint = (): boolean =>
       replicasOf(cluster, GROUP).length === 3 &&
-      replicasOf(cluster, GROUP).every(({ core }) => core.status().members.outgoing.length === 3);
+      replicasOf(cluster, GROUP).every(({ raft }) => raft.status().members.outgoing.length === 3);
     await until(cluster, joint);
     for (const node of cluster.nodes) node.kill('the test', true);
     for (const node of cluster.nodes) node.start();
@@ -136,7 +136,7 @@ describe('a change of members', () => {
     expect(joint()).toBe(true);
     expect(change(cluster, { kind: 'leave' })).toMatchObject({ ok: true });
     await until(cluster, () =>
-      replicasOf(cluster, GROUP).every(({ core }) => core.status().members.learners.length === 2),
+      replicasOf(cluster, GROUP).every(({ raft }) => raft.status().members.learners.length === 2),
     );
     votersOn(cluster);
     expect(cluster.violation).toBeNull();
@@ -156,7 +156,7 @@ describe('a change of members', () => {
     const back = (): Replica | undefined => away?.running?.host?.replicas.get(GROUP);
     await until(cluster, () => back()?.machine?.state.descriptor.membersEpoch === 2);
     expect(cluster.coverage.of('says: snapshot installed')).toBeGreaterThan(0);
-    expect(back()?.core.status().members.learners).toEqual([first]);
+    expect(back()?.raft.status().members.learners).toEqual([first]);
     votersOn(cluster);
     expect(cluster.violation).toBeNull();
   });
@@ -193,7 +193,7 @@ describe('a change of members is refused', () => {
     const cluster = await started();
     const [first = replicaId(1), second = replicaId(2)] = followersOf(cluster);
     const leader = leaderOf(cluster, GROUP);
-    const follower = replicasOf(cluster, GROUP).find(({ leads }) => !leads);
+    const follower = replicasOf(cluster, GROUP).find(({ isLeader }) => !isLeader);
     const refused = (reason: string) => ({ ok: false, reason });
     expect(follower?.changeMembers(changeTo(demote(first)))).toEqual(refused('not-leader'));
     expect(leader.changeMembers({ kind: 'leave' })).toEqual(refused('config-invalid'));

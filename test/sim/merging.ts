@@ -12,7 +12,7 @@ const PATIENCE_MS = 10_000;
 export function tellMeta(cluster: Cluster, command: MetaCommand): boolean {
   const leaders = cluster.nodes.flatMap(({ running }) => {
     const replica = running?.host?.replicas.get(META_GROUP);
-    return running != null && replica?.leads === true ? [{ running, replica }] : [];
+    return running != null && replica?.isLeader === true ? [{ running, replica }] : [];
   });
   // One that is cut off may believe to lead.
   leaders.sort((a, b) => b.replica.view().term - a.replica.view().term);

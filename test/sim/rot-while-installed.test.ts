@@ -7,7 +7,7 @@ import { must } from '../../src/common/assert.js';
 import { RkvError } from '../../src/common/errors.js';
 import { groupId, type LogIndex, storagePrefix } from '../../src/common/ids.js';
 import { toRaftMembers } from '../../src/common/shard/members.js';
-import type { Received } from '../../src/raftstore/replica/installation.js';
+import type { ReceivedSnapshot } from '../../src/raftstore/replica/installation.js';
 import type { Replica } from '../../src/raftstore/replica/replica.js';
 import { encodeDescriptor } from '../../src/storage/store/descriptor-codec.js';
 import { prefixOfKey, tableOfKey } from '../../src/storage/store/keys.js';
@@ -30,7 +30,7 @@ it('a row that rots while its snapshot is installed fences the replica, which is
   });
   const replicas = (): Replica[] =>
     cluster.nodes.flatMap((node) => node.running?.host?.replicas.get(GROUP) ?? []);
-  const leader = (): Replica | undefined => replicas().find((replica) => replica.leads);
+  const leader = (): Replica | undefined => replicas().find((replica) => replica.isLeader);
   const until = async (so: () => boolean): Promise<void> => {
     await cluster.run(cluster.timeline.now + 60_000, so);
     expect(so()).toBe(true);
@@ -38,7 +38,7 @@ it('a row that rots while its snapshot is installed fences the replica, which is
   cluster.start();
   await cluster.run(3_000);
   const away = cluster.nodes.find(
-    (node) => node.running?.host?.replicas.get(GROUP)?.leads === false,
+    (node) => node.running?.host?.replicas.get(GROUP)?.isLeader === false,
   );
   const back = (): Replica | undefined => away?.running?.host?.replicas.get(GROUP);
   away?.kill('the test', false);
@@ -60,7 +60,7 @@ it('a row that rots while its snapshot is installed fences the replica, which is
   };
   rot();
   await until(() => rotten > 0 && cluster.coverage.of('says: replica fenced') > 0);
-  await until(() => back()?.fenced === false && back()?.applied === leader()?.view().commit);
+  await until(() => back()?.quarantined === false && back()?.applied === leader()?.view().commit);
   expect(back()?.machine?.state.digest()).toBe(leader()?.machine?.state.digest());
   expect(cluster.violation).toBeNull();
 });
@@ -82,16 +82,18 @@ it('what a snapshot record has settled no older snapshot takes back', async () =
   };
   cluster.start();
   await cluster.run(3_000);
-  const node = cluster.nodes.find((one) => one.running?.host?.replicas.get(GROUP)?.leads === false);
+  const node = cluster.nodes.find(
+    (one) => one.running?.host?.replicas.get(GROUP)?.isLeader === false,
+  );
   const host = must(node?.running?.host, 'a node that runs');
   const replica = must(host.replicas.get(GROUP), 'its replica');
-  replica.fence();
+  replica.quarantine();
   await until(() => replica.view().commit > replica.view().applied + 2);
   for (const client of cluster.clients) client.stop();
   const { commit, term } = replica.view();
   const said: string[] = [];
   const offer = (index: LogIndex): void => {
-    const received: Received = {
+    const received: ReceivedSnapshot = {
       record: {
         kind: 'snapshot',
         group: GROUP,
@@ -103,11 +105,11 @@ it('what a snapshot record has settled no older snapshot takes back', async () =
         descriptor: encodeDescriptor(replica.descriptor),
       },
       install: () => Promise.reject(new RkvError('CORRUPT', 'a row rots')),
-      refused: (reason) => said.push(`${index - commit} refused: ${reason}`),
-      installed: () => said.push(`${index - commit} installed`),
-      failed: ({ message }) => said.push(`${index - commit} failed: ${message}`),
+      onRejected: (reason) => said.push(`${index - commit} refused: ${reason}`),
+      onInstalled: () => said.push(`${index - commit} installed`),
+      onFailed: ({ message }) => said.push(`${index - commit} failed: ${message}`),
     };
-    replica.offer(received, {
+    replica.offerSnapshot(received, {
       kind: 'snapshot',
       from: must(replica.view().leader, 'a leader'),
       to: replica.self,

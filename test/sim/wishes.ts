@@ -3,9 +3,9 @@
  * catalogue itself speaks. A node that has ended for good is replaced by one that has no replica.
  */
 import type { GroupId, NodeId, ShardId } from '../../src/common/ids.js';
-import type { Host } from '../../src/raftstore/host.js';
+import type { RaftStore } from '../../src/raftstore/host.js';
 import type { Placement } from '../../src/raftstore/steps.js';
-import type { Cut, Wishes as HostWishes } from '../../src/raftstore/wishes.js';
+import type { DesiredSplit, DesiredState as HostWishes } from '../../src/raftstore/wishes.js';
 
 interface Home {
   readonly id: NodeId;
@@ -18,7 +18,7 @@ export class Wishes {
   readonly #released = new Set<GroupId>();
   readonly #ordered = new Set<GroupId>();
   /** The last wish of each shard; it stands until the shard has heard it. */
-  readonly #cuts = new Map<GroupId, Cut>();
+  readonly #cuts = new Map<GroupId, DesiredSplit>();
   /** Shards that splits have made, or will. */
   children = 0;
 
@@ -54,7 +54,7 @@ export class Wishes {
     return this.#released.has(group);
   }
 
-  cutOf(group: GroupId): Cut | null {
+  cutOf(group: GroupId): DesiredSplit | null {
     return this.#cuts.get(group) ?? null;
   }
 
@@ -74,11 +74,11 @@ export class Wishes {
   }
 
   /** From now on this host hears them, too. */
-  tell(host: Host): void {
-    const setWishes = host.setWishes.bind(host);
+  tell(host: RaftStore): void {
+    const setWishes = host.setDesiredState.bind(host);
     const own = (wishes: HostWishes): HostWishes => ({
       ...wishes,
-      cut: (group) => this.cutOf(group) ?? wishes.cut(group),
+      split: (group) => this.cutOf(group) ?? wishes.split(group),
       members: (group) =>
         this.of(group) ?? (this.#ordered.has(group) ? null : wishes.members(group)),
     });
@@ -86,10 +86,10 @@ export class Wishes {
   }
 
   /** A group that does not live where it shall; null: all do. */
-  missing(hosts: readonly (Host | null)[]): string | null {
+  missing(hosts: readonly (RaftStore | null)[]): string | null {
     for (const group of this.#places.keys()) {
       const replicas = hosts.flatMap((host) => host?.replicas.get(group) ?? []);
-      const leader = replicas.find(({ leads }) => leads);
+      const leader = replicas.find(({ isLeader }) => isLeader);
       const members = leader?.descriptor.members ?? [];
       const wanted = this.of(group) ?? [];
       const fulfilled =

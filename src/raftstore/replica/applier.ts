@@ -7,7 +7,7 @@ import { assert } from '../../common/assert.js';
 import type { LogIndex, MonoMs } from '../../common/ids.js';
 import type { AppliedEntry, CommittedEntry, StateMachine } from '../../kv/types.js';
 
-export interface ApplierHost {
+export interface ApplierDeps {
   machine(): StateMachine | null;
   /** Returns the cached entry, or undefined if it must be fetched. */
   entry(index: LogIndex): CommittedEntry | undefined;
@@ -16,18 +16,18 @@ export interface ApplierHost {
   /** Whether the entry cannot be applied yet. Checked again whenever the replica is woken. */
   mustWait(entry: CommittedEntry): boolean;
   /** Starts any node-level work that must finish before the entry is applied. */
-  before(entry: CommittedEntry): Promise<void> | undefined;
+  prepare(entry: CommittedEntry): Promise<void> | undefined;
   /** Back-pressure: the overlay is full and a flush is in progress. */
   saturated(): boolean;
   monotonic(): MonoMs;
-  onEntry(entry: CommittedEntry, applied: AppliedEntry): void;
-  onRun(applied: LogIndex): void;
+  onEntryApplied(entry: CommittedEntry, applied: AppliedEntry): void;
+  onBatchApplied(applied: LogIndex): void;
   /** Called when the budget is spent and entries remain. */
-  again(): void;
+  reschedule(): void;
   fail(error: unknown): void;
 }
 
-export interface RunLimits {
+export interface ApplyLimits {
   readonly runCommands: number;
   readonly runMs: number;
 }
@@ -36,18 +36,18 @@ export interface RunLimits {
 export const FETCH_BYTES = 1024 * 1024;
 
 export class Applier {
-  readonly #host: ApplierHost;
-  readonly #limits: RunLimits;
+  readonly #deps: ApplierDeps;
+  readonly #limits: ApplyLimits;
   #applied: LogIndex;
   #committed: LogIndex;
-  #waiting = false;
-  #waits = false;
+  #loading = false;
+  #blocked = false;
   #paused = false;
   /** Incremented on pause, to invalidate loads started for the previous state machine. */
   #generation = 0;
 
-  constructor(host: ApplierHost, limits: RunLimits, applied: LogIndex) {
-    this.#host = host;
+  constructor(deps: ApplierDeps, limits: ApplyLimits, applied: LogIndex) {
+    this.#deps = deps;
     this.#limits = limits;
     this.#applied = applied;
     this.#committed = applied;
@@ -58,12 +58,12 @@ export class Applier {
   }
 
   get hasWork(): boolean {
-    return !this.#paused && !this.#waiting && this.#applied < this.#committed;
+    return !this.#paused && !this.#loading && this.#applied < this.#committed;
   }
 
   /** Whether `mustWait` blocked the next entry at the last check. */
-  get waits(): boolean {
-    return this.#waits;
+  get blocked(): boolean {
+    return this.#blocked;
   }
 
   onCommitted(to: LogIndex): void {
@@ -75,7 +75,7 @@ export class Applier {
   pause(): void {
     this.#paused = true;
     this.#generation++;
-    this.#waiting = false;
+    this.#loading = false;
   }
 
   /** Resumes on a state machine whose applied index is `applied`. */
@@ -84,76 +84,76 @@ export class Applier {
     this.#applied = applied;
     if (this.#committed < applied) this.#committed = applied;
     this.#paused = false;
-    this.#waits = false;
+    this.#blocked = false;
   }
 
   run(): void {
-    this.#run(this.#host.monotonic());
+    this.#run(this.#deps.monotonic());
   }
 
   /** @param startedAt - Start of the time budget. */
-  #run(began: MonoMs): void {
-    const machine = this.#host.machine();
+  #run(startedAt: MonoMs): void {
+    const machine = this.#deps.machine();
     if (machine === null || !this.hasWork) return;
     const from = this.#applied;
-    const end = began + this.#limits.runMs;
+    const end = startedAt + this.#limits.runMs;
     let commands = 0;
-    while (this.hasWork && !this.#host.saturated()) {
-      if (commands >= this.#limits.runCommands || this.#host.monotonic() > end) {
-        this.#host.again();
+    while (this.hasWork && !this.#deps.saturated()) {
+      if (commands >= this.#limits.runCommands || this.#deps.monotonic() > end) {
+        this.#deps.reschedule();
         break;
       }
       const index = (this.#applied + 1) as LogIndex;
-      const entry = this.#host.entry(index);
+      const entry = this.#deps.entry(index);
       if (entry === undefined) {
-        this.#await(this.#host.fetch(index, this.#committed), () => undefined);
+        this.#await(this.#deps.fetch(index, this.#committed), () => undefined);
         break;
       }
-      this.#waits = this.#host.mustWait(entry);
-      if (this.#waits) break;
-      const loading = this.#host.before(entry) ?? machine.prefetch(entry);
+      this.#blocked = this.#deps.mustWait(entry);
+      if (this.#blocked) break;
+      const loading = this.#deps.prepare(entry) ?? machine.prefetch(entry);
       if (loading !== undefined) {
-        this.#await(loading, () => this.#applyAlone(machine, entry));
+        this.#await(loading, () => this.#applySingle(machine, entry));
         break;
       }
       commands += this.#apply(machine, entry);
     }
-    if (this.#applied > from) this.#host.onRun(this.#applied);
+    if (this.#applied > from) this.#deps.onBatchApplied(this.#applied);
   }
 
   /** Suspends applying until `loading` resolves and `next` has run. Errors go to `fail`. */
   #await(loading: Promise<void>, next: () => void): void {
-    this.#waiting = true;
+    this.#loading = true;
     const generation = this.#generation;
     loading.then(
       () => {
         if (generation !== this.#generation) return;
-        this.#waiting = false;
+        this.#loading = false;
         try {
           // Count the loaded entry against the time budget, since it may be large.
-          const began = this.#host.monotonic();
+          const startedAt = this.#deps.monotonic();
           next();
-          this.#run(began);
+          this.#run(startedAt);
         } catch (error) {
-          this.#host.fail(error);
+          this.#deps.fail(error);
         }
       },
       (error: unknown) => {
-        if (generation === this.#generation) this.#host.fail(error);
+        if (generation === this.#generation) this.#deps.fail(error);
       },
     );
   }
 
-  #applyAlone(machine: StateMachine, entry: CommittedEntry): void {
+  #applySingle(machine: StateMachine, entry: CommittedEntry): void {
     this.#apply(machine, entry);
-    this.#host.onRun(this.#applied);
+    this.#deps.onBatchApplied(this.#applied);
   }
 
   #apply(machine: StateMachine, entry: CommittedEntry): number {
     assert(entry.index === this.#applied + 1, 'entries must be applied in index order');
     const applied = machine.apply(entry);
     this.#applied = entry.index;
-    this.#host.onEntry(entry, applied);
+    this.#deps.onEntryApplied(entry, applied);
     return applied.outcomes.length + 1;
   }
 }

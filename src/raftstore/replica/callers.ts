@@ -12,7 +12,7 @@ import { LoadSampler } from '../../common/shard/load-sampler.js';
 import type { AppliedEntry, CommittedEntry, StateMachine } from '../../kv/types.js';
 import type { Raft, ReadState } from '../../raft/types.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
-import { Housekeeping } from './housekeeping.js';
+import { InternalProposals } from './housekeeping.js';
 import { isFrozen, ReadQueue } from './reads.js';
 import type {
   PendingMeta,
@@ -21,53 +21,53 @@ import type {
   ReplicaHost,
   ReplicaLimits,
 } from './types.js';
-import { type Keep, WriteQueue } from './writes.js';
+import { type CacheEntry, WriteQueue } from './writes.js';
 
 /** The replica state that decides whether requests are accepted. */
-export interface Standing {
-  readonly leads: boolean;
+export interface ReplicaStatus {
+  readonly isLeader: boolean;
   /** Whether the replica is stopped, quarantined or has no state machine. */
-  readonly silent: boolean;
+  readonly unavailable: boolean;
   readonly applied: LogIndex;
   readonly machine: StateMachine | null;
 }
 
-export interface CallersParts {
+export interface PendingRequestsDeps {
   readonly group: GroupId;
-  readonly core: Raft;
+  readonly raft: Raft;
   readonly host: ReplicaHost;
   readonly limits: ReplicaLimits;
-  readonly standing: Standing;
+  readonly replica: ReplicaStatus;
   readonly wake: () => void;
   readonly fail: (error: unknown) => void;
 }
 
-export class Callers {
-  readonly #parts: CallersParts;
+export class PendingRequests {
+  readonly #deps: PendingRequestsDeps;
   readonly #writes: WriteQueue;
   readonly #reads: ReadQueue;
-  readonly #house = new Housekeeping();
-  readonly heat: LoadSampler;
+  readonly #internal = new InternalProposals();
+  readonly loadSampler: LoadSampler;
   #writeCount = 0;
   #readCount = 0;
 
-  constructor(parts: CallersParts) {
-    this.#parts = parts;
-    this.heat = new LoadSampler(parts.group);
-    const { core, host, limits, standing } = parts;
+  constructor(deps: PendingRequestsDeps) {
+    this.#deps = deps;
+    this.loadSampler = new LoadSampler(deps.group);
+    const { raft, host, limits, replica } = deps;
     this.#writes = new WriteQueue(limits, () => host.clusterVersion());
     this.#reads = new ReadQueue(limits, {
-      machine: () => standing.machine,
-      applied: () => standing.applied,
+      machine: () => replica.machine,
+      applied: () => replica.applied,
       monotonic: () => host.monotonic(),
       clusterNow: () => host.clusterNow(),
-      needTime: (read) => this.#needTime(read),
-      leaseHolds: () => host.onTime() && core.hasValidLease(),
-      wake: parts.wake,
-      fail: parts.fail,
-      mayAsk: () => host.readPace.mayAsk(parts.group),
-      roundBegins: (reads) => host.readPace.begin(reads),
-      roundEnds: (batch) => host.readPace.end(batch),
+      advanceLogTime: (read) => this.#advanceLogTime(read),
+      leaseHolds: () => host.onTime() && raft.hasValidLease(),
+      wake: deps.wake,
+      fail: deps.fail,
+      canStartRound: () => host.readPace.canStartRound(deps.group),
+      startRound: (reads) => host.readPace.startRound(reads),
+      endRound: (batch) => host.readPace.endRound(batch),
     });
   }
 
@@ -77,8 +77,8 @@ export class Callers {
   }
 
   write(pending: PendingWrite): void {
-    const { leads, silent, machine } = this.#parts.standing;
-    if (!leads || silent || machine === null) {
+    const { isLeader, unavailable, machine } = this.#deps.replica;
+    if (!isLeader || unavailable || machine === null) {
       pending.done({ kind: 'not-leader' });
       return;
     }
@@ -86,127 +86,127 @@ export class Callers {
       pending.done({ kind: 'moved' });
       return;
     }
-    if (this.#parts.host.spaceLow() && growsData(pending.write.command)) {
+    if (this.#deps.host.spaceLow() && growsData(pending.write.command)) {
       pending.done({ kind: 'refused', code: 'FULL' });
       return;
     }
-    const write = this.#settleTimes(pending.write, machine);
+    const write = this.#resolveTtls(pending.write, machine);
     // A relative TTL needs a trusted clock. Make the router retry, here or on another node.
-    if (write !== pending.write && !this.#parts.host.clockTrusted()) {
+    if (write !== pending.write && !this.#deps.host.clockTrusted()) {
       pending.done({ kind: 'not-leader' });
       return;
     }
     this.#writeCount++;
-    this.heat.record(pending.write.command);
-    const settled = write === pending.write ? pending : { ...pending, write };
-    if (this.#writes.add(settled)) this.#parts.wake();
+    this.loadSampler.record(pending.write.command);
+    const resolved = write === pending.write ? pending : { ...pending, write };
+    if (this.#writes.add(resolved)) this.#deps.wake();
     else pending.done({ kind: 'refused', code: 'OVERLOADED' });
   }
 
   /** Converts relative TTLs to absolute expiry times, so that apply is deterministic. */
-  #settleTimes(write: ShardWrite, machine: StateMachine): ShardWrite {
-    const now = this.#parts.host.clusterLatest();
+  #resolveTtls(write: ShardWrite, machine: StateMachine): ShardWrite {
+    const now = this.#deps.host.clusterLatest();
     const from = now > machine.clusterTime ? now : machine.clusterTime;
     const command = resolveRelativeExpiry(write.command, from);
     return command === write.command ? write : { ...write, command };
   }
 
   read(pending: PendingRead): void {
-    if (this.#parts.standing.silent) {
+    if (this.#deps.replica.unavailable) {
       pending.done({ kind: 'not-leader' });
       return;
     }
     this.#readCount++;
-    this.heat.record(pending.command);
-    if (this.#reads.runFresh(pending)) return;
-    if (this.#reads.add(pending)) this.#parts.wake();
+    this.loadSampler.record(pending.command);
+    if (this.#reads.tryStaleRead(pending)) return;
+    if (this.#reads.add(pending)) this.#deps.wake();
     else pending.done({ kind: 'refused', code: 'OVERLOADED' });
   }
 
-  meta(pending: PendingMeta): void {
-    const { leads, silent } = this.#parts.standing;
-    if (!leads || silent) {
+  proposeMeta(pending: PendingMeta): void {
+    const { isLeader, unavailable } = this.#deps.replica;
+    if (!isLeader || unavailable) {
       pending.done({ kind: 'not-leader' });
       return;
     }
-    this.#house.addMeta(pending);
-    this.#parts.wake();
+    this.#internal.addMeta(pending);
+    this.#deps.wake();
   }
 
   queue(payload: EntryPayload): void {
-    const { leads, silent } = this.#parts.standing;
-    if (!leads || silent) return;
-    this.#house.queue(payload);
-    this.#parts.wake();
+    const { isLeader, unavailable } = this.#deps.replica;
+    if (!isLeader || unavailable) return;
+    this.#internal.queue(payload);
+    this.#deps.wake();
   }
 
-  #needTime(read: PendingRead): void {
-    if (!this.#parts.standing.leads) {
+  #advanceLogTime(read: PendingRead): void {
+    if (!this.#deps.replica.isLeader) {
       read.done({ kind: 'not-leader' });
       return;
     }
-    this.#house.addNeedTime(read);
-    this.#parts.wake();
+    this.#internal.addReadNeedingTime(read);
+    this.#deps.wake();
   }
 
   /** Proposes the queued writes and starts a ReadIndex round for the queued reads. */
-  gather(keep: Keep): void {
-    const { core, host, standing } = this.#parts;
-    if (standing.leads && host.clockTrusted()) {
-      const propose = (sizes: readonly number[]) => core.propose(sizes);
-      const stamp = host.clusterNow();
-      if (this.#mayPropose) this.#writes.propose(stamp, propose, keep);
-      if (this.#house.hasWork) this.#house.propose(stamp, propose, keep);
+  submit(cacheEntry: CacheEntry): void {
+    const { raft, host, replica } = this.#deps;
+    if (replica.isLeader && host.clockTrusted()) {
+      const propose = (sizes: readonly number[]) => raft.propose(sizes);
+      const timestamp = host.clusterNow();
+      if (this.#mayPropose) this.#writes.propose(timestamp, propose, cacheEntry);
+      if (this.#internal.hasWork) this.#internal.propose(timestamp, propose, cacheEntry);
     }
     // The lease is measured in ticks, so it may have expired if ticks are overdue.
-    this.#reads.begin((context, mode) => {
-      core.readIndex(context, mode === 'lease' && host.onTime() ? 'lease' : 'confirmed');
+    this.#reads.submit((context, mode) => {
+      raft.readIndex(context, mode === 'lease' && host.onTime() ? 'lease' : 'confirmed');
     });
   }
 
   /** Lets the next batch grow while the WAL is busy or earlier entries are uncommitted. */
   get #mayPropose(): boolean {
-    const { host, limits } = this.#parts;
-    const { waiting, waitingBytes, inFlight, underWay } = this.#writes;
+    const { host, limits } = this.#deps;
+    const { waiting: hasWork, waitingBytes, entriesInFlight, writesInFlight } = this.#writes;
     if (waitingBytes >= limits.maxBatchBytes) return true;
-    if (host.logBusy() || inFlight >= limits.maxEntriesInFlight) return false;
-    return isBatchLargeEnough(waiting, underWay);
+    if (host.logBusy() || entriesInFlight >= limits.maxEntriesInFlight) return false;
+    return isBatchLargeEnough(hasWork, writesInFlight);
   }
 
   /** Whether any request is waiting for `submit`. */
-  get waiting(): boolean {
-    return this.#writes.waiting > 0 || this.#house.hasWork || this.#reads.hasWork;
+  get hasWork(): boolean {
+    return this.#writes.waiting > 0 || this.#internal.hasWork || this.#reads.hasWork;
   }
 
   onReadState(state: ReadState): void {
-    this.#reads.onState(state);
+    this.#reads.onReadState(state);
   }
 
-  onEntry({ index, term }: CommittedEntry, applied: AppliedEntry): void {
+  onEntryApplied({ index, term }: CommittedEntry, applied: AppliedEntry): void {
     this.#writes.onApplied(index, term, applied.outcomes);
-    this.#house.onMeta(index, term, applied.metadataReplies ?? []);
+    this.#internal.onApplied(index, term, applied.metadataReplies ?? []);
   }
 
   /** Runs the reads that were waiting for this applied index. */
-  onRun(applied: LogIndex): void {
+  onBatchApplied(applied: LogIndex): void {
     this.#reads.onApplied(applied);
-    for (const read of this.#house.takeTimed(applied)) this.#reads.run(read, true);
+    for (const read of this.#internal.takeUnblockedReads(applied)) this.#reads.run(read, true);
   }
 
   onLeadershipLost(): void {
     this.#writes.onLeadershipLost();
-    this.#house.onLeadershipLost();
+    this.#internal.onLeadershipLost();
   }
 
   /** Fails all pending requests. */
-  drop(): void {
-    this.#reads.drop();
+  rejectAll(): void {
+    this.#reads.rejectAll();
     this.onLeadershipLost();
   }
 
-  sweep(now: MonoMs): void {
-    this.#writes.sweep(now);
-    this.#reads.sweep(now);
-    this.#house.sweep(now);
+  rejectTimedOut(now: MonoMs): void {
+    this.#writes.rejectTimedOut(now);
+    this.#reads.rejectTimedOut(now);
+    this.#internal.rejectTimedOut(now);
   }
 }

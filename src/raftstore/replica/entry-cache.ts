@@ -17,15 +17,15 @@ export interface CachedEntry extends LogEntry {
 }
 
 /** A linked list of the payloads received for one index (duplicates or different terms). */
-interface Arrived {
+interface StagedPayload {
   readonly term: Term;
   readonly bytes: Uint8Array;
-  readonly others: Arrived | null;
+  readonly next: StagedPayload | null;
 }
 
 export class EntryCache {
   readonly #entries = new Map<LogIndex, CachedEntry>();
-  readonly #arrived = new Map<LogIndex, Arrived>();
+  readonly #staged = new Map<LogIndex, StagedPayload>();
   readonly #maxBytes: number;
   #first = 1;
   #bytes = 0;
@@ -82,31 +82,31 @@ export class EntryCache {
   }
 
   /** Holds an append's payloads until the Raft core decides which entries to accept. */
-  arrive(entries: readonly EntryMeta[], payloads: readonly Uint8Array[]): void {
+  stage(entries: readonly EntryMeta[], payloads: readonly Uint8Array[]): void {
     for (let i = 0; i < entries.length; i++) {
       const { index, term } = entries[i] as EntryMeta;
-      const others = this.#arrived.get(index) ?? null;
-      this.#arrived.set(index, { term, bytes: must(payloads[i], 'payload'), others });
+      const next = this.#staged.get(index) ?? null;
+      this.#staged.set(index, { term, bytes: must(payloads[i], 'payload'), next });
     }
   }
 
   /** Returns an entry that the Raft core wants persisted, from the cache or the staged payloads. */
   take({ index, term, kind, size }: EntryMeta): CachedEntry {
-    const known = this.get(index, term);
-    if (known !== undefined) return known;
-    const bytes = size === 0 ? EMPTY_BYTES : this.#bytesOf(index, term);
+    const cached = this.get(index, term);
+    if (cached !== undefined) return cached;
+    const bytes = size === 0 ? EMPTY_BYTES : this.#stagedBytes(index, term);
     const entry: CachedEntry = { index, term, kind, bytes };
     this.put(entry);
     return entry;
   }
 
-  #bytesOf(index: LogIndex, term: Term): Uint8Array {
-    let arrived = this.#arrived.get(index) ?? null;
-    while (arrived !== null && arrived.term !== term) arrived = arrived.others;
-    return must(arrived, 'entry bytes').bytes;
+  #stagedBytes(index: LogIndex, term: Term): Uint8Array {
+    let staged = this.#staged.get(index) ?? null;
+    while (staged !== null && staged.term !== term) staged = staged.next;
+    return must(staged, 'entry bytes').bytes;
   }
 
-  dropArrived(): void {
-    if (this.#arrived.size > 0) this.#arrived.clear();
+  clearStaged(): void {
+    if (this.#staged.size > 0) this.#staged.clear();
   }
 }

@@ -8,68 +8,68 @@ import type { LogIndex, MonoMs, Term } from '../../common/ids.js';
 /** A request waiting for its entry to be applied. */
 export interface Waiter<A> {
   readonly deadline: MonoMs;
-  readonly done: (answer: A) => void;
+  readonly done: (result: A) => void;
 }
 
-interface Flight<A> {
+interface PendingProposal<A> {
   readonly index: LogIndex;
   readonly term: Term;
   /** One per command. Null once that request has timed out. */
   readonly waiters: (Waiter<A> | null)[];
 }
 
-export class Flights<A> {
-  #flights: Flight<A>[] = [];
+export class PendingProposals<A> {
+  #proposals: PendingProposal<A>[] = [];
 
   get size(): number {
-    return this.#flights.length;
+    return this.#proposals.length;
   }
 
   /** Number of requests in pending proposals, including those that timed out. */
   get waiters(): number {
     let sum = 0;
-    for (const { waiters } of this.#flights) sum += waiters.length;
+    for (const { waiters } of this.#proposals) sum += waiters.length;
     return sum;
   }
 
   add(index: LogIndex, term: Term, waiters: readonly Waiter<A>[]): void {
-    this.#flights.push({ index, term, waiters: [...waiters] });
+    this.#proposals.push({ index, term, waiters: [...waiters] });
   }
 
   /**
    * Completes the proposals up to `index`. `resultAt(i)` is the result of the entry's i-th command;
    * overwritten proposals get `lost`.
    */
-  onApplied(index: LogIndex, term: Term, count: number, answer: (i: number) => A, lost: A): void {
+  onApplied(index: LogIndex, term: Term, count: number, resultAt: (i: number) => A, lost: A): void {
     for (;;) {
-      const flight = this.#flights[0];
-      if (flight === undefined || flight.index > index) return;
-      this.#flights.shift();
-      if (flight.index < index || flight.term !== term) {
-        for (const waiter of flight.waiters) waiter?.done(lost);
+      const proposal = this.#proposals[0];
+      if (proposal === undefined || proposal.index > index) return;
+      this.#proposals.shift();
+      if (proposal.index < index || proposal.term !== term) {
+        for (const waiter of proposal.waiters) waiter?.done(lost);
         continue;
       }
-      assert(flight.waiters.length === count, 'expected one outcome per command');
-      flight.waiters.forEach((waiter, i) => {
-        waiter?.done(answer(i));
+      assert(proposal.waiters.length === count, 'expected one outcome per command');
+      proposal.waiters.forEach((waiter, i) => {
+        waiter?.done(resultAt(i));
       });
     }
   }
 
   /** Fails all waiters on loss of leadership. Their entries may still commit. */
-  drop(dropped: A): void {
-    const flights = this.#flights;
-    this.#flights = [];
-    for (const flight of flights) for (const waiter of flight.waiters) waiter?.done(dropped);
+  rejectAll(dropped: A): void {
+    const proposals = this.#proposals;
+    this.#proposals = [];
+    for (const proposal of proposals) for (const waiter of proposal.waiters) waiter?.done(dropped);
   }
 
   /** Fails waiters past their deadline. Their proposals stay in the queue. */
-  sweep(now: MonoMs, late: A): void {
-    for (const { waiters } of this.#flights) {
+  rejectTimedOut(now: MonoMs, timedOut: A): void {
+    for (const { waiters } of this.#proposals) {
       waiters.forEach((waiter, i) => {
         if (waiter === null || waiter.deadline > now) return;
         waiters[i] = null;
-        waiter.done(late);
+        waiter.done(timedOut);
       });
     }
   }

@@ -8,7 +8,7 @@ import type { StateMachine } from '../../kv/types.js';
 import type { LogRecord } from '../../storage/wal/log.js';
 import type { ReplicaHost } from './types.js';
 
-export interface Received {
+export interface ReceivedSnapshot {
   readonly record: Extract<LogRecord, { readonly kind: 'snapshot' }>;
   /** Switches the store to the snapshot and opens a state machine on it. */
   install(): Promise<StateMachine>;
@@ -16,59 +16,59 @@ export interface Received {
    * No WAL record needs the data, so it may be deleted. Exactly one of the three callbacks is
    * called.
    */
-  refused(reason: string): void;
-  installed(): void;
+  onRejected(reason: string): void;
+  onInstalled(): void;
   /** The WAL record is durable, so the data must stay. The next start completes the install. */
-  failed(error: Error): void;
+  onFailed(error: Error): void;
 }
 
-export interface InstallationParts {
+export interface SnapshotInstallerDeps {
   readonly group: GroupId;
   readonly self: ReplicaId;
   readonly host: ReplicaHost;
   /**
    * The WAL record is about to be written. Apply must pause, or it could pass the snapshot index.
    */
-  readonly taken: () => void;
+  readonly onAccepted: () => void;
   /** The old state machine must no longer be read. */
-  readonly begin: () => void;
+  readonly onInstallStart: () => void;
   /** The new state machine is open at applied index `index`. */
-  readonly done: (machine: StateMachine, index: LogIndex) => void;
+  readonly onInstalled: (machine: StateMachine, index: LogIndex) => void;
 }
 
-export class Installation {
-  readonly #parts: InstallationParts;
-  #received: Received | null = null;
-  #taken = false;
+export class SnapshotInstaller {
+  readonly #deps: SnapshotInstallerDeps;
+  #received: ReceivedSnapshot | null = null;
+  #onAccepted = false;
   #running: Promise<void> | null = null;
-  #ended = false;
+  #closed = false;
 
-  constructor(parts: InstallationParts) {
-    this.#parts = parts;
+  constructor(deps: SnapshotInstallerDeps) {
+    this.#deps = deps;
   }
 
   /** Returns false if another snapshot is pending. */
-  offer(received: Received): boolean {
+  offer(received: ReceivedSnapshot): boolean {
     if (this.#received !== null) return false;
     this.#received = received;
-    this.#taken = false;
+    this.#onAccepted = false;
     return true;
   }
 
   /** Marks the snapshot as accepted and returns the WAL record that commits it. */
-  take(keepsAbove: boolean): LogRecord {
-    this.#taken = true;
-    this.#parts.taken();
+  accept(keepsAbove: boolean): LogRecord {
+    this.#onAccepted = true;
+    this.#deps.onAccepted();
     return { ...must(this.#received, 'received snapshot').record, keepsAbove };
   }
 
   /** Discards the offered snapshot if Raft ignored it. */
-  dropUntaken(late: boolean): void {
+  rejectIfNotAccepted(isStaleTerm: boolean): void {
     const received = this.#received;
-    if (received === null || this.#taken) return;
+    if (received === null || this.#onAccepted) return;
     this.#received = null;
-    received.refused(
-      late
+    received.onRejected(
+      isStaleTerm
         ? 'the leader changed during the snapshot transfer'
         : "the snapshot is older than the replica's state",
     );
@@ -76,21 +76,21 @@ export class Installation {
 
   /** Replaces the state machine with a snapshot that the log already covers, keeping the log. */
   rebuild(done: () => void, fail: (error: unknown) => void): void {
-    this.#parts.host.write([this.take(true)], true, () => {
-      if (!this.#ended) this.complete().then(done).catch(fail);
+    this.#deps.host.write([this.accept(true)], true, () => {
+      if (!this.#closed) this.complete().then(done).catch(fail);
     });
   }
 
   /** Called when the replica is destroyed. Waits for a running install or rejects a pending one. */
-  async end(): Promise<void> {
-    this.#ended = true;
+  async close(): Promise<void> {
+    this.#closed = true;
     if (this.#running !== null) {
       await this.#running.catch(() => undefined);
       return;
     }
     const received = this.#received;
     this.#received = null;
-    received?.refused('the replica was removed');
+    received?.onRejected('the replica was removed');
   }
 
   /** Installs the snapshot after its WAL record is durable. It can no longer be rolled back. */
@@ -102,20 +102,20 @@ export class Installation {
   }
 
   async #install(): Promise<void> {
-    const { group, self, host, begin, done } = this.#parts;
+    const { group, self, host, onInstallStart, onInstalled } = this.#deps;
     const received = must(this.#received, 'received snapshot');
-    assert(this.#taken, 'a snapshot must be accepted before it is installed');
-    begin();
+    assert(this.#onAccepted, 'a snapshot must be accepted before it is installed');
+    onInstallStart();
     try {
       const machine = await received.install();
       const { index } = received.record;
       host.write([{ kind: 'installed', group, replica: self, index }], false, () => undefined);
       this.#received = null;
-      done(machine, index);
-      received.installed();
+      onInstalled(machine, index);
+      received.onInstalled();
     } catch (error) {
       this.#received = null;
-      received.failed(error as Error);
+      received.onFailed(error as Error);
       throw error;
     }
   }

@@ -13,26 +13,31 @@ import { encodeEntry } from '../../rpc/codec/entry/codec.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
 
 /** Receives the payload of the appended config entry. */
-type KeepConfig = (index: LogIndex, term: Term, bytes: Uint8Array, payload: EntryPayload) => void;
+type CacheConfigEntry = (
+  index: LogIndex,
+  term: Term,
+  bytes: Uint8Array,
+  payload: EntryPayload,
+) => void;
 
 /**
  * Appends a config entry, which a later leader may still overwrite.
  *
  * @param placed - The nodes of the replicas that the change adds.
  */
-export function proposeMembers(
-  core: Raft,
+export function proposeConfChange(
+  raft: Raft,
   descriptor: Descriptor,
   change: ConfChange,
   placed: readonly ReplicaLocation[],
-  keep: KeepConfig,
+  cacheEntry: CacheConfigEntry,
 ): ProposalResult {
   if (descriptor.pact.kind !== 'none') return { ok: false, reason: 'config-pending' };
-  if (!isPlaced(descriptor, change, placed)) return { ok: false, reason: 'config-invalid' };
+  if (!isValidChange(descriptor, change, placed)) return { ok: false, reason: 'config-invalid' };
   const payload: EntryPayload = { kind: 'config', change, placed };
   const bytes = encodeEntry(payload);
-  const proposal = core.proposeConfChange(change, bytes.length);
-  if (proposal.ok) keep(proposal.index, proposal.term, bytes, payload);
+  const proposal = raft.proposeConfChange(change, bytes.length);
+  if (proposal.ok) cacheEntry(proposal.index, proposal.term, bytes, payload);
   return proposal;
 }
 
@@ -43,7 +48,7 @@ export function proposeMembers(
  * - Only learners are removed. A replica may destroy itself before other members know that its
  *   removal is committed, so no quorum may depend on its vote or its log.
  */
-function isPlaced(
+function isValidChange(
   { members, nextReplica }: Descriptor,
   change: ConfChange,
   placed: readonly ReplicaLocation[],
@@ -67,14 +72,14 @@ function isPlaced(
  * Applies a config entry to Raft and returns the descriptor changes. It is a no-op while the shard
  * is held or frozen, because a merge relies on fixed membership.
  */
-export function applyMembers(
-  core: Raft,
+export function applyConfChange(
+  raft: Raft,
   descriptor: Descriptor,
   payload: EntryPayload | null,
   index: LogIndex,
 ): Partial<Descriptor> {
   if (descriptor.pact.kind !== 'none') return {};
   const config = payload?.kind === 'config' ? payload : null;
-  const members = core.applyConfChange(config?.change ?? { kind: 'leave' }, index);
+  const members = raft.applyConfChange(config?.change ?? { kind: 'leave' }, index);
   return applyConfigToDescriptor(descriptor, { placed: config?.placed ?? [] }, members);
 }

@@ -14,36 +14,36 @@ import type { ReadResult, StateMachine } from '../../kv/types.js';
 import type { ReadState } from '../../raft/types.js';
 import type { PendingRead, ReplicaLimits } from './types.js';
 
-interface Confirmed {
+interface ConfirmedRound {
   readonly index: LogIndex;
-  readonly since: MonoMs;
+  readonly startedAt: MonoMs;
   readonly reads: readonly PendingRead[];
 }
 
 interface Round {
   reads: readonly PendingRead[];
   /** The round's index covers every write acknowledged before this time. */
-  readonly since: MonoMs;
+  readonly startedAt: MonoMs;
   /** The batch number returned by `startRound`. */
   readonly batch: number;
 }
 
-export interface ReadHost {
+export interface ReadQueueDeps {
   machine(): StateMachine | null;
   applied(): LogIndex;
   monotonic(): MonoMs;
   clusterNow(): EpochMs;
   /** The read found an expired key. Advances log time and reruns the read. */
-  needTime(read: PendingRead): void;
+  advanceLogTime(read: PendingRead): void;
   leaseHolds(): boolean;
   /** Schedules the replica for processing. */
   wake(): void;
   fail(error: unknown): void;
   /** Whether a round may start now. If not, the replica is woken later. */
-  mayAsk(): boolean;
+  canStartRound(): boolean;
   /** Registers a round and returns the batch number to pass to `endRound`. */
-  roundBegins(reads: number): number;
-  roundEnds(batch: number): void;
+  startRound(reads: number): number;
+  endRound(batch: number): void;
 }
 
 /**
@@ -54,22 +54,22 @@ export const isFrozen = (machine: StateMachine | null): boolean =>
 
 export class ReadQueue {
   readonly #limits: ReplicaLimits;
-  readonly #host: ReadHost;
+  readonly #deps: ReadQueueDeps;
   #waiting: PendingRead[] = [];
   #rounds = new Map<number, Round>();
-  #confirmed: Confirmed[] = [];
+  #confirmed: ConfirmedRound[] = [];
   #nextContext = 1;
   /** Every write acknowledged before this time has been applied locally. */
-  #freshSince: MonoMs | null = null;
+  #freshAsOf: MonoMs | null = null;
 
-  constructor(limits: ReplicaLimits, host: ReadHost) {
+  constructor(limits: ReplicaLimits, deps: ReadQueueDeps) {
     this.#limits = limits;
-    this.#host = host;
+    this.#deps = deps;
   }
 
   get hasWork(): boolean {
     if (this.#waiting.length === 0 || this.#rounds.size >= this.#limits.maxReadRounds) return false;
-    return this.#host.mayAsk();
+    return this.#deps.canStartRound();
   }
 
   get pending(): number {
@@ -77,10 +77,10 @@ export class ReadQueue {
   }
 
   /** Runs a stale read if the local state is fresh enough. Returns false if it must be queued. */
-  runFresh(read: PendingRead): boolean {
-    if (read.mode.kind !== 'stale' || this.#freshSince === null) return false;
+  tryStaleRead(read: PendingRead): boolean {
+    if (read.mode.kind !== 'stale' || this.#freshAsOf === null) return false;
     // The bound is exclusive, so a bound of 0 always requires a round.
-    if (this.#host.monotonic() - this.#freshSince >= read.mode.maxStalenessMs) return false;
+    if (this.#deps.monotonic() - this.#freshAsOf >= read.mode.maxStalenessMs) return false;
     this.run(read, false);
     return true;
   }
@@ -93,12 +93,12 @@ export class ReadQueue {
   }
 
   /** Starts rounds for all queued reads. `readIndex` passes a round's context to the Raft core. */
-  begin(ask: (context: number, mode: 'confirmed' | 'lease') => void): void {
-    this.onApplied(this.#host.applied());
+  submit(readIndex: (context: number, mode: 'confirmed' | 'lease') => void): void {
+    this.onApplied(this.#deps.applied());
     if (!this.hasWork) return;
     const all = this.#waiting;
     this.#waiting = [];
-    const since = this.#host.monotonic();
+    const startedAt = this.#deps.monotonic();
     const lease = all.filter((read) => read.mode.kind === 'lease');
     const confirmed = lease.length === 0 ? all : all.filter((read) => read.mode.kind !== 'lease');
     for (const [reads, mode] of [
@@ -107,23 +107,23 @@ export class ReadQueue {
     ] as const) {
       if (reads.length === 0) continue;
       const context = this.#nextContext++;
-      this.#rounds.set(context, { reads, since, batch: this.#host.roundBegins(reads.length) });
-      ask(context, mode);
+      this.#rounds.set(context, { reads, startedAt, batch: this.#deps.startRound(reads.length) });
+      readIndex(context, mode);
     }
   }
 
-  onState(state: ReadState): void {
+  onReadState(state: ReadState): void {
     const round = this.#rounds.get(state.context);
     if (round === undefined) return;
     this.#rounds.delete(state.context);
-    this.#host.roundEnds(round.batch);
-    const { reads, since } = round;
+    this.#deps.endRound(round.batch);
+    const { reads, startedAt } = round;
     if (state.outcome === 'lost') {
       for (const read of reads) read.done({ kind: 'not-leader' });
       return;
     }
-    const confirmed = { index: state.index, reads, since };
-    if (state.index <= this.#host.applied()) this.#runAll([confirmed]);
+    const confirmed = { index: state.index, reads, since: startedAt };
+    if (state.index <= this.#deps.applied()) this.#runAll([confirmed]);
     else this.#confirmed.push(confirmed);
   }
 
@@ -137,22 +137,22 @@ export class ReadQueue {
   }
 
   /** Runs reads until the time budget is spent and defers the rest to the next iteration. */
-  #runAll(all: readonly Confirmed[]): void {
-    const end = this.#host.monotonic() + this.#limits.runMs;
-    let isLeft = false;
-    for (const { index, reads, since } of all) {
-      this.#noteFresh(since);
-      const done = isLeft ? 0 : this.#runUntil(end, reads);
+  #runAll(all: readonly ConfirmedRound[]): void {
+    const end = this.#deps.monotonic() + this.#limits.runMs;
+    let outOfTime = false;
+    for (const { index, reads, startedAt } of all) {
+      this.#updateFreshness(startedAt);
+      const done = outOfTime ? 0 : this.#runUntil(end, reads);
       if (done === reads.length) continue;
-      this.#confirmed.push({ index, reads: reads.slice(done), since });
-      isLeft = true;
+      this.#confirmed.push({ index, reads: reads.slice(done), startedAt });
+      outOfTime = true;
     }
-    if (isLeft) this.#host.wake();
+    if (outOfTime) this.#deps.wake();
   }
 
-  #noteFresh(since: MonoMs): void {
-    const isNews = this.#freshSince === null || since > this.#freshSince;
-    if (isNews && !isFrozen(this.#host.machine())) this.#freshSince = since;
+  #updateFreshness(startedAt: MonoMs): void {
+    const isNewer = this.#freshAsOf === null || startedAt > this.#freshAsOf;
+    if (isNewer && !isFrozen(this.#deps.machine())) this.#freshAsOf = startedAt;
   }
 
   /** Runs at least one read and returns the number run. */
@@ -161,14 +161,14 @@ export class ReadQueue {
     for (const read of reads) {
       this.run(read, false);
       done += 1;
-      if (this.#host.monotonic() > end) break;
+      if (this.#deps.monotonic() > end) break;
     }
     return done;
   }
 
   /** Executes a read. `timeAdvanced` is true if log time was already advanced for it. */
-  run(read: PendingRead, settled: boolean): void {
-    const machine = this.#host.machine();
+  run(read: PendingRead, timeAdvanced: boolean): void {
+    const machine = this.#deps.machine();
     if (machine === null) {
       read.done({ kind: 'not-leader' });
       return;
@@ -179,7 +179,7 @@ export class ReadQueue {
     }
     let result: ReadResult | Promise<ReadResult>;
     try {
-      result = machine.read(read.command, this.#host.clusterNow(), settled, read.deadline);
+      result = machine.read(read.command, this.#deps.clusterNow(), timeAdvanced, read.deadline);
     } catch (error) {
       this.#fail(read, error);
       return;
@@ -196,20 +196,21 @@ export class ReadQueue {
 
   #finish(read: PendingRead, result: ReadResult): void {
     if (result.kind === 'needs-time') {
-      this.#host.needTime(read);
+      this.#deps.advanceLogTime(read);
       return;
     }
     // The process may have paused since the lease check. If the lease expired, retry with
     // ReadIndex.
-    if (read.mode.kind === 'lease' && !this.#host.leaseHolds()) {
-      if (this.add({ ...read, mode: LINEARIZABLE })) this.#host.wake();
+    if (read.mode.kind === 'lease' && !this.#deps.leaseHolds()) {
+      if (this.add({ ...read, mode: LINEARIZABLE })) this.#deps.wake();
       else read.done({ kind: 'refused', code: 'OVERLOADED' });
       return;
     }
     // Epochs only increase, so a match now means that the range was unchanged throughout the read.
     const { rangeEpoch } = read;
-    const isOther = (): boolean => rangeEpoch !== this.#host.machine()?.state.descriptor.rangeEpoch;
-    read.done(rangeEpoch !== undefined && isOther() ? { kind: 'moved' } : result);
+    const epochChanged = (): boolean =>
+      rangeEpoch !== this.#deps.machine()?.state.descriptor.rangeEpoch;
+    read.done(rangeEpoch !== undefined && epochChanged() ? { kind: 'moved' } : result);
   }
 
   /**
@@ -222,39 +223,39 @@ export class ReadQueue {
       return;
     }
     read.done({ kind: 'refused', code: 'FENCED' });
-    this.#host.fail(error);
+    this.#deps.fail(error);
   }
 
   /** Fails all reads with `not-leader`, so that they are retried on another replica. */
-  drop(): void {
+  rejectAll(): void {
     const reads = [
       ...this.#waiting,
       ...[...this.#rounds.values()].flatMap((round) => round.reads),
       ...this.#confirmed.flatMap((confirmed) => confirmed.reads),
     ];
     this.#waiting = [];
-    for (const { batch } of this.#rounds.values()) this.#host.roundEnds(batch);
+    for (const { batch } of this.#rounds.values()) this.#deps.endRound(batch);
     this.#rounds.clear();
     this.#confirmed = [];
-    this.#freshSince = null;
+    this.#freshAsOf = null;
     for (const read of reads) read.done({ kind: 'not-leader' });
   }
 
-  sweep(now: MonoMs): void {
-    this.#waiting = this.#late(this.#waiting, now);
-    for (const round of this.#rounds.values()) round.reads = this.#late(round.reads, now);
+  rejectTimedOut(now: MonoMs): void {
+    this.#waiting = this.#removeTimedOut(this.#waiting, now);
+    for (const round of this.#rounds.values()) round.reads = this.#removeTimedOut(round.reads, now);
     this.#confirmed = this.#confirmed.map((confirmed) => ({
       ...confirmed,
-      reads: this.#late(confirmed.reads, now),
+      reads: this.#removeTimedOut(confirmed.reads, now),
     }));
   }
 
-  #late<T extends readonly PendingRead[]>(reads: T, now: MonoMs): PendingRead[] {
-    const isLate = ({ deadline, waitUntil = deadline }: PendingRead): boolean =>
+  #removeTimedOut<T extends readonly PendingRead[]>(reads: T, now: MonoMs): PendingRead[] {
+    const isTimedOut = ({ deadline, waitUntil = deadline }: PendingRead): boolean =>
       deadline <= now || waitUntil <= now;
-    const late = reads.filter(isLate);
-    if (late.length === 0) return reads as unknown as PendingRead[];
-    for (const read of late) read.done({ kind: 'refused', code: 'TIMEOUT' });
-    return reads.filter((read) => !isLate(read));
+    const timedOut = reads.filter(isTimedOut);
+    if (timedOut.length === 0) return reads as unknown as PendingRead[];
+    for (const read of timedOut) read.done({ kind: 'refused', code: 'TIMEOUT' });
+    return reads.filter((read) => !isTimedOut(read));
   }
 }

@@ -6,30 +6,30 @@ import type { GroupId, ReplicaId } from '../../common/ids.js';
 import type { Message, Raft, Ready } from '../../raft/types.js';
 import type { LogEntry, LogRecord } from '../../storage/wal/log.js';
 
-export interface InFlight {
+export interface PendingReady {
   readonly ready: Ready;
   durable: boolean;
 }
 
-export class Readys {
-  readonly #core: Raft;
+export class ReadyQueue {
+  readonly #raft: Raft;
   readonly #send: (message: Message) => void;
-  readonly #inFlight: InFlight[] = [];
+  readonly #inFlight: PendingReady[] = [];
 
   /** @param send - Sends a message that was waiting for its Ready to become durable. */
-  constructor(core: Raft, send: (message: Message) => void) {
-    this.#core = core;
+  constructor(raft: Raft, send: (message: Message) => void) {
+    this.#raft = raft;
     this.#send = send;
   }
 
-  begin(ready: Ready): InFlight {
-    const inFlight: InFlight = { ready, durable: false };
+  add(ready: Ready): PendingReady {
+    const inFlight: PendingReady = { ready, durable: false };
     this.#inFlight.push(inFlight);
     return inFlight;
   }
 
   /** Marks a Ready as durable. Returns true if that released any messages. */
-  complete(done: InFlight): boolean {
+  complete(done: PendingReady): boolean {
     done.durable = true;
     let sent = false;
     for (let first = this.#inFlight[0]; first?.durable; first = this.#inFlight[0]) {
@@ -37,20 +37,20 @@ export class Readys {
       const { messagesAfterPersist, number } = first.ready;
       for (const message of messagesAfterPersist) this.#send(message);
       sent ||= messagesAfterPersist.length > 0;
-      this.#core.advance({ kind: 'durable', number });
+      this.#raft.advance({ kind: 'durable', number });
     }
     return sent;
   }
 }
 
 /** Returns a Ready's WAL records in the required order: snapshot, entries, hard state. */
-export function recordsOf(
+export function toWalRecords(
   ready: Ready,
-  own: { readonly group: GroupId; readonly self: ReplicaId },
+  identity: { readonly group: GroupId; readonly self: ReplicaId },
   entries: readonly LogEntry[],
   snapshot: (keepsAbove: boolean) => LogRecord,
 ): LogRecord[] {
-  const { group, self: replica } = own;
+  const { group, self: replica } = identity;
   const records: LogRecord[] = [];
   if (ready.snapshot !== null) records.push(snapshot(ready.snapshot.keepsAbove));
   if (entries.length > 0) records.push({ kind: 'append', group, replica, entries });

@@ -23,88 +23,88 @@ import type {
 } from '../../raft/types.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
 import { Applier, FETCH_BYTES } from './applier.js';
-import { Callers, type Standing } from './callers.js';
+import { PendingRequests, type ReplicaStatus } from './callers.js';
 import { EntryCache } from './entry-cache.js';
 import { gatesOf } from './gates.js';
-import { Installation, type Received } from './installation.js';
-import { applyMembers, proposeMembers } from './members.js';
-import { type InFlight, Readys, recordsOf } from './readys.js';
-import { Shipping } from './shipping.js';
-import type { PendingMeta, PendingRead, PendingWrite, ReplicaHost, ReplicaParts } from './types.js';
-import { Whereabouts } from './whereabouts.js';
-import type { Keep } from './writes.js';
+import { type ReceivedSnapshot, SnapshotInstaller } from './installation.js';
+import { applyConfChange, proposeConfChange } from './members.js';
+import { type PendingReady, ReadyQueue, toWalRecords } from './readys.js';
+import { MessageSender } from './shipping.js';
+import type { PendingMeta, PendingRead, PendingWrite, ReplicaDeps, ReplicaHost } from './types.js';
+import { ReplicaLocations } from './whereabouts.js';
+import type { CacheEntry } from './writes.js';
 
-export class Replica implements Standing {
+export class Replica implements ReplicaStatus {
   readonly group: GroupId;
   readonly self: ReplicaId;
-  readonly core: Raft;
+  readonly raft: Raft;
   readonly #host: ReplicaHost;
-  readonly #parts: ReplicaParts;
+  readonly #deps: ReplicaDeps;
   readonly #cache: EntryCache;
-  readonly #callers: Callers;
+  readonly #requests: PendingRequests;
   readonly #applier: Applier;
-  readonly #shipping: Shipping;
-  readonly #installation: Installation;
+  readonly #sender: MessageSender;
+  readonly #installer: SnapshotInstaller;
   /** Errors from a stopped replica are ignored. */
   readonly #fail = (error: unknown): void => {
     if (!this.#stopped) this.#host.onFatal(this.group, error);
   };
-  readonly where = new Whereabouts(() => this.descriptor);
-  readonly #readys: Readys;
+  readonly locations = new ReplicaLocations(() => this.descriptor);
+  readonly #readyQueue: ReadyQueue;
   #machine: StateMachine | null;
   /** Used while there is no state machine: before initialization or during a snapshot install. */
-  #standing: Descriptor | null = null;
-  #leads = false;
+  #fallbackDescriptor: Descriptor | null = null;
+  #isLeader = false;
   #term: Term | null = null;
   #stopped = false;
-  #fenced = false;
+  #quarantined = false;
   /**
    * Set on a split child that is quarantined only because a snapshot moved its log past the split.
    */
-  late = false;
-  #inTurn = false;
+  awaitingInitialSnapshot = false;
+  #processing = false;
   /** Whether anything was persisted or applied during the current `process` call. */
-  #settled = false;
+  #madeProgress = false;
 
-  constructor(parts: ReplicaParts) {
-    this.group = parts.group;
-    this.self = parts.self;
-    this.core = parts.core;
-    this.#parts = parts;
-    this.#host = parts.host;
-    this.#machine = parts.machine;
-    if (parts.machine === null) this.#standing = emptyDescriptor(parts.group, parts.self);
-    this.#cache = new EntryCache(parts.limits.maxUnappliedBytes);
-    const { group, core, host, readLog, recentLog } = parts;
-    this.#shipping = new Shipping({
+  constructor(deps: ReplicaDeps) {
+    this.group = deps.group;
+    this.self = deps.self;
+    this.raft = deps.raft;
+    this.#deps = deps;
+    this.#host = deps.host;
+    this.#machine = deps.machine;
+    if (deps.machine === null) this.#fallbackDescriptor = emptyDescriptor(deps.group, deps.self);
+    this.#cache = new EntryCache(deps.limits.maxUnappliedBytes);
+    const { group, raft, host, readLog, recentLog } = deps;
+    this.#sender = new MessageSender({
       group,
-      core,
+      raft,
       host,
       cache: this.#cache,
       readLog,
       recentLog,
-      nodeOf: (replica) => this.where.nodeOf(replica),
+      nodeForReplica: (replica) => this.locations.nodeForReplica(replica),
       compact: () => this.compact(),
       stopped: () => this.#stopped,
     });
-    this.#readys = new Readys(core, (message) => this.#shipping.send(message));
-    this.#installation = new Installation({
+    this.#readyQueue = new ReadyQueue(raft, (message) => this.#sender.send(message));
+    this.#installer = new SnapshotInstaller({
       group,
-      self: parts.self,
+      self: deps.self,
       host,
-      taken: () => this.#applier.pause(),
-      begin: () => {
-        this.#standing = this.descriptor;
+      onAccepted: () => this.#applier.pause(),
+      onInstallStart: () => {
+        this.#fallbackDescriptor = this.descriptor;
         this.#machine = null;
       },
-      done: (machine, index) => this.#onInstalled(machine, index),
+      onInstalled: (machine, index) => this.#onInstalled(machine, index),
     });
-    this.#callers = new Callers({
+    this.#requests = new PendingRequests({
       group,
-      core,
+      raft,
       host,
-      limits: parts.limits,
-      standing: this,
+      limits: deps.limits,
+      replica: this,
       wake: () => host.wake(group),
       fail: this.#fail,
     });
@@ -114,24 +114,24 @@ export class Replica implements Standing {
         entry: (index) => this.#cache.get(index, null),
         fetch: (from, to) => this.#fetchForApply(from, to),
         ...gatesOf(this.#host, () => this.descriptor),
-        saturated: parts.saturated,
+        saturated: deps.saturated,
         monotonic: () => this.#host.monotonic(),
-        onEntry: (entry, applied) => this.#onEntry(entry, applied),
-        onRun: (applied) => this.#onRun(applied),
-        again: () => this.#host.wake(this.group),
+        onEntryApplied: (entry, applied) => this.#onEntryApplied(entry, applied),
+        onBatchApplied: (applied) => this.#onBatchApplied(applied),
+        reschedule: () => this.#host.wake(this.group),
         fail: this.#fail,
       },
-      parts.limits,
-      parts.machine?.state.descriptor.applied.index ?? core.status().applied,
+      deps.limits,
+      deps.machine?.state.descriptor.applied.index ?? raft.status().applied,
     );
   }
 
-  get leads(): boolean {
-    return this.#leads;
+  get isLeader(): boolean {
+    return this.#isLeader;
   }
 
   get descriptor(): Descriptor {
-    return this.#machine?.state.descriptor ?? must(this.#standing, 'descriptor');
+    return this.#machine?.state.descriptor ?? must(this.#fallbackDescriptor, 'descriptor');
   }
 
   get machine(): StateMachine | null {
@@ -147,46 +147,46 @@ export class Replica implements Standing {
   }
 
   /** Whether the replica is stopped, quarantined or has no state machine. */
-  get silent(): boolean {
-    return this.#stopped || this.#fenced || this.#machine === null;
+  get unavailable(): boolean {
+    return this.#stopped || this.#quarantined || this.#machine === null;
   }
 
-  get traffic(): Callers['traffic'] {
-    return this.#callers.traffic;
+  get traffic(): PendingRequests['traffic'] {
+    return this.#requests.traffic;
   }
 
-  get heat(): LoadSampler {
-    return this.#callers.heat;
+  get loadSampler(): LoadSampler {
+    return this.#requests.loadSampler;
   }
 
   view(): RaftStatus {
-    return this.core.status();
+    return this.raft.status();
   }
 
   write(pending: PendingWrite): void {
-    this.#callers.write(pending);
+    this.#requests.write(pending);
   }
 
   read(pending: PendingRead): void {
-    this.#callers.read(pending);
+    this.#requests.read(pending);
   }
 
   proposeMeta(pending: PendingMeta): void {
-    this.#callers.meta(pending);
+    this.#requests.proposeMeta(pending);
   }
 
   /** Queues an entry generated by the leader itself, such as an expiry batch or a digest. */
-  queue(payload: EntryPayload): void {
-    this.#callers.queue(payload);
+  proposeInternal(payload: EntryPayload): void {
+    this.#requests.queue(payload);
   }
 
   /** Proposes a membership change; only one may be pending. `placed` gives new replicas' nodes. */
   changeMembers(change: ConfChange, placed: readonly ReplicaLocation[] = []): ProposalResult {
-    if (!this.#leads || this.silent) return { ok: false, reason: 'not-leader' };
-    const keep: Keep = (index, term, bytes, payload) => {
+    if (!this.#isLeader || this.unavailable) return { ok: false, reason: 'not-leader' };
+    const cacheEntry: CacheEntry = (index, term, bytes, payload) => {
       this.#cache.put({ index, term, kind: 'config', bytes, payload });
     };
-    const proposal = proposeMembers(this.core, this.descriptor, change, placed, keep);
+    const proposal = proposeConfChange(this.raft, this.descriptor, change, placed, cacheEntry);
     this.#host.wake(this.group);
     return proposal;
   }
@@ -194,127 +194,127 @@ export class Replica implements Standing {
   /** Handles a Raft message. For an append, `payloads` holds the entries' bytes. */
   step(message: Message, payloads: readonly Uint8Array[]): void {
     if (this.#stopped) return;
-    if (message.kind === 'append') this.#cache.arrive(message.entries, payloads);
-    this.core.step(message);
-    if (message.kind === 'append' || this.core.hasReady()) this.#host.wake(this.group);
+    if (message.kind === 'append') this.#cache.stage(message.entries, payloads);
+    this.raft.step(message);
+    if (message.kind === 'append' || this.raft.hasReady()) this.#host.wake(this.group);
     else this.#host.stir();
   }
 
   /** Advances the commit index to an entry known to be committed, without involving the leader. */
   learnCommit(entry: EntryId): void {
     if (this.#stopped) return;
-    this.core.learnCommit(entry);
-    this.wakeIfOwed();
+    this.raft.learnCommit(entry);
+    this.wakeIfNeeded();
   }
 
   tick(): void {
     if (this.#stopped) return;
-    this.core.tick();
-    if (this.core.hasReady()) this.#host.wake(this.group);
+    this.raft.tick();
+    if (this.raft.hasReady()) this.#host.wake(this.group);
   }
 
-  sweep(): void {
-    this.#callers.sweep(this.#host.monotonic());
+  rejectTimedOut(): void {
+    this.#requests.rejectTimedOut(this.#host.monotonic());
   }
 
   /** Submits queued requests, handles every Ready and applies committed entries. */
-  turn(applies = true): void {
+  process(shouldApply = true): void {
     if (this.#stopped) return;
-    this.#inTurn = true;
-    this.#settled = false;
+    this.#processing = true;
+    this.#madeProgress = false;
     try {
-      this.#callers.gather(this.#keep);
-      if (applies) this.#applier.run();
-      while (this.core.hasReady()) {
-        this.#onReady(this.core.ready());
-        if (applies) this.#applier.run();
+      this.#requests.submit(this.#cacheEntry);
+      if (shouldApply) this.#applier.run();
+      while (this.raft.hasReady()) {
+        this.#onReady(this.raft.ready());
+        if (shouldApply) this.#applier.run();
       }
     } finally {
-      this.#inTurn = false;
-      this.#cache.dropArrived();
+      this.#processing = false;
+      this.#cache.clearStaged();
       // Completed proposals may have freed capacity for queued requests.
-      if (this.#settled && this.#callers.waiting) this.#host.wake(this.group);
+      if (this.#madeProgress && this.#requests.hasWork) this.#host.wake(this.group);
     }
   }
 
   /** Schedules processing if there is work. During `process`, the running call picks it up. */
-  wakeIfOwed(): void {
-    if (this.#inTurn) this.#settled = true;
-    else if (this.core.hasReady() || this.#applier.hasWork || this.#callers.waiting) {
+  wakeIfNeeded(): void {
+    if (this.#processing) this.#madeProgress = true;
+    else if (this.raft.hasReady() || this.#applier.hasWork || this.#requests.hasWork) {
       this.#host.wake(this.group);
     }
   }
 
-  readonly #keep: Keep = (index, term, bytes, payload) => {
+  readonly #cacheEntry: CacheEntry = (index, term, bytes, payload) => {
     this.#cache.put({ index, term, kind: 'normal', bytes, payload });
   };
 
   #onReady(ready: Ready): void {
-    if (ready.softState !== null) this.#onSoft(ready.softState);
+    if (ready.softState !== null) this.#onSoftState(ready.softState);
     const entries = ready.entries.map((meta) => this.#cache.take(meta));
-    for (const message of ready.messages) this.#shipping.send(message);
-    const records = recordsOf(ready, this, entries, (keepsAbove) =>
-      this.#installation.take(keepsAbove),
+    for (const message of ready.messages) this.#sender.send(message);
+    const records = toWalRecords(ready, this, entries, (keepsAbove) =>
+      this.#installer.accept(keepsAbove),
     );
-    const inFlight = this.#readys.begin(ready);
+    const inFlight = this.#readyQueue.add(ready);
     if (records.length === 0) this.#complete(inFlight);
     else this.#host.write(records, ready.mustSync, () => this.#onDurable(inFlight));
     if (ready.committed !== null) this.#applier.onCommitted(ready.committed.to);
-    for (const state of ready.reads) this.#callers.onReadState(state);
+    for (const state of ready.reads) this.#requests.onReadState(state);
   }
 
-  #onDurable(inFlight: InFlight): void {
+  #onDurable(inFlight: PendingReady): void {
     if (this.#stopped) return;
     this.#cache.onDurable(inFlight.ready.entries);
     const durable = (): void => this.#complete(inFlight);
     // If the snapshot's data is corrupt, the replica is quarantined but its log must keep
     // advancing.
-    const rotten = (error: unknown): void => {
+    const onInstallError = (error: unknown): void => {
       this.#fail(error);
-      if (this.#fenced) durable();
+      if (this.#quarantined) durable();
     };
     if (inFlight.ready.snapshot === null) durable();
-    else this.#installation.complete().then(durable, rotten).catch(this.#fail);
+    else this.#installer.complete().then(durable, onInstallError).catch(this.#fail);
   }
 
   #onInstalled(machine: StateMachine, index: LogIndex): void {
     this.#machine = machine;
     this.#cache.trim(index);
-    this.#fenced = false;
-    this.late = false;
+    this.#quarantined = false;
+    this.awaitingInitialSnapshot = false;
     // The snapshot may cover config entries that will now never be applied individually.
-    this.core.restoreConfState(toRaftMembers(machine.state.descriptor), index);
-    this.core.setMayLead(this.#host.mayLead());
+    this.raft.restoreConfState(toRaftMembers(machine.state.descriptor), index);
+    this.raft.setMayLead(this.#host.mayLead());
     this.#applier.restart(index);
-    this.#callers.onRun(this.#applier.applied);
+    this.#requests.onBatchApplied(this.#applier.applied);
   }
 
-  #complete(inFlight: InFlight): void {
+  #complete(inFlight: PendingReady): void {
     if (this.#stopped) return;
-    const sent = this.#readys.complete(inFlight);
+    const sent = this.#readyQueue.complete(inFlight);
     // The transport is flushed only by the scheduler, so schedule a run.
-    if (sent && !this.#inTurn) this.#host.wake(this.group);
-    else this.wakeIfOwed();
+    if (sent && !this.#processing) this.#host.wake(this.group);
+    else this.wakeIfNeeded();
   }
 
-  #onSoft(soft: SoftState): void {
+  #onSoftState(soft: SoftState): void {
     const { term } = soft;
-    const leads = soft.role === 'leader';
-    const lost = this.#leads && (!leads || term !== this.#term);
-    this.#leads = leads;
+    const isLeader = soft.role === 'leader';
+    const lost = this.#isLeader && (!isLeader || term !== this.#term);
+    this.#isLeader = isLeader;
     this.#term = term;
-    if (lost) this.#callers.onLeadershipLost();
+    if (lost) this.#requests.onLeadershipLost();
     this.#host.onSoftState(this.group, soft);
   }
 
   async #fetchForApply(from: LogIndex, to: LogIndex): Promise<void> {
-    const found = await this.#parts.readLog(from, to, FETCH_BYTES);
+    const found = await this.#deps.readLog(from, to, FETCH_BYTES);
     this.#cache.fill(must(found, `entries ${from} to ${to} of the log`));
   }
 
-  #onEntry(entry: CommittedEntry, applied: AppliedEntry): void {
+  #onEntryApplied(entry: CommittedEntry, applied: AppliedEntry): void {
     const { index } = entry;
-    this.#callers.onEntry(entry, applied);
+    this.#requests.onEntryApplied(entry, applied);
     if (entry.kind === 'config') this.#onConfig(index, applied.payload);
     if (applied.payload?.kind === 'pact') this.#host.onPact(this.group);
     if (applied.payload?.kind === 'expire') this.#host.onExpired(this.group);
@@ -326,67 +326,67 @@ export class Replica implements Standing {
   #onConfig(index: LogIndex, payload: EntryPayload | null): void {
     const { state } = must(this.#machine, 'machine');
     const { members } = state.descriptor;
-    state.update(applyMembers(this.core, state.descriptor, payload, index));
+    state.update(applyConfChange(this.raft, state.descriptor, payload, index));
     this.#host.onMembers(this.group, members);
   }
 
-  #onRun(applied: LogIndex): void {
+  #onBatchApplied(applied: LogIndex): void {
     if (this.#machine !== null) this.#host.atLeast(this.#machine.clusterTime);
-    this.core.advance({ kind: 'applied', index: applied });
+    this.raft.advance({ kind: 'applied', index: applied });
     this.#cache.trim(applied);
-    this.#callers.onRun(applied);
-    this.wakeIfOwed();
+    this.#requests.onBatchApplied(applied);
+    this.wakeIfNeeded();
   }
 
   /** Tells the Raft core which entries the WAL has discarded. */
   compact(): void {
     const floor = this.#host.logFloor(this.group);
     if (this.#stopped || floor === null || floor.index > this.#applier.applied) return;
-    this.core.compact(floor.index);
+    this.raft.compact(floor.index);
   }
 
-  get fenced(): boolean {
-    return this.#fenced;
+  get quarantined(): boolean {
+    return this.#quarantined;
   }
 
   /**
    * Stops applying and serving because the state is untrusted. The replica still appends and votes.
    */
-  fence(): void {
-    if (this.#fenced) return;
-    this.#fenced = true;
+  quarantine(): void {
+    if (this.#quarantined) return;
+    this.#quarantined = true;
     this.#applier.pause();
     this.#machine?.state.update({ state: 'fenced' });
-    this.core.setMayLead(false);
-    this.#callers.drop();
+    this.raft.setMayLead(false);
+    this.#requests.rejectAll();
     this.#host.wake(this.group);
   }
 
   /** Installs a fully received snapshot, or rejects it if it is obsolete. */
-  offer(received: Received, message: MessageOf<'snapshot'>): void {
-    if (this.#stopped || !this.#installation.offer(received)) {
-      received.refused('another snapshot is being installed');
+  offerSnapshot(received: ReceivedSnapshot, message: MessageOf<'snapshot'>): void {
+    if (this.#stopped || !this.#installer.offer(received)) {
+      received.onRejected('another snapshot is being installed');
       return;
     }
     const { index } = received.record;
-    const { commit, applied, term } = this.core.status();
+    const { commit, applied, term } = this.raft.status();
     const floor = this.#host.logFloor(this.group)?.index ?? 0;
     // If the log already covers the snapshot, install it without the Raft core. While this node may
     // not lead, the core would accept it and then redeliver entries that the applier already has.
-    const jumps = this.#applier.waits || !this.#host.mayLead();
-    const isNews = this.#fenced ? index >= applied : jumps && index > applied;
-    if (isNews && index <= commit && index >= floor) {
-      this.#installation.rebuild(() => this.#onRun(index), this.#fail);
+    const maySkipAhead = this.#applier.blocked || !this.#host.mayLead();
+    const isUseful = this.#quarantined ? index >= applied : maySkipAhead && index > applied;
+    if (isUseful && index <= commit && index >= floor) {
+      this.#installer.rebuild(() => this.#onBatchApplied(index), this.#fail);
       return;
     }
     // A snapshot below the log floor has been superseded by a later one.
     if (index >= floor) {
-      this.core.step(message);
+      this.raft.step(message);
       // Skip apply, so that an unrelated corrupt record cannot fail the snapshot.
-      this.turn(false);
+      this.process(false);
       this.#host.wake(this.group);
     }
-    this.#installation.dropUntaken(message.term < term);
+    this.#installer.rejectIfNotAccepted(message.term < term);
   }
 
   /** Stops all processing and fails pending requests. */
@@ -394,11 +394,11 @@ export class Replica implements Standing {
     if (this.#stopped) return;
     this.#stopped = true;
     this.#applier.pause();
-    this.#callers.drop();
+    this.#requests.rejectAll();
   }
 
   /** Call after `stop`. Resolves when the replica no longer accesses the store. */
-  end(): Promise<void> {
-    return this.#installation.end();
+  close(): Promise<void> {
+    return this.#installer.close();
   }
 }

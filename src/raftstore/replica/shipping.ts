@@ -25,34 +25,34 @@ export type RecentLog = (
   maxBytes: number,
 ) => readonly LogEntry[] | null;
 
-export interface ShippingParts {
+export interface MessageSenderDeps {
   readonly group: GroupId;
-  readonly core: Raft;
+  readonly raft: Raft;
   readonly host: ReplicaHost;
   readonly cache: EntryCache;
   readonly readLog: ReadLog;
   readonly recentLog: RecentLog;
-  readonly nodeOf: (replica: ReplicaId) => NodeId | null;
+  readonly nodeForReplica: (replica: ReplicaId) => NodeId | null;
   /** Tells the Raft core which entries the WAL has discarded. */
   readonly compact: () => void;
   readonly stopped: () => boolean;
 }
 
-export class Shipping {
-  readonly #parts: ShippingParts;
+export class MessageSender {
+  readonly #deps: MessageSenderDeps;
   /**
    * Appends queued behind a WAL read, per follower. They must stay in order, or the follower would
    * reject one and force a resend of all that follow.
    */
-  readonly #reading = new Map<ReplicaId, MessageOf<'append'>[]>();
+  readonly #queuedAppends = new Map<ReplicaId, MessageOf<'append'>[]>();
 
-  constructor(parts: ShippingParts) {
-    this.#parts = parts;
+  constructor(deps: MessageSenderDeps) {
+    this.#deps = deps;
   }
 
   send(message: Message): void {
-    const { group, host, nodeOf } = this.#parts;
-    const node = nodeOf(message.to);
+    const { group, host, nodeForReplica } = this.#deps;
+    const node = nodeForReplica(message.to);
     if (node === null) return;
     if (message.kind === 'snapshot') {
       host.sendSnapshot(group, message.to);
@@ -62,37 +62,37 @@ export class Shipping {
       host.send(group, node, message, []);
       return;
     }
-    const behind = this.#reading.get(message.to);
-    const payloads = behind === undefined ? this.#payloads(message) : null;
+    const queued = this.#queuedAppends.get(message.to);
+    const payloads = queued === undefined ? this.#cachedPayloads(message) : null;
     if (payloads !== null) host.send(group, node, message, payloads);
-    else if (behind !== undefined) behind.push(message);
+    else if (queued !== undefined) queued.push(message);
     else this.#readBack(node, message);
   }
 
   /** Returns null unless all payloads are in memory. */
-  #payloads(message: MessageOf<'append'>): Uint8Array[] | null {
+  #cachedPayloads(message: MessageOf<'append'>): Uint8Array[] | null {
     const payloads: Uint8Array[] = [];
     for (const { index, term, size } of message.entries) {
-      const bytes = size === 0 ? EMPTY_BYTES : this.#parts.cache.get(index, term)?.bytes;
-      if (bytes === undefined) return this.#recent(message);
+      const bytes = size === 0 ? EMPTY_BYTES : this.#deps.cache.get(index, term)?.bytes;
+      if (bytes === undefined) return this.#recentPayloads(message);
       payloads.push(bytes);
     }
     return payloads;
   }
 
   /** Applied entries leave the entry cache but stay in the WAL's cache for a while. */
-  #recent(message: MessageOf<'append'>): Uint8Array[] | null {
-    const { from, to } = rangeOf(message);
-    const found = this.#parts.recentLog(from, to, Number.MAX_SAFE_INTEGER);
-    if (found === null || !fits(found, message)) return null;
+  #recentPayloads(message: MessageOf<'append'>): Uint8Array[] | null {
+    const { from, to } = indexRange(message);
+    const found = this.#deps.recentLog(from, to, Number.MAX_SAFE_INTEGER);
+    if (found === null || !matchesAppend(found, message)) return null;
     return found.map((entry) => entry.bytes);
   }
 
   #readBack(node: NodeId, first: MessageOf<'append'>): void {
-    const { group, core, host } = this.#parts;
+    const { group, raft, host } = this.#deps;
     const appends = [first];
-    this.#reading.set(first.to, appends);
-    core.pauseAppends(first.to);
+    this.#queuedAppends.set(first.to, appends);
+    raft.pauseAppends(first.to);
     this.#sendInOrder(node, first.to, appends).catch((error: unknown) =>
       host.onFatal(group, error),
     );
@@ -104,38 +104,38 @@ export class Shipping {
     member: ReplicaId,
     appends: readonly MessageOf<'append'>[],
   ): Promise<void> {
-    const { group, core, host, compact, stopped } = this.#parts;
+    const { group, raft, host, compact, stopped } = this.#deps;
     for (const append of appends) {
-      const payloads = this.#payloads(append) ?? (await this.#fromLog(append));
+      const payloads = this.#cachedPayloads(append) ?? (await this.#readPayloads(append));
       if (stopped()) return;
       if (payloads === null) {
         compact();
-        core.reportUnreachable(member);
+        raft.reportUnreachable(member);
         break;
       }
       host.send(group, node, append, payloads);
       host.wake(group);
     }
-    this.#reading.delete(member);
-    core.resumeAppends(member);
+    this.#queuedAppends.delete(member);
+    raft.resumeAppends(member);
     host.wake(group);
   }
 
-  async #fromLog(message: MessageOf<'append'>): Promise<Uint8Array[] | null> {
-    const { from, to } = rangeOf(message);
+  async #readPayloads(message: MessageOf<'append'>): Promise<Uint8Array[] | null> {
+    const { from, to } = indexRange(message);
     // Yield first: new entries reach the WAL only at the end of the scheduler's current run.
     await Promise.resolve();
-    const found = await this.#parts.readLog(from, to, Number.MAX_SAFE_INTEGER);
-    return found !== null && fits(found, message) ? found.map(({ bytes }) => bytes) : null;
+    const found = await this.#deps.readLog(from, to, Number.MAX_SAFE_INTEGER);
+    return found !== null && matchesAppend(found, message) ? found.map(({ bytes }) => bytes) : null;
   }
 }
 
-const rangeOf = ({ entries }: MessageOf<'append'>): { from: LogIndex; to: LogIndex } => ({
+const indexRange = ({ entries }: MessageOf<'append'>): { from: LogIndex; to: LogIndex } => ({
   from: must(entries[0], 'first entry').index,
   to: must(entries.at(-1), 'last entry').index,
 });
 
 /** Whether the log still holds exactly the entries that the message refers to. */
-const fits = (found: readonly LogEntry[], message: MessageOf<'append'>): boolean =>
+const matchesAppend = (found: readonly LogEntry[], message: MessageOf<'append'>): boolean =>
   found.length === message.entries.length &&
   found.every((entry, i) => entry.term === message.entries[i]?.term);

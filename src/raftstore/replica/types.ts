@@ -19,14 +19,14 @@ import type { LogRecord } from '../../storage/wal/log.js';
 import type { ReadLog, RecentLog } from './shipping.js';
 
 /** The result of a request to a local replica. */
-export type ShardAnswer = Exclude<RouteResult, { readonly kind: 'unreachable' }>;
+export type ShardResult = Exclude<RouteResult, { readonly kind: 'unreachable' }>;
 
-export type Answer = (answer: ShardAnswer) => void;
+export type ResultCallback = (result: ShardResult) => void;
 
 export interface PendingWrite {
   readonly write: ShardWrite;
   readonly deadline: MonoMs;
-  readonly done: Answer;
+  readonly done: ResultCallback;
 }
 
 export interface PendingRead {
@@ -37,27 +37,27 @@ export interface PendingRead {
   readonly deadline: MonoMs;
   /** An earlier deadline for queueing, which leaves time to try another replica. */
   readonly waitUntil?: MonoMs;
-  readonly done: Answer;
+  readonly done: ResultCallback;
 }
 
 /** A metadata group command. Both the command and its reply are opaque to the replica. */
 export interface PendingMeta {
   readonly command: Uint8Array;
   readonly deadline: MonoMs;
-  readonly done: (answer: MetaAnswer) => void;
+  readonly done: (result: MetaResult) => void;
 }
 
-export type MetaAnswer =
+export type MetaResult =
   | { readonly kind: 'reply'; readonly reply: Uint8Array }
   | { readonly kind: 'not-leader' | 'dropped' | 'late' };
 
 /** Paces ReadIndex rounds across all groups on the node. */
-export interface ReadPace {
+export interface ReadPacer {
   /** If this returns false, the group is woken later. */
-  mayAsk(group: GroupId): boolean;
+  canStartRound(group: GroupId): boolean;
   /** Registers a round and returns the batch number to pass to `endRound`. */
-  begin(reads: number): number;
-  end(batch: number): void;
+  startRound(reads: number): number;
+  endRound(batch: number): void;
 }
 
 /** The host's side of a replica: one turn for all groups, one log, one transport. */
@@ -80,7 +80,7 @@ export interface ReplicaHost {
   onTime(): boolean;
   /** Free disk space is below the reserve: what makes data grow is refused. */
   spaceLow(): boolean;
-  readonly readPace: ReadPace;
+  readonly readPace: ReadPacer;
   /** True while a frame is being written and little has gathered: proposals had better wait. */
   logBusy(): boolean;
   /** Up to where the log has let go of the group's entries. */
@@ -124,10 +124,10 @@ export interface ReplicaLimits {
   readonly runMs: number;
 }
 
-export interface ReplicaParts {
+export interface ReplicaDeps {
   readonly group: GroupId;
   readonly self: ReplicaId;
-  readonly core: Raft;
+  readonly raft: Raft;
   /** Null for a replica that is waiting for a snapshot. */
   readonly machine: StateMachine | null;
   readonly host: ReplicaHost;

@@ -6,30 +6,30 @@
 import type { NodeId, ReplicaId } from '../../common/ids.js';
 import type { Descriptor } from '../../common/shard/descriptor.js';
 
-export class Whereabouts {
+export class ReplicaLocations {
   readonly #descriptor: () => Descriptor;
-  readonly #heard = new Map<ReplicaId, NodeId>();
+  readonly #observed = new Map<ReplicaId, NodeId>();
 
   constructor(descriptor: () => Descriptor) {
     this.#descriptor = descriptor;
   }
 
-  hear(replica: ReplicaId, node: NodeId): void {
-    if (this.#heard.get(replica) !== node) this.#heard.set(replica, node);
+  observe(replica: ReplicaId, node: NodeId): void {
+    if (this.#observed.get(replica) !== node) this.#observed.set(replica, node);
   }
 
-  nodeOf(replica: ReplicaId): NodeId | null {
-    const member = this.#descriptor().members.find((one) => one.replica === replica);
-    return member?.node ?? this.#heard.get(replica) ?? null;
+  nodeForReplica(replica: ReplicaId): NodeId | null {
+    const member = this.#descriptor().members.find((peer) => peer.replica === replica);
+    return member?.node ?? this.#observed.get(replica) ?? null;
   }
 
-  memberOn(node: NodeId): ReplicaId | null {
+  replicaOnNode(node: NodeId): ReplicaId | null {
     return this.#descriptor().members.find((member) => member.node === node)?.replica ?? null;
   }
 
   /** The nodes of all members and observed senders, including this node. */
   get nodes(): ReadonlySet<NodeId> {
-    const named = this.#descriptor().members.map(({ node }) => node);
-    return new Set([...named, ...this.#heard.values()]);
+    const memberNodes = this.#descriptor().members.map(({ node }) => node);
+    return new Set([...memberNodes, ...this.#observed.values()]);
   }
 }

@@ -7,11 +7,16 @@ import type { Outcome } from '../../kv/types.js';
 import type { ProposalResult } from '../../raft/types.js';
 import { encodeEntry } from '../../rpc/codec/entry/codec.js';
 import { ENTRY_VERSION, type EntryPayload } from '../../rpc/codec/entry/types.js';
-import { Flights } from './flights.js';
-import type { PendingWrite, ReplicaLimits, ShardAnswer } from './types.js';
+import { PendingProposals } from './flights.js';
+import type { PendingWrite, ReplicaLimits, ShardResult } from './types.js';
 
 /** Receives the payload of an entry that was just appended. */
-export type Keep = (index: LogIndex, term: Term, bytes: Uint8Array, payload: EntryPayload) => void;
+export type CacheEntry = (
+  index: LogIndex,
+  term: Term,
+  bytes: Uint8Array,
+  payload: EntryPayload,
+) => void;
 
 export type Propose = (sizes: readonly number[]) => ProposalResult;
 
@@ -21,7 +26,7 @@ interface Batch {
   readonly writes: readonly PendingWrite[];
 }
 
-const sizeOf = (write: ShardWrite): number => {
+const estimateSize = (write: ShardWrite): number => {
   let size = 48;
   for (const arg of write.command.args) size += arg.length + 4;
   return size;
@@ -30,7 +35,7 @@ const sizeOf = (write: ShardWrite): number => {
 export class WriteQueue {
   readonly #limits: ReplicaLimits;
   readonly #clusterVersion: () => number;
-  readonly #flights = new Flights<ShardAnswer>();
+  readonly #proposals = new PendingProposals<ShardResult>();
   #waiting: PendingWrite[] = [];
   #waitingBytes = 0;
 
@@ -48,42 +53,42 @@ export class WriteQueue {
   }
 
   /** Number of proposed entries whose outcome is not known yet. */
-  get inFlight(): number {
-    return this.#flights.size;
+  get entriesInFlight(): number {
+    return this.#proposals.size;
   }
 
   /** Number of writes in those entries. */
-  get underWay(): number {
-    return this.#flights.waiters;
+  get writesInFlight(): number {
+    return this.#proposals.waiters;
   }
 
   /** Returns false if the queue is full. */
   add(pending: PendingWrite): boolean {
-    const size = sizeOf(pending.write);
-    const room = this.#limits.maxWaitingBytes - this.#waitingBytes;
-    if (this.#waiting.length >= this.#limits.maxWaitingRequests || size > room) return false;
+    const size = estimateSize(pending.write);
+    const freeBytes = this.#limits.maxWaitingBytes - this.#waitingBytes;
+    if (this.#waiting.length >= this.#limits.maxWaitingRequests || size > freeBytes) return false;
     this.#waiting.push(pending);
     this.#waitingBytes += size;
     return true;
   }
 
   /** Proposes all queued writes. They stay queued if Raft rejects the proposal. */
-  propose(stamp: EpochMs, propose: Propose, keep: Keep): ProposalResult | null {
+  propose(timestamp: EpochMs, propose: Propose, cacheEntry: CacheEntry): ProposalResult | null {
     if (this.#waiting.length === 0) return null;
-    const batches = this.#cut(stamp);
+    const batches = this.#buildBatches(timestamp);
     const proposal = propose(batches.map((batch) => batch.bytes.length));
     if (!proposal.ok) return proposal;
     batches.forEach((batch, i) => {
       const index = (proposal.index + i) as LogIndex;
-      keep(index, proposal.term, batch.bytes, batch.payload);
-      this.#flights.add(index, proposal.term, batch.writes);
+      cacheEntry(index, proposal.term, batch.bytes, batch.payload);
+      this.#proposals.add(index, proposal.term, batch.writes);
     });
     this.#waiting = [];
     this.#waitingBytes = 0;
     return proposal;
   }
 
-  #cut(timestamp: EpochMs): Batch[] {
+  #buildBatches(timestamp: EpochMs): Batch[] {
     const applyVersion = Math.min(this.#clusterVersion(), ENTRY_VERSION);
     const batches: Batch[] = [];
     let writes: PendingWrite[] = [];
@@ -98,7 +103,7 @@ export class WriteQueue {
     };
     const { maxBatchCommands, maxBatchBytes } = this.#limits;
     for (const pending of this.#waiting) {
-      const size = sizeOf(pending.write);
+      const size = estimateSize(pending.write);
       if (writes.length === maxBatchCommands || bytes + size > maxBatchBytes) close();
       writes.push(pending);
       bytes += size;
@@ -108,9 +113,15 @@ export class WriteQueue {
   }
 
   onApplied(index: LogIndex, term: Term, outcomes: readonly Outcome[]): void {
-    this.#flights.onApplied(index, term, outcomes.length, (i) => answerOf(outcomes[i] as Outcome), {
-      kind: 'not-leader',
-    });
+    this.#proposals.onApplied(
+      index,
+      term,
+      outcomes.length,
+      (i) => toShardResult(outcomes[i] as Outcome),
+      {
+        kind: 'not-leader',
+      },
+    );
   }
 
   /** Queued writes were never proposed and are safe to retry. Proposed writes may still commit. */
@@ -119,20 +130,23 @@ export class WriteQueue {
     this.#waiting = [];
     this.#waitingBytes = 0;
     for (const pending of waiting) pending.done({ kind: 'not-leader' });
-    this.#flights.drop({ kind: 'dropped' });
+    this.#proposals.rejectAll({ kind: 'dropped' });
   }
 
-  sweep(now: MonoMs): void {
-    this.#flights.sweep(now, { kind: 'late' });
+  rejectTimedOut(now: MonoMs): void {
+    this.#proposals.rejectTimedOut(now, { kind: 'late' });
     if (!this.#waiting.some((pending) => pending.deadline <= now)) return;
-    const late = this.#waiting.filter((pending) => pending.deadline <= now);
+    const timedOut = this.#waiting.filter((pending) => pending.deadline <= now);
     this.#waiting = this.#waiting.filter((pending) => pending.deadline > now);
-    this.#waitingBytes = this.#waiting.reduce((sum, pending) => sum + sizeOf(pending.write), 0);
-    for (const pending of late) pending.done({ kind: 'refused', code: 'NOT_READY' });
+    this.#waitingBytes = this.#waiting.reduce(
+      (sum, pending) => sum + estimateSize(pending.write),
+      0,
+    );
+    for (const pending of timedOut) pending.done({ kind: 'refused', code: 'NOT_READY' });
   }
 }
 
-function answerOf(outcome: Outcome): ShardAnswer {
+function toShardResult(outcome: Outcome): ShardResult {
   switch (outcome.kind) {
     case 'reply':
     case 'moved':

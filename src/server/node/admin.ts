@@ -16,7 +16,7 @@ import { contains } from '../../common/shard/descriptor.js';
 import { keyBucket } from '../../common/shard/slot.js';
 import type { Topology } from '../../common/status.js';
 import type { Options } from '../../config/options.js';
-import type { Host } from '../../raftstore/host.js';
+import type { RaftStore } from '../../raftstore/host.js';
 import type { Admin } from '../ports.js';
 import type { Balancer } from './balancer.js';
 import { removeNode } from './departure.js';
@@ -30,7 +30,7 @@ export interface AdminParts {
   readonly node: NodeId;
   readonly clusterId: string;
   readonly clock: Clock;
-  readonly host: Host;
+  readonly host: RaftStore;
   readonly meta: MetadataState;
   readonly metaClient: MetaClient;
   readonly calls: PeerCalls;
@@ -61,7 +61,7 @@ export function createAdmin(parts: AdminParts): Admin {
   parts.meta.watch(onChange);
   parts.host.leaders.onChange(onChange);
   // The time goes with the topology.
-  parts.host.beats.whenTimeIsKnown(onChange);
+  parts.host.heartbeats.onClockTrusted(onChange);
 
   return {
     status: (timeoutMs) => status(parts, timeoutMs),
@@ -92,14 +92,14 @@ function topologyOf(parts: AdminParts, version: number): Topology {
   const { metadata } = parts.meta;
   return {
     clusterId: parts.clusterId,
-    version: parts.host.beats.hearsMajority ? version : 0,
+    version: parts.host.heartbeats.majorityAlive ? version : 0,
     nodes: metadata.nodes.map(({ id, addresses }) => ({ id, grpc: addresses.grpc })),
     shards: metadata.shards.map((shard) => ({
       id: shard.id,
       firstBucket: shard.range.first,
       lastBucket: shard.range.last,
       rangeEpoch: shard.rangeEpoch,
-      leader: parts.host.leaders.of(shardId(shard.id)),
+      leader: parts.host.leaders.get(shardId(shard.id)),
     })),
   };
 }
@@ -136,7 +136,7 @@ async function transfer(
   );
   if (!reply.ok) throw new RkvError(reply.code, reply.message, { shard: id });
   const group = shardId(id);
-  while (parts.host.leaders.of(group) !== to) {
+  while (parts.host.leaders.get(group) !== to) {
     if (parts.clock.monotonic() >= deadline) {
       const hint = 'the wish stands: it is carried out as soon as that replica keeps up';
       throw new RkvError('NOT_READY', `node ${to} does not lead shard ${id} yet`, {
@@ -144,8 +144,8 @@ async function transfer(
         hint,
       });
     }
-    const leader = parts.host.leaders.of(group);
-    if (leader === parts.node) parts.host.transfer(group, nodeId(to));
+    const leader = parts.host.leaders.get(group);
+    if (leader === parts.node) parts.host.transferLeader(group, nodeId(to));
     else if (leader !== null) parts.calls.transfer(leader, group, nodeId(to));
     await sleep(parts.clock, POLL_MS);
   }
@@ -205,7 +205,7 @@ async function localRead(
   const bucket = keyBucket(key);
   const shard = shardAt(parts.meta.metadata, bucket);
   const replica = parts.host.replicas.get(shardId(shard.id));
-  if (replica === undefined || replica.machine === null || replica.fenced) {
+  if (replica === undefined || replica.machine === null || replica.quarantined) {
     throw new RkvError('NOT_FOUND', `no readable replica of shard ${shard.id} is on this node`);
   }
   const command: Command = { code: commandCode('get'), database, args: [key] };

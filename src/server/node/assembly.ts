@@ -2,7 +2,7 @@
 import type { Clock } from '../../common/clock.js';
 import type { NodeId } from '../../common/ids.js';
 import type { Logger } from '../../common/logging/logger.js';
-import type { Host } from '../../raftstore/host.js';
+import type { RaftStore } from '../../raftstore/host.js';
 import type { Environment } from './environment.js';
 import type { Failure } from './failure.js';
 import type { DataDir } from './identity.js';
@@ -21,5 +21,5 @@ export interface Assembly {
   /** How to close what is open, in the order of opening. */
   readonly opened: (() => Promise<void>)[];
   /** Set once it stands: log, store and transport are open before it. */
-  host: Host | null;
+  host: RaftStore | null;
 }

@@ -82,7 +82,7 @@ export class Balancer {
   async #round(): Promise<void> {
     const { host, meta, node, logger } = this.#parts;
     let busy = false;
-    if (host.leaders.of(META_GROUP) !== node || !meta.metadata.balancing) {
+    if (host.leaders.get(META_GROUP) !== node || !meta.metadata.balancing) {
       this.#loads.clear();
       this.#smallSince.clear();
     } else {
@@ -137,7 +137,7 @@ export class Balancer {
   #sightOf(node: NodeId, reports: ReadonlyMap<NodeId, NodeReport>): NodeView {
     const report = reports.get(node);
     if (report !== undefined) return { state: 'up', availableBytes: report.roomBytes };
-    const lost = this.#parts.host.beats.lost(node);
+    const lost = this.#parts.host.heartbeats.isDead(node);
     return { state: lost ? 'lost' : 'unreachable', availableBytes: null };
   }
 
@@ -208,7 +208,7 @@ export class Balancer {
       .filter((shard) => {
         const home = preferredLeaderNode(shard);
         if (home === null || nodes.get(home)?.state !== 'up') return false;
-        return findNode(metadata, home) !== undefined && leaders.of(shardId(shard.id)) !== home;
+        return findNode(metadata, home) !== undefined && leaders.get(shardId(shard.id)) !== home;
       })
       .map(({ id }) => id);
   }

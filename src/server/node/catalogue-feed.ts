@@ -6,12 +6,12 @@
 import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import type { Clock, Timer } from '../../common/clock.js';
 import { META_GROUP, type NodeId, nodeId } from '../../common/ids.js';
-import type { Host } from '../../raftstore/host.js';
+import type { RaftStore } from '../../raftstore/host.js';
 import type { PeerCalls } from './peer-calls.js';
 
 export interface MetadataFeedParts {
   readonly clock: Clock;
-  readonly host: Host;
+  readonly host: RaftStore;
   readonly meta: MetadataState;
   readonly calls: PeerCalls;
 }
@@ -40,8 +40,8 @@ export function startMetadataFeed(parts: MetadataFeedParts): { stop(): void } {
 
 /** The meta group's leader knows best; before it is known, anybody who lives. */
 function source({ host, meta }: MetadataFeedParts): NodeId | null {
-  const leader = host.leaders.of(META_GROUP);
+  const leader = host.leaders.get(META_GROUP);
   if (leader !== null && leader !== host.node) return leader;
   const others = meta.metadata.nodes.map(({ id }) => nodeId(id)).filter((id) => id !== host.node);
-  return others.find((id) => host.beats.alive(id)) ?? null;
+  return others.find((id) => host.heartbeats.isAlive(id)) ?? null;
 }

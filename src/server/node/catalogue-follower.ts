@@ -7,7 +7,7 @@ import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js
 import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import { nonQuorumNodes } from '../../cluster/metadata/shard-placement.js';
 import { type NodeId, nodeId } from '../../common/ids.js';
-import type { Host } from '../../raftstore/host.js';
+import type { RaftStore } from '../../raftstore/host.js';
 import type { Transport } from '../../rpc/transport/transport.js';
 import type { Assembly } from './assembly.js';
 import { PeerAddresses } from './peer-addresses.js';
@@ -16,7 +16,7 @@ import { wishesOf } from './wishes.js';
 
 export interface FollowerParts {
   readonly assembly: Assembly;
-  readonly host: Host;
+  readonly host: RaftStore;
   readonly meta: MetadataState;
   readonly transport: Transport;
 }
@@ -56,14 +56,14 @@ export class MetadataFollower {
     const peers = new Map<NodeId, string>();
     for (const node of metadata.nodes) {
       const id = nodeId(node.id);
-      if (this.#disks.get(id) !== node.diskId) host.beats.expect(id);
+      if (this.#disks.get(id) !== node.diskId) host.heartbeats.expectNode(id);
       this.#disks.set(id, node.diskId);
       const address = dialPeers?.get(id) ?? this.#peerAddresses.of(id, node);
       if (id !== assembly.self && address !== null) peers.set(id, address);
     }
     transport.setPeers(peers);
     const outside = new Set(nonQuorumNodes(metadata).map(nodeId));
-    host.beats.setPeers([...peers.keys()], outside);
-    host.setWishes(wishesOf(host, metadata));
+    host.heartbeats.setPeers([...peers.keys()], outside);
+    host.setDesiredState(wishesOf(host, metadata));
   }
 }

@@ -11,12 +11,12 @@ import { RkvError } from '../../common/errors.js';
 import type { RouteResult } from '../../common/forward.js';
 import { type GroupId, META_GROUP, type MonoMs, type NodeId } from '../../common/ids.js';
 import { LINEARIZABLE } from '../../common/request.js';
-import type { Host } from '../../raftstore/host.js';
+import type { RaftStore } from '../../raftstore/host.js';
 import type { PeerCalls } from './peer-calls.js';
 
 export interface ConfirmedParts {
   readonly clock: Clock;
-  readonly host: Host;
+  readonly host: RaftStore;
   readonly meta: MetadataState;
   readonly calls: PeerCalls;
 }
@@ -69,7 +69,7 @@ export async function whoKnows(
   });
   if (here.kind === 'reply') return host.node;
   // There is no replica here, or one that has not heard of its leader yet.
-  const leader = host.leaders.of(group);
+  const leader = host.leaders.get(group);
   if (leader === null || leader === host.node) return null;
   const timeoutMs = patience(clock, deadline);
   const there = await new Promise<RouteResult>((done) => {

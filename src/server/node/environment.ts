@@ -10,7 +10,7 @@ import type { GroupId } from '../../common/ids.js';
 import type { Options } from '../../config/options.js';
 import type { StateMachine } from '../../kv/types.js';
 import type { TraceEvent } from '../../raft/types.js';
-import type { Host } from '../../raftstore/host.js';
+import type { RaftStore } from '../../raftstore/host.js';
 import { type GrpcTransport, openGrpcTransport } from '../../rpc/transport/grpc-transport.js';
 import { resolveAddresses, sendPreJoin } from '../../rpc/transport/pre-join.js';
 import type { GrpcTransportOptions } from '../../rpc/transport/types.js';
@@ -33,7 +33,7 @@ export interface Witness {
   /** What the Raft core of a group tells of itself. */
   trace(group: GroupId, event: TraceEvent): void;
   /** Before its replicas are opened. */
-  host(host: Host): void;
+  host(host: RaftStore): void;
   log(log: Log): Log;
   machine(group: GroupId, machine: StateMachine): StateMachine;
 }

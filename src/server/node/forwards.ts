@@ -6,7 +6,7 @@
 import type { Clock } from '../../common/clock.js';
 import type { ForwardRequest, RouteResult } from '../../common/forward.js';
 import type { GroupId, NodeId } from '../../common/ids.js';
-import type { Leaders } from '../../raftstore/leaders.js';
+import type { LeaderCache } from '../../raftstore/leaders.js';
 import { lost, type PeerCalls } from './peer-calls.js';
 
 /** Who has handed leadership over still answers what it had committed. */
@@ -20,16 +20,16 @@ interface Waiting {
 
 export class Forwards {
   readonly #clock: Clock;
-  readonly #leaders: Leaders;
+  readonly #leaders: LeaderCache;
   readonly #calls: PeerCalls;
   readonly #waiting = new Map<GroupId, Set<Waiting>>();
 
-  constructor(clock: Clock, leaders: Leaders, calls: PeerCalls) {
+  constructor(clock: Clock, leaders: LeaderCache, calls: PeerCalls) {
     this.#clock = clock;
     this.#leaders = leaders;
     this.#calls = calls;
     leaders.onChange((group) => {
-      if (this.#leaders.of(group) === null || !this.#waiting.get(group)?.size) return;
+      if (this.#leaders.get(group) === null || !this.#waiting.get(group)?.size) return;
       this.#clock.after(LAST_WORDS_MS, () => this.#giveUp(group));
     });
   }
@@ -45,7 +45,7 @@ export class Forwards {
   };
 
   #giveUp(group: GroupId): void {
-    const leader = this.#leaders.of(group);
+    const leader = this.#leaders.get(group);
     const all = this.#waiting.get(group);
     if (leader === null || all === undefined) return;
     for (const waiting of [...all]) {

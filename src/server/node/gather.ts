@@ -3,13 +3,13 @@
 import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import type { NodeId } from '../../common/ids.js';
 import { nodeId } from '../../common/ids.js';
-import type { Host } from '../../raftstore/host.js';
+import type { RaftStore } from '../../raftstore/host.js';
 import type { PeerCalls } from './peer-calls.js';
 import type { NodeReport } from './reports.js';
 
 export interface GatherParts {
   readonly node: NodeId;
-  readonly host: Host;
+  readonly host: RaftStore;
   readonly meta: MetadataState;
   readonly calls: PeerCalls;
   readonly ownReport: () => NodeReport;
@@ -22,7 +22,7 @@ export async function reportOf(
   timeoutMs: number,
 ): Promise<NodeReport | null> {
   if (id === node) return ownReport();
-  if (!host.beats.alive(id)) return null;
+  if (!host.heartbeats.isAlive(id)) return null;
   const report = await calls.status(id, timeoutMs).catch(() => null);
   return report as NodeReport | null;
 }

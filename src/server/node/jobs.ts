@@ -136,7 +136,7 @@ export class Jobs implements JobsAdmin {
    */
   #mustAnswer(plan: JobPlan): void {
     const { meta, host, node } = this.#parts;
-    if (plan.kind === 'replace' && host.beats.alive(nodeId(plan.args.node))) {
+    if (plan.kind === 'replace' && host.heartbeats.isAlive(nodeId(plan.args.node))) {
       const { node: id } = plan.args;
       throw new RkvError('CONFLICT', `node ${id} is up: only one whose disk is lost is replaced`, {
         hint: `stop it first, or move its replicas away: rkv node drain ${id}`,
@@ -146,7 +146,9 @@ export class Jobs implements JobsAdmin {
     if (plan.kind === 'create') nodes.push(...(plan.args.nodes ?? []));
     const silent = nodes.find(
       (id) =>
-        id !== node && findNode(meta.metadata, id) !== undefined && !host.beats.alive(nodeId(id)),
+        id !== node &&
+        findNode(meta.metadata, id) !== undefined &&
+        !host.heartbeats.isAlive(nodeId(id)),
     );
     if (silent === undefined) return;
     throw new RkvError('CONFLICT', `node ${silent} is down`, { hint: 'rkv node list' });
@@ -184,8 +186,8 @@ export class Jobs implements JobsAdmin {
     const ahead = bytesAhead(metadata, job, reports);
     const etaMs = this.#etas.of(job, copied, clock.monotonic(), ahead);
     const waits = waitsFor(metadata, job, {
-      node: (id) => host.beats.alive(nodeId(id)),
-      shard: (id) => host.leaders.of(groupId(id)) !== null,
+      node: (id) => host.heartbeats.isAlive(nodeId(id)),
+      shard: (id) => host.leaders.get(groupId(id)) !== null,
     });
     const maxBytesPerSecond = this.#parts.options.jobBytesPerSecond;
     return jobStatus(metadata, job, copied, { etaMs, waits, maxBytesPerSecond });

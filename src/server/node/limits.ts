@@ -1,7 +1,7 @@
 /** The options table as the limits of host and transport. */
 
 import type { Options } from '../../config/options.js';
-import type { HostLimits } from '../../raftstore/types.js';
+import type { RaftStoreLimits } from '../../raftstore/types.js';
 import { DEFAULT_TRANSPORT_LIMITS, type TransportLimits } from '../../rpc/transport/limits.js';
 import type { GrpcDoorLimits } from '../grpc/types.js';
 
@@ -13,7 +13,7 @@ const READ_ROUNDS = 2;
 const RUN_COMMANDS = 256;
 const RUN_MS = 2;
 
-export function hostLimits(options: Options): HostLimits {
+export function hostLimits(options: Options): RaftStoreLimits {
   return {
     tickMs: options.tickMs,
     heartbeatMs: options.heartbeatMs,

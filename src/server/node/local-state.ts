@@ -56,8 +56,8 @@ function openNodeStorage(assembly: Assembly): Promise<Storage> {
     hooks: {
       onFlushed: (groups) => assembly.host?.onFlushed(groups),
       onFatal: failure.report,
-      onDrained: () => assembly.host?.onDrained(),
-      onCorrupt: (group, what) => assembly.host?.fencing.fence(group, what),
+      onDrained: () => assembly.host?.wakeAll(),
+      onCorrupt: (group, what) => assembly.host?.quarantine.add(group, what),
     },
   });
 }

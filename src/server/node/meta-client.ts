@@ -9,7 +9,7 @@ import type { MetaReply } from '../../cluster/metadata/result.js';
 import { type Clock, sleep } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import { META_GROUP, type MonoMs, type NodeId } from '../../common/ids.js';
-import type { Host } from '../../raftstore/host.js';
+import type { RaftStore } from '../../raftstore/host.js';
 import type { PeerCalls } from './peer-calls.js';
 
 const RETRY_MS = 50;
@@ -17,10 +17,10 @@ const RETRY_MS = 50;
 export class MetaClient {
   readonly #node: NodeId;
   readonly #clock: Clock;
-  readonly #host: Host;
+  readonly #host: RaftStore;
   readonly #calls: PeerCalls;
 
-  constructor(node: NodeId, clock: Clock, host: Host, calls: PeerCalls) {
+  constructor(node: NodeId, clock: Clock, host: RaftStore, calls: PeerCalls) {
     this.#node = node;
     this.#clock = clock;
     this.#host = host;
@@ -30,7 +30,7 @@ export class MetaClient {
   /** Proposes on this node; null when it does not lead (or leads no more). */
   here(command: Uint8Array, timeoutMs: number, done: (reply: Uint8Array | null) => void): void {
     const replica = this.#host.replicas.get(META_GROUP);
-    if (replica === undefined || !replica.leads) {
+    if (replica === undefined || !replica.isLeader) {
       done(null);
       return;
     }
@@ -57,7 +57,7 @@ export class MetaClient {
   }
 
   #ask(bytes: Uint8Array, timeoutMs: number): Promise<Uint8Array | null> {
-    const leader = this.#host.leaders.of(META_GROUP);
+    const leader = this.#host.leaders.get(META_GROUP);
     if (leader === null) return Promise.resolve(null);
     if (leader !== this.#node) return this.#calls.meta(leader, bytes);
     return new Promise((resolve) => this.here(bytes, timeoutMs, resolve));

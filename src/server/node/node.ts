@@ -14,7 +14,7 @@ import { immutableOptions, inheritStoredOptions } from '../../config/options.js'
 import { validateAdvertisedAddresses, validateListenAddresses } from '../../config/validate.js';
 import { createStateMachine, type StateMachineOptions } from '../../kv/state-machine.js';
 import type { MetadataApplyContext, StateMachine } from '../../kv/types.js';
-import { Host } from '../../raftstore/host.js';
+import { RaftStore } from '../../raftstore/host.js';
 import type { Transport } from '../../rpc/transport/transport.js';
 import { createGate } from '../gate.js';
 import type { RespDoor } from '../resp/types.js';
@@ -125,7 +125,7 @@ async function assemble(assembly: Assembly): Promise<RunningNode> {
     host.stop();
   });
   await host.open(unborn !== null);
-  for (const [group, what] of storage.state.corrupt) host.fencing.fence(group, what);
+  for (const [group, what] of storage.state.corrupt) host.quarantine.add(group, what);
   const { clusterId } = assembly.dataDir.identity;
   const parts = { node: self, clusterId, clock, host, meta, metaClient, calls, router };
   const gate = createGate();
@@ -172,7 +172,7 @@ async function assemble(assembly: Assembly): Promise<RunningNode> {
 }
 
 interface Answering {
-  readonly host: Host;
+  readonly host: RaftStore;
   readonly meta: MetadataState;
   readonly metaClient: MetaClient;
   readonly calls: PeerCalls;
@@ -219,17 +219,17 @@ function createHost(
   { storage, meta, space }: LocalState,
   transport: Transport,
   peers: PeerCalls,
-): Host {
+): RaftStore {
   const { witness } = environment;
-  const host = new Host({
+  const host = new RaftStore({
     node: self,
     clock,
-    log: storage.log,
-    state: storage.state,
+    wal: storage.log,
+    store: storage.state,
     transport,
     peers,
     limits: hostLimits(nodeOptions.options),
-    former: formerOf(dataDir.identity),
+    lostReplicas: formerOf(dataDir.identity),
     seed: environment.random(0xffff_ffff),
     spareBytes: (shrinks) => space.spareBytes(shrinks),
     clusterVersion: () => meta.metadata.clusterVersion,
@@ -237,8 +237,8 @@ function createHost(
       const mergeSource = (of: GroupId) => host.replicas.get(of)?.machine ?? undefined;
       return openMachine({ group, state, meta, witness, mergeSource });
     },
-    bornMachine: (group, machine) => witness?.machine(group, machine) ?? machine,
-    say: (line, fields) => logger.info(fields ?? {}, line),
+    wrapChildMachine: (group, machine) => witness?.machine(group, machine) ?? machine,
+    logEvent: (line, fields) => logger.info(fields ?? {}, line),
     onFatal: failure.report,
     ...(witness === null ? {} : { trace: (group, event) => witness.trace(group, event) }),
   });
@@ -252,7 +252,7 @@ const formerOf = ({ former = [] }: Identity): ReadonlyMap<GroupId, ReplicaId> =>
 /** This node in the status document. */
 function ownReport(
   { self, nodeOptions, clock, environment }: Assembly,
-  host: Host,
+  host: RaftStore,
   { storage, space }: LocalState,
   registration: Registration,
 ): () => NodeReport {
@@ -282,7 +282,7 @@ function ownReport(
 /** Beside the requests: rows are checked, space is watched, the catalogue asked for, and so on. */
 function startBackground(
   { nodeOptions: { options }, clock, logger }: Assembly,
-  host: Host,
+  host: RaftStore,
   { storage: { state }, space, meta }: LocalState,
   calls: PeerCalls,
   balancer: Balancer,
@@ -304,7 +304,7 @@ function startBackground(
 interface Stopping {
   readonly registration: Registration;
   readonly background: { stop(): void };
-  readonly host: Host;
+  readonly host: RaftStore;
   readonly storage: Storage;
   readonly transport: { close(): Promise<void> };
   readonly doors: readonly { close(): Promise<void> }[];
@@ -315,9 +315,9 @@ async function stop({ clock, dataDir }: Assembly, parts: Stopping): Promise<void
   const { host } = parts;
   parts.registration.stop();
   parts.background.stop();
-  host.handOver();
+  host.drainLeaders();
   const until = clock.monotonic() + HAND_OVER_MS;
-  while (host.handsOver && clock.monotonic() < until) {
+  while (host.hasLeadersToDrain && clock.monotonic() < until) {
     await sleep(clock, HAND_OVER_POLL_MS);
   }
   await Promise.all(parts.doors.map((door) => door.close()));

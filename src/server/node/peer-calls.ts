@@ -19,7 +19,7 @@ import {
 } from '../../common/ids.js';
 import { MAX_FORWARDED_REPLY_BYTES } from '../../common/limits.js';
 import { ITEM_OVERHEAD_BYTES, replyBytes } from '../../common/reply.js';
-import type { AppliedGroup, DigestReport, HostPeers, ReplicaName } from '../../raftstore/types.js';
+import type { AppliedGroup, DigestReport, PeerRpc, ReplicaRef } from '../../raftstore/types.js';
 import { UnknownEntryError } from '../../rpc/codec/entry/unknown.js';
 import {
   decodeForward,
@@ -49,13 +49,13 @@ const toJson = (value: unknown): Uint8Array => Buffer.from(JSON.stringify(value)
 const fromJson = (bytes: Uint8Array): unknown => JSON.parse(Buffer.from(bytes).toString('utf8'));
 const NOTHING = new Uint8Array(0);
 
-const toNames = (replicas: readonly ReplicaName[]): Uint8Array =>
+const toNames = (replicas: readonly ReplicaRef[]): Uint8Array =>
   toJson(replicas.map(({ group, replica }) => [group, replica]));
-const nameOf = ([group, replica]: readonly [number, number]): ReplicaName => ({
+const nameOf = ([group, replica]: readonly [number, number]): ReplicaRef => ({
   group: groupId(group),
   replica: replicaId(replica),
 });
-const namesOf = (bytes: Uint8Array): ReplicaName[] =>
+const namesOf = (bytes: Uint8Array): ReplicaRef[] =>
   (fromJson(bytes) as (readonly [number, number])[]).map(nameOf);
 
 /** What a node does for its peers. */
@@ -65,9 +65,9 @@ export interface PeerServices {
   fence(group: number, replica: number, reason: string): void;
   snapshot(group: number, replica: number): void;
   /** A replica of this node is no member any more. */
-  gone(replica: ReplicaName): void;
+  gone(replica: ReplicaRef): void;
   /** Which of these are no members any more. */
-  whoIsGone(replicas: readonly ReplicaName[]): readonly ReplicaName[];
+  whoIsGone(replicas: readonly ReplicaRef[]): readonly ReplicaRef[];
   /** Up to where this node has applied those of the groups that it has. */
   applied(groups: readonly GroupId[]): readonly AppliedGroup[];
   /** Leadership of a group led here to that node, if it can take it. */
@@ -201,7 +201,7 @@ function answerOf(body: Uint8Array): RouteResult | null {
 }
 
 /** The calling side. */
-export class PeerCalls implements HostPeers {
+export class PeerCalls implements PeerRpc {
   readonly #transport: Transport;
   /** Callers' commands this node sent on to another one, since its start. */
   forwarded = 0;
@@ -244,24 +244,24 @@ export class PeerCalls implements HostPeers {
     return fromJson(await this.#transport.call(to, METHOD.status, NOTHING, timeoutMs));
   }
 
-  reportDigest: HostPeers['reportDigest'] = (to, { group, replica, index, digest }) =>
+  reportDigest: PeerRpc['reportDigest'] = (to, { group, replica, index, digest }) =>
     this.#errand(to, METHOD.digest, [group, replica, index, digest]);
 
-  fence: HostPeers['fence'] = (to, group, replica, reason) =>
+  quarantine: PeerRpc['quarantine'] = (to, group, replica, reason) =>
     this.#errand(to, METHOD.fence, [group, replica, reason]);
 
-  requestSnapshot: HostPeers['requestSnapshot'] = (to, group, replica) =>
+  requestSnapshot: PeerRpc['requestSnapshot'] = (to, group, replica) =>
     this.#errand(to, METHOD.snapshot, [group, replica]);
 
-  tellGone: HostPeers['tellGone'] = (to, replica) =>
+  notifyRemoved: PeerRpc['notifyRemoved'] = (to, replica) =>
     this.#send(to, METHOD.gone, toNames([replica]));
 
-  askGone: HostPeers['askGone'] = (to, replicas, onGone) =>
+  queryRemoved: PeerRpc['queryRemoved'] = (to, replicas, onGone) =>
     this.#ask(to, METHOD.askGone, toNames(replicas), (answer) => {
       for (const name of namesOf(answer)) onGone(name);
     });
 
-  askApplied: HostPeers['askApplied'] = (to, groups, onApplied) =>
+  queryApplied: PeerRpc['queryApplied'] = (to, groups, onApplied) =>
     this.#ask(to, METHOD.askApplied, toJson(groups), (answer) => {
       for (const { group, index, term } of fromJson(answer) as AppliedGroup[]) {
         onApplied({ group: groupId(group), index: logIndex(index), term: termOf(term) });

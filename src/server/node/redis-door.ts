@@ -8,7 +8,7 @@ import { type EpochMs, META_GROUP, type NodeId, nodeId, shardId } from '../../co
 import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
 import { OFF } from '../../config/option-spec.js';
 import type { Options } from '../../config/options.js';
-import type { Host } from '../../raftstore/host.js';
+import type { RaftStore } from '../../raftstore/host.js';
 import { type Gate, MAX_USER_DATABASE } from '../gate.js';
 import type { Admin } from '../ports.js';
 import type { DoorLogger, DoorNode, RespDoor, RespDoorOptions, RespLimits } from '../resp/types.js';
@@ -21,7 +21,7 @@ export interface RedisDoorParts {
   readonly options: Options;
   readonly clock: Clock;
   readonly logger: DoorLogger;
-  readonly host: Host;
+  readonly host: RaftStore;
   readonly meta: MetadataState;
   readonly calls: PeerCalls;
   readonly router: Router;
@@ -58,7 +58,7 @@ function doorNode(parts: RedisDoorParts): DoorNode {
         firstSlot: range.first * SLOTS_PER_BUCKET,
         lastSlot: (range.last + 1) * SLOTS_PER_BUCKET - 1,
         rangeEpoch,
-        leader: host.leaders.of(shardId(id)),
+        leader: host.leaders.get(shardId(id)),
         nodes: members.filter(({ role }) => role === 'voter').map((member) => member.node),
       })),
     nodes: () =>
@@ -67,7 +67,7 @@ function doorNode(parts: RedisDoorParts): DoorNode {
         redis: addresses.redis,
         redisCluster: addresses.redisCluster,
         host: addresses.peer === null ? null : splitAddress(addresses.peer).host,
-        alive: id === node || host.beats.alive(nodeId(id)),
+        alive: id === node || host.heartbeats.isAlive(nodeId(id)),
         connectedAt: connected.get(nodeId(id)) ?? null,
       })),
     leaderOf(bucket) {
@@ -81,7 +81,7 @@ function doorNode(parts: RedisDoorParts): DoorNode {
         .filter((replica) => replica.group !== META_GROUP && replica.machine !== null)
         .map((replica) => ({
           id: replica.group,
-          leads: replica.leads,
+          leads: replica.isLeader,
           applied: replica.applied,
           bytes: replica.machine?.state.counts().bytes ?? 0,
           keys: DATABASES.map((database) => replica.machine?.state.counts(database).keys ?? 0),

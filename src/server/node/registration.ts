@@ -74,7 +74,7 @@ export class Registration {
     const registered = await this.#register();
     if (registered) await this.#reports.report();
     // By the one node whose word counts: it leads the group that keeps the catalogue.
-    if (this.#parts.host.replicas.get(META_GROUP)?.leads === true) {
+    if (this.#parts.host.replicas.get(META_GROUP)?.isLeader === true) {
       await this.#reportSilent();
       await this.#raiseVersion();
     }
@@ -121,7 +121,7 @@ export class Registration {
     const { nodes: all, unreachableNodes } = meta.metadata;
     const nodes = all
       .map(({ id }) => id)
-      .filter((id) => host.beats.silentMs(nodeId(id)) > SILENT_MS);
+      .filter((id) => host.heartbeats.silentMs(nodeId(id)) > SILENT_MS);
     if (nodes.join() === unreachableNodes.join()) return;
     await metaClient
       .propose({ op: 'report-unreachable', nodes }, REPORT_TIMEOUT_MS)

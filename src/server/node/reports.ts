@@ -22,7 +22,7 @@ import {
   type ShardStateName,
   type ShardStatus,
 } from '../../common/status.js';
-import type { Host } from '../../raftstore/host.js';
+import type { RaftStore } from '../../raftstore/host.js';
 import type { Replica } from '../../raftstore/replica/replica.js';
 import { hottestOf, hottestOfAll } from './hot-keys.js';
 
@@ -101,10 +101,10 @@ class Rates {
 }
 
 export class Reporter {
-  readonly #host: Host;
+  readonly #host: RaftStore;
   readonly #rates: Rates;
 
-  constructor(host: Host, clock: Clock) {
+  constructor(host: RaftStore, clock: Clock) {
     this.#host = host;
     this.#rates = new Rates(clock);
   }
@@ -123,17 +123,17 @@ export class Reporter {
     return {
       group: replica.group,
       replica: replica.self,
-      leads: replica.leads,
+      leads: replica.isLeader,
       term: view.term,
       commit: view.commit,
       applied: replica.applied,
-      fenced: replica.fenced && !replica.late,
+      fenced: replica.quarantined && !replica.awaitingInitialSnapshot,
       keys: counts.keys,
       bytes: counts.bytes,
       readsPerSecond: rates.reads,
       writesPerSecond: rates.writes,
-      halves: replica.leads ? replica.heat.bestSplitPoint(descriptor.range) : null,
-      hottest: hottestOf(replica.heat, rates.reads + rates.writes),
+      halves: replica.isLeader ? replica.loadSampler.bestSplitPoint(descriptor.range) : null,
+      hottest: hottestOf(replica.loadSampler, rates.reads + rates.writes),
       rangeEpoch: descriptor.rangeEpoch,
       membersEpoch: descriptor.membersEpoch,
       members: descriptor.members.map((member) => ({
@@ -145,8 +145,8 @@ export class Reporter {
         replica: member,
         state,
         match,
-        digest: this.#host.duties.digests.of(replica.group, member),
-        sentBytes: this.#host.sentBytes(replica.group, member),
+        digest: this.#host.duties.digests.latest(replica.group, member),
+        sentBytes: this.#host.snapshotBytesSent(replica.group, member),
       })),
     };
   }

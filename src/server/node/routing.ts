@@ -7,7 +7,7 @@ import type { Clock } from '../../common/clock.js';
 import type { GroupId, NodeId } from '../../common/ids.js';
 import { epoch, nodeId, shardId } from '../../common/ids.js';
 import { BUCKETS } from '../../common/shard/slot.js';
-import type { Host } from '../../raftstore/host.js';
+import type { RaftStore } from '../../raftstore/host.js';
 import type { Replica } from '../../raftstore/replica/replica.js';
 import type { Forwards } from './forwards.js';
 import { factsOf } from './shard-facts.js';
@@ -15,7 +15,7 @@ import { factsOf } from './shard-facts.js';
 export interface RoutingParts {
   readonly node: NodeId;
   readonly clock: Clock;
-  readonly host: Host;
+  readonly host: RaftStore;
   readonly meta: MetadataState;
   readonly forwards: Forwards;
   readonly randomBytes: (count: number) => Buffer;
@@ -48,13 +48,15 @@ function tableOf(shards: readonly ShardReport[]): Table {
 }
 
 /** A replica as the router meets it. */
-const localShard = (replica: Replica, { duties }: Host): LocalShard => ({
+const localShard = (replica: Replica, { duties }: RaftStore): LocalShard => ({
   get isLeader() {
-    return replica.leads && !replica.fenced && !replica.stopped;
+    return replica.isLeader && !replica.quarantined && !replica.stopped;
   },
   get readable() {
     // While the disk hangs nothing new is applied here.
-    return !duties.diskHangs && !replica.fenced && !replica.stopped && replica.machine !== null;
+    return (
+      !duties.diskHangs && !replica.quarantined && !replica.stopped && replica.machine !== null
+    );
   },
   write: (pending) => replica.write(pending),
   read: (pending) => replica.read(pending),
@@ -81,7 +83,7 @@ export function createRouting(parts: RoutingParts): RouterDeps {
     news = [...news, factsOf(parent), factsOf(child)];
     rebuild(meta.metadata);
   });
-  host.takeovers.onMerge(({ target }) => {
+  host.mergeApplier.onMerge(({ target }) => {
     news = [...news, factsOf(target)];
     rebuild(meta.metadata);
   });
@@ -106,9 +108,9 @@ export function createRouting(parts: RoutingParts): RouterDeps {
     // Before the time of day is known no request can be stamped: it waits.
     route: (bucket) => (host.clusterClock.trusted ? (table.places[bucket] ?? null) : null),
     firstBuckets: () => table.firstBuckets,
-    leader: (group) => host.leaders.of(group),
-    alive: (node) => host.beats.alive(node),
-    isIsolated: () => !host.beats.hearsMajority,
+    leader: (group) => host.leaders.get(group),
+    alive: (node) => host.heartbeats.isAlive(node),
+    isIsolated: () => !host.heartbeats.majorityAlive,
     local,
     forward: forwards.forward,
     onChange: (listener) => void listeners.push(listener),

@@ -5,12 +5,12 @@
 import type { Clock } from '../../common/clock.js';
 import type { GroupId } from '../../common/ids.js';
 import type { Logger } from '../../common/logging/logger.js';
-import type { Host } from '../../raftstore/host.js';
+import type { RaftStore } from '../../raftstore/host.js';
 import type { OpenedNodeState } from '../../storage/store/node-state.js';
 
 export interface ScrubberParts {
   readonly state: OpenedNodeState;
-  readonly host: Host;
+  readonly host: RaftStore;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly bytesPerSecond: number;
@@ -25,7 +25,7 @@ export function startScrubber(parts: ScrubberParts): { stop(): void } {
   const round = async (): Promise<void> => {
     for (const replica of [...parts.host.replicas.values()]) {
       if (stopped) return;
-      if (replica.fenced || replica.machine === null) continue;
+      if (replica.quarantined || replica.machine === null) continue;
       await scrub(parts, replica.group, () => stopped);
     }
     if (!stopped) timer = parts.clock.after(REST_MS, () => void round());

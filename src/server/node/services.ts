@@ -3,12 +3,12 @@
 import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
 import { specByCode } from '../../common/commands/table.js';
 import { groupId, type MonoMs, nodeId, replicaId } from '../../common/ids.js';
-import type { Host } from '../../raftstore/host.js';
+import type { RaftStore } from '../../raftstore/host.js';
 import type { MetaClient } from './meta-client.js';
 import type { PeerCalls, PeerServices } from './peer-calls.js';
 
 export interface ServiceParts {
-  readonly host: Host;
+  readonly host: RaftStore;
   readonly metaClient: MetaClient;
   readonly status: () => unknown;
   readonly metadata: () => ClusterMetadata;
@@ -23,7 +23,7 @@ export function peerServices(parts: ServiceParts): PeerServices {
     forward(forward, deadline, done) {
       const replica = host.replicas.get(forward.group);
       const { command } = forward.kind === 'write' ? forward.write : forward;
-      const leader = host.leaders.of(forward.group);
+      const leader = host.leaders.get(forward.group);
       if (forward.kind === 'write' && forward.relay && leader !== null && leader !== host.node) {
         const { relay: _handedOn, ...write } = forward;
         parts.forward(leader, write, deadline - parts.now(), done);
@@ -40,20 +40,20 @@ export function peerServices(parts: ServiceParts): PeerServices {
     digest: (report) => host.duties.onDigestReport(report),
     fence(group, replica, reason) {
       const local = host.replicas.get(groupId(group));
-      if (local?.self === replica) host.fencing.fence(local.group, reason);
+      if (local?.self === replica) host.quarantine.add(local.group, reason);
     },
     snapshot(group, replica) {
       const local = host.replicas.get(groupId(group));
-      if (local?.leads) host.sendSnapshot(local.group, replicaId(replica));
+      if (local?.isLeader) host.sendSnapshot(local.group, replicaId(replica));
     },
-    gone: (name) => host.life.onGone(name),
+    gone: (name) => host.lifecycle.onRemoved(name),
     applied: (groups) =>
       groups.flatMap((group) => {
         const applied = host.replicas.get(group)?.descriptor.applied;
         return applied === undefined ? [] : [{ group, ...applied }];
       }),
-    whoIsGone: (replicas) => replicas.filter((name) => host.life.isGone(name)),
-    transfer: (group, to) => host.transfer(groupId(group), nodeId(to)),
+    whoIsGone: (replicas) => replicas.filter((name) => host.lifecycle.isRemoved(name)),
+    transfer: (group, to) => host.transferLeader(groupId(group), nodeId(to)),
     status,
     metadata,
     meta: (command, timeoutMs, done) => metaClient.here(command, timeoutMs, done),

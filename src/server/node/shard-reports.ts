@@ -8,16 +8,16 @@ import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import { reflectsReport } from '../../cluster/metadata/shards.js';
 import { META_GROUP } from '../../common/ids.js';
 import type { Descriptor } from '../../common/shard/descriptor.js';
-import type { Host } from '../../raftstore/host.js';
+import type { RaftStore } from '../../raftstore/host.js';
 import type { DecisionRequest } from '../../raftstore/merges.js';
-import type { SplitNews } from '../../raftstore/splits.js';
+import type { SplitEvent } from '../../raftstore/splits.js';
 import type { MetaClient } from './meta-client.js';
 import { factsOf } from './shard-facts.js';
 
 export const REPORT_TIMEOUT_MS = 2_000;
 
 export interface ShardReportParts {
-  readonly host: Host;
+  readonly host: RaftStore;
   readonly meta: MetadataState;
   readonly metaClient: MetaClient;
 }
@@ -28,13 +28,13 @@ export class ShardReports {
 
   constructor(parts: ShardReportParts) {
     this.#parts = parts;
-    const { life, splits, merges, takeovers } = parts.host;
-    life.onPlaced((shard) => void this.#onPlaced(shard));
+    const { lifecycle, splits, merges, mergeApplier } = parts.host;
+    lifecycle.onMembershipChange((shard) => void this.#onPlaced(shard));
     splits.onSplit((split) => void this.#onSplit(split));
-    takeovers.onMerge(({ target, leads }) => {
-      if (leads) void this.#reportShard(target);
+    mergeApplier.onMerge(({ target, isLeader }) => {
+      if (isLeader) void this.#reportShard(target);
     });
-    merges.onPact((shard) => void this.#reportShard(shard));
+    merges.onMergeStateChange((shard) => void this.#reportShard(shard));
     merges.setDecider((request) => void this.#decideMerge(request));
   }
 
@@ -46,7 +46,7 @@ export class ShardReports {
   async report(): Promise<void> {
     const { host, meta } = this.#parts;
     for (const [group, replica] of host.replicas) {
-      if (group === META_GROUP || !replica.leads || replica.machine === null) continue;
+      if (group === META_GROUP || !replica.isLeader || replica.machine === null) continue;
       // Of a shard that is part of another by now nobody wants to hear.
       const isOver = meta.metadata.merged.some(({ shard }) => shard === group);
       const facts = factsOf(replica.descriptor);
@@ -61,7 +61,7 @@ export class ShardReports {
     const command =
       request.kind === 'commit'
         ? ({ op: 'commit-merge', attempt, source: factsOf(request.source) } as const)
-        : ({ op: 'abort-merge', attempt, why: request.why } as const);
+        : ({ op: 'abort-merge', attempt, why: request.reason } as const);
     await this.#parts.metaClient.propose(command, REPORT_TIMEOUT_MS).catch(() => null);
   }
 
@@ -76,8 +76,8 @@ export class ShardReports {
   }
 
   /** Callers on other nodes wait for the catalogue to show both; no bucket is ever without one. */
-  async #onSplit({ parent, child, leads }: SplitNews): Promise<void> {
-    if (!leads || this.#stopped) return;
+  async #onSplit({ parent, child, isLeader }: SplitEvent): Promise<void> {
+    if (!isLeader || this.#stopped) return;
     await this.#reportShard(child);
     await this.#reportShard(parent);
   }

@@ -12,11 +12,11 @@ import {
 import { metaGroupPlacement } from '../../cluster/metadata/meta-group-placement.js';
 import { type GroupId, groupId, META_GROUP, nodeId, replicaId, shardId } from '../../common/ids.js';
 import { createCommitMergeRequest } from '../../common/shard/merge.js';
-import type { Host } from '../../raftstore/host.js';
+import type { RaftStore } from '../../raftstore/host.js';
 import type { Placement } from '../../raftstore/steps.js';
-import type { MergeWish, Wishes } from '../../raftstore/wishes.js';
+import type { DesiredMerge, DesiredState } from '../../raftstore/wishes.js';
 
-export const wishesOf = (host: Host, metadata: ClusterMetadata): Wishes => ({
+export const wishesOf = (host: RaftStore, metadata: ClusterMetadata): DesiredState => ({
   leader(group) {
     const wish = findShard(metadata, group)?.preferredLeader ?? null;
     return wish === null ? null : nodeId(wish.node);
@@ -26,7 +26,7 @@ export const wishesOf = (host: Host, metadata: ClusterMetadata): Wishes => ({
       group === META_GROUP ? ofMeta(host, metadata) : findShard(metadata, group)?.desired;
     return wanted?.map(({ node, role }): Placement => ({ node: nodeId(node), role })) ?? null;
   },
-  cut(group) {
+  split(group) {
     const cut = findShard(metadata, group)?.pendingSplit ?? null;
     return cut === null ? null : { ...cut, child: shardId(cut.child) };
   },
@@ -40,35 +40,35 @@ export const wishesOf = (host: Host, metadata: ClusterMetadata): Wishes => ({
     const { into, attempt, replicas } = merged;
     return { into: groupId(into), attempt, replicas: replicas.map(replicaId) };
   },
-  homes(group) {
+  nodes(group) {
     if (group === META_GROUP) return metadata.nodes.map(({ id }) => nodeId(id));
     return findShard(metadata, group)?.members.map(({ node }) => nodeId(node)) ?? [];
   },
 });
 
-function ofMeta(host: Host, { nodes }: ClusterMetadata) {
+function ofMeta(host: RaftStore, { nodes }: ClusterMetadata) {
   const members = host.replicas.get(META_GROUP)?.descriptor.members ?? [];
   const voters = new Set<number>();
   for (const { node, role } of members) if (role === 'voter') voters.add(node);
   return metaGroupPlacement(nodes, {
     votes: (node) => voters.has(node),
-    alive: (node) => host.beats.alive(nodeId(node)),
-    lost: (node) => host.beats.lost(nodeId(node)),
+    alive: (node) => host.heartbeats.isAlive(nodeId(node)),
+    lost: (node) => host.heartbeats.isDead(nodeId(node)),
   });
 }
 
 /** What an attempt asks of one of the two shards that it binds. */
-function mergeWishOf(metadata: ClusterMetadata, merge: MergeRecord, group: GroupId): MergeWish {
-  const { attempt, tries, target, source, phase, frozen } = merge;
+function mergeWishOf(metadata: ClusterMetadata, merge: MergeRecord, group: GroupId): DesiredMerge {
+  const { attempt, tries: abortedAttempts, target, source, phase, frozen } = merge;
   const isTarget = group === target;
   const wish = { attempt, partner: shardId(isTarget ? source : target) };
   if (phase === 'abort') return { ...wish, phase: 'release' };
   if (phase === 'commit') {
     return isTarget && frozen !== null
-      ? { ...wish, phase: 'take-over', order: createCommitMergeRequest(frozen) }
+      ? { ...wish, phase: 'take-over', request: createCommitMergeRequest(frozen) }
       : { ...wish, phase: 'wait' };
   }
-  if (isTarget) return { ...wish, phase: 'hold', tries };
+  if (isTarget) return { ...wish, phase: 'hold', abortedAttempts };
   const { mergeState } = findShard(metadata, target) ?? { mergeState: null };
   const held = mergeState?.kind === 'held' && mergeState.attempt === attempt;
   return { ...wish, phase: held ? 'freeze' : 'wait' };

@@ -9,7 +9,7 @@ import { sleep } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { GroupId, LogIndex } from '../../common/ids.js';
 import { silentLogger } from '../../common/logging/logger.js';
-import type { Host } from '../../raftstore/host.js';
+import type { RaftStore } from '../../raftstore/host.js';
 import { openGrpcTransport } from '../../rpc/transport/grpc-transport.js';
 import {
   type Environment,
@@ -35,7 +35,7 @@ export interface ReplayRequest {
 
 export async function replayLogs(request: ReplayRequest): Promise<void> {
   const { dir, identity } = request.survivor;
-  const captured: { host: Host | null } = { host: null };
+  const captured: { host: RaftStore | null } = { host: null };
   const witness: Witness = {
     trace: () => undefined,
     host(host) {
@@ -111,7 +111,10 @@ function withForcedCommit(log: Log, hasQuorum: ReplayRequest['hasQuorum']): Log 
 }
 
 /** Waits until every replica, including children of replayed splits, has applied its log. */
-async function waitUntilApplied(host: Host, hasQuorum: ReplayRequest['hasQuorum']): Promise<void> {
+async function waitUntilApplied(
+  host: RaftStore,
+  hasQuorum: ReplayRequest['hasQuorum'],
+): Promise<void> {
   const targetIndexes = new Map<GroupId, number>();
   let before = '';
   for (let remainingMs = STALL_TIMEOUT_MS; remainingMs > 0; remainingMs -= POLL_MS) {
@@ -124,7 +127,9 @@ async function waitUntilApplied(host: Host, hasQuorum: ReplayRequest['hasQuorum'
     const behind = progress.filter(([group, index]) => {
       const replica = host.replicas.get(group);
       return (
-        replica?.machine !== null && !replica?.fenced && index < (targetIndexes.get(group) ?? 0)
+        replica?.machine !== null &&
+        !replica?.quarantined &&
+        index < (targetIndexes.get(group) ?? 0)
       );
     });
     const current = progress.join(' ');

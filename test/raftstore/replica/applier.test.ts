@@ -70,12 +70,12 @@ function setup(loads: (index: number) => boolean = () => false): Setup {
         });
       },
       mustWait: (entry) => entry.index === state.held,
-      before: () => undefined,
+      prepare: () => undefined,
       saturated: () => state.saturated,
       monotonic: () => state.now as MonoMs,
-      onEntry: () => undefined,
-      onRun: (applied) => state.log.push(`run to ${applied}`),
-      again: () => state.log.push('again'),
+      onEntryApplied: () => undefined,
+      onBatchApplied: (applied) => state.log.push(`run to ${applied}`),
+      reschedule: () => state.log.push('again'),
       fail: (error) => state.log.push(String(error)),
     },
     { runCommands: 4, runMs: 2 },
@@ -104,11 +104,11 @@ describe('applying in order', () => {
     state.applier.run();
     state.applier.run();
     expect(state.log).toEqual(['apply 11', 'run to 11']);
-    expect(state.applier.waits).toBe(true);
+    expect(state.applier.blocked).toBe(true);
     state.held = 0;
     state.applier.run();
     expect(state.applier.applied).toBe(13);
-    expect(state.applier.waits).toBe(false);
+    expect(state.applier.blocked).toBe(false);
   });
 
   it('waits for rows to be loaded, and nothing is applied meanwhile', async () => {

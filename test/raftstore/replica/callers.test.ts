@@ -15,11 +15,11 @@ import { NOT_MERGING } from '../../../src/common/shard/descriptor.js';
 import type { StateMachine } from '../../../src/kv/types.js';
 import { dumpString } from '../../../src/kv/values/dump.js';
 import type { Raft } from '../../../src/raft/types.js';
-import { Callers } from '../../../src/raftstore/replica/callers.js';
+import { PendingRequests } from '../../../src/raftstore/replica/callers.js';
 import type {
   ReplicaHost,
   ReplicaLimits,
-  ShardAnswer,
+  ShardResult,
 } from '../../../src/raftstore/replica/types.js';
 
 /** A leader whose host may not know the time of day yet, or has a nearly full disk. */
@@ -36,9 +36,9 @@ function leader(trusted: boolean, spaceLow = false, clusterVersion = 1) {
   const machine = { clusterTime: 0 as EpochMs, state } as unknown as StateMachine;
   let last = 10;
   const propose = () => ({ ok: true, index: logIndex(++last), term: term(1) });
-  return new Callers({
+  return new PendingRequests({
     group: groupId(1),
-    core: { propose } as unknown as Raft,
+    raft: { propose } as unknown as Raft,
     host,
     limits: {
       maxWaitingRequests: 100,
@@ -47,7 +47,7 @@ function leader(trusted: boolean, spaceLow = false, clusterVersion = 1) {
       maxBatchCommands: 100,
       maxEntriesInFlight: 2,
     } as unknown as ReplicaLimits,
-    standing: { leads: true, silent: false, applied: logIndex(10), machine },
+    replica: { isLeader: true, unavailable: false, applied: logIndex(10), machine },
     wake: () => undefined,
     fail: (error) => {
       throw error;
@@ -57,12 +57,12 @@ function leader(trusted: boolean, spaceLow = false, clusterVersion = 1) {
 
 /** What a forwarded write is answered at once; null: it waits for its turn. */
 function answerTo(
-  callers: Callers,
+  callers: PendingRequests,
   name: string,
   args: readonly (string | Uint8Array)[],
   database = 0,
-): ShardAnswer | null {
-  const given: ShardAnswer[] = [];
+): ShardResult | null {
+  const given: ShardResult[] = [];
   callers.write({
     write: {
       command: {
@@ -131,7 +131,7 @@ describe('a write that reaches a leader', () => {
     const leaving = (more: number): number => {
       for (let i = 0; i < more; i++) answerTo(callers, 'set', ['k', 'v']);
       let writes = 0;
-      callers.gather((_index, _term, _bytes, payload) => {
+      callers.submit((_index, _term, _bytes, payload) => {
         if (payload.kind === 'commands') writes += payload.commands.length;
       });
       return writes;
@@ -149,12 +149,12 @@ describe('a command of the meta group', () => {
     const callers = leader(false);
     const given: unknown[] = [];
     const done = (answer: unknown) => void given.push(answer);
-    callers.meta({ command: Buffer.of(1), deadline: 1000 as MonoMs, done });
-    callers.gather(() => expect.fail('nothing is stamped yet'));
-    callers.sweep(999 as MonoMs);
+    callers.proposeMeta({ command: Buffer.of(1), deadline: 1000 as MonoMs, done });
+    callers.submit(() => expect.fail('nothing is stamped yet'));
+    callers.rejectTimedOut(999 as MonoMs);
     expect(given).toEqual([]);
-    callers.sweep(1000 as MonoMs);
+    callers.rejectTimedOut(1000 as MonoMs);
     expect(given).toEqual([{ kind: 'not-leader' }]);
-    expect(callers.waiting).toBe(false);
+    expect(callers.hasWork).toBe(false);
   });
 });

@@ -66,10 +66,10 @@ describe('entries in memory', () => {
       size,
     });
     // A stale leader's append brings another entry 7: it must not replace what is here.
-    cache.arrive([meta(7, 2, 2), meta(8, 3, 1)], [new Uint8Array([9, 9]), new Uint8Array([8])]);
+    cache.stage([meta(7, 2, 2), meta(8, 3, 1)], [new Uint8Array([9, 9]), new Uint8Array([8])]);
     expect(cache.get(logIndex(7), term(3))?.bytes).toHaveLength(4);
     expect(cache.take(meta(8, 3, 1)).bytes).toEqual(new Uint8Array([8]));
-    cache.dropArrived();
+    cache.clearStaged();
     expect(() => cache.take(meta(9, 3, 5))).toThrow(/entry bytes/);
     expect(cache.take(meta(10, 3, 0)).bytes).toHaveLength(0);
   });

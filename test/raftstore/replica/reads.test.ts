@@ -44,13 +44,13 @@ function setup() {
     applied: () => state.applied,
     monotonic: () => state.now as MonoMs,
     clusterNow: () => 0 as EpochMs,
-    needTime: (read) => state.timed.push(read),
+    advanceLogTime: (read) => state.timed.push(read),
     leaseHolds: () => state.lease,
     wake: () => void state.woken++,
     fail: (error) => state.log.push(String(error)),
-    mayAsk: () => state.mayAsk,
-    roundBegins: (reads) => state.rounds.push(`begins ${reads}`),
-    roundEnds: (batch) => state.rounds.push(`ends ${batch}`),
+    canStartRound: () => state.mayAsk,
+    startRound: (reads) => state.rounds.push(`begins ${reads}`),
+    endRound: (batch) => state.rounds.push(`ends ${batch}`),
   });
   const read = (name: string, mode: ReadConsistency = LINEARIZABLE, deadline = 100) =>
     queue.add({
@@ -70,9 +70,9 @@ function setup() {
       deadline: 1000 as MonoMs,
       done: (answer) => state.log.push(`${name}:${answer.kind}`),
     };
-    return queue.runFresh(pending) || queue.add(pending);
+    return queue.tryStaleRead(pending) || queue.add(pending);
   };
-  const begin = () => queue.begin((context, mode) => state.asked.push(`${context} ${mode}`));
+  const begin = () => queue.submit((context, mode) => state.asked.push(`${context} ${mode}`));
   return { state, queue, read, stale, begin };
 }
 
@@ -85,7 +85,7 @@ describe('linearizable reads', () => {
     read('c');
     begin();
     expect(state.asked).toEqual(['1 confirmed']);
-    queue.onState({ context: 1, outcome: 'ok', index: logIndex(10) });
+    queue.onReadState({ context: 1, outcome: 'ok', index: logIndex(10) });
     begin();
     expect(state.log).toEqual(['a:reply', 'b:reply']);
     expect(state.asked).toEqual(['1 confirmed', '2 confirmed']);
@@ -96,7 +96,7 @@ describe('linearizable reads', () => {
     state.costMs = 1.5;
     for (const name of ['a', 'b', 'c']) read(name);
     begin();
-    queue.onState({ context: 1, outcome: 'ok', index: logIndex(10) });
+    queue.onReadState({ context: 1, outcome: 'ok', index: logIndex(10) });
     expect(state.log).toEqual(['a:reply', 'b:reply']);
     expect(state.woken).toBe(1);
     begin();
@@ -110,13 +110,13 @@ describe('linearizable reads', () => {
     state.costMs = 5;
     for (const name of ['a', 'b', 'c']) read(name);
     begin();
-    queue.onState({ context: 1, outcome: 'ok', index: logIndex(11) });
+    queue.onReadState({ context: 1, outcome: 'ok', index: logIndex(11) });
     state.applied = logIndex(11);
     queue.onApplied(state.applied);
     expect(state.log).toEqual(['a:reply']);
     begin();
     expect(state.log).toEqual(['a:reply', 'b:reply']);
-    queue.sweep(100 as MonoMs);
+    queue.rejectTimedOut(100 as MonoMs);
     expect(state.log).toEqual(['a:reply', 'b:reply', 'c:refused TIMEOUT']);
   });
 
@@ -131,11 +131,11 @@ describe('linearizable reads', () => {
     state.mayAsk = true;
     begin();
     expect(state.rounds).toEqual(['begins 2']);
-    queue.onState({ context: 1, outcome: 'ok', index: logIndex(10) });
+    queue.onReadState({ context: 1, outcome: 'ok', index: logIndex(10) });
     expect(state.rounds).toEqual(['begins 2', 'ends 1']);
     read('c');
     begin();
-    queue.drop();
+    queue.rejectAll();
     expect(state.rounds.slice(2)).toEqual(['begins 1', 'ends 3']);
   });
 
@@ -143,7 +143,7 @@ describe('linearizable reads', () => {
     const { state, queue, read, begin } = setup();
     read('a');
     begin();
-    queue.onState({ context: 1, outcome: 'ok', index: logIndex(12) });
+    queue.onReadState({ context: 1, outcome: 'ok', index: logIndex(12) });
     queue.onApplied(logIndex(11));
     expect(state.log).toEqual([]);
     queue.onApplied(logIndex(12));
@@ -154,9 +154,9 @@ describe('linearizable reads', () => {
     const { state, queue, read, begin } = setup();
     read('a');
     begin();
-    queue.onState({ context: 1, outcome: 'lost' });
+    queue.onReadState({ context: 1, outcome: 'lost' });
     read('b');
-    queue.onState({ context: 1, outcome: 'ok', index: logIndex(5) });
+    queue.onReadState({ context: 1, outcome: 'ok', index: logIndex(5) });
     expect(state.log).toEqual(['a:not-leader']);
     begin();
     expect(state.asked.at(-1)).toBe('2 confirmed');
@@ -168,7 +168,7 @@ describe('linearizable reads', () => {
     expect(read('b')).toBe(true);
     expect(read('c')).toBe(true);
     expect(read('d')).toBe(false);
-    queue.sweep(50 as MonoMs);
+    queue.rejectTimedOut(50 as MonoMs);
     expect(state.log).toEqual(['a:refused TIMEOUT']);
   });
 
@@ -178,7 +178,7 @@ describe('linearizable reads', () => {
     begin();
     expect(state.asked).toEqual(['1 lease']);
     state.lease = false;
-    queue.onState({ context: 1, outcome: 'ok', index: logIndex(10) });
+    queue.onReadState({ context: 1, outcome: 'ok', index: logIndex(10) });
     expect(state.log).toEqual([]);
     // It may have been read from the disk, in no turn of the replica's.
     expect(state.woken).toBe(1);
@@ -191,7 +191,7 @@ describe('linearizable reads', () => {
     state.result = { kind: 'needs-time' };
     read('a');
     begin();
-    queue.onState({ context: 1, outcome: 'ok', index: logIndex(10) });
+    queue.onReadState({ context: 1, outcome: 'ok', index: logIndex(10) });
     expect(state.timed).toHaveLength(1);
     state.result = VALUE;
     queue.run(state.timed[0] ?? expect.fail('no read'), true);
@@ -203,7 +203,7 @@ describe('linearizable reads', () => {
     read('a');
     begin();
     read('b');
-    queue.drop();
+    queue.rejectAll();
     expect(state.log.sort()).toEqual(['a:not-leader', 'b:not-leader']);
   });
 });
@@ -221,7 +221,7 @@ describe('a read of a shard that is frozen', () => {
     read('a');
     begin();
     state.pact = frozen;
-    queue.onState({ context: 1, outcome: 'ok', index: logIndex(10) });
+    queue.onReadState({ context: 1, outcome: 'ok', index: logIndex(10) });
     expect(state.log).toEqual(['a:moved']);
   });
 
@@ -230,7 +230,7 @@ describe('a read of a shard that is frozen', () => {
     state.pact = frozen;
     read('a');
     begin();
-    queue.onState({ context: 1, outcome: 'ok', index: logIndex(10) });
+    queue.onReadState({ context: 1, outcome: 'ok', index: logIndex(10) });
     state.pact = NOT_MERGING;
     stale('b', 1000);
     expect(state.log).toEqual(['a:moved']);
@@ -243,7 +243,7 @@ describe('a read that the machine rejects', () => {
     state.result = Promise.reject(error);
     read('a');
     begin();
-    queue.onState({ context: 1, outcome: 'ok', index: logIndex(10) });
+    queue.onReadState({ context: 1, outcome: 'ok', index: logIndex(10) });
     await new Promise((resolve) => setImmediate(resolve));
     return state.log;
   };
@@ -271,7 +271,7 @@ describe('a read that the machine rejects', () => {
     state.now = 100;
     begin();
     state.now = 150;
-    queue.onState({ context: 1, outcome: 'ok', index: logIndex(10) });
+    queue.onReadState({ context: 1, outcome: 'ok', index: logIndex(10) });
     expect(state.log).toEqual(['first:reply']);
     // The age counts from the beginning of the round, not from its end.
     state.now = 200;
@@ -279,7 +279,7 @@ describe('a read that the machine rejects', () => {
     stale('old', 100);
     expect(state.log).toEqual(['first:reply', 'young:reply']);
     begin();
-    queue.onState({ context: 2, outcome: 'lost' });
+    queue.onReadState({ context: 2, outcome: 'lost' });
     expect(state.log.at(-1)).toBe('old:not-leader');
     read('exact');
     expect(state.log).toHaveLength(3);
@@ -289,7 +289,7 @@ describe('a read that the machine rejects', () => {
     const { state, queue, read, stale, begin } = setup();
     read('a');
     begin();
-    queue.onState({ context: 1, outcome: 'ok', index: logIndex(12) });
+    queue.onReadState({ context: 1, outcome: 'ok', index: logIndex(12) });
     stale('b', 1000);
     expect(state.log).toEqual([]);
     queue.onApplied(logIndex(12));
@@ -301,8 +301,8 @@ describe('a read that the machine rejects', () => {
     const { state, queue, read, stale, begin } = setup();
     read('a');
     begin();
-    queue.onState({ context: 1, outcome: 'ok', index: logIndex(10) });
-    queue.drop();
+    queue.onReadState({ context: 1, outcome: 'ok', index: logIndex(10) });
+    queue.rejectAll();
     stale('b', 1000);
     expect(state.log).toEqual(['a:reply']);
   });

@@ -66,7 +66,7 @@ describe('a snapshot whose record is on its way to the disk', () => {
     const follower = new Follower();
     follower.saturated = true;
     follower.diskHangs = true;
-    follower.replica.core.setMayLead(false);
+    follower.replica.raft.setMayLead(false);
     await follower.append(1, [ENTRY, ENTRY, ENTRY, ENTRY], 4).sync();
     follower.offer(3);
     follower.saturated = false;
@@ -93,7 +93,7 @@ it('a snapshot is judged also when the next entry to be applied meets a bad row'
   follower.offer(1);
   expect(follower.snapshots).toEqual(['refused: the snapshot is older than what is here']);
   expect(() => follower.turn()).toThrow('a row fails its check');
-  follower.replica.fence();
+  follower.replica.quarantine();
   await follower.offer(500).sync();
   expect(follower.snapshots.slice(1)).toEqual(['installed']);
 });

@@ -8,7 +8,7 @@ import {
 } from '../../../src/common/ids.js';
 import type { Message, Raft } from '../../../src/raft/types.js';
 import { EntryCache } from '../../../src/raftstore/replica/entry-cache.js';
-import { Shipping } from '../../../src/raftstore/replica/shipping.js';
+import { MessageSender } from '../../../src/raftstore/replica/shipping.js';
 import type { ReplicaHost } from '../../../src/raftstore/replica/types.js';
 import type { LogEntry } from '../../../src/storage/wal/log.js';
 
@@ -40,9 +40,9 @@ function ship(held: { cached?: LogEntry[]; recent?: LogEntry[] | null; disk?: Lo
   const calls: string[] = [];
   const cache = new EntryCache(1000);
   for (const one of held.cached ?? []) cache.put(one);
-  const shipping = new Shipping({
+  const shipping = new MessageSender({
     group: 3 as never,
-    core: {
+    raft: {
       pauseAppends: () => calls.push('pause'),
       resumeAppends: () => calls.push('resume'),
       reportUnreachable: () => calls.push('unreachable'),
@@ -56,7 +56,7 @@ function ship(held: { cached?: LogEntry[]; recent?: LogEntry[] | null; disk?: Lo
     cache,
     recentLog: () => held.recent ?? null,
     readLog: async () => held.disk ?? null,
-    nodeOf: () => 2 as NodeId,
+    nodeForReplica: () => 2 as NodeId,
     compact: () => calls.push('compact'),
     stopped: () => false,
   });

@@ -1,7 +1,7 @@
 /** What a node tells its clients of who leads. */
 import { expect, it } from 'vitest';
 import { RkvError } from '../../../src/common/errors.js';
-import { Leaders } from '../../../src/raftstore/leaders.js';
+import { LeaderCache } from '../../../src/raftstore/leaders.js';
 import { type AdminParts, createAdmin } from '../../../src/server/node/admin.js';
 import { newMetadata } from '../../cluster/metadata/support.js';
 import { manualClock } from '../../support/manual-clock.js';
@@ -12,7 +12,7 @@ it('a node that is cut off says so by version 0, and counts on afterwards', () =
   const admin = createAdmin({
     clusterId: 'c',
     clock,
-    host: { leaders: new Leaders(), beats },
+    host: { leaders: new LeaderCache(), beats },
     meta: { metadata: { nodes: [], shards: [] }, watch: (changed: () => void) => changed() },
   } as unknown as AdminParts);
   const before = admin.topology().version;
@@ -33,7 +33,7 @@ it.each([
     clock: manualClock(),
     node: 1,
     host: {
-      leaders: new Leaders(),
+      leaders: new LeaderCache(),
       beats: { whenTimeIsKnown: () => undefined },
       duties: { takesAppends },
     },

@@ -1,7 +1,7 @@
 /** What a node says of its shards, and all of them of the cluster. */
 import { expect, it } from 'vitest';
 import type { Clock } from '../../../src/common/clock.js';
-import type { Host } from '../../../src/raftstore/host.js';
+import type { RaftStore } from '../../../src/raftstore/host.js';
 import { clusterStatus, Reporter } from '../../../src/server/node/reports.js';
 import { newMetadata } from '../../cluster/metadata/support.js';
 
@@ -22,7 +22,7 @@ const replicaWith = (reads: number) => ({
 it('a shard that comes back to a node is counted anew', () => {
   let now = 0;
   const replicas = new Map([[4, replicaWith(0)]]);
-  const host = { replicas } as unknown as Host;
+  const host = { replicas } as unknown as RaftStore;
   const reporter = new Reporter(host, { monotonic: () => now } as unknown as Clock);
   const rate = () => reporter.groups()[0]?.readsPerSecond;
   expect(rate()).toBe(0);

@@ -70,7 +70,7 @@ export const CLOCK_FAULTS: readonly Fault[] = [
     lasts: [400, 6_000],
     begin(cluster, chance) {
       const led = cluster.nodes.filter((node) =>
-        [...(node.running?.host?.replicas.values() ?? [])].some(({ leads }) => leads),
+        [...(node.running?.host?.replicas.values() ?? [])].some(({ isLeader }) => isLeader),
       );
       if (led.length === 0 || mayGoWrong(cluster, chance) === null) return null;
       const node = chance.pick(led);
@@ -82,8 +82,8 @@ export const CLOCK_FAULTS: readonly Fault[] = [
       if (after !== null) {
         cluster.timeline.in(after, null, 'others lead', () => {
           if (node.running?.host !== host || !node.up || host == null) return;
-          for (const [group, { leads }] of host.replicas) {
-            if (leads) host.transfer(group, chance.pick(cluster.nodes).id);
+          for (const [group, { isLeader }] of host.replicas) {
+            if (isLeader) host.transferLeader(group, chance.pick(cluster.nodes).id);
           }
         });
       }
@@ -125,7 +125,8 @@ export const CLOCK_FAULTS: readonly Fault[] = [
         const host = other.paused ? null : other.running?.host;
         if (host == null || other === node) continue;
         other.running?.process.later(0, 'transfer', () => {
-          for (const [group, { leads }] of host.replicas) if (leads) host.transfer(group, node.id);
+          for (const [group, { isLeader }] of host.replicas)
+            if (isLeader) host.transferLeader(group, node.id);
         });
       }
       return () => setRight(cluster, [node]);

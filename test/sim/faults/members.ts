@@ -20,7 +20,7 @@ function drawVoters(
   const drawn = new Set<ReplicaId>();
   for (const node of cluster.nodes) {
     const replica = node.running?.host?.replicas.get(group);
-    const leads = replica?.leads === true && voters.includes(replica.self);
+    const leads = replica?.isLeader === true && voters.includes(replica.self);
     if (leads && chance.below(2) === 0) drawn.add(replica.self);
   }
   while (drawn.size < Math.min(count, voters.length - 1)) drawn.add(chance.pick(voters));

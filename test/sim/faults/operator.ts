@@ -10,7 +10,7 @@ import { type GroupId, META_GROUP, nodeId, type ReplicaId } from '../../../src/c
 import { initialGroups } from '../../../src/common/shard/bootstrap.js';
 import type { Descriptor, Member } from '../../../src/common/shard/descriptor.js';
 import type { ConfChange, ConfChangeSingle } from '../../../src/raft/types.js';
-import type { Host } from '../../../src/raftstore/host.js';
+import type { RaftStore } from '../../../src/raftstore/host.js';
 import type { Replica } from '../../../src/raftstore/replica/replica.js';
 import type { Cluster } from '../cluster.js';
 import type { Chance } from '../world/chance.js';
@@ -23,7 +23,7 @@ const JOINT_LOOKS = 4;
 const NOBODY: ReadonlySet<ReplicaId> = new Set();
 
 interface Led {
-  readonly host: Host;
+  readonly host: RaftStore;
   readonly replica: Replica;
   readonly node: number;
 }
@@ -92,7 +92,7 @@ export class Operator {
     return this.#cluster.nodes.flatMap((node): Led[] => {
       const host = node.paused ? null : node.running?.host;
       const replica = host?.replicas.get(group);
-      if (host == null || replica?.leads !== true || replica.machine === null) return [];
+      if (host == null || replica?.isLeader !== true || replica.machine === null) return [];
       return [{ host, replica, node: node.id }];
     });
   }

@@ -69,13 +69,13 @@ export const PROCESS_FAULTS: readonly Fault[] = [
     begin(cluster, chance) {
       const group = groupId(chance.below(cluster.groups));
       const leader = cluster.nodes.find((node) => {
-        return node.running?.host?.replicas.get(group)?.leads === true && !node.paused;
+        return node.running?.host?.replicas.get(group)?.isLeader === true && !node.paused;
       });
       if (leader === undefined) return null;
       const to = chance.pick(cluster.nodes);
       cluster.timeline.say(`group ${group} is asked to move from node ${leader.id} to ${to.id}`);
       leader.running?.process.later(0, 'transfer', () => {
-        leader.running?.host?.transfer(group, to.id);
+        leader.running?.host?.transferLeader(group, to.id);
       });
       return () => undefined;
     },

@@ -46,7 +46,7 @@ function leaderToCut(cluster: Cluster, chance: Chance): SimNode | null {
   const hot = cluster.plan.focus === 'reads' ? leadersOf(cluster.nodes, HOT_KEY) : [];
   if (hot.length > 0) return chance.pick(hot);
   const led = (node: SimNode): number =>
-    [...(node.running?.host?.replicas.values() ?? [])].filter(({ leads }) => leads).length;
+    [...(node.running?.host?.replicas.values() ?? [])].filter(({ isLeader }) => isLeader).length;
   const most = cluster.nodes.reduce((a, b) => (led(b) > led(a) ? b : a));
   return led(most) > 0 && !most.paused ? most : null;
 }

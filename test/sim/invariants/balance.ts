@@ -19,7 +19,7 @@ export function uneven(nodes: readonly Survivor[]): string | null {
     [...(host?.replicas.values() ?? [])].filter(({ group }) => group !== META_GROUP),
   );
   const replicas = held.map(({ length }) => length);
-  const leaders = held.map((all) => all.filter(({ leads }) => leads).length);
+  const leaders = held.map((all) => all.filter(({ isLeader }) => isLeader).length);
   if (gapOf(replicas) > 1) return `nodes have ${replicas.join(', ')} replicas`;
   return gapOf(leaders) > 1 ? `nodes lead ${leaders.join(', ')} shards` : null;
 }

@@ -3,7 +3,7 @@
  * replicas come to the same state, within ten election timeouts.
  * Source: TigerBeetle's VOPR (safety first, then liveness on a healed core).
  */
-import type { Host } from '../../../src/raftstore/host.js';
+import type { RaftStore } from '../../../src/raftstore/host.js';
 import { mustHold, type Violation } from './invariant.js';
 
 export const NAME = 'progress after healing';
@@ -11,7 +11,7 @@ export const ELECTION_TIMEOUTS = 10;
 
 export interface Survivor {
   readonly id: number;
-  readonly host: Host | null;
+  readonly host: RaftStore | null;
 }
 
 /** Why the cluster has not come to rest yet; null when it has. */
@@ -35,7 +35,7 @@ export function missing(
       if (replicas[0] === undefined) continue;
       return `node ${replicas[0].id} has a replica of group ${group}, which is part of another`;
     }
-    const leaders = replicas.filter(({ replica }) => replica.leads);
+    const leaders = replicas.filter(({ replica }) => replica.isLeader);
     if (leaders.length === 0) return `group ${group} has no leader`;
     const { members } = (leaders[0] as (typeof leaders)[0]).replica.descriptor;
     for (const { id, replica } of replicas) {
@@ -50,7 +50,7 @@ export function missing(
     if (absent !== undefined) return `group ${group} has no replica on node ${absent.node}`;
     const commit = Math.max(...replicas.map(({ replica }) => replica.view().commit));
     for (const { id, replica } of replicas) {
-      if (replica.fenced) return `the replica of group ${group} on node ${id} is fenced`;
+      if (replica.quarantined) return `the replica of group ${group} on node ${id} is fenced`;
       if (replica.machine === null) return `group ${group} on node ${id} is being installed`;
       if (replica.applied !== commit) {
         return `group ${group} on node ${id} has applied ${replica.applied} of ${commit}`;

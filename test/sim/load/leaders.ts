@@ -10,8 +10,8 @@ export const HOT_KEY = 'r0';
 export function leadersOf(nodes: readonly SimNode[], key: string): readonly SimNode[] {
   const bucket = keyBucket(Buffer.from(key, 'latin1'));
   return nodes.filter(({ running }) =>
-    [...(running?.host?.replicas.values() ?? [])].some(({ group, leads, machine }) => {
-      if (group === META_GROUP || !leads || machine === null) return false;
+    [...(running?.host?.replicas.values() ?? [])].some(({ group, isLeader, machine }) => {
+      if (group === META_GROUP || !isLeader || machine === null) return false;
       const { first, last } = machine.state.descriptor.range;
       return first <= bucket && bucket <= last;
     }),

@@ -5,7 +5,7 @@
 import { type GroupId, type NodeId, replicaId } from '../../../src/common/ids.js';
 import type { AppliedEntry, CommittedEntry, StateMachine } from '../../../src/kv/types.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
-import type { Host } from '../../../src/raftstore/host.js';
+import type { RaftStore } from '../../../src/raftstore/host.js';
 import type { Witness } from '../../../src/server/node/environment.js';
 import type { Log, LogRecord } from '../../../src/storage/wal/log.js';
 import type { Coverage } from '../coverage.js';
@@ -37,7 +37,7 @@ export interface Applied {
   readonly entry: CommittedEntry;
   readonly result: AppliedEntry;
   readonly machine: StateMachine;
-  readonly host: Host | null;
+  readonly host: RaftStore | null;
 }
 
 export interface ObserverParts {
@@ -45,7 +45,7 @@ export interface ObserverParts {
   readonly coverage: Coverage;
   readonly watchers: readonly Watcher[];
   /** A process has its host, before any replica is opened. */
-  readonly onHost: (host: Host) => void;
+  readonly onHost: (host: RaftStore) => void;
   /** A check inside a node's own stack must not unwind it. */
   readonly guard: (check: () => void) => void;
 }

@@ -94,7 +94,7 @@ describe('a node that has just started', () => {
     const { running } = stage.node(3);
     await stage.until('its door is open', () => running?.door != null);
     await stage.pass(1_000);
-    expect(running?.host?.leaders.of(groupId(1))).toBe(1);
+    expect(running?.host?.leaders.get(groupId(1))).toBe(1);
     const door = running?.door;
     const told: (number | null)[] = [];
     door?.admin.watchTopology(() => told.push(door.now()));

@@ -22,7 +22,10 @@ describe('a majority of founders whose directories were deleted', () => {
     startWiped(stage, 1, 2);
     await stage.until('both have ended', () => !stage.node(1).up && !stage.node(2).up);
     const { host } = stage.node(3).running ?? {};
-    expect([...(host?.replicas.values() ?? [])].map(({ leads }) => leads)).toEqual([false, false]);
+    expect([...(host?.replicas.values() ?? [])].map(({ isLeader }) => isLeader)).toEqual([
+      false,
+      false,
+    ]);
   });
 
   it('waits for the one that is away, however long, and is refused then', async () => {

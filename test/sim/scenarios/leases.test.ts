@@ -62,14 +62,14 @@ describe('a lease', () => {
     const { process } = stage.node(2).running ?? {};
     process?.pause();
     await stage.pass(ELECTION_MS);
-    const holds = (): boolean => replicaOf(stage, 1)?.core.hasValidLease() === true;
+    const holds = (): boolean => replicaOf(stage, 1)?.raft.hasValidLease() === true;
     expect(holds()).toBe(false);
     process?.resume(true);
     await stage.until('node 2 has promised anew', holds, 200);
     stage.cutOff(1);
     const candidate = stage.node(3).running;
     candidate?.process.later(0, 'campaign', () => {
-      replicaOf(stage, 3)?.core.campaign();
+      replicaOf(stage, 3)?.raft.campaign();
       candidate.host?.wake(SHARD);
     });
     await stage.until('another leads', () => leads(stage, 2) || leads(stage, 3));
@@ -95,7 +95,7 @@ const COUNTED_MS = 2_000;
 function handOver(stage: Stage, group: GroupId, from: number, to: number): void {
   const { running } = stage.node(from);
   const node = stage.node(to).id;
-  running?.process.later(0, 'transfer', () => running.host?.transfer(group, node));
+  running?.process.later(0, 'transfer', () => running.host?.transferLeader(group, node));
 }
 
 /**
@@ -146,7 +146,7 @@ describe('the old leader of a shard answers no lease read with what is over', ()
       const plan = { kind: 'split', args: { shard: SHARD, at: 128, into: 2 } } as const;
       tellMeta(stage.cluster, { op: 'start-job', request: 'split it', plan });
       await stage.until('it is split, and has a lease', () => {
-        return replicaOf(stage, 1, OTHER)?.core.hasValidLease() === true;
+        return replicaOf(stage, 1, OTHER)?.raft.hasValidLease() === true;
       });
       // It speaks, and hears nobody: not who took over either.
       const { network } = stage.cluster;

@@ -205,7 +205,7 @@ describe('a node with a new disk', () => {
     await stage.lead(1);
     await stage.until('node 2 leads the shard', () => {
       const { running } = stage.node(1);
-      if (stage.leader()?.id === one) running?.host?.transfer(GROUP, two);
+      if (stage.leader()?.id === one) running?.host?.transferLeader(GROUP, two);
       return stage.leader()?.id === two;
     });
     // Only node 1 could put it into the catalogue.

@@ -31,10 +31,10 @@ describe('a replica that is fenced while it ceases to vote', () => {
     await stage.set('k', 'one');
     await stage.rest();
     const { running } = stage.node(3);
-    running?.process.later(0, 'fence', () => running.host?.fencing.fence(GROUP, 'the story'));
-    await stage.until('it is fenced', () => replicaOn(stage, 3).fenced);
+    running?.process.later(0, 'fence', () => running.host?.quarantine.add(GROUP, 'the story'));
+    await stage.until('it is fenced', () => replicaOn(stage, 3).quarantined);
     const replica = demote(stage, 1, 3);
-    await stage.until('it is whole again', () => !replicaOn(stage, 3).fenced);
+    await stage.until('it is whole again', () => !replicaOn(stage, 3).quarantined);
     await stage.rest();
     for (const id of [1, 2, 3]) {
       expect(replicaOn(stage, id).view().members).toMatchObject({ learners: [replica] });

@@ -39,7 +39,7 @@ async function insist(stage: Stage, ask: () => unknown, what: string, isSo: () =
 function handOver(stage: Stage, group: GroupId, to: number): void {
   const { running } = stage.leader(group) ?? {};
   const node = stage.node(to).id;
-  running?.process.later(0, 'transfer', () => running.host?.transfer(group, node));
+  running?.process.later(0, 'transfer', () => running.host?.transferLeader(group, node));
 }
 
 async function mustHaveAll(stage: Stage): Promise<void> {
@@ -181,7 +181,7 @@ it.each([{ shortOfSpace: false }, { shortOfSpace: true }])(
     const isFrozen = () => replicaOf(stage, 3, SOURCE)?.descriptor.pact.kind === 'frozen';
     await stage.until('the source is frozen there', isFrozen);
     const host = stage.node(3).running?.host;
-    host?.fencing.fence(SOURCE, 'a row is rotten');
+    host?.quarantine.add(SOURCE, 'a row is rotten');
     host?.duties.setSpace(shortOfSpace ? 'low' : 'ok');
     await stage.until('the target is merged there', () => isMerged(stage, 3));
     // Nobody writes: no entry tells that the snapshot was all that it had waited for.

@@ -28,7 +28,9 @@ function disturb({ cluster }: Stage): void {
     wishes.set(groupId(1 + chance.below(SHARDS)), places);
   }
   const ranges = nodes.flatMap(({ running }) =>
-    [...(running?.host?.replicas.values() ?? [])].filter(({ leads, group }) => leads && group > 0),
+    [...(running?.host?.replicas.values() ?? [])].filter(
+      ({ isLeader, group }) => isLeader && group > 0,
+    ),
   );
   const uncut = ranges.filter(
     ({ group, descriptor: { range } }) =>

@@ -23,7 +23,7 @@ function order(stage: Stage, at = 128): void {
   if (split === null) throw new Error('it cannot be split there');
   const timestamp = replica.machine?.clusterTime ?? (0 as never);
   leader.running?.process.later(0, 'split', () =>
-    replica.queue({ kind: 'split', timestamp, request: split }),
+    replica.proposeInternal({ kind: 'split', timestamp, request: split }),
   );
 }
 

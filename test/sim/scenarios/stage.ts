@@ -221,7 +221,7 @@ export class Stage {
     return (
       this.cluster.nodes.find(({ running }) =>
         [...(running?.host?.replicas.values() ?? [])].some(
-          (replica) => Number(replica.group) === group && replica.leads,
+          (replica) => Number(replica.group) === group && replica.isLeader,
         ),
       ) ?? null
     );
@@ -236,7 +236,7 @@ export class Stage {
       for (const { running } of this.cluster.nodes) {
         for (const group of groups) {
           if (running?.host?.replicas.has(group) !== true) continue;
-          running?.process.later(0, 'transfer', () => running.host?.transfer(group, to));
+          running?.process.later(0, 'transfer', () => running.host?.transferLeader(group, to));
         }
       }
       await this.pass(200);

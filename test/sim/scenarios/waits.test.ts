@@ -30,7 +30,7 @@ const SOON_MS = 500;
 /** By others than node 1. */
 const areLedElsewhere = (stage: Stage): boolean =>
   stage.cluster.groupIds.every((group) =>
-    [2, 3].some((id) => stage.node(id).running?.host?.replicas.get(group)?.leads),
+    [2, 3].some((id) => stage.node(id).running?.host?.replicas.get(group)?.isLeader),
   );
 
 /** Writes at every node while the job is done, and a little longer. */

@@ -51,7 +51,7 @@ export class Follower {
     this.replica = new Replica({
       group: GROUP,
       self: id(2),
-      core: createRaft({ ...CONFIG, self: id(2) }, start, createPrng(1)),
+      raft: createRaft({ ...CONFIG, self: id(2) }, start, createPrng(1)),
       machine: this.#machineAt(at(0)),
       host: this.#host(),
       limits: { ...LIMITS, ...limits } as ReplicaLimits,
@@ -80,7 +80,7 @@ export class Follower {
 
   /** A turn, and what it writes stays on its way to the disk. */
   turn(): this {
-    this.replica.turn();
+    this.replica.process();
     return this;
   }
 
@@ -98,7 +98,7 @@ export class Follower {
   offer(index: number, from = 1, inTerm = 1): this {
     const floor = { index: at(index), term: term(1) };
     const told = (what: string) => () => void this.snapshots.push(what);
-    this.replica.offer(
+    this.replica.offerSnapshot(
       {
         record: {
           kind: 'snapshot',
@@ -110,9 +110,9 @@ export class Follower {
           descriptor: new Uint8Array(0),
         },
         install: async () => this.#machineAt(floor.index),
-        refused: (reason) => told(`refused: ${reason}`)(),
-        installed: told('installed'),
-        failed: (error) => told(`failed: ${error.message}`)(),
+        onRejected: (reason) => told(`refused: ${reason}`)(),
+        onInstalled: told('installed'),
+        onFailed: (error) => told(`failed: ${error.message}`)(),
       },
       message('snapshot', from, 2, inTerm, {
         floor,
