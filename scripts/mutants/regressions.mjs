@@ -57,7 +57,7 @@ export const REGRESSIONS = [
     name: 'a leader makes a deadline from a clock it does not trust',
     edits: [
       {
-        file: 'src/raftstore/replica/callers.ts',
+        file: 'src/raftstore/replica/pending-requests.ts',
         find: 'if (write !== pending.write && !this.#parts.host.clockTrusted()) {',
         replace: 'if (write !== pending.write && this.#parts.host.clusterNow() < 0) {',
       },
@@ -70,12 +70,12 @@ export const REGRESSIONS = [
     name: 'a snapshot stream that breaks deletes what was installed',
     edits: [
       {
-        file: 'src/raftstore/snapshots.ts',
+        file: 'src/raftstore/snapshot-manager.ts',
         find: '        if (broken !== null) {\n          await incoming.abort();\n          throw new Error(broken);\n        }\n',
         replace: '',
       },
       {
-        file: 'src/raftstore/snapshots.ts',
+        file: 'src/raftstore/snapshot-manager.ts',
         find: '        if (!ending) incoming.abort().catch(() => undefined);\n',
         replace: '        incoming.abort().catch(() => undefined);\n',
       },
@@ -137,7 +137,7 @@ export const REGRESSIONS = [
     name: 'a lease is believed while ticks are missing',
     edits: [
       {
-        file: 'src/raftstore/host.ts',
+        file: 'src/raftstore/raft-store.ts',
         find: 'onTime: () => this.#ticker.exact,',
         replace: 'onTime: () => true,',
       },
@@ -153,7 +153,7 @@ export const REGRESSIONS = [
     name: 'a lease is promised from before a pause',
     edits: [
       {
-        file: 'src/raftstore/host.ts',
+        file: 'src/raftstore/raft-store.ts',
         find: '    if (this.#parts.limits.leaseReads) this.#ticker.catchUp();\n',
         replace: '',
       },

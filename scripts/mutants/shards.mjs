@@ -47,7 +47,7 @@ const SPLIT_MUTANTS = [
     name: 'range epoch not checked at the read',
     edits: [
       {
-        file: 'src/raftstore/replica/reads.ts',
+        file: 'src/raftstore/replica/read-queue.ts',
         find: 'rangeEpoch !== undefined && isOther()',
         replace: 'rangeEpoch === null && isOther()',
       },
@@ -61,7 +61,7 @@ const MOVE_MUTANTS = [
     name: 'tombstone ignored',
     edits: [
       {
-        file: 'src/raftstore/life.ts',
+        file: 'src/raftstore/replica-lifecycle.ts',
         find: 'self > (this.#buried.get(group) ?? 0);',
         replace: 'self > 0;',
       },
@@ -78,7 +78,7 @@ const MOVE_MUTANTS = [
     name: 'ReplicaId not checked',
     edits: [
       {
-        file: 'src/raftstore/life.ts',
+        file: 'src/raftstore/replica-lifecycle.ts',
         find: 'replica === undefined || replica.self !== message.to',
         replace: 'replica === undefined',
       },
@@ -101,7 +101,7 @@ const MERGE_MUTANTS = [
         replace: 'if (applied.index > 0) return false;',
       },
       {
-        file: 'src/raftstore/replica/reads.ts',
+        file: 'src/raftstore/replica/read-queue.ts',
         find: "machine?.state.descriptor.pact.kind === 'frozen';",
         replace: 'machine === undefined;',
       },

@@ -4,7 +4,7 @@
 
 import { RkvError } from '../common/errors.js';
 import type { GroupId } from '../common/ids.js';
-import type { RaftStore } from './host.js';
+import type { RaftStore } from './raft-store.js';
 import type { Replica } from './replica/replica.js';
 
 const EXPIRY_BATCH = 256;

@@ -3,9 +3,9 @@
  * leadership back to the preferred leader.
  */
 import type { GroupId, LogIndex, MonoMs, NodeId, ReplicaId } from '../common/ids.js';
-import { DigestTracker } from './digests.js';
-import type { RaftStore } from './host.js';
-import { LeaderTransferPolicy } from './leadership.js';
+import { DigestTracker } from './consistency-checker.js';
+import { LeaderTransferPolicy } from './preferred-leaders.js';
+import type { RaftStore } from './raft-store.js';
 import type { Replica } from './replica/replica.js';
 import type { DigestReport, DiskSpaceLevel, RaftStoreDeps } from './types.js';
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { SnapshotSpaceGuard } from '../../src/raftstore/arrival-room.js';
+import { SnapshotSpaceGuard } from '../../src/raftstore/snapshot-space-guard.js';
 import { manualClock } from '../support/manual-clock.js';
 
 const MIB = 2 ** 20;

@@ -1,8 +1,8 @@
 /** Who may be given leadership, as the nodes tell each other. */
 import { describe, expect, it } from 'vitest';
 import { type NodeId, nodeId } from '../../src/common/ids.js';
-import { NodeHeartbeats } from '../../src/raftstore/beats.js';
-import type { RaftStore } from '../../src/raftstore/host.js';
+import { NodeHeartbeats } from '../../src/raftstore/node-heartbeats.js';
+import type { RaftStore } from '../../src/raftstore/raft-store.js';
 import type { RaftStoreDeps } from '../../src/raftstore/types.js';
 import type { NodeHeartbeat } from '../../src/rpc/transport/transport.js';
 import { manualClock } from '../support/manual-clock.js';

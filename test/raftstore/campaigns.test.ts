@@ -1,8 +1,8 @@
 /** Who asks for votes before an election timeout has passed. */
 import { expect, it } from 'vitest';
 import { groupId } from '../../src/common/ids.js';
-import { EagerCampaigns } from '../../src/raftstore/campaigns.js';
-import type { RaftStore } from '../../src/raftstore/host.js';
+import { EagerCampaigns } from '../../src/raftstore/eager-campaigns.js';
+import type { RaftStore } from '../../src/raftstore/raft-store.js';
 import type { RaftStoreDeps } from '../../src/raftstore/types.js';
 import { manualClock } from '../support/manual-clock.js';
 

@@ -5,7 +5,7 @@
  */
 import { describe, expect, it } from 'vitest';
 import { groupId, type NodeId, nodeId } from '../../src/common/ids.js';
-import { RaftStore } from '../../src/raftstore/host.js';
+import { RaftStore } from '../../src/raftstore/raft-store.js';
 import type { AppendFrame } from '../../src/rpc/codec/peer-codec.js';
 import { DEFAULT_TRANSPORT_LIMITS } from '../../src/rpc/transport/limits.js';
 import { PeerQueues } from '../../src/rpc/transport/peer-queues.js';

@@ -2,8 +2,8 @@
 import { describe, expect, it } from 'vitest';
 import { groupId, type MonoMs } from '../../src/common/ids.js';
 import type { StateMachine } from '../../src/kv/types.js';
-import { Quarantine } from '../../src/raftstore/fencing.js';
-import type { RaftStore } from '../../src/raftstore/host.js';
+import { Quarantine } from '../../src/raftstore/quarantine.js';
+import type { RaftStore } from '../../src/raftstore/raft-store.js';
 import type { RaftStoreDeps } from '../../src/raftstore/types.js';
 
 const GROUP = groupId(1);

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { type MonoMs, nodeId, replicaId, shardId } from '../../src/common/ids.js';
 import type { Descriptor, Member } from '../../src/common/shard/descriptor.js';
 import type { RaftStatus } from '../../src/raft/types.js';
-import { LeaderTransferPolicy, preferredNode } from '../../src/raftstore/leadership.js';
+import { LeaderTransferPolicy, preferredNode } from '../../src/raftstore/preferred-leaders.js';
 
 const member = (replica: number, node: number): Member => ({
   replica: replicaId(replica),

@@ -1,11 +1,11 @@
 /** Replicas that come, and that ask what became of them. */
 import { expect, it } from 'vitest';
 import { groupId, nodeId, type ReplicaId } from '../../src/common/ids.js';
-import type { RaftStore } from '../../src/raftstore/host.js';
-import { ReplicaLifecycle } from '../../src/raftstore/life.js';
+import { EMPTY_DESIRED_STATE } from '../../src/raftstore/desired-state.js';
+import type { RaftStore } from '../../src/raftstore/raft-store.js';
 import type { ReplicaFactory } from '../../src/raftstore/replica-factory.js';
+import { ReplicaLifecycle } from '../../src/raftstore/replica-lifecycle.js';
 import type { PeerRpc, RaftStoreDeps } from '../../src/raftstore/types.js';
-import { EMPTY_DESIRED_STATE } from '../../src/raftstore/wishes.js';
 import type { PeerMessage } from '../../src/rpc/transport/transport.js';
 import { manualClock } from '../support/manual-clock.js';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { groupId } from '../../src/common/ids.js';
-import { ReadIndexBatcher } from '../../src/raftstore/read-gate.js';
+import { ReadIndexBatcher } from '../../src/raftstore/read-index-batcher.js';
 import { manualClock } from '../support/manual-clock.js';
 
 const [A, B, C] = [groupId(1), groupId(2), groupId(3)] as const;

@@ -1,7 +1,7 @@
 /** A group at rest whose learner restarts: nobody but its leader can end the rest for it. */
 import { expect, it } from 'vitest';
 import { groupId, type NodeId, nodeId } from '../../src/common/ids.js';
-import { RaftStore } from '../../src/raftstore/host.js';
+import { RaftStore } from '../../src/raftstore/raft-store.js';
 import { id, members, Solo } from '../raft/support/build.js';
 
 const GROUP = groupId(0);

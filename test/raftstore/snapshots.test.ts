@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { systemClock } from '../../src/common/clock.js';
 import { groupId, logIndex, nodeId, replicaId, term } from '../../src/common/ids.js';
-import type { ReceivedSnapshot } from '../../src/raftstore/replica/installation.js';
-import { SnapshotManager, type SnapshotManagerDeps } from '../../src/raftstore/snapshots.js';
+import type { ReceivedSnapshot } from '../../src/raftstore/replica/snapshot-installer.js';
+import { SnapshotManager, type SnapshotManagerDeps } from '../../src/raftstore/snapshot-manager.js';
 import type { SnapshotHeader } from '../../src/rpc/transport/transport.js';
 
 const HEADER: SnapshotHeader = {

@@ -9,10 +9,10 @@ import {
 } from '../../src/common/ids.js';
 import { createSplitRequest, planSplit } from '../../src/common/shard/split.js';
 import type { CommittedEntry, StateMachine } from '../../src/kv/types.js';
-import type { RaftStore } from '../../src/raftstore/host.js';
+import type { RaftStore } from '../../src/raftstore/raft-store.js';
 import type { Replica } from '../../src/raftstore/replica/replica.js';
 import type { ReplicaFactory } from '../../src/raftstore/replica-factory.js';
-import { SplitManager } from '../../src/raftstore/splits.js';
+import { SplitManager } from '../../src/raftstore/split-manager.js';
 import type { RaftStoreDeps } from '../../src/raftstore/types.js';
 import { descriptorWith } from '../support/descriptor.js';
 

@@ -10,7 +10,7 @@ import {
   type MembershipStep,
   nextMembershipStep,
   type Placement,
-} from '../../src/raftstore/steps.js';
+} from '../../src/raftstore/membership-planner.js';
 
 type Shard = Pick<Descriptor, 'members' | 'nextReplica' | 'autoLeave' | 'membersEpoch'>;
 

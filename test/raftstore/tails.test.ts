@@ -8,7 +8,7 @@ import {
   nodeId,
   replicaId,
 } from '../../src/common/ids.js';
-import { LogRetention, type LogRetentionDeps } from '../../src/raftstore/tails.js';
+import { LogRetention, type LogRetentionDeps } from '../../src/raftstore/log-retention.js';
 
 const group = groupId(1);
 const [second, third] = [replicaId(2), replicaId(3)];

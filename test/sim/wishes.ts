@@ -3,9 +3,12 @@
  * catalogue itself speaks. A node that has ended for good is replaced by one that has no replica.
  */
 import type { GroupId, NodeId, ShardId } from '../../src/common/ids.js';
-import type { RaftStore } from '../../src/raftstore/host.js';
-import type { Placement } from '../../src/raftstore/steps.js';
-import type { DesiredSplit, DesiredState as HostWishes } from '../../src/raftstore/wishes.js';
+import type {
+  DesiredSplit,
+  DesiredState as HostWishes,
+} from '../../src/raftstore/desired-state.js';
+import type { Placement } from '../../src/raftstore/membership-planner.js';
+import type { RaftStore } from '../../src/raftstore/raft-store.js';
 
 interface Home {
   readonly id: NodeId;

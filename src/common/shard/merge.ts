@@ -191,3 +191,7 @@ function coalesceSpans(spans: readonly Span[]): readonly Span[] {
   }
   return result;
 }
+
+/** Whether the shard has finished this merge attempt or seen a later one. */
+export const isAttemptFinished = (pact: MergeState, attempt: number): boolean =>
+  pact.attempt > attempt || (pact.kind === 'none' && pact.attempt === attempt);

@@ -23,16 +23,16 @@ import type {
 } from '../../raft/types.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
 import { Applier, FETCH_BYTES } from './applier.js';
-import { PendingRequests, type ReplicaStatus } from './callers.js';
+import { applyConfChange, proposeConfChange } from './conf-change.js';
 import { EntryCache } from './entry-cache.js';
 import { gatesOf } from './gates.js';
-import { type ReceivedSnapshot, SnapshotInstaller } from './installation.js';
-import { applyConfChange, proposeConfChange } from './members.js';
-import { type PendingReady, ReadyQueue, toWalRecords } from './readys.js';
-import { MessageSender } from './shipping.js';
+import { MessageSender } from './message-sender.js';
+import { PendingRequests, type ReplicaStatus } from './pending-requests.js';
+import { type PendingReady, ReadyQueue, toWalRecords } from './ready-queue.js';
+import { ReplicaLocations } from './replica-locations.js';
+import { type ReceivedSnapshot, SnapshotInstaller } from './snapshot-installer.js';
 import type { PendingMeta, PendingRead, PendingWrite, ReplicaDeps, ReplicaHost } from './types.js';
-import { ReplicaLocations } from './whereabouts.js';
-import type { CacheEntry } from './writes.js';
+import type { CacheEntry } from './write-queue.js';
 
 export class Replica implements ReplicaStatus {
   readonly group: GroupId;

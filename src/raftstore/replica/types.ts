@@ -15,8 +15,7 @@ import type { Descriptor, Member } from '../../common/shard/descriptor.js';
 import type { AppliedMerge } from '../../common/shard/merge.js';
 import type { AppliedSplit, CommittedEntry, StateMachine } from '../../kv/types.js';
 import type { EntryId, Message, Raft, SoftState } from '../../raft/types.js';
-import type { LogRecord } from '../../storage/wal/log.js';
-import type { ReadLog, RecentLog } from './shipping.js';
+import type { LogEntry, LogRecord } from '../../storage/wal/log.js';
 
 /** The result of a request to a local replica. */
 export type ShardResult = Exclude<RouteResult, { readonly kind: 'unreachable' }>;
@@ -136,3 +135,17 @@ export interface ReplicaDeps {
   readonly recentLog: RecentLog;
   readonly saturated: () => boolean;
 }
+
+/** Reads entries from the WAL. Returns null if any were compacted. */
+export type ReadLog = (
+  from: LogIndex,
+  to: LogIndex,
+  maxBytes: number,
+) => Promise<readonly LogEntry[] | null>;
+
+/** Reads entries from the WAL's in-memory cache. Returns null if any are missing. */
+export type RecentLog = (
+  from: LogIndex,
+  to: LogIndex,
+  maxBytes: number,
+) => readonly LogEntry[] | null;

@@ -16,7 +16,7 @@ import { contains } from '../../common/shard/descriptor.js';
 import { keyBucket } from '../../common/shard/slot.js';
 import type { Topology } from '../../common/status.js';
 import type { Options } from '../../config/options.js';
-import type { RaftStore } from '../../raftstore/host.js';
+import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { Admin } from '../ports.js';
 import type { Balancer } from './balancer.js';
 import { removeNode } from './departure.js';

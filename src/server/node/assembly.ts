@@ -2,7 +2,7 @@
 import type { Clock } from '../../common/clock.js';
 import type { NodeId } from '../../common/ids.js';
 import type { Logger } from '../../common/logging/logger.js';
-import type { RaftStore } from '../../raftstore/host.js';
+import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { Environment } from './environment.js';
 import type { Failure } from './failure.js';
 import type { DataDir } from './identity.js';

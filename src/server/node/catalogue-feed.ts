@@ -6,7 +6,7 @@
 import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import type { Clock, Timer } from '../../common/clock.js';
 import { META_GROUP, type NodeId, nodeId } from '../../common/ids.js';
-import type { RaftStore } from '../../raftstore/host.js';
+import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { PeerCalls } from './peer-calls.js';
 
 export interface MetadataFeedParts {

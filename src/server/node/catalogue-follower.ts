@@ -7,7 +7,7 @@ import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js
 import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import { nonQuorumNodes } from '../../cluster/metadata/shard-placement.js';
 import { type NodeId, nodeId } from '../../common/ids.js';
-import type { RaftStore } from '../../raftstore/host.js';
+import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { Transport } from '../../rpc/transport/transport.js';
 import type { Assembly } from './assembly.js';
 import { PeerAddresses } from './peer-addresses.js';

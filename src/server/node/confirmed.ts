@@ -11,7 +11,7 @@ import { RkvError } from '../../common/errors.js';
 import type { RouteResult } from '../../common/forward.js';
 import { type GroupId, META_GROUP, type MonoMs, type NodeId } from '../../common/ids.js';
 import { LINEARIZABLE } from '../../common/request.js';
-import type { RaftStore } from '../../raftstore/host.js';
+import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { PeerCalls } from './peer-calls.js';
 
 export interface ConfirmedParts {

@@ -10,7 +10,7 @@ import type { GroupId } from '../../common/ids.js';
 import type { Options } from '../../config/options.js';
 import type { StateMachine } from '../../kv/types.js';
 import type { TraceEvent } from '../../raft/types.js';
-import type { RaftStore } from '../../raftstore/host.js';
+import type { RaftStore } from '../../raftstore/raft-store.js';
 import { type GrpcTransport, openGrpcTransport } from '../../rpc/transport/grpc-transport.js';
 import { resolveAddresses, sendPreJoin } from '../../rpc/transport/pre-join.js';
 import type { GrpcTransportOptions } from '../../rpc/transport/types.js';

@@ -6,7 +6,7 @@
 import type { Clock } from '../../common/clock.js';
 import type { ForwardRequest, RouteResult } from '../../common/forward.js';
 import type { GroupId, NodeId } from '../../common/ids.js';
-import type { LeaderCache } from '../../raftstore/leaders.js';
+import type { LeaderCache } from '../../raftstore/leader-cache.js';
 import { lost, type PeerCalls } from './peer-calls.js';
 
 /** Who has handed leadership over still answers what it had committed. */

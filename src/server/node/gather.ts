@@ -3,7 +3,7 @@
 import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import type { NodeId } from '../../common/ids.js';
 import { nodeId } from '../../common/ids.js';
-import type { RaftStore } from '../../raftstore/host.js';
+import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { PeerCalls } from './peer-calls.js';
 import type { NodeReport } from './reports.js';
 

@@ -9,7 +9,7 @@ import type { MetaReply } from '../../cluster/metadata/result.js';
 import { type Clock, sleep } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import { META_GROUP, type MonoMs, type NodeId } from '../../common/ids.js';
-import type { RaftStore } from '../../raftstore/host.js';
+import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { PeerCalls } from './peer-calls.js';
 
 const RETRY_MS = 50;

@@ -14,7 +14,7 @@ import { immutableOptions, inheritStoredOptions } from '../../config/options.js'
 import { validateAdvertisedAddresses, validateListenAddresses } from '../../config/validate.js';
 import { createStateMachine, type StateMachineOptions } from '../../kv/state-machine.js';
 import type { MetadataApplyContext, StateMachine } from '../../kv/types.js';
-import { RaftStore } from '../../raftstore/host.js';
+import { RaftStore } from '../../raftstore/raft-store.js';
 import type { Transport } from '../../rpc/transport/transport.js';
 import { createGate } from '../gate.js';
 import type { RespDoor } from '../resp/types.js';

@@ -8,7 +8,7 @@ import { type EpochMs, META_GROUP, type NodeId, nodeId, shardId } from '../../co
 import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
 import { OFF } from '../../config/option-spec.js';
 import type { Options } from '../../config/options.js';
-import type { RaftStore } from '../../raftstore/host.js';
+import type { RaftStore } from '../../raftstore/raft-store.js';
 import { type Gate, MAX_USER_DATABASE } from '../gate.js';
 import type { Admin } from '../ports.js';
 import type { DoorLogger, DoorNode, RespDoor, RespDoorOptions, RespLimits } from '../resp/types.js';

@@ -22,7 +22,7 @@ import {
   type ShardStateName,
   type ShardStatus,
 } from '../../common/status.js';
-import type { RaftStore } from '../../raftstore/host.js';
+import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { Replica } from '../../raftstore/replica/replica.js';
 import { hottestOf, hottestOfAll } from './hot-keys.js';
 

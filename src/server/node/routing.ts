@@ -7,7 +7,7 @@ import type { Clock } from '../../common/clock.js';
 import type { GroupId, NodeId } from '../../common/ids.js';
 import { epoch, nodeId, shardId } from '../../common/ids.js';
 import { BUCKETS } from '../../common/shard/slot.js';
-import type { RaftStore } from '../../raftstore/host.js';
+import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { Replica } from '../../raftstore/replica/replica.js';
 import type { Forwards } from './forwards.js';
 import { factsOf } from './shard-facts.js';

@@ -5,7 +5,7 @@
 import type { Clock } from '../../common/clock.js';
 import type { GroupId } from '../../common/ids.js';
 import type { Logger } from '../../common/logging/logger.js';
-import type { RaftStore } from '../../raftstore/host.js';
+import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { OpenedNodeState } from '../../storage/store/node-state.js';
 
 export interface ScrubberParts {

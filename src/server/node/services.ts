@@ -3,7 +3,7 @@
 import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
 import { specByCode } from '../../common/commands/table.js';
 import { groupId, type MonoMs, nodeId, replicaId } from '../../common/ids.js';
-import type { RaftStore } from '../../raftstore/host.js';
+import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { MetaClient } from './meta-client.js';
 import type { PeerCalls, PeerServices } from './peer-calls.js';
 

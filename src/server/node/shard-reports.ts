@@ -8,9 +8,9 @@ import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import { reflectsReport } from '../../cluster/metadata/shards.js';
 import { META_GROUP } from '../../common/ids.js';
 import type { Descriptor } from '../../common/shard/descriptor.js';
-import type { RaftStore } from '../../raftstore/host.js';
-import type { DecisionRequest } from '../../raftstore/merges.js';
-import type { SplitEvent } from '../../raftstore/splits.js';
+import type { DecisionRequest } from '../../raftstore/merge-proposer.js';
+import type { RaftStore } from '../../raftstore/raft-store.js';
+import type { SplitEvent } from '../../raftstore/split-manager.js';
 import type { MetaClient } from './meta-client.js';
 import { factsOf } from './shard-facts.js';
 

@@ -12,9 +12,9 @@ import {
 import { metaGroupPlacement } from '../../cluster/metadata/meta-group-placement.js';
 import { type GroupId, groupId, META_GROUP, nodeId, replicaId, shardId } from '../../common/ids.js';
 import { createCommitMergeRequest } from '../../common/shard/merge.js';
-import type { RaftStore } from '../../raftstore/host.js';
-import type { Placement } from '../../raftstore/steps.js';
-import type { DesiredMerge, DesiredState } from '../../raftstore/wishes.js';
+import type { DesiredMerge, DesiredState } from '../../raftstore/desired-state.js';
+import type { Placement } from '../../raftstore/membership-planner.js';
+import type { RaftStore } from '../../raftstore/raft-store.js';
 
 export const wishesOf = (host: RaftStore, metadata: ClusterMetadata): DesiredState => ({
   leader(group) {

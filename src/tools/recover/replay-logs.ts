@@ -9,7 +9,7 @@ import { sleep } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { GroupId, LogIndex } from '../../common/ids.js';
 import { silentLogger } from '../../common/logging/logger.js';
-import type { RaftStore } from '../../raftstore/host.js';
+import type { RaftStore } from '../../raftstore/raft-store.js';
 import { openGrpcTransport } from '../../rpc/transport/grpc-transport.js';
 import {
   type Environment,

@@ -15,7 +15,7 @@ import { NOT_MERGING } from '../../../src/common/shard/descriptor.js';
 import type { StateMachine } from '../../../src/kv/types.js';
 import { dumpString } from '../../../src/kv/values/dump.js';
 import type { Raft } from '../../../src/raft/types.js';
-import { PendingRequests } from '../../../src/raftstore/replica/callers.js';
+import { PendingRequests } from '../../../src/raftstore/replica/pending-requests.js';
 import type {
   ReplicaHost,
   ReplicaLimits,

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { logIndex, type MonoMs, term } from '../../../src/common/ids.js';
-import { PendingProposals } from '../../../src/raftstore/replica/flights.js';
+import { PendingProposals } from '../../../src/raftstore/replica/pending-proposals.js';
 
 const waiter = (log: string[], name: string, deadline = 1000) => ({
   deadline: deadline as MonoMs,

@@ -5,7 +5,7 @@ import { logIndex, shardId, term } from '../../../src/common/ids.js';
 import { LINEARIZABLE, type ReadConsistency } from '../../../src/common/request.js';
 import { type MergeState, NOT_MERGING } from '../../../src/common/shard/descriptor.js';
 import type { ReadResult, StateMachine } from '../../../src/kv/types.js';
-import { ReadQueue } from '../../../src/raftstore/replica/reads.js';
+import { ReadQueue } from '../../../src/raftstore/replica/read-queue.js';
 import type { PendingRead, ReplicaLimits } from '../../../src/raftstore/replica/types.js';
 
 const limits = { maxReadRounds: 1, maxWaitingRequests: 3, runMs: 2 } as ReplicaLimits;

@@ -8,7 +8,7 @@ import {
 } from '../../../src/common/ids.js';
 import type { Message, Raft } from '../../../src/raft/types.js';
 import { EntryCache } from '../../../src/raftstore/replica/entry-cache.js';
-import { MessageSender } from '../../../src/raftstore/replica/shipping.js';
+import { MessageSender } from '../../../src/raftstore/replica/message-sender.js';
 import type { ReplicaHost } from '../../../src/raftstore/replica/types.js';
 import type { LogEntry } from '../../../src/storage/wal/log.js';
 

@@ -1,7 +1,7 @@
 /** What a node tells its clients of who leads. */
 import { expect, it } from 'vitest';
 import { RkvError } from '../../../src/common/errors.js';
-import { LeaderCache } from '../../../src/raftstore/leaders.js';
+import { LeaderCache } from '../../../src/raftstore/leader-cache.js';
 import { type AdminParts, createAdmin } from '../../../src/server/node/admin.js';
 import { newMetadata } from '../../cluster/metadata/support.js';
 import { manualClock } from '../../support/manual-clock.js';

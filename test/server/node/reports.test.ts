@@ -1,7 +1,7 @@
 /** What a node says of its shards, and all of them of the cluster. */
 import { expect, it } from 'vitest';
 import type { Clock } from '../../../src/common/clock.js';
-import type { RaftStore } from '../../../src/raftstore/host.js';
+import type { RaftStore } from '../../../src/raftstore/raft-store.js';
 import { clusterStatus, Reporter } from '../../../src/server/node/reports.js';
 import { newMetadata } from '../../cluster/metadata/support.js';
 

@@ -1,6 +1,6 @@
 /** Shards that shall live elsewhere, and elsewhere again before they have got there. */
 import { type GroupId, groupId } from '../../../src/common/ids.js';
-import type { Placement } from '../../../src/raftstore/steps.js';
+import type { Placement } from '../../../src/raftstore/membership-planner.js';
 import type { Cluster } from '../cluster.js';
 import { askJob } from '../merging.js';
 import type { Chance } from '../world/chance.js';

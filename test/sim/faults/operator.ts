@@ -10,7 +10,7 @@ import { type GroupId, META_GROUP, nodeId, type ReplicaId } from '../../../src/c
 import { initialGroups } from '../../../src/common/shard/bootstrap.js';
 import type { Descriptor, Member } from '../../../src/common/shard/descriptor.js';
 import type { ConfChange, ConfChangeSingle } from '../../../src/raft/types.js';
-import type { RaftStore } from '../../../src/raftstore/host.js';
+import type { RaftStore } from '../../../src/raftstore/raft-store.js';
 import type { Replica } from '../../../src/raftstore/replica/replica.js';
 import type { Cluster } from '../cluster.js';
 import type { Chance } from '../world/chance.js';

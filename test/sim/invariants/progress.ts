@@ -3,7 +3,7 @@
  * replicas come to the same state, within ten election timeouts.
  * Source: TigerBeetle's VOPR (safety first, then liveness on a healed core).
  */
-import type { RaftStore } from '../../../src/raftstore/host.js';
+import type { RaftStore } from '../../../src/raftstore/raft-store.js';
 import { mustHold, type Violation } from './invariant.js';
 
 export const NAME = 'progress after healing';

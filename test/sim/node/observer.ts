@@ -5,7 +5,7 @@
 import { type GroupId, type NodeId, replicaId } from '../../../src/common/ids.js';
 import type { AppliedEntry, CommittedEntry, StateMachine } from '../../../src/kv/types.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
-import type { RaftStore } from '../../../src/raftstore/host.js';
+import type { RaftStore } from '../../../src/raftstore/raft-store.js';
 import type { Witness } from '../../../src/server/node/environment.js';
 import type { Log, LogRecord } from '../../../src/storage/wal/log.js';
 import type { Coverage } from '../coverage.js';

@@ -8,7 +8,7 @@ import { type ErrorCode, RkvError, toRkvError } from '../../../src/common/errors
 import { type GroupId, type NodeId, nodeId } from '../../../src/common/ids.js';
 import type { Logger } from '../../../src/common/logging/logger.js';
 import type { Options } from '../../../src/config/options.js';
-import type { RaftStore } from '../../../src/raftstore/host.js';
+import type { RaftStore } from '../../../src/raftstore/raft-store.js';
 import type { GrpcDoorOptions } from '../../../src/server/grpc/types.js';
 import type { Environment } from '../../../src/server/node/environment.js';
 import { startNode } from '../../../src/server/node/node.js';

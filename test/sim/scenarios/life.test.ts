@@ -1,8 +1,8 @@
 /** Stories of replicas that come and go: shards that move while their nodes die and are cut off. */
 import { describe, expect, it, vi } from 'vitest';
 import { groupId, META_GROUP, type NodeId, nodeId } from '../../../src/common/ids.js';
+import type { Placement } from '../../../src/raftstore/membership-planner.js';
 import type { Replica } from '../../../src/raftstore/replica/replica.js';
-import type { Placement } from '../../../src/raftstore/steps.js';
 import type { PeerMessage } from '../../../src/rpc/transport/transport.js';
 import { replaceDisk } from '../faults/lost-disk.js';
 import { BUSY_MACHINE_MS, eachDraw, Stage } from './stage.js';

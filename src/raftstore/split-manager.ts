@@ -16,7 +16,7 @@ import type { AppliedSplit, CommittedEntry, StateMachine } from '../kv/types.js'
 import { decodeEntry } from '../rpc/codec/entry/codec.js';
 import type { PeerMessage } from '../rpc/transport/transport.js';
 import type { LogRecord } from '../storage/wal/log.js';
-import type { RaftStore } from './host.js';
+import type { RaftStore } from './raft-store.js';
 import type { Replica } from './replica/replica.js';
 import type { ReplicaFactory } from './replica-factory.js';
 import type { RaftStoreDeps } from './types.js';

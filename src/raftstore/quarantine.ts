@@ -7,7 +7,7 @@ import { RkvError } from '../common/errors.js';
 import type { GroupId, MonoMs } from '../common/ids.js';
 import type { StateMachine } from '../kv/types.js';
 import type { Message } from '../raft/types.js';
-import type { RaftStore } from './host.js';
+import type { RaftStore } from './raft-store.js';
 import type { Replica } from './replica/replica.js';
 import type { RaftStoreDeps } from './types.js';
 

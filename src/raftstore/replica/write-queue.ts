@@ -7,7 +7,7 @@ import type { Outcome } from '../../kv/types.js';
 import type { ProposalResult } from '../../raft/types.js';
 import { encodeEntry } from '../../rpc/codec/entry/codec.js';
 import { ENTRY_VERSION, type EntryPayload } from '../../rpc/codec/entry/types.js';
-import { PendingProposals } from './flights.js';
+import { PendingProposals } from './pending-proposals.js';
 import type { PendingWrite, ReplicaLimits, ShardResult } from './types.js';
 
 /** Receives the payload of an entry that was just appended. */

@@ -3,9 +3,9 @@
  * time. It tracks no proposals, because the descriptor shows which changes were applied.
  */
 import { META_GROUP, type MonoMs } from '../common/ids.js';
-import type { RaftStore } from './host.js';
+import { nextMembershipStep, type Placement } from './membership-planner.js';
+import type { RaftStore } from './raft-store.js';
 import type { Replica } from './replica/replica.js';
-import { nextMembershipStep, type Placement } from './steps.js';
 import type { RaftStoreDeps } from './types.js';
 
 /** Polling interval when idle. During a move, the reconciler runs on every tick. */

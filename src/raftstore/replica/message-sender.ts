@@ -9,21 +9,7 @@ import type { GroupId, LogIndex, NodeId, ReplicaId } from '../../common/ids.js';
 import type { Message, MessageOf, Raft } from '../../raft/types.js';
 import type { LogEntry } from '../../storage/wal/log.js';
 import type { EntryCache } from './entry-cache.js';
-import type { ReplicaHost } from './types.js';
-
-/** Reads entries from the WAL. Returns null if any were compacted. */
-export type ReadLog = (
-  from: LogIndex,
-  to: LogIndex,
-  maxBytes: number,
-) => Promise<readonly LogEntry[] | null>;
-
-/** Reads entries from the WAL's in-memory cache. Returns null if any are missing. */
-export type RecentLog = (
-  from: LogIndex,
-  to: LogIndex,
-  maxBytes: number,
-) => readonly LogEntry[] | null;
+import type { ReadLog, RecentLog, ReplicaHost } from './types.js';
 
 export interface MessageSenderDeps {
   readonly group: GroupId;

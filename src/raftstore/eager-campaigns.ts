@@ -7,7 +7,7 @@
  * gives the nodes time to agree on the cluster clock.
  */
 import type { GroupId, MonoMs } from '../common/ids.js';
-import type { RaftStore } from './host.js';
+import type { RaftStore } from './raft-store.js';
 import type { RaftStoreDeps } from './types.js';
 
 interface Campaign {

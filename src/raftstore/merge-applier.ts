@@ -17,14 +17,14 @@ import {
   type AppliedMerge,
   type CommitMergeRequest,
   canCommitMerge,
+  isAttemptFinished,
 } from '../common/shard/merge.js';
 import type { CommittedEntry } from '../kv/types.js';
 import { decodeEntry } from '../rpc/codec/entry/codec.js';
-import type { RaftStore } from './host.js';
-import { isAttemptFinished } from './merges.js';
+import type { CompletedMerge } from './desired-state.js';
+import type { RaftStore } from './raft-store.js';
 import type { Replica } from './replica/replica.js';
 import type { RaftStoreDeps } from './types.js';
-import type { CompletedMerge } from './wishes.js';
 
 export interface MergeEvent {
   readonly target: Descriptor;

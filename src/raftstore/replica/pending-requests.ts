@@ -12,8 +12,8 @@ import { LoadSampler } from '../../common/shard/load-sampler.js';
 import type { AppliedEntry, CommittedEntry, StateMachine } from '../../kv/types.js';
 import type { Raft, ReadState } from '../../raft/types.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
-import { InternalProposals } from './housekeeping.js';
-import { isFrozen, ReadQueue } from './reads.js';
+import { InternalProposals } from './internal-proposals.js';
+import { isFrozen, ReadQueue } from './read-queue.js';
 import type {
   PendingMeta,
   PendingRead,
@@ -21,7 +21,7 @@ import type {
   ReplicaHost,
   ReplicaLimits,
 } from './types.js';
-import { type CacheEntry, WriteQueue } from './writes.js';
+import { type CacheEntry, WriteQueue } from './write-queue.js';
 
 /** The replica state that decides whether requests are accepted. */
 export interface ReplicaStatus {

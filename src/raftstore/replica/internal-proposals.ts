@@ -7,9 +7,9 @@ import type { EpochMs, LogIndex, MonoMs, Term } from '../../common/ids.js';
 import type { ProposalResult } from '../../raft/types.js';
 import { encodeEntry } from '../../rpc/codec/entry/codec.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
-import { PendingProposals } from './flights.js';
+import { PendingProposals } from './pending-proposals.js';
 import type { MetaResult, PendingMeta, PendingRead } from './types.js';
-import type { CacheEntry, Propose } from './writes.js';
+import type { CacheEntry, Propose } from './write-queue.js';
 
 export class InternalProposals {
   readonly #metaProposals = new PendingProposals<MetaResult>();

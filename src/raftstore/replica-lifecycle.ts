@@ -14,7 +14,7 @@ import type { Descriptor, Member } from '../common/shard/descriptor.js';
 import { isJoint } from '../common/shard/split.js';
 import type { Message } from '../raft/types.js';
 import type { PeerMessage } from '../rpc/transport/transport.js';
-import type { RaftStore } from './host.js';
+import type { RaftStore } from './raft-store.js';
 import type { Replica } from './replica/replica.js';
 import type { ReplicaFactory } from './replica-factory.js';
 import type { AppliedGroup, RaftStoreDeps, ReplicaRef } from './types.js';

@@ -11,14 +11,14 @@
  * Only timers are kept in memory, so a new leader resumes from the replicated state.
  */
 import type { GroupId, MonoMs } from '../common/ids.js';
-import type { Descriptor, MergeState } from '../common/shard/descriptor.js';
-import { createPrepareMergeRequest } from '../common/shard/merge.js';
+import type { Descriptor } from '../common/shard/descriptor.js';
+import { createPrepareMergeRequest, isAttemptFinished } from '../common/shard/merge.js';
 import { isJoint } from '../common/shard/split.js';
 import type { EntryPayload } from '../rpc/codec/entry/types.js';
-import type { RaftStore } from './host.js';
+import type { DesiredMerge } from './desired-state.js';
+import type { RaftStore } from './raft-store.js';
 import type { Replica } from './replica/replica.js';
 import type { RaftStoreDeps } from './types.js';
-import type { DesiredMerge } from './wishes.js';
 
 /** Asks the metadata group to commit or abort a merge attempt. */
 export type DecisionRequest =
@@ -233,7 +233,3 @@ export class MergeProposer {
     replica.proposeInternal(payload);
   }
 }
-
-/** Whether the shard has finished this merge attempt or seen a later one. */
-export const isAttemptFinished = (pact: MergeState, attempt: number): boolean =>
-  pact.attempt > attempt || (pact.kind === 'none' && pact.attempt === attempt);

@@ -6,7 +6,7 @@
 import type { Timer } from '../common/clock.js';
 import type { MonoMs, NodeId } from '../common/ids.js';
 import type { NodeHeartbeat } from '../rpc/transport/transport.js';
-import type { RaftStore } from './host.js';
+import type { RaftStore } from './raft-store.js';
 import type { RaftStoreDeps } from './types.js';
 
 /** The list of led groups is resent this often, in case a heartbeat was lost. */

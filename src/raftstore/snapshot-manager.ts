@@ -13,11 +13,11 @@ import type { SnapshotHeader, SnapshotSink, Transport } from '../rpc/transport/t
 import type { IncomingSnapshot } from '../storage/store/snapshot-types.js';
 import type { NodeState } from '../storage/store/types.js';
 import type { Log } from '../storage/wal/log.js';
-import { type DiskSpaceDeps, SnapshotSpaceGuard } from './arrival-room.js';
-import type { ReceivedSnapshot } from './replica/installation.js';
+import { LogRetention } from './log-retention.js';
 import type { Replica } from './replica/replica.js';
+import type { ReceivedSnapshot } from './replica/snapshot-installer.js';
 import { isRejection, SnapshotBackoff } from './snapshot-backoff.js';
-import { LogRetention } from './tails.js';
+import { type DiskSpaceDeps, SnapshotSpaceGuard } from './snapshot-space-guard.js';
 
 const NOT_LEADER = 'this replica is no longer the leader';
 

@@ -1,7 +1,7 @@
 /** The RaftStore's view of the cluster metadata. It is replaced whenever the metadata changes. */
 import type { GroupId, NodeId, ReplicaId, ShardId } from '../common/ids.js';
 import type { CommitMergeRequest } from '../common/shard/merge.js';
-import type { Placement } from './steps.js';
+import type { Placement } from './membership-planner.js';
 
 /** Each lookup returns null if the metadata specifies nothing for the group. */
 export interface DesiredState {

@@ -22,28 +22,28 @@ import type {
   TransportHandler,
 } from '../rpc/transport/transport.js';
 import type { LogRecord } from '../storage/wal/log.js';
-import { NodeHeartbeats } from './beats.js';
-import { EagerCampaigns } from './campaigns.js';
 import { ClusterClock } from './cluster-clock.js';
+import { type DesiredState, EMPTY_DESIRED_STATE } from './desired-state.js';
+import { EagerCampaigns } from './eager-campaigns.js';
 import { ExpiryScheduler } from './expiry.js';
-import { Quarantine } from './fencing.js';
-import { WalBatcher } from './frame-queue.js';
-import { LeaderCache } from './leaders.js';
-import { preferredNode } from './leadership.js';
-import { ReplicaLifecycle } from './life.js';
-import { MergeProposer } from './merges.js';
+import { LeaderCache } from './leader-cache.js';
+import { MergeApplier } from './merge-applier.js';
+import { MergeProposer } from './merge-proposer.js';
+import { NodeHeartbeats } from './node-heartbeats.js';
 import { PeriodicTasks } from './periodic-tasks.js';
-import { ReadIndexBatcher } from './read-gate.js';
-import { PlacementReconciler } from './reconciler.js';
+import { PlacementReconciler } from './placement-reconciler.js';
+import { preferredNode } from './preferred-leaders.js';
+import { Quarantine } from './quarantine.js';
+import { ReadIndexBatcher } from './read-index-batcher.js';
 import type { Replica } from './replica/replica.js';
 import type { ReplicaHost } from './replica/types.js';
 import { ReplicaFactory } from './replica-factory.js';
-import { SnapshotManager } from './snapshots.js';
-import { SplitManager } from './splits.js';
-import { MergeApplier } from './takeovers.js';
+import { ReplicaLifecycle } from './replica-lifecycle.js';
+import { SnapshotManager } from './snapshot-manager.js';
+import { SplitManager } from './split-manager.js';
 import { Ticker } from './ticker.js';
 import type { RaftStoreDeps } from './types.js';
-import { type DesiredState, EMPTY_DESIRED_STATE } from './wishes.js';
+import { WalBatcher } from './wal-batcher.js';
 
 export class RaftStore implements Omit<TransportHandler, 'onCall'> {
   readonly node: NodeId;
