@@ -119,7 +119,7 @@ function describeProgress(progress: Progress): string {
       return `node ${progress.node} is up (${progress.up} of ${progress.of})`;
     case 'probing':
       return `checking reads and writes on ${progress.shards} shards`;
-    case 'ports-lost':
+    case 'port-conflict':
       return `${progress.message}; trying the next port range`;
   }
 }

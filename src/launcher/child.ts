@@ -1,7 +1,4 @@
-/**
- * One node process: how it is started, what it reports, how it ends. No policy in here (node.ts has
- * it), only the process.
- */
+/** Spawns a node process and talks to it over IPC. Restarts are handled in supervised-node.ts. */
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { appendFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
@@ -15,17 +12,20 @@ import { flagsInFull, nodeOptionsInFull } from './node-flags.js';
 import type { NodePlan } from './plan.js';
 import type { NodePorts } from './ports.js';
 
-/** How this rkv was started, so that children are the same rkv. */
+/** How to invoke rkv, so that child processes run the same build as their parent. */
 export interface Program {
   readonly execPath: string;
-  /** Node's own flags and the script. */
+  /** Node.js flags followed by the script path. */
   readonly args: readonly string[];
 }
 
-/** Inspector flags would make every child fight for one port. */
+/**
+ * Returns this process's invocation, minus inspector flags: the children would compete for the
+ * port.
+ */
 export function thisProgram(): Program {
   const own = process.execArgv.filter((flag) => !/^--inspect/.test(flag));
-  // Node itself has made the path of the script a full one
+  // Node.js has already made argv[1] absolute.
   return { execPath: process.execPath, args: [...flagsInFull(own), process.argv[1] ?? ''] };
 }
 
@@ -36,34 +36,33 @@ export interface ChildSpec {
   readonly options: Partial<Record<OptionName, Options[OptionName]>>;
   readonly node: NodePlan;
   readonly ports: NodePorts;
-  /**
-   * The flag that leads it to its cluster: with whom it founds it, or whom it joins. Null: it needs
-   * none.
-   */
+  /** The `--bootstrap` or `--join` flag, or null if the node needs neither. */
   readonly entry: string | null;
-  /** How long it may wait for ports that are taken. */
+  /** How long the node may wait for ports that are in use. */
   readonly portWaitMs: number;
-  /** Where to dial the peers of a proxied cluster; null: at their doors, and no faults. */
+  /** Proxy address for each peer. Null means direct connections and no fault injection. */
   readonly dialPeers: ReadonlyMap<number, string> | null;
 }
 
 export interface ChildExit {
   readonly code: number | null;
   readonly signal: string | null;
-  /** What it said before it went. */
+  /** The error that the node reported before exiting, if any. */
   readonly failure: Extract<ChildReport, { kind: 'failed' }> | null;
 }
 
 export interface Child {
   readonly pid: number;
   readonly mark: ProcessIdentity;
-  /** Resolves at the ready report; never rejects, stays open when the process ends first. */
+  /** Resolves when the node reports ready. Never settles if the process exits first. */
   readonly ready: Promise<Extract<ChildReport, { kind: 'ready' }>>;
   readonly exit: Promise<ChildExit>;
   signal(signal: NodeJS.Signals): void;
-  /** Only for a node that was given `dialPeers`. Rejects when the process ends first. */
+  /**
+   * Replaces the node's injected faults. Requires `dialPeers`. Rejects if the process exits first.
+   */
   setFaults(faults: NodeFaults): Promise<FaultHits>;
-  /** Where it shall dial peers that are new; otherwise like `setFaults`. */
+  /** Sends the proxy addresses of new peers. Has the same requirements as `setFaults`. */
   addPeers(dialPeers: ReadonlyMap<number, string>): Promise<unknown>;
 }
 
@@ -93,44 +92,46 @@ export function serveArgs(spec: ChildSpec): string[] {
 const listed = (peers: ReadonlyMap<number, string>): string =>
   [...peers].map(([id, address]) => `${id}=${address}`).join(',');
 
-/** A cluster of one may grow: an empty list says that there will be ways, too. */
+/** The list is passed even if empty, because a proxied single-node cluster can grow. */
 const faultArgs = (dialPeers: ChildSpec['dialPeers']): string[] =>
   dialPeers === null ? [] : ['--inject-faults', `--dial-peers=${listed(dialPeers)}`];
 
-/** The caller's options would reach the nodes twice: by flags, and by an inherited environment. */
+/**
+ * Builds a node's environment. Option variables are removed, because options are passed as flags.
+ */
 export function childEnvironment(options: Options): Record<string, string | undefined> {
   const env: Record<string, string | undefined> = { ...process.env };
   for (const name of [...OPTION_NAMES.map(envVarName), 'RKV_BOOTSTRAP', 'RKV_JOIN'])
     delete env[name];
   env.NODE_OPTIONS = nodeOptionsInFull();
   env.UV_THREADPOOL_SIZE = String(options.threadPoolSize);
-  // glibc would give every thread of the pool a heap of its own; bin/run.js sets the same.
+  // Limit glibc's per-thread malloc arenas, as bin/run.js does.
   env.MALLOC_ARENA_MAX ??= '2';
   return env;
 }
 
 export type Spawn = typeof import('execa').execa;
 
-/** execa takes 90 ms to load, so it is loaded where children are started, and only there. */
+/** Loads execa lazily, because it takes 90 ms to import. */
 export async function loadSpawn(): Promise<Spawn> {
   return (await import('execa')).execa;
 }
 
 /**
- * Starts the process; its output is appended to its log file. Does not wait for anything: who has
- * just checked that it should start cannot be overtaken by a stop.
+ * Starts the process with its output appended to its log file. Synchronous, so that a stop cannot
+ * slip in between the caller's checks and the spawn.
  */
 export function startChild(execa: Spawn, spec: ChildSpec): Child {
   const options = defaultOptions(spec.options as Partial<Options>);
   const folder = dirname(spec.node.log);
   mkdirSync(folder, { recursive: true, mode: 0o700 });
-  // the types of execa name a few numbers; any descriptor is handed down as it is
+  // execa's types allow only a few descriptor numbers, but any descriptor works.
   const log = openSync(spec.node.log, 'a', 0o600) as 3;
   const process = execa(
     spec.program.execPath,
     [`--max-semi-space-size=${options.semiSpaceMb}`, ...spec.program.args, ...serveArgs(spec)],
     {
-      // the cluster's own: where somebody typed `up` may be gone by the next restart
+      // The directory in which the user ran `up` may not exist by the next restart.
       cwd: folder,
       env: childEnvironment(options),
       extendEnv: false,
@@ -141,7 +142,8 @@ export function startChild(execa: Spawn, spec: ChildSpec): Child {
       serialization: 'json',
       buffer: false,
       reject: false,
-      // a session of its own: the terminal's Ctrl-C is for the supervisor, which stops in order
+      // Use a new session, so that Ctrl-C reaches only the supervisor, which stops nodes
+      // gracefully.
       detached: true,
       cleanup: false,
     },
@@ -149,7 +151,7 @@ export function startChild(execa: Spawn, spec: ChildSpec): Child {
   closeSync(log);
   let failure: ChildExit['failure'] = null;
   const orders = new Orders((order) => {
-    // a channel that has just closed: the end of the process settles it
+    // If the channel has just closed, the exit handler rejects the request.
     process.send(order as never, () => undefined);
   });
   const ready = new Promise<Extract<ChildReport, { kind: 'ready' }>>((resolve) => {
@@ -183,7 +185,7 @@ export function startChild(execa: Spawn, spec: ChildSpec): Child {
 }
 
 /**
- * In the form of the log's other lines. One that takes none must not keep the end from its node.
+ * Appends a pino-style line to the node's log. Ignores errors, so that the exit is still reported.
  */
 function tellUnborn({ id, log }: NodePlan, why: string): Promise<void> {
   const msg = `cannot start the process: ${why}`;
@@ -191,16 +193,16 @@ function tellUnborn({ id, log }: NodePlan, why: string): Promise<void> {
   return appendFile(log, `${line}\n`).catch(() => undefined);
 }
 
-const gone = (): Error => new Error('the process has ended');
+const gone = (): Error => new Error('the node process has exited');
 
 interface Waiting {
   readonly resolve: (hits: FaultHits) => void;
   readonly reject: (error: Error) => void;
 }
 
-type OrderOf<T> = T extends ChildRequest ? Omit<T, 'order'> : never;
+type OrderOf<T> = T extends ChildRequest ? Omit<T, 'requestId'> : never;
 
-/** Orders to one process that have not been answered yet. */
+/** IPC requests that the node has not acknowledged yet. */
 class Orders {
   readonly #send: (order: ChildRequest) => void;
   readonly #waiting = new Map<number, Waiting>();
@@ -221,7 +223,7 @@ class Orders {
     });
   }
 
-  onAnswer({ order, hits }: Extract<ChildReport, { kind: 'obeyed' }>): void {
+  onAnswer({ order, hits }: Extract<ChildReport, { kind: 'ack' }>): void {
     this.#waiting.get(order)?.resolve(hits);
     this.#waiting.delete(order);
   }

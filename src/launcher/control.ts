@@ -1,6 +1,6 @@
 /**
- * How commands talk to the supervisor of a local cluster: a Unix socket in a private temporary
- * folder, one JSON line each way, one request per connection.
+ * The control protocol between CLI commands and a supervisor: a Unix socket in a private temporary
+ * directory, carrying one JSON request line and one response line per connection.
  */
 import { chmod, mkdtemp, rm, rmdir } from 'node:fs/promises';
 import { createConnection, createServer, type Server, type Socket } from 'node:net';
@@ -14,8 +14,8 @@ import type { ClusterRecord } from './record.js';
 export type ControlRequest =
   | { readonly op: 'status' }
   /**
-   * Answers when all shards have served a write and a read. Who asks may write a ready file then,
-   * which goes when the cluster stops.
+   * Responds once every shard has served a write and a read. The supervisor removes `readyFile`,
+   * which the client writes, when the cluster stops.
    */
   | { readonly op: 'wait'; readonly timeoutMs: number; readonly readyFile?: string }
   | { readonly op: 'stop' }
@@ -26,17 +26,17 @@ export type ControlRequest =
       readonly signal: NodeJS.Signals;
       readonly respawn: boolean;
     }
-  /** One node more; answers when it serves. */
+  /** Adds a node and responds when it is ready. */
   | {
       readonly op: 'add';
       readonly labels: Readonly<Record<string, string>>;
       readonly timeoutMs: number;
     }
-  /** A node that the cluster has removed is no business of its supervisor any more. */
+  /** Stops a node that was removed from the cluster and deletes its data. */
   | { readonly op: 'forget'; readonly node: number }
-  /** Its disk is lost: it starts with an empty directory, and joins; once for each job. */
-  | { readonly op: 'renew'; readonly node: number; readonly job: number }
-  /** Answers when the fault is over, with a FaultOutcome. */
+  /** Restarts a node with an empty data directory so that it rejoins. Idempotent per job. */
+  | { readonly op: 'replace'; readonly node: number; readonly job: number }
+  /** Injects a fault and responds with a `FaultOutcome` when it ends. */
   | { readonly op: 'fault'; readonly fault: Fault }
   /** Ends all faults. */
   | { readonly op: 'heal' };
@@ -51,33 +51,33 @@ type ControlAnswer =
       };
     };
 
-/** For a request that names no limit: another change of the nodes may be under way. */
+/** Generous, because a request may be queued behind another node operation. */
 const ANSWER_MS = 60_000;
-/** It answers at the end of a request's own limit, and may be busy then. */
+/** Gives the supervisor time to respond after the request's own timeout expires. */
 const MARGIN_MS = 5000;
 
-/** A supervisor that is paused never answers. */
+/** Every request needs a client-side timeout, because a suspended supervisor never responds. */
 function limitOf(request: ControlRequest): number {
   if ('timeoutMs' in request) return request.timeoutMs + MARGIN_MS;
   return request.op === 'fault' ? request.fault.forMs + ANSWER_MS : ANSWER_MS;
 }
 
-/** Longer than any path the system takes for a socket would be refused by bind with EINVAL. */
+/** Below the socket path limit of every platform; bind fails with EINVAL beyond that limit. */
 const MAX_SOCKET_PATH = 100;
 const MAX_REQUEST_CHARS = 64 * 1024;
 
 export interface ControlDoor {
   readonly path: string;
   /**
-   * Takes no more connections and removes socket and folder. Those that are open end with the
-   * process, which is how a command knows that it is gone.
+   * Stops listening and removes the socket. Open connections last until the process exits, which is
+   * how clients detect the exit.
    */
   close(): Promise<void>;
-  /** Resolves when the answers under way have been handed to the system. */
+  /** Resolves when all pending responses have been written. */
   settled(): Promise<void>;
 }
 
-/** Opens the supervisor's door; `handle` answers each request or throws an RkvError. */
+/** Listens on a new control socket. `handle` returns the response or throws an `RkvError`. */
 export async function openControl(
   handle: (request: ControlRequest) => Promise<unknown>,
 ): Promise<ControlDoor> {
@@ -109,7 +109,7 @@ export async function openControl(
   };
 }
 
-/** Below the temporary folder of the user when that one will do. */
+/** Falls back to /tmp if the preferred parent is relative, too long or not writable. */
 async function makeFolder(wished: string): Promise<string> {
   const longest = Buffer.byteLength(join(wished, 'rkv-XXXXXX/control'));
   if (isAbsolute(wished) && longest < MAX_SOCKET_PATH) {
@@ -164,15 +164,17 @@ function readLine(socket: Socket, onLine: (line: string) => void): void {
 }
 
 export interface AskOptions {
-  /** The answer is given when the supervisor has ended. */
+  /** Resolve only after the supervisor has exited. */
   readonly untilGone?: boolean;
-  /** Default: the request's own limit and a margin. */
+  /** Defaults to the request's own timeout plus a margin. */
   readonly timeoutMs?: number;
 }
 
 /**
- * Asks the supervisor of a recorded cluster. Rejects with the supervisor's own error, NO_CLUSTER
- * when it is gone, or NOT_READY when it does not answer in time.
+ * Sends a request to a cluster's supervisor.
+ *
+ * @throws {RkvError} The supervisor's error, `NO_CLUSTER` if it is unreachable, or `NOT_READY` on
+ *   timeout.
  */
 export function askControl(
   { name, control }: Pick<ClusterRecord, 'name' | 'control'>,
@@ -180,14 +182,14 @@ export function askControl(
   options: AskOptions = {},
 ): Promise<unknown> {
   return new Promise((resolve, reject) => {
-    // without its name the words would stop another cluster
+    // Without --name, the suggested command would stop a different cluster.
     const named = name === DEFAULT_CLUSTER ? '' : ` --name ${name}`;
     const hint = `rkv cluster down${named}, then up${named}`;
     const gone = (): RkvError =>
-      new RkvError('NO_CLUSTER', 'the supervisor of the local cluster does not answer', { hint });
+      new RkvError('NO_CLUSTER', 'cannot reach the supervisor of the local cluster', { hint });
     const late = (): RkvError =>
-      new RkvError('NOT_READY', 'the supervisor of the local cluster does not answer in time', {
-        hint: `if it was stopped with Ctrl-Z: fg; else ${hint}`,
+      new RkvError('NOT_READY', 'timed out waiting for the supervisor of the local cluster', {
+        hint: `fg if it was suspended with Ctrl-Z; otherwise ${hint}`,
       });
     let result: ControlAnswer | null = null;
     const settle = (): void => {
@@ -221,7 +223,7 @@ function remoteError(error: { code: string; message: string; hint?: string }): R
   return new RkvError(code, error.message, error.hint === undefined ? {} : { hint: error.hint });
 }
 
-/** Removes what a killed supervisor left of its door. */
+/** Removes a control socket and its directory. */
 export async function removeControl(path: string): Promise<void> {
   await rm(path, { force: true });
   await rmdir(dirname(path)).catch(() => undefined);

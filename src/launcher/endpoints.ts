@@ -1,6 +1,6 @@
 /**
- * "Finding a cluster" of the CLI contract. On the way of every command, so it reads one small file
- * and loads nothing.
+ * Determines which cluster a command connects to. This runs on every invocation, so it reads at
+ * most one small file and avoids heavy imports.
  */
 import { RkvError } from '../common/errors.js';
 import { DEFAULT_CLUSTER, type Environment, mustBeClusterName, rkvHome } from './home.js';
@@ -13,10 +13,10 @@ export interface EndpointFlags {
   readonly cluster?: string | undefined;
 }
 
-/** A lone `rkv serve` listens here. */
+/** The default gRPC address of `rkv serve`. */
 export const LONE_NODE = '127.0.0.1:7410';
 
-/** What names the addresses themselves, when anything does. */
+/** Returns the endpoint list from the flag or the environment, with its source, or null. */
 export function namedBy({ endpoints, cluster }: EndpointFlags, env: Environment = process.env) {
   if (endpoints !== undefined) return { source: '--endpoints', list: endpoints };
   if (cluster !== undefined || !env.RKV_ENDPOINTS) return null;
@@ -24,9 +24,10 @@ export function namedBy({ endpoints, cluster }: EndpointFlags, env: Environment 
 }
 
 /**
- * --endpoints, RKV_ENDPOINTS, --cluster, RKV_CLUSTER, a live local cluster `default`, else a lone
- * node. Rejects with NO_CLUSTER when a cluster is named that does not run, USAGE for a list that
- * names nobody.
+ * Resolves endpoints from the first of: --endpoints, --cluster, RKV_ENDPOINTS, RKV_CLUSTER, the
+ * running local cluster `default`, and `DEFAULT_ENDPOINT`.
+ *
+ * @throws {RkvError} `NO_CLUSTER` if the named cluster is not running, `USAGE` for an invalid list.
  */
 export async function resolveEndpoints(
   flags: EndpointFlags,
@@ -44,7 +45,7 @@ export async function resolveEndpoints(
   return liveEndpoints(home, DEFAULT_CLUSTER) ?? [LONE_NODE];
 }
 
-/** Client addresses of the cluster's nodes, or null when its supervisor does not live. */
+/** Returns the nodes' gRPC addresses, or null if the cluster is not running. */
 function liveEndpoints(home: string, name: string): string[] | null {
   const record = readLive(home, name);
   if (record === null) return null;
@@ -63,8 +64,11 @@ function split(list: string, source: string): string[] {
     .filter((part) => part !== '');
   for (const part of found) {
     if (/^\S+:\d{1,5}$/.test(part)) continue;
-    throw new RkvError('USAGE', `${source}: '${part}' is no address like 127.0.0.1:7410`);
+    throw new RkvError(
+      'USAGE',
+      `${source}: invalid address '${part}'; expected host:port, like 127.0.0.1:7410`,
+    );
   }
   if (found.length > 0) return found;
-  throw new RkvError('USAGE', `${source} names no address`);
+  throw new RkvError('USAGE', `${source} requires at least one address`);
 }

@@ -1,8 +1,7 @@
 /**
- * Faults of a local cluster, done by its supervisor: signals to the processes, modes of the proxies
- * between them, orders to their disks and clocks. Promise kept here: a fault ends when its time is
- * over or when `heal` is called, whatever has become of the one who asked for it; of faults that
- * overlap on one link the worse holds, of those on one disk or clock the newest.
+ * Injects faults into a local cluster using signals, the network proxies and IPC requests. It runs
+ * in the supervisor, so faults expire even if the client dies. When faults overlap, a link gets the
+ * most severe one and a disk or clock gets the newest.
  */
 
 import { RkvError } from '../common/errors.js';
@@ -13,40 +12,42 @@ import { type LinkMode, PASS } from './flow.js';
 import type { SupervisedNode } from './node.js';
 import type { Direction, Proxies } from './proxies.js';
 
-/** A node that was killed comes back within this time, or the fault is over without it. */
+/** How long a kill fault waits for the node to come back up. */
 const RETURN_MS = 20_000;
 const SEVERITY: Readonly<Record<LinkMode['kind'], number>> = { pass: 0, delay: 1, clog: 2, cut: 3 };
 
 type LinkFault = Extract<Fault, { readonly kind: 'partition' | 'delay' }>;
 type NodeFault = Extract<Fault, { readonly kind: 'slow-disk' | 'disk-error' | 'clock' }>;
 
-/** A fault whose time is not over. */
 interface Running {
   readonly fault: Fault;
-  /** Ends it before its time. */
+  /** Ends the fault early. */
   readonly cut: () => void;
 }
 
 export interface FaultsSettings {
   readonly nodeOf: (id: number) => SupervisedNode;
-  /** Null: the cluster has none. */
+  /** Returns null if the cluster is not proxied. */
   readonly proxies: () => Proxies | null;
 }
 
 export class Faults {
   readonly #settings: FaultsSettings;
   readonly #running = new Set<Running>();
-  /** Processes that are stopped, each with the number of its pauses that are not over. */
+  /** Number of active pause faults per process. */
   readonly #stopped = new Map<Child, number>();
 
   constructor(settings: FaultsSettings) {
     this.#settings = settings;
   }
 
-  /** Resolves when the fault is over. Rejects with USAGE when this cluster cannot have it. */
+  /** Resolves when the fault ends. Rejects with `USAGE` if the cluster does not support it. */
   async inject(fault: Fault): Promise<FaultOutcome> {
     if (!(fault.forMs >= 0 && fault.forMs <= MAX_FAULT_MS)) {
-      throw new RkvError('USAGE', `a fault lasts from 0 to ${MAX_FAULT_MS} ms, not ${fault.forMs}`);
+      throw new RkvError(
+        'USAGE',
+        `fault duration must be from 0 to ${MAX_FAULT_MS} ms, not ${fault.forMs}`,
+      );
     }
     switch (fault.kind) {
       case 'kill':
@@ -68,7 +69,7 @@ export class Faults {
     for (const { cut } of [...this.#running]) cut();
   }
 
-  /** The time of a fault; a healed one's is over at once. */
+  /** Marks the fault active (synchronously) and resolves when it expires or is healed. */
   async #last(fault: Fault): Promise<void> {
     await new Promise<void>((resolve) => {
       const end = (): void => {
@@ -87,7 +88,7 @@ export class Faults {
     if (kindOf(node) !== 'up') return 0;
     await node.kill('SIGKILL', false);
     await this.#last(fault);
-    // somebody else may have started it, or stopped the cluster
+    // Another request may have restarted the node or stopped the cluster.
     if (kindOf(node) !== 'down') return 1;
     let late: NodeJS.Timeout | undefined;
     try {
@@ -97,7 +98,7 @@ export class Faults {
       });
       await Promise.race([node.whenUp(), limit]);
     } catch {
-      // the state of the node says why
+      // The failure is recorded in the node's state.
     } finally {
       clearTimeout(late);
     }
@@ -111,8 +112,7 @@ export class Faults {
     this.#stopped.set(child, (this.#stopped.get(child) ?? 0) + 1);
     child.signal('SIGSTOP');
     await this.#last(fault);
-    // Of this process, not of this node: it may have been killed meanwhile, and the next one
-    // paused.
+    // Count per process, not per node: the node may have been restarted and paused again.
     const others = (this.#stopped.get(child) ?? 1) - 1;
     if (others > 0) this.#stopped.set(child, others);
     else {
@@ -135,7 +135,7 @@ export class Faults {
     return hits() - before;
   }
 
-  /** The worst of what is asked for this direction. */
+  /** Applies the most severe active fault for this direction. */
   #adjust(proxies: Proxies, direction: Direction): void {
     let worst = PASS;
     const affected = ({ from, to }: Direction): boolean =>
@@ -158,13 +158,13 @@ export class Faults {
     const over = this.#last(fault);
     const before = await order().catch(() => none);
     await over;
-    // a process that has ended took its faults with it
+    // This fails if the process has exited, which also clears its faults.
     const after = await order().catch(() => null);
     if (after === null) return fault.kind === 'disk-error' ? 1 : 0;
     return fault.kind === 'clock' ? after.clock - before.clock : after.disk - before.disk;
   }
 
-  /** What its newest faults make of a node's disk and clock. */
+  /** Combines a node's active disk and clock faults; the newest of each wins. */
   #faultsOf(id: number): { disk: DiskFault; clockOffsetMs: number } {
     let { disk, clockOffsetMs } = NO_FAULTS;
     for (const { fault } of this.#running) {
@@ -186,11 +186,11 @@ export class Faults {
   }
 }
 
-/** What to say when a fault needs what only `cluster up --proxied` gives. */
+/** The error for a fault that requires `cluster up --proxied`. */
 export function notProxied(): RkvError {
   return new RkvError(
     'USAGE',
-    'this cluster is not proxied: its network, disks and clocks are real',
+    'cannot inject network, disk or clock faults: the cluster is not proxied',
     {
       hint: 'rkv cluster down, then rkv cluster up --proxied',
     },

@@ -1,8 +1,8 @@
-/** The record of a cluster as its plan has it, before anything runs. */
 import { randomUUID } from 'node:crypto';
 import type { ClusterPlan } from './plan.js';
 import { type ClusterRecord, RECORD_FORMAT } from './record.js';
 
+/** Builds the cluster record for a plan, before any node has started. */
 export function firstRecord(plan: ClusterPlan): ClusterRecord {
   return {
     format: RECORD_FORMAT,

@@ -1,13 +1,15 @@
 /**
- * One direction of one proxied connection: bytes go from one socket to the other as the mode of the
- * link says. Promise kept here: what arrives arrives in order, and a direction that has lost a byte
- * says so, because such a connection must not live on after the fault.
+ * One direction of a proxied TCP connection. Forwards bytes in order according to the link mode,
+ * and records whether any were dropped: such a connection must be closed when the fault ends.
  */
 import type { Socket } from 'node:net';
 
 /**
- * pass: at once · cut: lost without a trace, ends of connections too · clog: not read any more, so
- * that the sender's own buffers fill · delay: so many milliseconds later, order kept.
+ * How a link treats traffic:
+ * - `pass`: forwards it immediately.
+ * - `cut`: silently drops everything, including FIN and RST.
+ * - `clog`: stops reading, so that the sender's buffers fill up.
+ * - `delay`: forwards it in order after `ms` milliseconds.
  */
 export type LinkMode =
   | { readonly kind: 'pass' }
@@ -17,21 +19,21 @@ export type LinkMode =
 
 export const PASS: LinkMode = { kind: 'pass' };
 
-/** Bytes that wait for their time before the sender is made to wait too. */
+/** Queue size at which back-pressure is applied to the sender. */
 const MAX_WAITING_BYTES = 8 * 1024 * 1024;
 
 type Parcel =
   | { readonly kind: 'bytes'; readonly at: number; readonly bytes: Buffer }
   | { readonly kind: 'end'; readonly at: number }
-  /** Both halves have ended in order. */
-  | { readonly kind: 'over'; readonly at: number }
-  | { readonly kind: 'broken'; readonly at: number };
+  /** The source closed cleanly in both directions. */
+  | { readonly kind: 'close'; readonly at: number }
+  | { readonly kind: 'reset'; readonly at: number };
 
 export interface FlowSettings {
   readonly source: Socket;
   readonly sink: Socket;
   readonly mode: LinkMode;
-  /** Something was lost, held or delayed. */
+  /** Called whenever traffic is dropped, held or delayed. */
   readonly onHit: () => void;
 }
 
@@ -44,7 +46,7 @@ export class Flow {
   #waitingBytes = 0;
   #timer: NodeJS.Timeout | null = null;
   #sinkFull = false;
-  /** Bytes were lost: the connection has a hole. */
+  /** True once the byte stream has a gap. */
   lossy = false;
 
   constructor({ source, sink, mode, onHit }: FlowSettings) {
@@ -54,7 +56,7 @@ export class Flow {
     this.#onHit = onHit;
     source.on('data', (bytes: Buffer) => this.#take({ kind: 'bytes', at: 0, bytes }));
     source.on('end', () => this.#take({ kind: 'end', at: 0 }));
-    source.on('close', () => this.#take({ kind: source.readableEnded ? 'over' : 'broken', at: 0 }));
+    source.on('close', () => this.#take({ kind: source.readableEnded ? 'close' : 'reset', at: 0 }));
     sink.on('drain', () => {
       this.#sinkFull = false;
       this.#read();
@@ -69,7 +71,7 @@ export class Flow {
     this.#deliver();
   }
 
-  /** No more deliveries. */
+  /** Discards queued events and cancels the delivery timer. */
   stop(): void {
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#timer = null;
@@ -108,7 +110,6 @@ export class Flow {
     this.#waitingBytes = 0;
   }
 
-  /** Reads the source, or lets it wait. */
   #read(): void {
     const clogged = this.#mode.kind === 'clog';
     if (clogged) this.#onHit();
@@ -147,10 +148,10 @@ export class Flow {
       case 'end':
         if (!sink.destroyed) sink.end();
         break;
-      case 'over':
+      case 'close':
         sink.destroySoon();
         break;
-      case 'broken':
+      case 'reset':
         sink.destroy();
         break;
     }

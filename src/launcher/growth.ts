@@ -1,4 +1,4 @@
-/** What a local cluster's next node will be: beside the others, on ports counted like theirs. */
+/** Helpers for adding and replacing the nodes of a local cluster. */
 import { basename, dirname, join } from 'node:path';
 import { must } from '../common/assert.js';
 import { RkvError } from '../common/errors.js';
@@ -18,7 +18,7 @@ import type { Proxies } from './proxies.js';
 import type { ClusterRecord, NodeRecord } from './record.js';
 import { within } from './within.js';
 
-/** It is let in by the others, and has no data before. */
+/** Record fields of a node that joins an existing cluster with an empty data directory. */
 const ARRIVING = { joined: true, fresh: true } as const;
 
 export async function planNewNode(
@@ -34,7 +34,7 @@ export async function planNewNode(
   return { id, labels, dataDir, log, ports, addresses: null, process: null, ...ARRIVING };
 }
 
-/** Where all data directories lie, if they lie together. */
+/** Returns the parent directory if all data directories are `PARENT/node-ID`, otherwise null. */
 function dataFolder(nodes: readonly NodeRecord[]): string | null {
   const folders = new Set(nodes.map(({ dataDir }) => dirname(dataDir)));
   const named = nodes.every(({ id, dataDir }) => basename(dataDir) === `node-${id}`);
@@ -43,8 +43,8 @@ function dataFolder(nodes: readonly NodeRecord[]): string | null {
 }
 
 /**
- * Ways between a node that is about to join and the others, which know of them when this resolves:
- * nobody may hear of the new one before, and dial it past its proxies.
+ * Opens proxies between a new node and the existing ones, and sends the existing nodes their
+ * addresses. This must finish before the node joins, or they would dial it directly.
  */
 export async function openWays(
   proxies: Proxies,
@@ -54,7 +54,8 @@ export async function openWays(
 ): Promise<void> {
   const tell = async ({ id: other, child }: SupervisedNode): Promise<void> => {
     const way = proxies.addressesFor(other).get(id);
-    // One that has just started listens when it is ready; one that ends is told when it starts.
+    // A starting node accepts requests once ready. A stopped one gets the address on its next
+    // start.
     if (child === null || way === undefined) return;
     await Promise.race([child.ready, child.exit]);
     await child.addPeers(new Map([[id, way]])).catch(() => undefined);
@@ -62,14 +63,16 @@ export async function openWays(
   try {
     await proxies.add(id, must(ports, 'ports of a new node').peer);
     const told = Promise.all(others.map(tell));
-    await within(told, deadline, () => 'a node does not answer: is it paused?');
+    await within(told, deadline, () => 'timed out waiting for a node; check whether it is paused');
   } catch (error) {
     proxies.remove(id);
     throw error;
   }
 }
 
-/** Base + 10 · id where the others count so and these are free; else what the system gives. */
+/**
+ * Uses base + 10 * id if the other nodes share a base and the ports are free, else ephemeral ports.
+ */
 async function portsFor(nodes: readonly NodeRecord[], id: number): Promise<NodePorts> {
   const bases = new Set(nodes.map((node) => node.ports && baseOf(node.id, node.ports)));
   const [base] = bases;
@@ -81,20 +84,20 @@ async function portsFor(nodes: readonly NodeRecord[], id: number): Promise<NodeP
   return given as NodePorts;
 }
 
-/** A node that has lost its disk joins like one that came later. */
+/** Resets the record of a replaced node, which rejoins like a new one. */
 export const renewed = (nodes: readonly NodeRecord[], id: number): readonly NodeRecord[] =>
   nodes.map((entry) =>
     entry.id === id ? { ...entry, addresses: null, process: null, ...ARRIVING } : entry,
   );
 
 /**
- * Why a node of the memory engine is not restarted. Of one node the others have all data; down and
- * up would give them up.
+ * For a single node the hint is `node replace`, because down and up would discard the data that the
+ * other nodes still hold.
  */
 export const stateless = (name: string, id: number | null): RkvError =>
   new RkvError(
     'CONFLICT',
-    'a node of the memory engine has no state to come back with: it would have to join anew',
+    'cannot restart a node that uses the memory engine: it would lose its state',
     {
       hint:
         id === null
@@ -103,7 +106,7 @@ export const stateless = (name: string, id: number | null): RkvError =>
     },
   );
 
-/** What is recorded of a node as it is now. Once it was up it has data to lose. */
+/** Updates a node's record from its current state. Clears `fresh` once the node has been up. */
 export function entryNow({ fresh, ...entry }: NodeRecord, node: SupervisedNode): NodeRecord {
   const process = node.child?.mark ?? null;
   if (node.state.kind === 'up') return { ...entry, addresses: node.state.addresses, process };
@@ -111,10 +114,12 @@ export function entryNow({ fresh, ...entry }: NodeRecord, node: SupervisedNode):
 }
 
 /**
- * The flag by which the process of a recorded node comes to its cluster: all founders are told the
- * same list. Once there are data it founds nothing more, and is where a node finds the others whose
- * copy of the catalogue is damaged: so it has all of them, and makes nobody a majority by itself.
- * None for a node that is alone with its data: its directory says who it is.
+ * Returns the `--bootstrap` or `--join` flag for a node, or null for a single node that already has
+ * data.
+ *
+ * All bootstrap nodes get the same list. After the first start, the list only helps a node with
+ * damaged cluster metadata to find its peers. It then includes every node, so that no node can form
+ * a quorum alone.
  */
 export function entryOf(
   record: ClusterRecord,

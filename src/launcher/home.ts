@@ -1,4 +1,4 @@
-/** Where local clusters live on this machine, and what their names may be. */
+/** Names and state directories of local clusters. */
 import { accessSync, constants, mkdirSync, readdirSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -19,7 +19,7 @@ export function rkvHome(env: Environment = process.env): string {
 export const clustersDir = (home: string): string => join(home, 'clusters');
 export const clusterDir = (home: string, name: string): string => join(clustersDir(home), name);
 
-/** The folder of a cluster that is about to run. Throws CONFLICT where none can be. */
+/** Creates the cluster directory. Throws `CONFLICT` if it cannot be created or is not writable. */
 export function makeClusterDir(home: string, name: string): string {
   const dir = clusterDir(home, name);
   try {
@@ -28,26 +28,27 @@ export function makeClusterDir(home: string, name: string): string {
     return dir;
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
-    throw new RkvError('CONFLICT', `cannot keep local clusters in ${home}: ${code ?? message}`, {
-      hint: 'another folder in RKV_HOME',
+    throw new RkvError('CONFLICT', `cannot store local clusters in ${home}: ${code ?? message}`, {
+      hint: 'set RKV_HOME to a writable directory',
     });
   }
 }
 
-/** Held by who runs the cluster, or removes it. */
+/** The lock file, held while the cluster is running or being deleted. */
 export const clusterLock = (home: string, name: string): string =>
   join(clusterDir(home, name), 'LOCK');
 
-/** Throws USAGE for a name that could not be a folder's on every system. */
+/** Returns the name, or throws `USAGE` if it is not a portable directory name. */
 export function mustBeClusterName(name: string): string {
   if (NAME.test(name)) return name;
   throw new RkvError(
     'USAGE',
-    `'${name}' is no cluster name: letters, digits, dot, dash and underscore, at most 63`,
+    `invalid cluster name '${name}': use up to 63 letters, digits, dots, dashes and ` +
+      'underscores',
   );
 }
 
-/** Names of all recorded clusters, sorted; none when there is no such folder yet. */
+/** Returns the sorted names of all local clusters. */
 export function clusterNames(home: string): string[] {
   try {
     return readdirSync(clustersDir(home))

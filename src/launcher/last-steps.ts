@@ -1,20 +1,19 @@
-/** How a supervisor ends: step by step, and to the end, whatever goes wrong on the way. */
 import { writeSync } from 'node:fs';
 import { toRkvError } from '../common/errors.js';
 
 /**
- * One line for the log of the supervisor: stderr. Written at once and without an error event,
- * because the full disk that is told of may be the one of the log.
+ * Writes a line to stderr, the supervisor's log. Synchronous and never throws, because the error
+ * being logged may be that the log's own disk is full.
  */
 export function tellLog(sentence: string): void {
   try {
     writeSync(2, `${new Date().toISOString()} ${sentence}\n`);
   } catch {
-    // nobody is left to tell
+    // There is nowhere else to report this.
   }
 }
 
-/** Runs the steps in their order. One that fails is told in the log; the next ones still run. */
+/** Runs all steps in order, logging failures instead of stopping at them. */
 export async function takeAll(steps: Readonly<Record<string, () => unknown>>): Promise<void> {
   for (const [name, step] of Object.entries(steps)) {
     try {

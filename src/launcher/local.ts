@@ -1,6 +1,6 @@
 /**
- * What the other `cluster` commands do: look up the record, then ask the supervisor or act on what
- * is left.
+ * Operations on an existing local cluster. Each reads the cluster record, then calls the supervisor
+ * or, if none is running, works on the files directly.
  */
 import { constants } from 'node:os';
 import { type ErrorCode, RkvError } from '../common/errors.js';
@@ -25,7 +25,7 @@ import { endOrphans, wipeCluster } from './remains.js';
 import { mustBeLeft } from './stores.js';
 import { type ClusterView, recordedView } from './view.js';
 
-/** The name a command means: --name, else RKV_CLUSTER, else `default`. */
+/** Identifies a local cluster by its state directory (RKV_HOME) and name. */
 export interface ClusterName {
   readonly home: string;
   readonly name: string;
@@ -47,14 +47,14 @@ function mustRun(cluster: ClusterName): ClusterRecord {
 const ask = async (cluster: ClusterName, request: ControlRequest): Promise<ClusterView> =>
   (await askControl(mustRun(cluster), request)) as ClusterView;
 
-/** What `askControl` says when no answer comes. */
+/** The errors of `sendControlRequest` when the supervisor does not respond. */
 const SILENT: readonly ErrorCode[] = ['NO_CLUSTER', 'NOT_READY'];
-/** A supervisor that is paused must not keep the others of a list from being shown. */
+/** Short, so that one suspended supervisor does not block `cluster list`. */
 const STATUS_MS = 5000;
 
 /**
- * Of a stopped cluster too, and by its record when its supervisor cannot be asked. Rejects with
- * NO_CLUSTER when none of this name is recorded.
+ * Returns a cluster's status from its supervisor, falling back to the record. Rejects with
+ * `NO_CLUSTER` if the cluster does not exist.
  */
 export async function statusOf(cluster: ClusterName): Promise<ClusterView> {
   const record = mustRecord(cluster);
@@ -66,13 +66,15 @@ export async function statusOf(cluster: ClusterName): Promise<ClusterView> {
   return recordedView(cluster.home, mustRecord(cluster));
 }
 
-/** Null for a supervisor that is gone, paused, or without its socket; other errors go on. */
+/**
+ * A `catch` handler that returns null if the supervisor did not respond, and rethrows otherwise.
+ */
 function unlessSilent(thrown: unknown): null {
   if (thrown instanceof RkvError && SILENT.includes(thrown.code)) return null;
   throw thrown;
 }
 
-/** All that are recorded; of one whose record cannot be understood little more than its name. */
+/** Lists all local clusters. One with an unreadable record appears as failed, with no nodes. */
 export async function listAll(home: string): Promise<ClusterView[]> {
   const views = clusterNames(home).map(async (name): Promise<ClusterView[]> => {
     try {
@@ -105,7 +107,7 @@ export function restart(
   return ask(cluster, { op: 'restart', node, timeoutMs });
 }
 
-/** One node more; resolves when every shard serves through it. */
+/** Adds a node and waits until it can serve requests for every shard. */
 export function addNode(
   cluster: ClusterName,
   labels: Readonly<Record<string, string>>,
@@ -114,15 +116,12 @@ export function addNode(
   return ask(cluster, { op: 'add', labels, timeoutMs });
 }
 
-/** Ends the process of a node that the cluster has removed, and deletes its directory. */
+/** Stops a node that was removed from the cluster and deletes its data directory. */
 export function forgetNode(cluster: ClusterName, node: number): Promise<ClusterView> {
   return ask(cluster, { op: 'forget', node });
 }
 
-/**
- * After a node has left its cluster: if that one runs here, the node's process goes too. False: it
- * is not run from here.
- */
+/** Calls `forgetNode` if a local cluster runs the node. Returns false if none does. */
 export async function forgetRemoved(clusterId: string, node: number): Promise<boolean> {
   const cluster = whoRuns(clusterId, node);
   if (cluster !== null) await forgetNode(cluster, node);
@@ -130,16 +129,16 @@ export async function forgetRemoved(clusterId: string, node: number): Promise<bo
 }
 
 /**
- * A node whose disk is lost starts with an empty directory, once for the job that replaces it;
- * false: it is not run from here.
+ * Restarts a node with an empty data directory, at most once per replace job. Returns false if no
+ * local cluster runs the node.
  */
 export async function renewLost(clusterId: string, node: number, job: number): Promise<boolean> {
   const cluster = whoRuns(clusterId, node);
-  if (cluster !== null) await ask(cluster, { op: 'renew', node, job });
+  if (cluster !== null) await ask(cluster, { op: 'replace', node, job });
   return cluster !== null;
 }
 
-/** What a recovery has made of the directories that were left. */
+/** The part of an applied recovery plan that the launcher needs. */
 export interface Recovered {
   readonly cluster: { readonly id: string };
   readonly survivors: readonly { readonly node: number; readonly dir: string }[];
@@ -147,8 +146,8 @@ export interface Recovered {
 }
 
 /**
- * Nodes that a recovered cluster has lost are started no more; their directories stay. Only the
- * record of these very directories changes: a copy may have been recovered, to try it out.
+ * Removes lost nodes from the cluster record after a recovery, keeping their directories. Records
+ * are matched by data directory, because the user may have rehearsed the recovery on a copy.
  */
 export async function forgetLost(recovered: Recovered, home = rkvHome()): Promise<void> {
   for (const record of readRecords(home)) {
@@ -166,7 +165,7 @@ function isOf(record: ClusterRecord, { cluster, survivors }: Recovered): boolean
 }
 
 /**
- * The local cluster that runs this node, whatever its name is: who gave endpoints has not said it.
+ * Finds the local cluster that runs a node. Matches by cluster ID, since --endpoints gives no name.
  */
 function whoRuns(clusterId: string, node: number): ClusterName | null {
   const home = rkvHome();
@@ -179,12 +178,12 @@ function whoRuns(clusterId: string, node: number): ClusterName | null {
   return found === undefined ? null : { home, name: found.name };
 }
 
-/** Throws USAGE for a signal that this system does not have. */
+/** Parses a signal name such as 'term' or 'SIGTERM'. Throws `USAGE` if it is unknown. */
 export function mustSignal(text: string): NodeJS.Signals {
   const upper = text.toUpperCase();
   const name = upper.startsWith('SIG') ? upper : `SIG${upper}`;
   if (Object.hasOwn(constants.signals, name)) return name as NodeJS.Signals;
-  throw new RkvError('USAGE', `there is no signal '${text}'`, { hint: '--signal TERM' });
+  throw new RkvError('USAGE', `unknown signal '${text}'`, { hint: '--signal TERM' });
 }
 
 export function killNode(
@@ -196,19 +195,19 @@ export function killNode(
   return ask(cluster, { op: 'kill', node, signal, respawn });
 }
 
-/** Resolves when the fault is over. Rejects with USAGE when the cluster cannot have it. */
+/** Resolves when the fault ends. Rejects with `USAGE` if the cluster does not support it. */
 export async function injectFault(cluster: ClusterName, fault: Fault): Promise<FaultOutcome> {
   return (await askControl(mustRun(cluster), { op: 'fault', fault })) as FaultOutcome;
 }
 
-/** Ends all faults of a cluster, whoever asked for them. */
+/** Ends all active faults, including those requested by other clients. */
 export function healFaults(cluster: ClusterName): Promise<ClusterView> {
   return ask(cluster, { op: 'heal' });
 }
 
 /**
- * Stops a cluster, and with `wipe` removes all of it. One that is stopped already is fine; one that
- * nobody has heard of is NO_CLUSTER.
+ * Stops a cluster if it is running, and deletes it if `wipe` is set. Rejects with `NO_CLUSTER` if
+ * it does not exist.
  */
 export async function down(cluster: ClusterName, wipe: boolean): Promise<ClusterView> {
   const { home, name } = cluster;
@@ -216,10 +215,13 @@ export async function down(cluster: ClusterName, wipe: boolean): Promise<Cluster
   const view = isDamaged ? await stopUnknown(cluster) : await stop(cluster);
   const isWiped = !wipe || (await wipeCluster(home, name));
   if (isWiped || !isRecorded(home, name)) return view;
-  throw new RkvError('IN_USE', `cluster '${name}' was started again: nothing is removed`);
+  throw new RkvError(
+    'IN_USE',
+    `cluster '${name}' was restarted by another command, so it was not deleted`,
+  );
 }
 
-/** Whose record cannot be read: its supervisor is known by the lock alone. */
+/** Stops a cluster whose record is unreadable, finding its supervisor through the lock file. */
 async function stopUnknown({ home, name }: ClusterName): Promise<ClusterView> {
   const supervisor = await lockHolder(clusterLock(home, name));
   if (supervisor !== null) await endSupervisor(supervisor);
@@ -231,7 +233,7 @@ async function stop(cluster: ClusterName): Promise<ClusterView> {
   if (isSupervised(record)) {
     await stopSupervisor(record);
   } else {
-    // in memory there is no store that would tell
+    // The memory engine has no store locks that would reveal nodes running elsewhere.
     if (record.options.engine === 'memory') mustBeSeen(cluster.name, record.supervisor);
     await mustBeLeft(record);
     await endOrphans(record);
@@ -239,7 +241,7 @@ async function stop(cluster: ClusterName): Promise<ClusterView> {
   return recordedView(cluster.home, mustRecord(cluster));
 }
 
-/** By a signal when its socket is gone, as after a temporary folder was cleaned up. */
+/** Falls back to SIGTERM if the control socket is gone, for example after a /tmp cleanup. */
 async function stopSupervisor(record: ClusterRecord): Promise<void> {
   if (record.supervisor !== null) resume(record.supervisor);
   const isAsked =
@@ -248,17 +250,17 @@ async function stopSupervisor(record: ClusterRecord): Promise<void> {
   if (!isAsked && record.supervisor !== null) await endSupervisor(record.supervisor);
 }
 
-/** The recorded clusters that nobody runs. */
+/** Returns the names of the local clusters without a running supervisor. */
 export const leftClusters = (home: string): string[] =>
   readRecords(home).flatMap((record) => (isSupervised(record) ? [] : [record.name]));
 
 export interface Pruned {
   readonly removed: readonly string[];
-  /** Why one of them had to stay; the others are removed all the same. */
+  /** The first failure, or null. A failure does not stop the other clusters from being deleted. */
   readonly refusal: unknown;
 }
 
-/** Removes these clusters, but those that somebody runs by now. */
+/** Deletes the named clusters, skipping any that have been started in the meantime. */
 export async function prune(home: string, names: readonly string[]): Promise<Pruned> {
   const removed: string[] = [];
   let refusal: unknown = null;
@@ -272,7 +274,7 @@ export async function prune(home: string, names: readonly string[]): Promise<Pru
   return { removed, refusal };
 }
 
-/** What a shell needs to find this cluster. */
+/** Returns the environment variables that point the CLI at this cluster. */
 export function environmentOf(view: ClusterView): Record<string, string> {
   const endpoints = view.nodes.flatMap(({ addresses }) => addresses.grpc ?? []);
   return { RKV_CLUSTER: view.name, RKV_ENDPOINTS: endpoints.join(',') };

@@ -1,6 +1,9 @@
 /**
- * The lock of a local cluster's folder: held by the supervisor as long as it runs, and by who
- * removes the cluster. What was read before it is held may be another's by then.
+ * Locks for local clusters.
+ *
+ * The cluster lock is held by the supervisor, or by a command that deletes the cluster. Anything
+ * read before acquiring it may be stale. The nodes' store locks are checked too before deleting or
+ * taking over a cluster: unlike PIDs, they are visible across containers and machines.
  */
 
 import { RkvError } from '../common/errors.js';
@@ -17,8 +20,9 @@ import { readRecord } from './record.js';
 import { mustBeLeft, runsElsewhere } from './stores.js';
 
 /**
- * For a new supervisor; makes the folder. Rejects with IN_USE when another runs the cluster, and
- * with CONFLICT when its record is not that of the plan any more.
+ * Creates and locks the cluster directory for a new supervisor.
+ *
+ * @throws {RkvError} `IN_USE` if the lock is held, `CONFLICT` if the record changed since planning.
  */
 export async function lockToRun({ home, name, previous }: ClusterPlan): Promise<FileLock> {
   makeClusterDir(home, name);
@@ -26,20 +30,24 @@ export async function lockToRun({ home, name, previous }: ClusterPlan): Promise<
   const result = await acquireLock(clusterLock(home, name));
   if (result.kind === 'in-use') {
     const { pid } = result.holder;
-    throw new RkvError('IN_USE', `cluster '${name}' is already run by process ${pid}`);
+    throw new RkvError('IN_USE', `cluster '${name}' is already running under process ${pid}`);
   }
   if (JSON.stringify(readRecord(home, name)) === JSON.stringify(previous)) return result.lock;
   await result.lock.release();
-  throw new RkvError('CONFLICT', `another command has changed cluster '${name}' meanwhile`, {
-    hint: `rkv cluster up --name ${name}`,
-  });
+  throw new RkvError(
+    'CONFLICT',
+    `cluster '${name}' was changed by another command during startup`,
+    {
+      hint: `rkv cluster up --name ${name}`,
+    },
+  );
 }
 
 const mayLive = (mark: ProcessIdentity): boolean => checkLiveness(mark) !== 'gone';
 
 /**
- * Null: another process has the lock, or there is no such cluster any more. Rejects with IN_USE
- * when its holder cannot be seen from here: what is removed does not come back.
+ * Locks a cluster for deletion. Returns null if the lock is held or the cluster is gone. Deletion
+ * is irreversible, so this rejects with `IN_USE` if the holder's liveness cannot be checked.
  */
 export async function lockToWipe(home: string, name: string): Promise<FileLock | null> {
   const path = clusterLock(home, name);
@@ -51,15 +59,15 @@ export async function lockToWipe(home: string, name: string): Promise<FileLock |
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'ENOENT') return null;
-    // on a full disk nobody else gets it either, and this is what makes room there
+    // On a full disk no process can create the lock, and wiping is how to free space, so proceed.
     if (code !== 'ENOSPC' || (await lockHolder(path, mayLive)) !== null) throw error;
     return { release: () => Promise.resolve() };
   }
 }
 
-/** Throws IN_USE for a supervisor of which nothing can be known from here. */
+/** Throws `IN_USE` if the supervisor belongs to another host or PID namespace. */
 export function mustBeSeen(cluster: string, supervisor: ProcessIdentity | null): void {
   if (supervisor === null || checkLiveness(supervisor) !== 'unseen') return;
-  const where = supervisor.host === undefined ? '' : ` of ${supervisor.host}`;
-  throw runsElsewhere(cluster, `process ${supervisor.pid}${where} cannot be seen from here`);
+  const where = supervisor.host === undefined ? '' : ` on ${supervisor.host}`;
+  throw runsElsewhere(cluster, `process ${supervisor.pid}${where} is not visible from here`);
 }

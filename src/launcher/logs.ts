@@ -1,4 +1,4 @@
-/** `cluster logs`: the nodes' log files, once or as they grow. */
+/** Prints and follows the log files of a local cluster. */
 import { createReadStream, watch } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -10,7 +10,9 @@ export interface LogSource {
   readonly path: string;
 }
 
-/** The files of one node, of `supervisor`, or of all nodes. Throws NOT_FOUND. */
+/**
+ * Selects the log of one node, of the supervisor, or by default of all nodes. Throws `NOT_FOUND`.
+ */
 export function logSources(view: ClusterView, which: string | undefined): LogSource[] {
   const nodes = view.nodes.map(({ id, log }) => ({ label: `node-${id}`, path: log }));
   if (which === undefined) return nodes;
@@ -24,7 +26,7 @@ export function logSources(view: ClusterView, which: string | undefined): LogSou
 
 type WriteLine = (label: string, line: string) => Promise<void>;
 
-/** A reader that goes on where it stopped; a partial last line waits for its end. */
+/** Reads a file incrementally, buffering an incomplete last line. */
 class LogReader {
   readonly source: LogSource;
   #offset = 0;
@@ -56,7 +58,7 @@ class LogReader {
   }
 }
 
-/** All that is there now, file by file. */
+/** Prints the current contents of each file in turn. */
 export async function printLogs(sources: readonly LogSource[], write: WriteLine): Promise<void> {
   for (const source of sources) {
     const reader = new LogReader(source);
@@ -65,7 +67,7 @@ export async function printLogs(sources: readonly LogSource[], write: WriteLine)
   }
 }
 
-/** All that is there and all that comes, until `signal` aborts. */
+/** Prints existing and new lines until `signal` is aborted. */
 export async function followLogs(
   sources: readonly LogSource[],
   write: WriteLine,

@@ -1,6 +1,6 @@
 /**
- * Node's own flags for processes that start in another folder than this one: what they name from
- * here is named in full.
+ * Makes the paths in Node.js flags absolute, for child processes with a different working
+ * directory.
  */
 import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
@@ -16,7 +16,7 @@ const FILE_FLAGS: readonly string[] = ['--env-file', '--env-file-if-exists'];
 
 export function flagsInFull(words: readonly string[]): string[] {
   return words.map((word, index) => {
-    // --flag=value, or the value behind a --flag
+    // Handle both `--flag=value` and `--flag value`.
     const [, flag = words[index - 1] ?? '', value = word] = /^(--[^=]+)=(.*)$/.exec(word) ?? [];
     const head = word.slice(0, word.length - value.length);
     if (MODULE_FLAGS.includes(flag)) return head + moduleInFull(value);
@@ -24,19 +24,19 @@ export function flagsInFull(words: readonly string[]): string[] {
   });
 }
 
-/** What NODE_OPTIONS is to be for them. */
+/** Applies `resolveExecArgs` to a NODE_OPTIONS value. */
 export function nodeOptionsInFull(options = process.env.NODE_OPTIONS): string | undefined {
   const words = options?.split(' ').filter((word) => word !== '');
   const quoted = (word: string): string => (word.includes(' ') ? JSON.stringify(word) : word);
   return words && flagsInFull(words).map(quoted).join(' ');
 }
 
-/** A package's name too: it is looked for from the folder of the process. */
+/** Package names need resolving too, because they are looked up from the working directory. */
 function moduleInFull(name: string): string {
   try {
     return createRequire(resolve('here')).resolve(name);
   } catch {
-    // a URL, or what is not there: Node has the better words for it
+    // A URL or a missing module: leave it for Node.js to load or report.
     return name;
   }
 }

@@ -1,6 +1,6 @@
 /**
- * One node under supervision: a state machine around its process. Ends that nobody asked for go to
- * the restart policy; `kill` and `stop` are asked for.
+ * The lifecycle state machine of one node process. Exits not caused by `kill` or `stop` are handled
+ * by the restart policy.
  */
 import { RkvError, toRkvError } from '../common/errors.js';
 import type { Addresses } from '../common/status.js';
@@ -24,24 +24,19 @@ export interface LastExit {
 export interface NodeSettings {
   readonly id: number;
   readonly log: string;
-  /**
-   * The process may wait for taken ports for so long. Throws when none may be started any more.
-   */
+  /** Spawns the process, which waits up to `portWaitMs` for busy ports. Throws during shutdown. */
   readonly spawn: (portWaitMs: number) => Child;
-  /** Looked at before each start. */
+  /** Called before each start. Returns an error if the node must not start. */
   readonly whyNotStart: () => RkvError | null;
-  /** After every change of state. */
+  /** Called after every state change. */
   readonly onChange: () => void;
-  /** False: an end is final (the memory engine: its state is gone). */
+  /** False for the memory engine, whose state does not survive a restart. */
   readonly restartable: boolean;
 }
 
-/** SIGTERM first; what has not ended by then is killed. */
+/** Time between SIGTERM and SIGKILL. */
 export const STOP_GRACE_MS = 9000;
-/**
- * What Node.js goes on after, or is paused by. An end that comes later has another cause. All other
- * signals end it.
- */
+/** Signals that do not terminate Node.js. An exit that follows one of them is still unexpected. */
 const OUTLIVED: readonly NodeJS.Signals[] = [
   'SIGSTOP',
   'SIGTSTP',
@@ -63,7 +58,7 @@ export class SupervisedNode {
   lastExit: LastExit | null = null;
   readonly #settings: NodeSettings;
   #failedStarts = 0;
-  /** What the next end of the process means: asked for by `kill` or `stop`, or not. */
+  /** True if `kill` or `stop` requested the next exit. */
   #endWanted = false;
   #waiters: { resolve: (addresses: Addresses) => void; reject: (error: RkvError) => void }[] = [];
   readonly #failureListeners = new Set<(error: RkvError) => void>();
@@ -81,14 +76,14 @@ export class SupervisedNode {
     return 'child' in this.state ? this.state.child : null;
   }
 
-  /** It runs, or is about to: nobody has to start it. */
+  /** True if the node is up, starting, or scheduled to restart. */
   get goesOn(): boolean {
     return ['starting', 'up', 'restarting'].includes(this.state.kind);
   }
 
   /**
-   * Starts the process unless it runs or is about to; a node that must not start has failed then. A
-   * port that is taken ends it at once, or after `portWaitMs`.
+   * Starts the process unless it is already starting or up. The node fails if `checkCanStart`
+   * returns an error, or if a port is still in use after `portWaitMs`.
    */
   start(portWaitMs = 0): void {
     const { kind } = this.state;
@@ -111,20 +106,20 @@ export class SupervisedNode {
     void child.exit.then((exit) => this.#onExit(child, exit));
   }
 
-  /** Resolves when the node is up; rejects when it is known not to come up by itself. */
+  /** Resolves when the node is up. Rejects if it fails or is stopped first. */
   whenUp(): Promise<Addresses> {
     if (this.state.kind === 'up') return Promise.resolve(this.state.addresses);
     if (this.state.kind === 'failed') return Promise.reject(this.state.error);
     return new Promise((resolve, reject) => this.#waiters.push({ resolve, reject }));
   }
 
-  /** `tell` hears the reason when the node fails from now on, until the result is called. */
+  /** Subscribes to future failures. Returns a function that unsubscribes. */
   onFailure(tell: (error: RkvError) => void): () => void {
     this.#failureListeners.add(tell);
     return () => void this.#failureListeners.delete(tell);
   }
 
-  /** Ends the process in order and resolves when it is gone; its data stays. */
+  /** Stops the process gracefully and waits for it to exit. */
   async stop(graceMs = STOP_GRACE_MS): Promise<void> {
     if (this.state.kind === 'restarting') {
       clearTimeout(this.state.timer);
@@ -135,7 +130,7 @@ export class SupervisedNode {
     this.#endWanted = true;
     this.#become({ kind: 'stopping', child });
     child.signal('SIGTERM');
-    // a stopped (SIGSTOP) process sees no SIGTERM
+    // A suspended process cannot handle SIGTERM until it is resumed.
     child.signal('SIGCONT');
     const timer = setTimeout(() => child.signal('SIGKILL'), graceMs);
     await child.exit;
@@ -143,8 +138,8 @@ export class SupervisedNode {
   }
 
   /**
-   * Sends a signal. One that ends the process is waited for, and the node then stays down, or with
-   * `respawn` is treated as if the signal had come from outside.
+   * Sends a signal and, if it is fatal, waits for the exit. The node then stays down, unless
+   * `respawn` is set, which treats the exit as a crash.
    */
   async kill(signal: NodeJS.Signals, respawn: boolean): Promise<void> {
     const { child } = this;
@@ -165,8 +160,8 @@ export class SupervisedNode {
       return;
     }
     if (!this.#settings.restartable) {
-      const why = 'its state was in memory and is gone; it would have to join as a new node';
-      this.#fail(new RkvError('CONFLICT', `node ${this.id} ended: ${why}`));
+      const why = 'its state was in memory and is lost; use rkv node replace to rebuild it';
+      this.#fail(new RkvError('CONFLICT', `node ${this.id} exited: ${why}`));
       return;
     }
     const verdict = onUnexpectedExit({ code, signal, wasReady, failedStarts: this.#failedStarts });

@@ -1,7 +1,7 @@
 /**
- * Whether a node finds its data where it had them. A directory that is not there, because a volume
- * is not mounted or a disk is lost, looks like that of a new node: started on it, it would begin
- * with nothing, and with enough others like it take writes in place of all that was acknowledged.
+ * Checks that nodes still have their data before they start. A missing data directory (an unmounted
+ * volume or a lost disk) looks like a new node's. If a quorum started that way, it would form an
+ * empty cluster and silently lose every acknowledged write.
  */
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -15,7 +15,7 @@ interface Owner {
   readonly nodeId?: unknown;
 }
 
-/** Whose data a directory holds, by its node.json; null: it does not say. */
+/** Reads the cluster and node ID from node.json. Returns null if it is missing or unreadable. */
 export function ownerOf(dataDir: string): Owner | null {
   try {
     return JSON.parse(readFileSync(join(dataDir, 'node.json'), 'utf8')) as Owner | null;
@@ -24,18 +24,18 @@ export function ownerOf(dataDir: string): Owner | null {
   }
 }
 
-/** Once born, and but for the memory engine, a cluster has data to lose. */
+/** True if the cluster has data on disk that could be lost. */
 export const keepsData = ({ born, options }: ClusterRecord): boolean =>
   born && options.engine !== 'memory';
 
 /**
- * Why a node must not be started now; null: it may. One whose directory is damaged may: it says
- * best what is wrong.
+ * Returns an error if the node must not start, otherwise null. A damaged directory passes, because
+ * the node itself gives the better diagnosis.
  */
 export function whyNotStart(record: ClusterRecord, id: number): RkvError | null {
   const node = record.nodes.find((one) => one.id === id);
   if (node === undefined || !keepsData(record)) return null;
-  // others must let it in: alone it would begin anew
+  // A fresh node may be empty if it has peers to join. Alone, it would bootstrap a new cluster.
   if (node.fresh === true && record.nodes.length > 1) return null;
   const { dataDir } = node;
   const owner = ownerOf(dataDir);
@@ -51,18 +51,19 @@ export function whyNotStart(record: ClusterRecord, id: number): RkvError | null 
 const lostData = (cluster: string, { id, dataDir }: NodeRecord): RkvError =>
   new RkvError(
     'CONFLICT',
-    `node ${id}: its data are not in ${dataDir}: mount the volume, or replace the node if its disk is lost`,
+    `node ${id}: no data found in ${dataDir}; mount the volume, or replace the node if its ` +
+      'disk is lost',
     {
       hint:
-        `rkv cluster restart ${id} --name ${cluster} once they are back, ` +
-        `else rkv node replace ${id} --cluster ${cluster}`,
+        `rkv cluster restart ${id} --name ${cluster} once the data is back, or rkv node ` +
+        `replace ${id} --cluster ${cluster}`,
     },
   );
 
 /**
- * Before anything runs or is written: throws CONFLICT when most nodes would miss their data, or
- * would take those of another cluster. With half of them the shards may still have their majority,
- * as when the second of two nodes has only just come.
+ * Throws `CONFLICT` if a majority of nodes lack their data, or if a copied cluster would use the
+ * original's. Exactly half is allowed, because shards may still have a quorum: for example, when
+ * the second of two nodes has only just joined.
  */
 export function mustFindData(record: ClusterRecord): void {
   if (!keepsData(record)) return;
@@ -70,33 +71,38 @@ export function mustFindData(record: ClusterRecord): void {
   const wipe = `rkv cluster down --wipe --name ${name}`;
   const borrowed = borrowedDirs(record);
   if (borrowed.length > 0) {
-    const whose = `cluster '${name}' is a copy of the one in ${copyOf}, which has its data in`;
+    const whose = `cluster '${name}' is a copy of the one in ${copyOf}, which owns the data in`;
     throw new RkvError('CONFLICT', `${whose} ${borrowed.join(', ')}`, {
-      hint: `RKV_HOME=${dirname(dirname(copyOf))} for that one; ${wipe} removes the copy alone`,
+      hint:
+        `RKV_HOME=${dirname(dirname(copyOf))} to use the original; ${wipe} removes only the ` +
+        'copy',
     });
   }
   const settled = record.nodes.filter(({ fresh }) => fresh !== true);
   const lost = settled.filter(({ id }) => whyNotStart(record, id) !== null);
   if (2 * lost.length <= settled.length) return;
   const dirs = lost.map(({ dataDir }) => dataDir).join(', ');
-  const rest = lost.length < settled.length ? 'rkv recover plan with what is left, or ' : '';
+  const rest =
+    lost.length < settled.length ? 'rkv recover plan with the surviving directories, or\x20' : '';
   throw new RkvError(
     'CONFLICT',
-    `the data of cluster '${name}' are not in ${dirs}: without them it would begin anew, empty`,
-    { hint: `mount their volume; if the disks are lost: ${rest}${wipe}` },
+    `cannot start cluster '${name}': its data is missing from ${dirs}`,
+    { hint: `mount the volume; if the disks are lost: ${rest}${wipe}` },
   );
 }
 
-/** A first start: throws CONFLICT where a directory holds what another cluster has left in it. */
+/** Before the first start, throws `CONFLICT` if a directory holds another cluster's data. */
 export function mustBeNew(nodes: readonly Pick<NodeRecord, 'id' | 'dataDir'>[]): void {
   for (const { dataDir } of nodes) {
     const owner = ownerOf(dataDir);
     if (owner === null) continue;
     throw new RkvError(
       'CONFLICT',
-      `${dataDir} has data of cluster ${owner.clusterId}, which is not known here`,
+      `${dataDir} contains data of another cluster (${owner.clusterId})`,
       {
-        hint: "another --data-dir or --name; for a backup, its cluster's folder with cluster.json",
+        hint:
+          'another --data-dir or --name; to use a backup, restore its cluster directory with ' +
+          'cluster.json',
       },
     );
   }

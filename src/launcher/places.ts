@@ -1,20 +1,14 @@
-/**
- * Where the files of a recorded cluster lie. Homes are moved, copied and restored: cluster.json
- * names what lies in the cluster's own folder relative to it, so that each copy means its own data.
- * Logs are named in full: they always lie there, and so tell in which folder the record was
- * written. Older records name everything in full and are read alike.
- */
 import { readFileSync, statSync } from 'node:fs';
 import { basename, dirname, join, relative, resolve, sep } from 'node:path';
 import type { ClusterRecord } from './record.js';
 
-/** The way from a folder to what lies in it; null: it lies elsewhere. */
+/** Returns `path` relative to `dir`, or null if it is not inside it. */
 function wayInto(folder: string, path: string): string | null {
   const way = relative(folder, resolve(folder, path));
   return way === '' || way.split(sep)[0] === '..' ? null : way;
 }
 
-/** As cluster.json in this folder has it. */
+/** Makes the data directories inside the cluster directory relative. */
 export function asWritten({ copyOf: _, ...record }: ClusterRecord, folder: string): ClusterRecord {
   const nodes = record.nodes.map((node) => ({
     ...node,
@@ -23,7 +17,7 @@ export function asWritten({ copyOf: _, ...record }: ClusterRecord, folder: strin
   return { ...record, nodes };
 }
 
-/** As it is meant by cluster.json in this folder. */
+/** Resolves stored paths against the directory that the record was read from. */
 export function asRead(written: ClusterRecord, folder: string): ClusterRecord {
   const [first] = written.nodes;
   if (first === undefined) return written;
@@ -37,7 +31,7 @@ export function asRead(written: ClusterRecord, folder: string): ClusterRecord {
   return isCopy(written, before, folder) ? withoutOthers(record, before) : record;
 }
 
-/** Also by two names, as with a link. */
+/** Compares by device and inode, so that symlinks match. */
 export function isSameFolder(one: string, other: string): boolean {
   if (one === other) return true;
   try {
@@ -48,7 +42,7 @@ export function isSameFolder(one: string, other: string): boolean {
   }
 }
 
-/** The cluster is still where this record was written, and that is another folder. */
+/** True if the record was written in a different directory that still holds the same cluster. */
 function isCopy({ clusterId }: ClusterRecord, before: string, folder: string): boolean {
   if (isSameFolder(before, folder)) return false;
   try {
@@ -59,7 +53,9 @@ function isCopy({ clusterId }: ClusterRecord, before: string, folder: string): b
   }
 }
 
-/** Who runs the original does not run its copy, and is not to be ended with it. */
+/**
+ * Drops the original's processes and socket, so that stopping the copy does not stop the original.
+ */
 const withoutOthers = (record: ClusterRecord, copyOf: string): ClusterRecord => ({
   ...record,
   nodes: record.nodes.map((node) => ({ ...node, process: null })),
@@ -69,7 +65,9 @@ const withoutOthers = (record: ClusterRecord, copyOf: string): ClusterRecord => 
   copyOf,
 });
 
-/** Data directories that a copy names, but that are its original's. */
+/**
+ * For a copied cluster, returns the external data directories, which still belong to the original.
+ */
 export function borrowedDirs({ copyOf, nodes }: ClusterRecord): string[] {
   if (copyOf === undefined) return [];
   const outside = nodes.filter(({ log, dataDir }) => wayInto(dirname(log), dataDir) === null);

@@ -1,6 +1,6 @@
 /**
- * What `up` will do: the spec laid over what is recorded of the cluster. A recorded cluster keeps
- * its nodes, ports, id and hard options; soft options and labels may change with each `up`.
+ * Plans `cluster up` by combining the spec with the cluster record. An existing cluster keeps its
+ * nodes, ports, ID and immutable options; labels and other options can change on each start.
  */
 import { join, resolve } from 'node:path';
 import { must } from '../common/assert.js';
@@ -23,7 +23,7 @@ import { type ClusterRecord, isSupervised, type NodeRecord, readRecords } from '
 import { type ClusterSpec, changedOptions, mustHoldReplicas } from './spec.js';
 import type { NodeSpec } from './spec-file.js';
 
-/** How the ports of a first start are found; those of a recorded cluster stay. */
+/** How to choose ports. An existing cluster always uses `fixed`. */
 export type PortPlan =
   | { readonly kind: 'fixed'; readonly ports: readonly NodePorts[] }
   | { readonly kind: 'search'; readonly bases: readonly number[] }
@@ -34,9 +34,9 @@ export interface NodePlan {
   readonly labels: Readonly<Record<string, string>>;
   readonly dataDir: string;
   readonly log: string;
-  /** Its own ports, when the spec names them; they go before the cluster's. */
+  /** Per-node ports from the spec, which override the cluster's port plan. */
   readonly ports: NodePorts | 'auto' | null;
-  /** As in the record. */
+  /** See `NodeRecord`. */
   readonly joined?: true;
   readonly fresh?: true;
 }
@@ -44,12 +44,10 @@ export interface NodePlan {
 export interface ClusterPlan {
   readonly home: string;
   readonly name: string;
-  /** Null: made when the cluster is born. */
+  /** Null for a new cluster, whose ID is generated at startup. */
   readonly clusterId: string | null;
   readonly createdAt: string | null;
-  /**
-   * What the last run left: processes of a killed supervisor, data of a start that never came up.
-   */
+  /** The record of the previous run, used to clean up orphaned processes and failed bootstraps. */
   readonly previous: ClusterRecord | null;
   readonly options: Partial<Record<OptionName, Options[OptionName]>>;
   readonly nodes: readonly NodePlan[];
@@ -58,7 +56,7 @@ export interface ClusterPlan {
   readonly waitMs: number;
   readonly readyFile: string | null;
   readonly envFile: string | null;
-  /** Nodes reach each other through the supervisor's proxies and take faults. */
+  /** Routes peer traffic through the supervisor's proxies and enables fault injection. */
   readonly proxied: boolean;
 }
 
@@ -74,7 +72,7 @@ export function optionsOf(plan: Pick<ClusterPlan, 'options'>): Options {
   return defaultOptions(plan.options as Partial<Options>);
 }
 
-/** Throws CONFLICT when the recorded cluster has another shape, or its nodes another place. */
+/** Builds the plan. Throws `CONFLICT` if the spec contradicts the existing cluster. */
 export function planCluster(
   spec: ClusterSpec,
   record: ClusterRecord | null,
@@ -88,7 +86,7 @@ export function planCluster(
     envFile: settings.envFile === undefined ? null : resolve(settings.envFile),
     proxied: settings.proxied ?? false,
   };
-  // one that never came up holds nothing that anybody was told of: it is made anew
+  // A cluster that never finished bootstrapping has no acknowledged data, so it is recreated.
   if (record?.born) {
     mustHaveShape(record, spec);
     return {
@@ -99,7 +97,7 @@ export function planCluster(
       options: mergeOptions(record, spec),
       nodes: record.nodes.map((node) => ({
         ...node,
-        // a node tells the others its labels at each start
+        // Labels can change, because a node announces them on every start.
         labels: listed(spec, node.id)?.labels ?? node.labels,
         ports: null,
       })),
@@ -127,7 +125,7 @@ export function planCluster(
   };
 }
 
-/** What the cluster file says of this very node. */
+/** Returns the node's entry in the cluster file, if the file lists nodes individually. */
 const listed = (spec: ClusterSpec, id: number): NodeSpec | undefined =>
   spec.nodesNamed === 'list' ? spec.nodes.find((node) => node.id === id) : undefined;
 
@@ -140,18 +138,18 @@ function dataDirOf(
   return join(spec.dataDir === null ? folder : resolve(spec.dataDir), `node-${node.id}`);
 }
 
-/** Soft options that are named now win over the recorded ones. */
+/** Explicitly set options override the recorded ones. */
 function mergeOptions(record: ClusterRecord, spec: ClusterSpec): ClusterPlan['options'] {
   const merged: Record<string, Options[OptionName]> = { ...record.options };
   for (const name of spec.named) merged[name] = spec.options[name];
   return merged;
 }
 
-/** What somebody named must be as the cluster is. */
+/** Throws `CONFLICT` if an explicit setting would change the layout of an existing cluster. */
 export function mustHaveShape(record: ClusterRecord, spec: ClusterSpec): void {
   const differ = (what: string, is: unknown, asked: unknown, hint: string): never => {
-    const differs = `cluster '${record.name}' has ${what} ${is}, not ${asked}`;
-    throw new RkvError('CONFLICT', `${differs}; up does not reshape it`, { hint });
+    const differs = `cluster '${record.name}' already exists with ${what} = ${is} (you asked for ${asked})`;
+    throw new RkvError('CONFLICT', `${differs}; cluster up cannot change this`, { hint });
   };
   const grow = (command: string): string =>
     `${isSupervised(record) ? '' : `rkv cluster up -d --name ${record.name} && `}` +
@@ -163,7 +161,7 @@ export function mustHaveShape(record: ClusterRecord, spec: ClusterSpec): void {
   const nodeHint = (): string => {
     const { replicas } = recorded;
     if (asked.length < Math.min(replicas, is.length)) {
-      return `each shard is kept ${replicas} times: a smaller cluster is a new one, with another --name`;
+      return `another --name for a new cluster; this one needs ${replicas} nodes for its replicas`;
     }
     const leaves = is.findLast((id) => !asked.includes(id));
     return grow(is.length > asked.length ? `node remove ${leaves}` : 'node add');
@@ -179,25 +177,27 @@ export function mustHaveShape(record: ClusterRecord, spec: ClusterSpec): void {
     const hint =
       name === 'shards'
         ? grow(spec.options.shards > recorded.shards ? 'shard split ID' : 'shard merge INTO FROM')
-        : `another --name; or give the data up: rkv cluster down --wipe --name ${record.name}`;
+        : 'another --name, or delete the cluster and its data: rkv cluster down --wipe --name ' +
+          `${record.name}`;
     differ(name, recorded[name], spec.options[name], hint);
   }
   const first = record.nodes.find(({ id }) => (listed(spec, id)?.ports ?? null) === null);
   if (spec.basePort !== null && first?.ports) {
     const base = baseOf(first.id, first.ports);
-    const hint = `without it: rkv cluster up --name ${record.name}`;
-    if (base !== spec.basePort) differ('the base port', base, spec.basePort, hint);
+    const hint = `omit the setting: rkv cluster up --name ${record.name}`;
+    if (base !== spec.basePort) differ('base port', base, spec.basePort, hint);
   }
   for (const node of record.nodes) mustStay(record.name, node, spec);
 }
 
-/** Nodes stay where they were made: their data is there, and the others know their ports. */
+/** Throws `CONFLICT` if the spec would change an existing node's data directory or ports. */
 function mustStay(cluster: string, node: NodeRecord, spec: ClusterSpec): void {
   const differ = (what: string, is: string, asked: string): never => {
     throw new RkvError(
       'CONFLICT',
-      `node ${node.id} of cluster '${cluster}' has the ${what} ${is}, not ${asked}; up moves no node`,
-      { hint: `without it: rkv cluster up --name ${cluster}` },
+      `node ${node.id} of cluster '${cluster}' uses ${what} ${is} (you asked for ${asked}); ` +
+        'cluster up cannot move a node',
+      { hint: `omit the setting: rkv cluster up --name ${cluster}` },
     );
   };
   const own = listed(spec, node.id);
@@ -223,7 +223,7 @@ function portPlan(spec: ClusterSpec, home: string): PortPlan {
   return { kind: 'search', bases: candidateBases(ownedBases(home)) };
 }
 
-/** Bases of all other recorded clusters, running or not. */
+/** Returns the base ports of all local clusters, including stopped ones. */
 function ownedBases(home: string): Set<number> {
   const owned = new Set<number>();
   for (const { id, ports } of readRecords(home).flatMap(({ nodes }) => nodes)) {
@@ -232,9 +232,7 @@ function ownedBases(home: string): Set<number> {
   return owned;
 }
 
-/**
- * The ports to try, one layout after the other; each is asked for only when the one before failed.
- */
+/** Lazily yields port assignments to try until one binds. */
 export async function* layouts(plan: ClusterPlan): AsyncGenerator<readonly NodePorts[]> {
   const own = async (counted: readonly NodePorts[]): Promise<NodePorts[]> => {
     const system = await systemPorts(plan.nodes.filter(({ ports }) => ports === 'auto').length);
@@ -254,18 +252,21 @@ export async function* layouts(plan: ClusterPlan): AsyncGenerator<readonly NodeP
       }
       return;
     case 'system':
-      // a port may be lost between the choice and the child's bind, hardly five times in a row
+      // Another process can take a port before the child binds it, so allow a few attempts.
       for (let attempt = 0; attempt < 5; attempt += 1) yield await own([]);
       return;
   }
 }
 
-/** Another layout would have them again. */
+/** Fails early, because explicit ports are the same in every layout and retrying would not help. */
 async function mustHaveNamedPorts({ nodes }: ClusterPlan): Promise<void> {
   for (const { id, ports } of nodes) {
     if (ports === null || ports === 'auto') continue;
     const [taken] = await takenPorts(doorsOf(ports));
     if (taken === undefined) continue;
-    throw new RkvError('PORT_TAKEN', `node ${id}: port ${taken} is taken`);
+    throw new RkvError(
+      'PORT_TAKEN',
+      `node ${id}: port ${taken} is already in use; free it or choose another port`,
+    );
   }
 }

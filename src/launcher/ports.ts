@@ -1,10 +1,10 @@
 /**
- * Which ports the nodes of a local cluster take. A look at whether a port is free only skips what
- * cannot work; the children's own bind decides, and a lost race tries the next candidate.
+ * Port allocation for local clusters. The free-port check is only an optimization: the node's own
+ * bind decides, and the supervisor tries the next candidate after a lost race.
  */
 import { createServer, type Server } from 'node:net';
 
-/** The HTTP door comes in a later version; its port is kept free for it. */
+/** `http` is reserved for the HTTP API, which is not implemented yet. */
 export interface NodePorts {
   readonly grpc: number;
   readonly redis: number;
@@ -14,7 +14,7 @@ export interface NodePorts {
 }
 
 export const PORT_NAMES = ['grpc', 'redis', 'http', 'peer', 'redisCluster'] as const;
-/** Those that a node listens on. */
+/** The ports that a node actually binds. */
 const DOORS = PORT_NAMES.filter((name) => name !== 'http');
 export const doorsOf = (ports: NodePorts): number[] => DOORS.map((name) => ports[name]);
 
@@ -35,7 +35,7 @@ export const portsAt = (first: number): NodePorts => ({
 
 export const portsOf = (base: number, id: number): NodePorts => portsAt(base + 10 * id);
 
-/** Null: the port is taken. */
+/** Listens on a loopback port. Resolves with null if it is in use. */
 export function bind(port: number): Promise<Server | null> {
   return new Promise((resolve) => {
     const server = createServer();
@@ -47,14 +47,13 @@ export function bind(port: number): Promise<Server | null> {
 const close = (server: Server): Promise<void> =>
   new Promise((resolve) => server.close(() => resolve()));
 
-/** The ports of this list that another process holds right now. */
 export async function takenPorts(ports: readonly number[]): Promise<number[]> {
   const servers = await Promise.all(ports.map(bind));
   await Promise.all(servers.map((server) => (server === null ? undefined : close(server))));
   return ports.filter((_, index) => servers[index] === null);
 }
 
-/** Free ports chosen by the system, all different: they are held together before any is let go. */
+/** Gets free ports from the OS. All are bound before any is released, so they are distinct. */
 export async function systemPorts(nodes: number): Promise<NodePorts[]> {
   const servers: Server[] = [];
   for (let i = 0; i < nodes * PORT_NAMES.length; i += 1) {
@@ -71,8 +70,8 @@ export async function systemPorts(nodes: number): Promise<NodePorts[]> {
 }
 
 /**
- * Bases to try for a cluster whose name is not `default`, in order, leaving out those that other
- * recorded clusters own (they may be stopped and want their ports back).
+ * Returns the base ports to try for a cluster not named `default`. Skips those of other local
+ * clusters, which may be stopped and need them later.
  */
 export function candidateBases(owned: ReadonlySet<number>): number[] {
   const bases: number[] = [];
@@ -82,5 +81,5 @@ export function candidateBases(owned: ReadonlySet<number>): number[] {
   return bases;
 }
 
-/** The base a node's ports were counted from, if they were. */
+/** The inverse of `portsForNode`. Meaningless for ephemeral ports. */
 export const baseOf = (id: number, ports: NodePorts): number => ports.grpc - 10 * id;

@@ -1,13 +1,13 @@
 /**
- * The proof that a cluster serves: a linearizable write and read through every shard, asked of each
- * node on its own, since each of them will be somebody's endpoint.
+ * The readiness probe: a linearizable write and read on every shard. It is sent through each node,
+ * because a client may connect to any of them.
  */
 import { RkvError, toRkvError } from '../common/errors.js';
 
-/** One round through one node; resolves with the shards that answered. */
+/** Probes all shards through one node and resolves with the IDs of those that responded. */
 export type Probe = (endpoint: string, timeoutMs: number) => Promise<readonly number[]>;
 
-/** A node asked before its shards have leaders says no at once; leaders come within an election. */
+/** Short, because a probe fails immediately until the first elections finish. */
 const RETRY_MS = 25;
 
 export const clientProbe: Probe = async (endpoint, timeoutMs) => {
@@ -20,7 +20,7 @@ export const clientProbe: Probe = async (endpoint, timeoutMs) => {
   }
 };
 
-/** The id that the cluster behind these endpoints gives its next node. */
+/** Returns the ID that the cluster will assign to its next node. */
 export async function nextNodeOf(endpoints: readonly string[], timeoutMs: number): Promise<number> {
   const { connect } = await import('../client/connect.js');
   const client = await connect({ endpoints, timeoutMs });
@@ -31,14 +31,14 @@ export async function nextNodeOf(endpoints: readonly string[], timeoutMs: number
   }
 }
 
-/** Loads the client while the nodes start: gRPC takes longer to load than a quiet probe to run. */
+/** Imports the client while the nodes start, because loading gRPC takes longer than the probe. */
 export async function warmProbe(): Promise<void> {
   await import('../client/connect.js').catch(() => undefined);
 }
 
 /**
- * Resolves when every endpoint has served all shards; rejects NOT_READY with the last reason after
- * `timeoutMs`, and at once with what a retry would not help.
+ * Probes each endpoint until it succeeds. Rejects with `NOT_READY` after `timeoutMs`, or
+ * immediately on a non-retryable error.
  */
 export async function probeAll(
   endpoints: readonly string[],
@@ -50,7 +50,7 @@ export async function probeAll(
 }
 
 async function probeUntil(endpoint: string, deadline: number, probe: Probe): Promise<void> {
-  let reason = 'no time was left to ask';
+  let reason = 'the timeout expired before the first probe';
   for (;;) {
     const left = deadline - performance.now();
     if (left <= 0) throw new RkvError('NOT_READY', `not ready in time: ${endpoint}: ${reason}`);
@@ -67,8 +67,8 @@ async function probeUntil(endpoint: string, deadline: number, probe: Probe): Pro
 }
 
 /**
- * A probe's write whose outcome is unknown may be written again: it writes the same. EXPIRED speaks
- * of one request only, and comes while a young cluster's clock finds the time of day.
+ * The probe's write is idempotent, so an unknown outcome is safe to retry. `EXPIRED` affects only
+ * one request and occurs while a new cluster's log time catches up with the wall clock.
  */
 function mayAskAgain(error: RkvError): boolean {
   return error.retryable || error.kind === 'unknown' || error.code === 'EXPIRED';

@@ -1,4 +1,4 @@
-/** Ending processes that the record of a cluster names. */
+/** Signals the processes listed in a cluster record. */
 
 import { RkvError } from '../common/errors.js';
 import { isAlive, type ProcessIdentity } from '../common/lockfile.js';
@@ -6,8 +6,8 @@ import { STOP_GRACE_MS } from './node.js';
 import type { ClusterRecord } from './record.js';
 
 /**
- * Kills node processes that outlived their supervisor: they end by themselves, unless they hang or
- * were stopped. Resolves when they are gone.
+ * Kills nodes that outlived their supervisor, which happens only if they are hung or suspended.
+ * Waits for them to exit and returns their number.
  */
 export async function endProcesses(record: ClusterRecord): Promise<number> {
   const left = record.nodes.flatMap(({ process: mark }) => (mark && isAlive(mark) ? [mark] : []));
@@ -15,25 +15,29 @@ export async function endProcesses(record: ClusterRecord): Promise<number> {
   return left.length;
 }
 
-/** A kill is a matter of milliseconds, but for a process that hangs in the kernel. */
+/** SIGKILL takes milliseconds unless the process is in uninterruptible sleep. */
 const KILLED_MS = 5000;
-/** More than nodes are given to stop. */
+/** Must exceed the time that the supervisor gives its nodes to stop. */
 const STOPPED_MS = 2 * STOP_GRACE_MS;
 
-/** One that was stopped, as by Ctrl-Z, could not be asked to end, nor end by itself. */
+/** Resumes a suspended process (Ctrl-Z), so that it can handle a stop request. */
 export function resume(mark: ProcessIdentity): void {
   if (isAlive(mark)) send(mark, 'SIGCONT');
 }
 
-/** Has a supervisor stop its nodes that cannot be asked to. Rejects with NOT_READY. */
+/** Sends SIGTERM to a supervisor and waits for it to exit. Rejects with `NOT_READY` on timeout. */
 export async function endSupervisor(mark: ProcessIdentity): Promise<void> {
   if (await end([mark], 'SIGTERM', STOPPED_MS)) return;
-  throw new RkvError('NOT_READY', `process ${mark.pid}, which runs the cluster, does not end`, {
-    hint: `kill -9 ${mark.pid}; its nodes end with it`,
-  });
+  throw new RkvError(
+    'NOT_READY',
+    `timed out waiting for the supervisor (process ${mark.pid}) to exit`,
+    {
+      hint: `kill -9 ${mark.pid}, which also stops its nodes`,
+    },
+  );
 }
 
-/** True when all of them are gone. */
+/** Returns true if all processes exited within the timeout. */
 async function end(
   marks: readonly ProcessIdentity[],
   signal: NodeJS.Signals,
@@ -51,6 +55,6 @@ function send({ pid }: ProcessIdentity, signal: NodeJS.Signals): void {
   try {
     process.kill(pid, signal);
   } catch {
-    // gone between the look and the signal
+    // The process exited after the liveness check.
   }
 }

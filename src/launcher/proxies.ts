@@ -1,12 +1,11 @@
 /**
- * The network between the nodes of a proxied cluster: one TCP proxy for each directed pair, which
- * the one dials and the other never sees. Modes are set per direction of travel, from node to node,
- * and hold for the connections dialled either way, as those of a network would. Loopback only.
+ * The network of a proxied cluster: one loopback TCP proxy for each ordered pair of nodes. As on a
+ * real network, a link mode applies to a direction of traffic, regardless of which node dialed.
  */
 import { createServer, connect as dial, type Server, type Socket } from 'node:net';
 import { Flow, type LinkMode, PASS } from './flow.js';
 
-/** Bytes that travel from one node to another, whoever dialled. */
+/** A direction of traffic between two nodes. */
 export interface Direction {
   readonly from: number;
   readonly to: number;
@@ -22,6 +21,7 @@ interface Passage {
   readonly down: Flow | null;
 }
 
+/** The proxy through which `dialer` connects to `target`. */
 class Link {
   readonly dialler: number;
   readonly target: number;
@@ -35,13 +35,14 @@ class Link {
     this.target = target;
     this.#targetPort = targetPort;
     this.#network = network;
-    // A half-closed connection stays half-closed on its other side.
+    // Propagate half-closed connections.
     this.#server = createServer({ allowHalfOpen: true }, (socket) => this.#accept(socket));
   }
 
   get port(): number {
     const address = this.#server.address();
-    if (address === null || typeof address === 'string') throw new Error('a proxy is not open');
+    if (address === null || typeof address === 'string')
+      throw new Error('the proxy is not listening');
     return address.port;
   }
 
@@ -69,7 +70,7 @@ class Link {
     const network = this.#network;
     near.on('error', () => near.destroy());
     near.setNoDelay(true);
-    // While either direction loses or holds everything no connection comes about.
+    // A TCP handshake needs both directions. If either is blocked, black-hole the connection.
     for (const direction of [this.#upward, this.#downward]) {
       const { kind } = network.modeOf(direction);
       if (kind !== 'cut' && kind !== 'clog') continue;
@@ -109,7 +110,10 @@ class Link {
     for (const socket of passage.sockets) socket.destroy();
   }
 
-  /** A mode has changed: what has a hole, or never came about, ends as soon as all pass again. */
+  /**
+   * Applies the new modes. Once the link is unblocked, closes connections that lost data or were
+   * black-holed.
+   */
   onMode(): void {
     const upward = this.#network.modeOf(this.#upward);
     const downward = this.#network.modeOf(this.#downward);
@@ -126,12 +130,12 @@ class Link {
 
 export class Proxies {
   #links: Link[] = [];
-  /** Where each node listens for its peers. */
+  /** Peer port by node ID. */
   readonly #ports = new Map<number, number>();
   readonly #modes = new Map<string, LinkMode>();
   readonly #hits = new Map<string, number>();
 
-  /** Proxies between nodes that listen for their peers at these ports. */
+  /** Opens proxies between all nodes, given their peer ports by node ID. */
   static async open(peerPorts: ReadonlyMap<number, number>): Promise<Proxies> {
     const proxies = new Proxies();
     try {
@@ -143,7 +147,7 @@ export class Proxies {
     return proxies;
   }
 
-  /** Ways between a new node and all others, both ways. */
+  /** Opens proxies in both directions between a new node and every existing node. */
   async add(node: number, port: number): Promise<void> {
     const links = [...this.#ports].flatMap(([other, otherPort]) => [
       new Link(this, node, other, otherPort),
@@ -154,7 +158,7 @@ export class Proxies {
     await Promise.all(links.map((link) => link.open()));
   }
 
-  /** Ends all ways from and to a node. */
+  /** Closes all proxies to and from a node. */
   remove(node: number): void {
     this.#ports.delete(node);
     const isOf = ({ dialler, target }: Link): boolean => dialler === node || target === node;
@@ -162,7 +166,7 @@ export class Proxies {
     this.#links = this.#links.filter((link) => !isOf(link));
   }
 
-  /** Where a node has to dial each of its peers. */
+  /** Returns the proxy address that a node must dial for each of its peers. */
   addressesFor(dialler: number): ReadonlyMap<number, string> {
     const own = this.#links.filter((link) => link.dialler === dialler);
     return new Map(own.map((link) => [link.target, `${HOST}:${link.port}`]));
@@ -182,7 +186,7 @@ export class Proxies {
     }
   }
 
-  /** How often a mode other than `pass` has met something on its way, since the start. */
+  /** Returns how many times a fault has affected traffic in this direction. */
   hitsOf(direction: Direction): number {
     return this.#hits.get(nameOf(direction)) ?? 0;
   }

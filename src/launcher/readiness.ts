@@ -1,14 +1,14 @@
 /**
- * When a local cluster is ready: every shard has served through each node that is up. A node that
- * has failed keeps the others down only where it is needed itself: the shards have their majority
- * without it, and what helps it, `rkv node replace`, is asked of a running cluster.
+ * A local cluster is ready when every shard can be reached through every node that is up. A failed
+ * node does not block readiness unless it is required: shards can have a quorum without it, and
+ * `rkv node replace` needs a running cluster.
  */
 import { RkvError, toRkvError } from '../common/errors.js';
 import type { SupervisedNode } from './node.js';
 import { type Probe, probeAll } from './probe.js';
 import { within } from './within.js';
 
-/** Client addresses of the nodes that are up. */
+/** Returns the gRPC addresses of the nodes that are up. */
 export const endpointsOf = (nodes: readonly SupervisedNode[]): string[] =>
   nodes.flatMap(({ state }) =>
     state.kind === 'up' && state.addresses.grpc !== null ? [state.addresses.grpc] : [],
@@ -18,8 +18,8 @@ const failuresOf = (nodes: readonly SupervisedNode[]): RkvError[] =>
   nodes.flatMap(({ state }) => (state.kind === 'failed' ? [state.error] : []));
 
 /**
- * Resolves when each node is up, or has failed in a way that `mayFail` allows. Rejects with the
- * reason of another one, or with NOT_READY at `deadline` (of performance.now), naming who is late.
+ * Waits until each node is up or has failed with an error that `mayFail` accepts. Rejects with any
+ * other failure, or with `NOT_READY` at `deadline` (a `performance.now()` time).
  */
 export async function allAnswered(
   nodes: readonly SupervisedNode[],
@@ -41,20 +41,19 @@ export async function allAnswered(
 }
 
 export interface Proof {
-  /** Of the cluster. */
+  /** Cluster name, for error messages. */
   readonly name: string;
   readonly nodes: readonly SupervisedNode[];
-  /** Of these none may fail; any other is left out from then on. */
+  /** Nodes whose failure fails the check. Other nodes are skipped once they fail. */
   readonly needed: readonly SupervisedNode[];
-  /** Of performance.now. */
+  /** A `performance.now()` time. */
   readonly deadline: number;
   readonly probe: Probe;
 }
 
 /**
- * Resolves when every shard has served through each node that is up. Rejects with the reason of a
- * needed node that fails meanwhile; with that of one that had failed before when the others alone
- * do not serve in time; else with what the probe says, and who is down.
+ * Waits until the probe succeeds through every node that is up. Rejects if a required node fails,
+ * or at the deadline with the most specific cause available.
  */
 export async function mustServe({ name, nodes, needed, deadline, probe }: Proof): Promise<void> {
   for (;;) {
@@ -72,7 +71,9 @@ export async function mustServe({ name, nodes, needed, deadline, probe }: Proof)
   }
 }
 
-/** Nodes that were killed on purpose stay down, and may be missed, until somebody starts them. */
+/**
+ * Prefers a node's own failure. Otherwise lists the killed nodes, which stay down until restarted.
+ */
 function whyNotReady(name: string, nodes: readonly SupervisedNode[], error: RkvError): RkvError {
   const [failure] = failuresOf(nodes);
   if (failure !== undefined) return failure;
@@ -87,7 +88,7 @@ interface Failed {
   readonly error: RkvError;
 }
 
-/** The first node that fails before `work` is done; null: none did. Rejects as `work` does. */
+/** Returns the first node to fail before `work` resolves, or null. Rejects if `work` does. */
 async function whoFails(
   nodes: readonly SupervisedNode[],
   work: Promise<void>,

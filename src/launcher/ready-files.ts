@@ -1,4 +1,4 @@
-/** What a script waits for and sources: the ready file and the env file of `cluster up`. */
+/** Implements `--ready-file` and `--env-file` for `cluster up`. */
 import { mkdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { RkvError } from '../common/errors.js';
@@ -9,17 +9,14 @@ export interface ReadyFiles {
   readonly envFile?: string | null | undefined;
 }
 
-/** Written when the cluster is ready, the ready file last: who sees it may source the other. */
+/** Writes the env file first, so that a script can source it as soon as the ready file appears. */
 export async function writeReadyFiles(files: ReadyFiles, view: ClusterView): Promise<void> {
   const endpoints = view.nodes.map((node) => node.addresses.grpc).join(',');
   await put('--env-file', files.envFile, `RKV_CLUSTER=${view.name}\nRKV_ENDPOINTS=${endpoints}\n`);
   await put('--ready-file', files.readyFile, `${JSON.stringify(view)}\n`);
 }
 
-/**
- * Before a start: what an earlier run has said would be a lie. An env file that is not from one
- * stays, also when the start fails.
- */
+/** Removes the files of a previous run. Keeps an env file that rkv did not write. */
 export async function removeStale({ readyFile, envFile }: ReadyFiles): Promise<void> {
   const lines = envFile ? await linesOf(envFile) : [];
   const isStale = lines.length > 0 && lines.every(isOwn);
@@ -33,20 +30,21 @@ export async function removeFiles(files: readonly ReadyFiles['readyFile'][]): Pr
 }
 
 /**
- * Before anything runs: a cluster that could not say that it is ready would be started in vain.
- * Rejects with CONFLICT, also for an env file that would lose lines of somebody else.
+ * Fails before the cluster starts, with `CONFLICT`, if either file cannot be written or the env
+ * file has unrelated content that would be overwritten.
  */
 export async function tryReadyFiles({ readyFile, envFile }: ReadyFiles): Promise<void> {
   await attempt('--env-file', envFile, async (path) => {
     await tryOut(path);
-    if (!(await linesOf(path)).every(isOwn)) throw new Error('it has lines that are not of rkv');
+    if (!(await linesOf(path)).every(isOwn))
+      throw new Error('it contains lines that rkv did not write');
   });
   await attempt('--ready-file', readyFile, tryOut);
 }
 
 const isOwn = (line: string): boolean => /^RKV_(CLUSTER|ENDPOINTS)=/.test(line);
 
-/** Those that say something; none of a file that is not there. */
+/** Returns no lines for a missing or special file. */
 async function linesOf(path: string): Promise<string[]> {
   if (!(await isReplaceable(path))) return [];
   const text = await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
@@ -56,7 +54,7 @@ async function linesOf(path: string): Promise<string[]> {
   return text.split('\n').filter((line) => line.trim() !== '');
 }
 
-/** A pipe that somebody reads, /dev/null and /dev/stdout are not ours to remove. */
+/** False for pipes and devices such as /dev/stdout, which must not be removed or replaced. */
 async function isReplaceable(path: string): Promise<boolean> {
   if (path.startsWith('/dev/')) return false;
   const there = await stat(path).catch(() => null);
@@ -70,10 +68,9 @@ const put = (flag: string, file: string | null | undefined, text: string): Promi
     else await writeFile(path, text);
   });
 
-/** Beside the file itself: whoever waits for it would take it for the word that all is ready. */
+/** A sibling path: creating the ready file itself, even briefly, would signal readiness. */
 const draftOf = (path: string): string => `${path}.${process.pid}`;
 
-/** Who sees the file has all of it. */
 async function replace(path: string, text: string): Promise<void> {
   const draft = draftOf(path);
   try {
@@ -87,7 +84,7 @@ async function replace(path: string, text: string): Promise<void> {
 async function tryOut(path: string): Promise<void> {
   await mkdir(dirname(path), { recursive: true });
   const there = await stat(path).catch(() => null);
-  if (there?.isDirectory()) throw new Error('it is a folder');
+  if (there?.isDirectory()) throw new Error('it is a directory');
   if (!(await isReplaceable(path))) return;
   const draft = draftOf(path);
   await writeFile(draft, '');

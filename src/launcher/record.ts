@@ -1,6 +1,10 @@
 /**
- * cluster.json: what is known of a local cluster while nobody runs it, and who runs it. Written by
- * the supervisor alone, under the lock of the cluster's folder; everybody reads it.
+ * The cluster record (cluster.json): a local cluster's configuration and processes. While the
+ * cluster runs, only the supervisor writes it, under the cluster lock.
+ *
+ * Cluster directories can be moved, copied and restored. Data directories inside one are therefore
+ * stored as relative paths, so that a copy uses its own data. Log paths are absolute and reveal
+ * where the record was written.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,27 +18,23 @@ import { clusterDir, clusterNames } from './home.js';
 import { asRead, asWritten } from './places.js';
 import type { NodePorts } from './ports.js';
 
-/**
- * What is written. Since 2, folders are named as `asWritten` has them: a build that reads 1 takes
- * them for others, and would found an empty cluster there.
- */
-export const RECORD_FORMAT = 2;
-const READ_FORMATS = [1, RECORD_FORMAT];
+/** Format version of cluster.json. Records with any other version are rejected. */
+export const RECORD_FORMAT = 3;
 
 export interface NodeRecord {
   readonly id: number;
   readonly labels: Readonly<Record<string, string>>;
   readonly dataDir: string;
   readonly log: string;
-  /** Null until a layout was chosen. */
+  /** Null until ports have been assigned. */
   readonly ports: NodePorts | null;
   /** As reported by its process when it was last ready. */
   readonly addresses: Addresses | null;
-  /** Its process, so that one that outlived everything can be found. */
+  /** Identifies the process, so that it can be killed if it outlives the supervisor. */
   readonly process: ProcessIdentity | null;
-  /** It came after the cluster was born. */
+  /** The node joined after the cluster was bootstrapped. */
   readonly joined?: true;
-  /** It has not been up yet, or not with its new disk: its directory may be empty. */
+  /** The node has not been up since it was added or replaced, so its directory may be empty. */
   readonly fresh?: true;
 }
 
@@ -43,21 +43,21 @@ export interface ClusterRecord {
   readonly name: string;
   readonly clusterId: string;
   readonly createdAt: string;
-  /** Options of all nodes that are not at their default; shards, replicas and engine among them. */
+  /** Non-default options shared by all nodes. */
   readonly options: Partial<Record<OptionName, OptionValue>>;
   readonly nodes: readonly NodeRecord[];
-  /** All nodes were up once: from here on ports and cluster id stay. */
+  /** True once all nodes have been up. The ports and cluster ID are fixed from then on. */
   readonly born: boolean;
   readonly state: 'running' | 'starting' | 'stopped' | 'failed';
   readonly supervisor: ProcessIdentity | null;
   /** Path of the supervisor's socket. */
   readonly control: string | null;
-  /** Its present or last run goes through proxies and takes faults. */
+  /** The current or most recent run used `--proxied`. */
   readonly proxied?: boolean;
-  /** Files written when ready, removed when stopped. */
+  /** Path of the `--ready-file`, which is removed when the cluster stops. */
   readonly readyFile: string | null;
   /**
-   * The folder of the cluster that this is a copy of, if that is there. Found out, not recorded.
+   * Directory of the original cluster, if this is a copy of one. Computed on read, never stored.
    */
   readonly copyOf?: string;
 }
@@ -65,11 +65,13 @@ export interface ClusterRecord {
 const recordPath = (home: string, name: string): string =>
   join(clusterDir(home, name), 'cluster.json');
 
-/** Also one that cannot be understood. */
+/** True if cluster.json exists, even if it is unreadable. */
 export const isRecorded = (home: string, name: string): boolean =>
   existsSync(recordPath(home, name));
 
-/** Null when there is none; CONFLICT when it cannot be understood. */
+/**
+ * Returns null if there is no record. Throws `CONFLICT` if it is damaged or has another version.
+ */
 export function readRecord(home: string, name: string): ClusterRecord | null {
   let text: string;
   try {
@@ -81,29 +83,29 @@ export function readRecord(home: string, name: string): ClusterRecord | null {
   try {
     const record = JSON.parse(text) as ClusterRecord;
     format = record.format;
-    if (READ_FORMATS.includes(record.format) && Array.isArray(record.nodes)) {
-      // a copied folder is the cluster of its own name
-      return asRead({ ...record, format: RECORD_FORMAT, name }, clusterDir(home, name));
+    if (format === RECORD_FORMAT && Array.isArray(record.nodes)) {
+      // The directory name overrides the stored name, which differs in a copy.
+      return asRead({ ...record, name }, clusterDir(home, name));
     }
   } catch {
-    // told below
+    // Reported below.
   }
-  throw notUnderstood(home, name, typeof format === 'number' && !READ_FORMATS.includes(format));
+  throw notUnderstood(home, name, typeof format === 'number' && format !== RECORD_FORMAT);
 }
 
 function notUnderstood(home: string, name: string, isOther: boolean): RkvError {
-  const giveUp = `to give the data up: rkv cluster down --wipe --name ${name}`;
+  const giveUp = `to delete the cluster and its data: rkv cluster down --wipe --name ${name}`;
   const path = recordPath(home, name);
   return isOther
-    ? new RkvError('CONFLICT', `${path} is of another version of rkv`, {
-        hint: `use that one; ${giveUp}`,
+    ? new RkvError('CONFLICT', `${path} was written by another version of rkv`, {
+        hint: `use that version; ${giveUp}`,
       })
-    : new RkvError('CONFLICT', `${path} is damaged; the data directories are as they were`, {
+    : new RkvError('CONFLICT', `${path} is damaged; the data directories were not modified`, {
         hint: `restore this file from a backup; ${giveUp}`,
       });
 }
 
-/** Null also for one that cannot be understood. */
+/** Like `readRecord`, but returns null instead of throwing. */
 export function readIfWhole(home: string, name: string): ClusterRecord | null {
   try {
     return readRecord(home, name);
@@ -112,7 +114,7 @@ export function readIfWhole(home: string, name: string): ClusterRecord | null {
   }
 }
 
-/** Of all local clusters. One that cannot be understood must not hide the others. */
+/** Reads the records of all local clusters, skipping unreadable ones. */
 export function readRecords(home: string): ClusterRecord[] {
   return clusterNames(home).flatMap((name) => readIfWhole(home, name) ?? []);
 }
@@ -123,7 +125,7 @@ export function writeRecord(home: string, record: ClusterRecord): Promise<void> 
   return replaceFile(recordPath(home, record.name), text);
 }
 
-/** The record of a cluster whose supervisor lives, else null. */
+/** Returns the record if the cluster's supervisor is alive, otherwise null. */
 export function readLive(home: string, name: string): ClusterRecord | null {
   const record = readRecord(home, name);
   return record !== null && isSupervised(record) ? record : null;
@@ -133,7 +135,6 @@ export function isSupervised(record: ClusterRecord): boolean {
   return record.supervisor !== null && isAlive(record.supervisor);
 }
 
-/** What to say when a command needs a running cluster. */
 export function noCluster(name: string): RkvError {
   return new RkvError('NO_CLUSTER', `no local cluster '${name}' is running`, {
     hint: `rkv cluster up --name ${name}`,

@@ -1,7 +1,4 @@
-/**
- * Removing what a cluster left behind: data of a start that never came up, processes, whole
- * clusters.
- */
+/** Cleans up failed bootstraps and orphaned processes, and deletes clusters. */
 import { readdir, rename, rm, rmdir } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { removeControl } from './control.js';
@@ -16,9 +13,8 @@ import { type ClusterRecord, isRecorded, isSupervised, readIfWhole } from './rec
 import { holdStores } from './stores.js';
 
 /**
- * Data directories that this cluster made, and no others: a directory given by --data-dir may be
- * anybody's, and only one that says so in its node.json is ours. Those that a copy of the home
- * names outside are its original's.
+ * Returns the data directories that are safe to delete: those whose node.json has this cluster's
+ * ID, since --data-dir can point anywhere. Excludes those that a copy shares with its original.
  */
 async function ownDirs(record: ClusterRecord): Promise<string[]> {
   const borrowed = borrowedDirs(record);
@@ -31,7 +27,7 @@ export async function removeNewData(record: ClusterRecord): Promise<void> {
   for (const dir of await ownDirs(record)) await rm(dir, { recursive: true, force: true });
 }
 
-/** Makes room for a new directory; what is left of the one before may be worth a look. */
+/** Renames a data directory to `NAME.lost`, keeping it for inspection. */
 export async function setAside(dataDir: string): Promise<void> {
   const before = await lostDirs(dataDir);
   let lost = `${dataDir}.lost`;
@@ -41,44 +37,43 @@ export async function setAside(dataDir: string): Promise<void> {
   });
 }
 
-/** Those that were set aside for this one. */
+/** Lists the directories that `archiveDataDir` created for this data directory. */
 async function lostDirs(dataDir: string): Promise<string[]> {
   const names = await readdir(dirname(dataDir)).catch(() => []);
   const lost = names.filter((name) => name.startsWith(`${basename(dataDir)}.lost`));
   return lost.map((name) => join(dirname(dataDir), name));
 }
 
-/** Before a new start: what a killed supervisor could not remove itself. */
+/** Does the cleanup that a killed supervisor could not do itself. */
 export async function removeRemains(plan: ClusterPlan): Promise<void> {
   if (plan.previous === null) return;
   await endOrphans(plan.previous);
   if (!plan.previous.born) await removeNewData(plan.previous);
 }
 
-/**
- * What a killed supervisor left running or lying about: nodes that it, or somebody, had paused, its
- * socket, and the file that says that the cluster is ready.
- */
+/** Removes what a killed supervisor left behind: suspended nodes, the socket and the ready file. */
 export async function endOrphans(record: ClusterRecord): Promise<void> {
   await endProcesses(record);
-  // one that ended in order has removed it, and the path may be another cluster's since
+  // After a clean stop the ready file is already gone, and another cluster may be using its path.
   if (record.supervisor !== null) await removeFiles([record.readyFile]);
   if (record.control !== null) await removeControl(record.control);
 }
 
 /**
- * Removes a cluster that nobody runs: processes, socket, data, records and logs. False: somebody
- * runs it or is about to, or it is gone already, and nothing was touched. Rejects with IN_USE when
- * it may run where its processes cannot be seen.
+ * Deletes a stopped cluster with its data, logs and orphaned processes.
+ *
+ * @returns False, without changing anything, if the cluster is running, starting or already gone.
+ * @throws {RkvError} `IN_USE` if it may be running in another container or on another machine.
  */
 export async function wipeCluster(home: string, name: string): Promise<boolean> {
   const lock = await lockToWipe(home, name);
   if (lock === null) return false;
   const folder = clusterDir(home, name);
   try {
-    // what was read before the lock may be another's by now
+    // Check again now that the lock is held.
     if (!isRecorded(home, name)) return false;
-    // Of a damaged one the lock has said that nobody runs it, and the stores will.
+    // If the record is damaged, the cluster lock and the store locks still protect a running
+    // cluster.
     const record = readIfWhole(home, name);
     if (record !== null && isSupervised(record)) return false;
     mustBeSeen(name, record?.supervisor ?? null);
@@ -95,7 +90,7 @@ export async function wipeCluster(home: string, name: string): Promise<boolean> 
   } finally {
     await lock.release();
   }
-  // stays when somebody has begun anew in it
+  // This fails harmlessly if a new cluster has already been started in the directory.
   await rmdir(folder).catch(() => undefined);
   return true;
 }

@@ -1,4 +1,4 @@
-/** configs/cluster.yaml: the words of a cluster file, each complaint with its line. */
+/** Parses a cluster file (see configs/cluster.yaml). */
 
 import { RkvError } from '../common/errors.js';
 import type { OptionsBuilder } from '../config/load.js';
@@ -14,7 +14,7 @@ import {
 } from '../config/yaml.js';
 import { doorsOf, type NodePorts, PORT_NAMES, portsAt } from './ports.js';
 
-/** null: by the cluster's base; 'auto': the system chooses. */
+/** Null derives the ports from the cluster's base port; 'auto' uses ephemeral ports. */
 export type PortsSpec = NodePorts | 'auto' | null;
 
 export interface NodeSpec {
@@ -35,7 +35,7 @@ const SHORT_OPTIONS = ['shards', 'replicas', 'engine'] as const;
 const FILE_KEYS = ['name', 'nodes', ...SHORT_OPTIONS, 'basePort', 'ports', 'dataDir', 'options'];
 const NODE_KEYS = ['id', 'labels', 'ports', 'dataDir'];
 
-/** What a cluster file says besides options. */
+/** The settings of a cluster file other than node options. */
 export interface ClusterFile {
   readonly name: string | undefined;
   readonly nodes: number | readonly NodeSpec[] | undefined;
@@ -44,7 +44,10 @@ export interface ClusterFile {
   readonly dataDir: string | undefined;
 }
 
-/** Options go to `draft`, the rest comes back. Rejects with USAGE, naming file and line. */
+/**
+ * Applies the file's options to `builder` and returns its other settings. Rejects with a `USAGE`
+ * error that gives the file and line.
+ */
 export async function readClusterFile(path: string, draft: OptionsBuilder): Promise<ClusterFile> {
   const map = await readYaml(path);
   rejectUnknownKeys(map, FILE_KEYS, path);
@@ -56,7 +59,7 @@ export async function readClusterFile(path: string, draft: OptionsBuilder): Prom
   if (options !== undefined && options.value !== null) putOptions(options, path, draft);
   const ports = map.get('ports');
   if (ports !== undefined && ports.value !== 'auto') {
-    throw new RkvError('USAGE', `${path}:${ports.line}: ports: only 'auto' is known here`);
+    throw new RkvError('USAGE', `${path}:${ports.line}: top-level ports must be 'auto'`);
   }
   return {
     name: textOf(map, 'name', path),
@@ -75,7 +78,10 @@ function putOptions(options: YamlNode, path: string, draft: OptionsBuilder): voi
   for (const [name, node] of options.value as ReadonlyMap<OptionName, YamlNode>) {
     const where = `${path}:${node.line}`;
     if (PER_NODE.includes(name)) {
-      throw new RkvError('USAGE', `${where}: ${name} differs from node to node: rkv sets it`);
+      throw new RkvError(
+        'USAGE',
+        `${where}: ${name} is set by rkv for each node; remove it from options`,
+      );
     }
     draft.setScalar(name, node.value, 'file', where);
   }
@@ -85,7 +91,7 @@ function nodesOfFile(node: YamlNode | undefined, path: string): ClusterFile['nod
   if (node === undefined) return undefined;
   if (typeof node.value === 'number') return node.value;
   if (!isList(node.value) || node.value.length === 0 || node.value.length > MAX_NODES) {
-    throw new RkvError('USAGE', `${path}:${node.line}: nodes is a number or a list of nodes`);
+    throw new RkvError('USAGE', `${path}:${node.line}: nodes must be a number or a list of nodes`);
   }
   const seen = new Set<number>();
   const doors = new Set<number>();
@@ -95,7 +101,10 @@ function nodesOfFile(node: YamlNode | undefined, path: string): ClusterFile['nod
     rejectUnknownKeys(entry.value, NODE_KEYS, path);
     const id = numberOf(entry.value, 'id', path) ?? seen.size + 1;
     if (!Number.isSafeInteger(id) || id < 1 || id > 65_535 || seen.has(id)) {
-      throw new RkvError('USAGE', `${where}: node ids are whole numbers, each once; not ${id}`);
+      throw new RkvError(
+        'USAGE',
+        `${where}: node IDs must be unique integers from 1 to 65535, got ${id}`,
+      );
     }
     seen.add(id);
     const labels = entry.value.get('labels');
@@ -104,7 +113,7 @@ function nodesOfFile(node: YamlNode | undefined, path: string): ClusterFile['nod
     if (own !== null && own !== 'auto') {
       for (const port of doorsOf(own)) {
         if (!doors.has(port)) doors.add(port);
-        else throw new RkvError('USAGE', `${path}:${ports?.line}: port ${port} is named twice`);
+        else throw new RkvError('USAGE', `${path}:${ports?.line}: port ${port} is listed twice`);
       }
     }
     return {
@@ -116,7 +125,7 @@ function nodesOfFile(node: YamlNode | undefined, path: string): ClusterFile['nod
   });
 }
 
-/** 'auto', the first of five neighbouring ports, or a map of doors. */
+/** Accepts 'auto', the first of five consecutive ports, or a map from listener name to port. */
 function portsOfYaml(node: YamlNode | undefined, path: string): PortsSpec {
   if (node === undefined || node.value === null) return null;
   const where = `${path}:${node.line}`;
@@ -125,14 +134,19 @@ function portsOfYaml(node: YamlNode | undefined, path: string): PortsSpec {
   if (node.value === 'auto') return 'auto';
   if (isPort(node.value)) return portsAt(node.value);
   if (!isMap(node.value)) {
-    throw new RkvError('USAGE', `${where}: ports is 'auto', a number or {grpc: 7410, peer: 7413}`);
+    throw new RkvError(
+      'USAGE',
+      `${where}: ports must be 'auto', a number or a map like {grpc: 7410, peer: 7413}`,
+    );
   }
   rejectUnknownKeys(node.value, PORT_NAMES, path);
   const grpc = node.value.get('grpc')?.value;
-  if (!isPort(grpc)) throw new RkvError('USAGE', `${where}: ports needs grpc, a port number`);
+  if (!isPort(grpc))
+    throw new RkvError('USAGE', `${where}: ports.grpc must be set to a port number`);
   const ports: Record<string, number> = { ...portsAt(grpc) };
   for (const [door, entry] of node.value) {
-    if (!isPort(entry.value)) throw new RkvError('USAGE', `${path}:${entry.line}: no port number`);
+    if (!isPort(entry.value))
+      throw new RkvError('USAGE', `${path}:${entry.line}: invalid port number`);
     ports[door] = entry.value;
   }
   return ports as unknown as NodePorts;
@@ -143,7 +157,7 @@ function textOf(map: YamlMap, key: string, path: string): string | undefined {
   if (node === undefined || node.value === null) return undefined;
   if (typeof node.value === 'string' && node.value !== '') return node.value;
   if (typeof node.value === 'number') return String(node.value);
-  throw new RkvError('USAGE', `${path}:${node.line}: ${key} must be a text`);
+  throw new RkvError('USAGE', `${path}:${node.line}: ${key} must be a string`);
 }
 
 function numberOf(map: YamlMap, key: string, path: string): number | undefined {

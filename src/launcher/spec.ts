@@ -1,6 +1,6 @@
 /**
- * What a local cluster should be: from a file (configs/cluster.yaml), the environment and flags, in
- * this order of strength. What a running or recorded cluster already is comes later (plan.ts).
+ * The desired configuration of a local cluster. Flags override the environment, which overrides the
+ * cluster file. plan.ts reconciles the spec with an existing cluster.
  */
 
 import { RkvError } from '../common/errors.js';
@@ -22,16 +22,16 @@ import {
 export interface ClusterSpec {
   readonly name: string;
   readonly nodes: readonly NodeSpec[];
-  /** Resolved for any node; the rows that differ between nodes are at their defaults. */
+  /** Options shared by all nodes. Per-node options keep their defaults. */
   readonly options: Options;
-  /** Options that somebody named: what a recorded cluster must agree with. */
+  /** Options that the user set. Only these are compared with an existing cluster. */
   readonly named: readonly OptionName[];
-  /** What somebody has said of the nodes: nothing, how many, or each of them. */
+  /** Whether the user gave a node count, a node list, or neither. */
   readonly nodesNamed: false | 'count' | 'list';
   readonly basePort: number | null;
-  /** Folder of the nodes' data directories; null: in the cluster's own. */
+  /** Parent of the nodes' data directories. Null means the cluster directory. */
   readonly dataDir: string | null;
-  /** Sentences for the person who asked. */
+  /** Warnings to show to the user. */
   readonly notes: readonly string[];
 }
 
@@ -47,7 +47,7 @@ export interface SpecFlags {
 }
 
 export const DEFAULT_NODES = 3;
-/** Rejects with USAGE (file and line, variable or flag), CONFLICT (factor above the nodes). */
+/** Rejects with `USAGE` for invalid input, or `CONFLICT` if there are more replicas than nodes. */
 export async function loadClusterSpec(sources: {
   readonly file?: string | undefined;
   readonly env: Environment;
@@ -78,7 +78,7 @@ export async function loadClusterSpec(sources: {
     dataDir: flags.dataDir ?? file?.dataDir ?? null,
     notes,
   };
-  // A recorded cluster may have more nodes than a new one gets without a word.
+  // Without an explicit count, defer the check: an existing cluster may exceed the default size.
   if (nodesNamed !== false) mustHoldReplicas(spec);
   return spec;
 }
@@ -100,10 +100,10 @@ function nodesOf(flags: SpecFlags, file: ClusterFile | null): NodeSpec[] {
     );
   }
   if (flags.ports !== undefined && flags.ports !== 'auto') {
-    throw new RkvError('USAGE', `--ports: only 'auto' is known, not '${flags.ports}'`);
+    throw new RkvError('USAGE', `--ports must be 'auto', not '${flags.ports}'`);
   }
   if (flags.ports === 'auto' && flags.basePort !== undefined) {
-    throw new RkvError('USAGE', '--ports auto and --base-port contradict each other');
+    throw new RkvError('USAGE', '--ports auto cannot be combined with --base-port');
   }
   const auto = flags.ports === 'auto' || (file?.ports === 'auto' && flags.basePort === undefined);
   const ports: PortsSpec = auto ? 'auto' : null;
@@ -112,10 +112,7 @@ function nodesOf(flags: SpecFlags, file: ClusterFile | null): NodeSpec[] {
   }
   const count = flags.nodes ?? (listed as number | undefined) ?? DEFAULT_NODES;
   if (!Number.isSafeInteger(count) || count < 1 || count > MAX_NODES) {
-    throw new RkvError(
-      'USAGE',
-      `nodes must be a whole number from 1 to ${MAX_NODES}, not ${count}`,
-    );
+    throw new RkvError('USAGE', `nodes must be an integer from 1 to ${MAX_NODES}, not ${count}`);
   }
   return Array.from({ length: count }, (_, index) => ({
     id: index + 1,
@@ -125,23 +122,25 @@ function nodesOf(flags: SpecFlags, file: ClusterFile | null): NodeSpec[] {
   }));
 }
 
-/** A factor that was asked for must fit the nodes. Throws CONFLICT. */
+/** Throws `CONFLICT` if an explicit replication factor exceeds the node count. */
 export function mustHoldReplicas({ nodes, named, options: { replicas } }: ClusterSpec): void {
   if (replicas <= nodes.length || !named.includes('replicas')) return;
-  const words = `replication factor ${replicas} needs as many nodes; there are ${nodes.length}`;
+  const words =
+    `replication factor ${replicas} exceeds the node count (${nodes.length}); add nodes or ` +
+    'lower --replicas';
   throw new RkvError('CONFLICT', words);
 }
 
 /**
- * A factor that nobody asked for stays as it is: with fewer nodes there are fewer replicas, until
- * the cluster has grown.
+ * The default replication factor may exceed the node count. Shards then have fewer replicas until
+ * the cluster grows, which deserves a warning.
  */
 function notesOn(draft: OptionsBuilder, nodes: number): string[] {
   const asked = draft.origins.replicas !== 'default';
   if (asked || nodes === 1 || Number(draft.value('replicas')) <= nodes) return [];
   return [
-    `${nodes} nodes: replication factor 1, so each shard is on one node only ` +
-      'and is gone while that node is down; three nodes survive the loss of one.',
+    `${nodes} nodes: using replication factor 1, so a shard is unavailable while its node is ` +
+      'down. Use three nodes to tolerate one failure.',
   ];
 }
 
@@ -154,12 +153,12 @@ function mustFitBase(nodes: readonly NodeSpec[], basePort: number | null): void 
   }
   const beyond = nodes.find((node) => node.ports === null && node.id > MAX_NODES_PER_BASE);
   if (beyond === undefined) return;
-  throw new RkvError('USAGE', `at most ${MAX_NODES_PER_BASE} nodes fit one base port`, {
+  throw new RkvError('USAGE', `a base port supports at most ${MAX_NODES_PER_BASE} nodes`, {
     hint: '--ports auto',
   });
 }
 
-/** Options of a spec that are not at their defaults, for the record. */
+/** Returns the shared options that differ from their defaults, for the cluster record. */
 export function changedOptions(options: Options): Partial<Record<OptionName, OptionValue>> {
   const changed: Partial<Record<OptionName, OptionValue>> = {};
   for (const name of OPTION_NAMES) {

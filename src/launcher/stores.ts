@@ -1,14 +1,10 @@
-/**
- * The stores of a cluster's nodes, locked before anything of theirs is deleted or the cluster is
- * taken over: their locks are seen from other containers and machines, where pids say nothing.
- */
 import { join } from 'node:path';
 import { RkvError } from '../common/errors.js';
 import { checkLiveness } from '../common/lockfile.js';
 import { endProcesses } from './processes.js';
 import type { ClusterRecord } from './record.js';
 
-/** Nodes whose supervisor was killed a moment ago end by themselves. */
+/** Time allowed for nodes to exit on their own after their supervisor is killed. */
 const ENDING_MS = 2000;
 const LOOK_AGAIN_MS = 50;
 
@@ -16,7 +12,7 @@ export interface HeldStores {
   release(): Promise<void>;
 }
 
-/** Keeps all nodes off these data directories. Rejects with IN_USE when one of them runs. */
+/** Locks the stores in these data directories. Rejects with `IN_USE` if a node holds one. */
 export async function holdStores(cluster: string, dirs: readonly string[]): Promise<HeldStores> {
   const { lockStore } = await import('../storage/engine/store-lock.js');
   const held: HeldStores[] = [];
@@ -42,8 +38,8 @@ export async function holdStores(cluster: string, dirs: readonly string[]): Prom
 }
 
 /**
- * Before a cluster that its supervisor did not stop is taken for stopped. Rejects with IN_USE when
- * a node of it runs where it is not seen; those that are seen have outlived it and are ended.
+ * After an unclean supervisor exit, kills orphaned nodes and checks that their stores are unlocked.
+ * Rejects with `IN_USE` if a node is running in another container or on another machine.
  */
 export async function mustBeLeft(record: ClusterRecord): Promise<void> {
   if (record.supervisor === null || checkLiveness(record.supervisor) === 'alive') return;
@@ -55,11 +51,11 @@ export async function mustBeLeft(record: ClusterRecord): Promise<void> {
 export function runsElsewhere(cluster: string, why: string): RkvError {
   return new RkvError(
     'IN_USE',
-    `cluster '${cluster}' may run in another container or on another machine: ${why}`,
+    `cluster '${cluster}' may be running in another container or on another machine: ${why}`,
     {
       hint:
-        `rkv cluster down --name ${cluster} where it runs; if that place is gone: ` +
-        `rkv cluster up -d --name ${cluster}, then down`,
+        `rkv cluster down --name ${cluster} on that host; if the host is gone: rkv cluster ` +
+        `up -d --name ${cluster}, then down`,
     },
   );
 }

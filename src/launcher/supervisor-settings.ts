@@ -1,4 +1,3 @@
-/** What a supervisor is given, and what it tells while its cluster comes up. */
 import type { Program } from './child.js';
 import type { ClusterPlan } from './plan.js';
 import type { nextNodeOf, Probe } from './probe.js';
@@ -7,13 +6,13 @@ export type Progress =
   | { readonly kind: 'starting'; readonly nodes: number }
   | { readonly kind: 'node-up'; readonly node: number; readonly up: number; readonly of: number }
   | { readonly kind: 'probing'; readonly shards: number }
-  | { readonly kind: 'ports-lost'; readonly message: string };
+  | { readonly kind: 'port-conflict'; readonly message: string };
 
 export interface SupervisorSettings {
   readonly plan: ClusterPlan;
   readonly program: Program;
   readonly probe?: Probe;
-  /** The id that the cluster gives its next node. */
+  /** Fetches the ID for a new node. Tests replace it. */
   readonly nextNode?: typeof nextNodeOf;
   readonly onProgress?: (progress: Progress) => void;
 }

@@ -1,8 +1,7 @@
 /**
- * The supervisor of one local cluster: starts its nodes, proves that they serve, restarts them,
- * answers the control socket, and stops all of them in order. Lives in the process of a foreground
- * `cluster up`, or in a detached one; its death closes the children's IPC channels, and so ends
- * them.
+ * Supervises a local cluster: starts the nodes, checks readiness, restarts crashed nodes and serves
+ * the control socket. It runs inside a foreground `cluster up` or as a detached process. If it
+ * dies, the nodes see their IPC channels close and exit.
  */
 import { randomUUID } from 'node:crypto';
 import { RkvError } from '../common/errors.js';
@@ -49,7 +48,7 @@ export class Supervisor {
   #changing: Promise<void> = Promise.resolve();
   #started: Promise<void> = Promise.resolve();
   #stopping: Promise<void> | null = null;
-  /** By node: the last job that gave it a new disk. */
+  /** The most recent replace job handled for each node ID. */
   readonly #renewedFor = new Map<number, number>();
   #announceEnd!: () => void;
   /** Resolves when everything has stopped, by `stop` or by a control request. */
@@ -73,8 +72,8 @@ export class Supervisor {
   }
 
   /**
-   * Resolves when every shard has served a write and a read through every node. Rejects with the
-   * reason, everything stopped: IN_USE, PORT_TAKEN, NOT_READY, or a node's own error.
+   * Starts the cluster and resolves when it is ready. On failure, stops all nodes and rejects with
+   * `IN_USE`, `PORT_TAKEN`, `NOT_READY` or a node's own error.
    */
   start(): Promise<void> {
     this.#started = this.#start();
@@ -95,7 +94,8 @@ export class Supervisor {
       this.#spawn = await loadSpawn();
       this.#door = await openControl((request) => this.#answer(request));
       if (this.#stopping !== null) {
-        // the last steps were taken without it, and the record has its end
+        // Shutdown ran before the control server existed, so close it here and leave the record
+        // alone.
         await this.#door.close();
         throw stopped(this.#plan.name);
       }
@@ -119,18 +119,18 @@ export class Supervisor {
     return viewOf(this.#plan.home, this.#record, this.#nodes);
   }
 
-  /** Stops all nodes in order; data stays. A second call waits for the first. */
+  /** Stops all nodes gracefully and keeps their data. Idempotent. */
   stop(): Promise<void> {
     this.#stopping ??= this.#shutDown('stopped');
     return this.#stopping;
   }
 
-  /** Answers to control requests have left; the process may exit. */
+  /** Resolves when pending control responses have been written, so that the process can exit. */
   async settled(): Promise<void> {
     await this.#door?.settled();
   }
 
-  /** Kills what has not stopped yet: for the second Ctrl-C. */
+  /** Sends SIGKILL to all nodes. Used on the second Ctrl-C. */
   killAll(): void {
     for (const node of this.#nodes) node.child?.signal('SIGKILL');
   }
@@ -151,10 +151,10 @@ export class Supervisor {
         if (!(error instanceof RkvError) || error.code !== 'PORT_TAKEN') throw error;
         lost = error;
         await this.#undoLayout();
-        this.#onProgress({ kind: 'ports-lost', message: error.message });
+        this.#onProgress({ kind: 'port-conflict', message: error.message });
       }
     }
-    throw lost ?? new RkvError('PORT_TAKEN', 'no range of ports is free', { hint: '--ports auto' });
+    throw lost ?? new RkvError('PORT_TAKEN', 'no free port range found', { hint: '--ports auto' });
   }
 
   async #startLayout(ports: readonly NodePorts[], deadline: number): Promise<void> {
@@ -185,9 +185,7 @@ export class Supervisor {
     await this.#put({ born: true });
   }
 
-  /**
-   * A layout whose ports were lost leaves nothing behind; of a born cluster only the processes go.
-   */
+  /** Stops the nodes after a port conflict. For a new cluster, also discards its data and ID. */
   async #undoLayout(): Promise<void> {
     await this.#stopNodes();
     this.#nodes = [];
@@ -231,7 +229,9 @@ export class Supervisor {
     this.#put({ nodes }).catch(ignore);
   }
 
-  /** Of `needed` no node may fail meanwhile. */
+  /**
+   * Waits for the readiness probe. Rejects if a `required` node fails or the cluster is stopped.
+   */
   async #mustServe(deadline: number, needed: readonly SupervisedNode[]): Promise<void> {
     this.#onProgress({ kind: 'probing', shards: optionsOf(this.#plan).shards });
     const { name } = this.#plan;
@@ -264,14 +264,14 @@ export class Supervisor {
         return this.#changeNodes(() => this.#add(request.labels, request.timeoutMs));
       case 'forget':
         return this.#changeNodes(() => this.#forget(request.node));
-      case 'renew':
+      case 'replace':
         return this.#changeNodes(() => this.#renew(request.node, request.job));
     }
   }
 
   async #waitReady(timeoutMs: number): Promise<void> {
     const deadline = performance.now() + timeoutMs;
-    await within(this.#started, deadline, () => 'not ready in time: it is still starting');
+    await within(this.#started, deadline, () => 'not ready in time: the cluster is still starting');
     const wanted = this.#nodes.filter(({ state }) => state.kind !== 'down');
     await allAnswered(wanted, deadline, () => true);
     await this.#mustServe(deadline, []);
@@ -284,7 +284,9 @@ export class Supervisor {
     await restartInTurn(nodes, deadline, (started) => this.#mustServe(deadline, started));
   }
 
-  /** One after the other: a new node needs an id and ports of its own, a shard its majority. */
+  /**
+   * Serializes node operations: concurrent ones could pick the same ID or ports, or break a quorum.
+   */
   #changeNodes(change: () => Promise<void>): Promise<ClusterView> {
     const done = this.#changing.then(change);
     this.#changing = done.catch(ignore);
@@ -292,7 +294,8 @@ export class Supervisor {
   }
 
   /**
-   * One that comes up late stays, for the next call to wait for; who cannot come leaves nothing.
+   * Adds a node. After a timeout it is kept, so that a retry reuses it; after a failure it is
+   * removed.
    */
   async #add(labels: Readonly<Record<string, string>>, timeoutMs: number): Promise<void> {
     const deadline = performance.now() + timeoutMs;
@@ -307,7 +310,7 @@ export class Supervisor {
     this.#nodes = [...without(this.#nodes, id), node];
     try {
       node.start();
-      await within(node.whenUp(), deadline, () => `node ${id} is not ready in time`);
+      await within(node.whenUp(), deadline, () => `node ${id} was not ready in time`);
     } catch (error) {
       if (node.state.kind === 'failed') await this.#forget(id);
       throw error;
@@ -315,7 +318,7 @@ export class Supervisor {
     await this.#mustServe(deadline, [node]);
   }
 
-  /** The cluster has no such node any more: its process ends, its directory goes. */
+  /** Stops a node that is not a cluster member and deletes its data directory. */
   async #forget(id: number): Promise<void> {
     const node = this.#nodeOf(id);
     await node.stop();
@@ -326,10 +329,12 @@ export class Supervisor {
     await removeNewData({ ...this.#record, nodes: gone });
   }
 
-  /** It comes by itself from here on, as soon as the cluster has forgotten its old disk. */
+  /**
+   * Restarts a node with an empty directory. It rejoins once its old replicas have been removed.
+   */
   async #renew(id: number, job: number): Promise<void> {
     const before = this.#nodeOf(id);
-    // The cluster may have let the new disk in already: another one would be refused.
+    // Do not repeat this for the same job: the cluster admits only one replacement disk.
     if (this.#renewedFor.get(id) === job && before.goesOn) return;
     await before.stop();
     await this.#put({ nodes: renewed(this.#record.nodes, id) });
@@ -348,9 +353,9 @@ export class Supervisor {
     throw new RkvError('NOT_FOUND', `cluster '${this.#plan.name}' has no node ${id}`);
   }
 
-  /** Never rejects: who waits for the end must hear of it, whatever could not be done. */
+  /** Never rejects, so that `ended` resolves even if a cleanup step fails. */
   async #shutDown(state: 'stopped' | 'failed'): Promise<void> {
-    // without the lock nothing was begun, and the record is another's
+    // Without the lock, nothing was started and the record belongs to another process.
     if (this.#lock !== null) await this.#takeLastSteps(state);
     this.#announceEnd();
   }
@@ -358,7 +363,7 @@ export class Supervisor {
   #takeLastSteps(state: 'stopped' | 'failed'): Promise<void> {
     return takeAll({
       'stopping the nodes': () => this.#stopNodes(),
-      // a first start that failed leaves its logs to read, and nothing to stumble over
+      // After a failed bootstrap, keep the logs but remove data that would block the next attempt.
       'removing new data': () =>
         state === 'failed' && !this.#record.born && removeNewData(this.#record),
       'removing the ready file': () => removeFiles([...this.#readyFiles]),
@@ -368,7 +373,7 @@ export class Supervisor {
     });
   }
 
-  /** All at once: none of them has anybody left to hand over to. */
+  /** Stops all nodes concurrently, since there is no node left to transfer leadership to. */
   async #stopNodes(): Promise<void> {
     this.#faults.heal();
     await Promise.all(this.#nodes.map((node) => node.stop()));
@@ -376,7 +381,7 @@ export class Supervisor {
     this.#proxies = null;
   }
 
-  /** Changes the record; writes are in the order of the changes. */
+  /** Updates the record and persists it. Writes are serialized. */
   #put(changes: Partial<ClusterRecord>): Promise<void> {
     this.#record = { ...this.#record, ...changes };
     this.#writing = this.#writing

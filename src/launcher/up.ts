@@ -1,4 +1,7 @@
-/** `cluster up`: find out what is there, plan, start (here or detached), and wait for the proof. */
+/**
+ * Implements `cluster up`: starts a supervisor, in this process or detached, and waits for
+ * readiness.
+ */
 import { openSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { type ErrorCode, isErrorCode, RkvError, toRkvError } from '../common/errors.js';
@@ -28,20 +31,20 @@ export interface UpRequest extends PlanSettings {
 }
 
 export type UpResult =
-  /** It was running already, with this shape. */
+  /** A cluster that matches the spec was already running. */
   | { readonly kind: 'was-running'; readonly view: ClusterView }
-  /** It runs in the background. */
+  /** The supervisor runs in the background. */
   | { readonly kind: 'detached'; readonly view: ClusterView }
-  /** It runs in this process, until `ended` resolves with the process's exit code. */
+  /** The supervisor runs in this process. `ended` resolves with the exit code when it stops. */
   | {
       readonly kind: 'foreground';
       readonly view: ClusterView;
       readonly ended: Promise<number>;
-      /** Stops it in order. */
+      /** Stops the cluster gracefully. */
       readonly stop: () => Promise<void>;
     };
 
-/** What a detached supervisor says to the `up` that started it, over its IPC channel. */
+/** IPC messages from a detached supervisor to the `up` command that spawned it. */
 export type SupervisorReport =
   | { readonly kind: 'progress'; readonly progress: Progress }
   | { readonly kind: 'ready'; readonly view: ClusterView }
@@ -75,8 +78,8 @@ export async function up(request: UpRequest): Promise<UpResult> {
 const LOOK_AGAIN_MS = 25;
 
 /**
- * The record of another `up` of the same moment: it has the lock, and writes who it is a little
- * later. Null: nobody has the lock, so something else was in use.
+ * Waits for a concurrent `up` that won the lock to write its record. Returns null on timeout, or if
+ * the lock is free, in which case the `IN_USE` error had another cause.
  */
 async function whoWasFaster({ home, spec, waitMs }: UpRequest): Promise<ClusterRecord | null> {
   const deadline = performance.now() + waitMs;
@@ -92,7 +95,7 @@ async function whoWasFaster({ home, spec, waitMs }: UpRequest): Promise<ClusterR
 async function alreadyUp(record: ClusterRecord, request: UpRequest): Promise<UpResult> {
   mustHaveShape(record, request.spec);
   if (request.proxied === true && record.proxied !== true) {
-    throw new RkvError('CONFLICT', `cluster '${record.name}' runs without proxies`, {
+    throw new RkvError('CONFLICT', `cluster '${record.name}' is already running without proxies`, {
       hint: `rkv cluster down --name ${record.name}, then up --proxied --name ${record.name}`,
     });
   }
@@ -125,13 +128,13 @@ async function upHere(plan: ClusterPlan, request: UpRequest): Promise<UpResult> 
 }
 
 interface Signalled {
-  /** The exit code of the first signal; null: none has come. */
+  /** Returns the exit code for the first signal received, or null if there was none. */
   (): number | null;
-  /** From here on signals do what they do by themselves. */
+  /** Restores the default signal handling. */
   ignore(): void;
 }
 
-/** The first signal stops in order, the second kills. */
+/** The first signal stops the nodes gracefully; the second kills them. */
 function stopOnSignal(supervisor: Supervisor): Signalled {
   let first: number | null = null;
   const listeners = Object.entries(TERMINATION_SIGNALS).map(([signal, code]) => {
@@ -150,7 +153,7 @@ function stopOnSignal(supervisor: Supervisor): Signalled {
   });
 }
 
-/** The words of the hidden command that runs a detached supervisor. */
+/** The hidden command that runs a detached supervisor. */
 export const SUPERVISE_WORDS = ['cluster', 'supervise'] as const;
 
 async function upDetached(plan: ClusterPlan, request: UpRequest): Promise<UpResult> {
@@ -172,7 +175,7 @@ async function upDetached(plan: ClusterPlan, request: UpRequest): Promise<UpResu
     cleanup: false,
   });
   const gone = supervisor.then((): never => {
-    throw new RkvError('INTERNAL', 'the supervisor ended without a word', {
+    throw new RkvError('INTERNAL', 'the supervisor exited unexpectedly', {
       hint: `see ${join(folder, 'supervisor.log')}`,
     });
   });
@@ -194,7 +197,7 @@ async function upDetached(plan: ClusterPlan, request: UpRequest): Promise<UpResu
   });
   supervisor.send(plan as never);
   const view = await Promise.race([said, gone]);
-  // what is left of this process must not keep the supervisor's channel, nor wait for its end
+  // Let this process exit while the supervisor keeps running.
   supervisor.disconnect();
   supervisor.unref();
   return { kind: 'detached', view };
@@ -206,8 +209,9 @@ function errorOf(report: Extract<SupervisorReport, { kind: 'failed' }>): RkvErro
 }
 
 /**
- * The body of the detached supervisor: takes its plan from the channel, reports, and stays. The
- * channel's end before the report means that `up` was interrupted: everything is stopped again.
+ * Main function of a detached supervisor. Receives the plan over IPC, runs the cluster and returns
+ * the exit code. If the channel closes during startup, `up` was interrupted, so the cluster is
+ * stopped.
  */
 export async function supervise(program: Program, probe?: Probe): Promise<number> {
   const plan = await new Promise<ClusterPlan>((resolve) => {

@@ -1,4 +1,4 @@
-/** `cluster status`: the shape of the CLI contract, from a live supervisor or from the record. */
+/** Builds the output of `cluster status` from a live supervisor or from the cluster record. */
 import { isAlive, type ProcessIdentity } from '../common/lockfile.js';
 import type { Addresses } from '../common/status.js';
 import { clusterDir } from './home.js';
@@ -13,7 +13,7 @@ export interface NodeView {
   readonly lastExit: LastExit | null;
   readonly addresses: Addresses;
   readonly log: string;
-  /** Present when the node has failed: why. */
+  /** The error message, if the node has failed. */
   readonly reason?: string;
 }
 
@@ -22,7 +22,7 @@ export interface ClusterView {
   readonly dir: string;
   readonly state: 'running' | 'starting' | 'stopped' | 'failed';
   readonly supervisor: { readonly pid: number } | null;
-  /** Present when its nodes reach each other through proxies and take faults. */
+  /** Set if the cluster was started with `--proxied`. */
   readonly proxied?: boolean;
   readonly nodes: readonly NodeView[];
 }
@@ -46,14 +46,14 @@ export function viewOf(
   };
 }
 
-/** A cluster that nobody runs, or whose supervisor cannot be asked: by what it has written. */
+/** Builds the view from the record alone, for a stopped or unresponsive supervisor. */
 export function recordedView(home: string, record: ClusterRecord): ClusterView {
   const view = viewOf(home, record, []);
   if (isSupervised(record)) {
     const nodes = view.nodes.map((node, index) => runningNode(node, record.nodes[index]?.process));
     return { ...view, nodes };
   }
-  // a supervisor that was killed could not write that it is gone
+  // A killed supervisor leaves a stale state in the record.
   const state = record.state === 'failed' ? 'failed' : 'stopped';
   return { ...view, state, supervisor: null };
 }
@@ -86,7 +86,7 @@ function stoppedNode(entry: NodeRecord): NodeView {
   };
 }
 
-/** Where the node was, or will be. */
+/** Returns the last reported addresses, or derives them from the assigned ports. */
 function addressesOf(entry: NodeRecord): Addresses {
   if (entry.addresses !== null) return entry.addresses;
   const at = (port: number | undefined): string | null =>

@@ -1,7 +1,6 @@
-/** Waiting with an end, told in words. */
 import { RkvError } from '../common/errors.js';
 
-/** `work`, or NOT_READY with `why` when `deadline` (of performance.now) comes first. */
+/** Awaits `work`, rejecting with `NOT_READY` at `deadline` (a `performance.now()` time). */
 export async function within<T>(work: Promise<T>, deadline: number, why: () => string): Promise<T> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<never>((_, reject) => {

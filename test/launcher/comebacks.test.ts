@@ -33,7 +33,7 @@ it('none at the first, two minutes when it comes back by itself, less when asked
   expect(asked).toBeLessThanOrEqual(5000);
 
   const record = readRecord(home.path, 't') ?? expect.fail('no record');
-  await askControl(record, { op: 'renew', node: 1, job: 7 });
+  await askControl(record, { op: 'replace', node: 1, job: 7 });
   await waitFor(home.cluster, 10_000);
   expect(await waits()).toEqual([0, PORT_WAIT_MS, asked, PORT_WAIT_MS]);
 

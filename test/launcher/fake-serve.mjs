@@ -31,7 +31,7 @@ process.on('message', (message) => {
   writeFileSync(join(dir, `${name}.new`), JSON.stringify(order));
   renameSync(join(dir, `${name}.new`), join(dir, name));
   orders += 1;
-  void report({ kind: 'obeyed', order: message.order, hits: { disk: orders, clock: orders * 10 } });
+  void report({ kind: 'ack', order: message.order, hits: { disk: orders, clock: orders * 10 } });
 });
 
 mkdirSync(dir, { recursive: true });

@@ -100,7 +100,7 @@ describe('a cluster that was up', () => {
     await waitUntil('it to fail', async () => (await statesOf())[0] === 'failed');
     expect(existsSync(dir)).toBe(false);
     const record = readRecord(home.path, 't') ?? expect.fail('no record');
-    await askControl(record, { op: 'renew', node: 1, job: 7 });
+    await askControl(record, { op: 'replace', node: 1, job: 7 });
     await waitUntil('its new disk', async () => (await statesOf())[0] === 'up');
     expect(await readFile(home.folder('node-1.log'), 'utf8')).toMatch(/ --join=\S+ \S+\n$/);
     // From then on it has data to lose.

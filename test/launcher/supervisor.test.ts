@@ -243,7 +243,7 @@ describe('ports', () => {
     // remove
     await writeFile(home.folder('node-1', 'node.json'), '{"clusterId":"somebody else"}');
     await home.up({ nodes: 2, ports: 'auto' });
-    expect(home.progress.map(({ kind }) => kind)).toContain('ports-lost');
+    expect(home.progress.map(({ kind }) => kind)).toContain('port-conflict');
     expect(await home.startsOf(1)).toBe(2);
     expect(await home.startsOf(2)).toBe(1);
   });

@@ -11,7 +11,7 @@ export function takeOrders(board: FaultBoard, dialPeers: Map<NodeId, string>): v
     else if (message.kind === 'dial-peers') {
       for (const [peer, address] of parseBootstrap(message.list)) dialPeers.set(peer, address);
     } else return;
-    const report: ChildReport = { kind: 'obeyed', requestId: message.requestId, hits: board.hits };
+    const report: ChildReport = { kind: 'ack', requestId: message.requestId, hits: board.hits };
     process.send?.(report, undefined, undefined, () => undefined);
   });
 }
