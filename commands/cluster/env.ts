@@ -5,11 +5,11 @@ export default class ClusterEnv extends ClusterCommand<typeof ClusterEnv> {
   static override examples = ['eval "$(<%= config.bin %> cluster env --name five)"'];
 
   async run(): Promise<void> {
-    const { environmentOf, statusOf } = await import('../../src/launcher/local.js');
-    const { noCluster } = await import('../../src/launcher/record.js');
-    const view = await statusOf(this.cluster);
-    if (view.supervisor === null) throw noCluster(view.name);
-    const environment = environmentOf(view);
+    const { clusterEnvironment, clusterStatus } = await import('../../src/launcher/local.js');
+    const { noClusterError } = await import('../../src/launcher/record.js');
+    const view = await clusterStatus(this.cluster);
+    if (view.supervisor === null) throw noClusterError(view.name);
+    const environment = clusterEnvironment(view);
     await this.print(environment, {
       text: () =>
         Object.entries(environment)

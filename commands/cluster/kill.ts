@@ -17,9 +17,9 @@ export default class ClusterKill extends ClusterCommand<typeof ClusterKill> {
   };
 
   async run(): Promise<void> {
-    const { killNode, mustSignal } = await import('../../src/launcher/local.js');
+    const { killNode, parseSignal } = await import('../../src/launcher/local.js');
     const { signal, respawn } = this.flags;
     const node = this.parseNodeId(this.args.node);
-    await this.printView(await killNode(this.cluster, node, mustSignal(signal), respawn));
+    await this.printView(await killNode(this.cluster, node, parseSignal(signal), respawn));
   }
 }

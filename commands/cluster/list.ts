@@ -5,8 +5,8 @@ export default class ClusterList extends BaseCommand<typeof ClusterList> {
   static override summary = 'List local clusters';
 
   async run(): Promise<void> {
-    const { listAll } = await import('../../src/launcher/local.js');
-    const clusters = await listAll(rkvHome());
+    const { listClusters } = await import('../../src/launcher/local.js');
+    const clusters = await listClusters(rkvHome());
     const table = await this.table();
     const rows = clusters.map(({ name, state, nodes, dir }) => {
       const up = nodes.filter((node) => node.state === 'up').length;

@@ -11,9 +11,9 @@ export default class ClusterLogs extends ClusterCommand<typeof ClusterLogs> {
   };
 
   async run(): Promise<void> {
-    const { statusOf } = await import('../../src/launcher/local.js');
+    const { clusterStatus } = await import('../../src/launcher/local.js');
     const { followLogs, logSources, printLogs } = await import('../../src/launcher/logs.js');
-    const sources = logSources(await statusOf(this.cluster), this.args.node);
+    const sources = logSources(await clusterStatus(this.cluster), this.args.node);
     // A label would make the line invalid JSON, and JSON lines already identify their node.
     const omitLabel = sources.length === 1 || this.structured;
     const write = (label: string, line: string): Promise<void> =>

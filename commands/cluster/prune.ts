@@ -15,12 +15,12 @@ export default class ClusterPrune extends BaseCommand<typeof ClusterPrune> {
   };
 
   async run(): Promise<void> {
-    const { leftClusters, prune } = await import('../../src/launcher/local.js');
+    const { stoppedClusters, prune } = await import('../../src/launcher/local.js');
     const home = rkvHome();
-    const found = leftClusters(home);
+    const found = stoppedClusters(home);
     const confirmed = !this.flags['dry-run'] && (found.length === 0 || (await this.confirm(found)));
     // Delete only the confirmed clusters, even if others have stopped since the prompt.
-    const { removed, refusal } = confirmed
+    const { removed, firstError } = confirmed
       ? await prune(home, found)
       : { removed: [], refusal: null };
     const outcome = (name: string): string => {
@@ -31,7 +31,7 @@ export default class ClusterPrune extends BaseCommand<typeof ClusterPrune> {
       { removed, found },
       { text: () => found.map((name) => `${outcome(name)} ${name}\n`).join('') },
     );
-    if (refusal !== null) throw refusal;
+    if (firstError !== null) throw firstError;
   }
 
   /** Prompts if stdin is a terminal, regardless of the output format. */

@@ -7,7 +7,7 @@ export default class ClusterStatus extends ClusterCommand<typeof ClusterStatus> 
     'status" or "rkv health" to check shard availability.';
 
   async run(): Promise<void> {
-    const { statusOf } = await import('../../src/launcher/local.js');
-    await this.printView(await statusOf(this.cluster));
+    const { clusterStatus } = await import('../../src/launcher/local.js');
+    await this.printView(await clusterStatus(this.cluster));
   }
 }

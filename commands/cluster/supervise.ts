@@ -8,10 +8,10 @@ export default class ClusterSupervise extends Command {
   async run(): Promise<void> {
     if (process.send === undefined)
       this.error('this command is internal; use rkv cluster up -d', { exit: 2 });
-    const [{ supervise }, { thisProgram }] = await Promise.all([
+    const [{ supervise }, { currentProgram }] = await Promise.all([
       import('../../src/launcher/up.js'),
       import('../../src/launcher/child.js'),
     ]);
-    process.exit(await supervise(thisProgram()));
+    process.exit(await supervise(currentProgram()));
   }
 }

@@ -14,8 +14,8 @@ export default class ClusterWait extends ClusterCommand<typeof ClusterWait> {
   };
 
   async run(): Promise<void> {
-    const { waitFor } = await import('../../src/launcher/local.js');
-    const view = await waitFor(this.cluster, this.flags.timeout);
+    const { waitUntilReady } = await import('../../src/launcher/local.js');
+    const view = await waitUntilReady(this.cluster, this.flags.timeout);
     await this.warnIfDiskLow(view);
     await this.printView(view);
   }

@@ -28,8 +28,8 @@ export default class RecoverApply extends BaseCommand<typeof RecoverApply> {
     const table = await this.table();
     if (!this.flags.yes) await this.#confirm(planTable(table, plan), plan.cluster.name);
     await applyPlan(plan);
-    const { forgetLost } = await import('../../src/launcher/local.js');
-    await forgetLost(plan);
+    const { dropLostNodes } = await import('../../src/launcher/local.js');
+    await dropLostNodes(plan);
     const lost = plan.lost.map(({ node }) => node);
     const nodes = plan.survivors.map(({ node }) => node);
     await this.print(

@@ -7,7 +7,7 @@ import type { Client } from '../client/client.js';
 import type { ConnectOptions } from '../client/types.js';
 import { RkvError } from '../common/errors.js';
 import { parseDurationFlag } from '../config/units.js';
-import { type EndpointFlags, namedBy, resolveEndpoints } from '../launcher/endpoints.js';
+import { type EndpointFlags, explicitEndpoints, resolveEndpoints } from '../launcher/endpoints.js';
 import { BaseCommand } from './base-command.js';
 
 /** Parses a duration such as `5s` or `200ms` into milliseconds. A bare number means seconds. */
@@ -92,7 +92,7 @@ export abstract class ClientCommand<T extends typeof Command> extends BaseComman
    * Replaces the default "rkv cluster up" hint, which does not help if the endpoints were explicit.
    */
   #rethrowConnectError(thrown: unknown): never {
-    const explicit = namedBy(this.flags as EndpointFlags);
+    const explicit = explicitEndpoints(this.flags as EndpointFlags);
     if (explicit === null || !(thrown instanceof RkvError) || thrown.code !== 'UNREACHABLE') {
       throw thrown;
     }

@@ -2,8 +2,8 @@
 import { join } from 'node:path';
 import { Args, type Command, Flags } from '@oclif/core';
 import { RkvError } from '../common/errors.js';
-import { DEFAULT_CLUSTER, mustBeClusterName, rkvHome } from '../launcher/home.js';
-import type { ClusterName } from '../launcher/local.js';
+import { DEFAULT_CLUSTER, rkvHome, validateClusterName } from '../launcher/home.js';
+import type { ClusterRef } from '../launcher/local.js';
 import type { ClusterView } from '../launcher/view.js';
 import { BaseCommand } from './base-command.js';
 import type { Views } from './output.js';
@@ -23,10 +23,10 @@ const STATUS_TIMEOUT_MS = 2000;
 export abstract class ClusterCommand<T extends typeof Command> extends BaseCommand<T> {
   static override baseFlags = { ...BaseCommand.baseFlags, name: nameFlag };
 
-  protected get cluster(): ClusterName {
+  protected get cluster(): ClusterRef {
     const { name } = this.flags as { readonly name?: string };
     const selected = name ?? (process.env.RKV_CLUSTER || DEFAULT_CLUSTER);
-    return { home: rkvHome(), name: mustBeClusterName(selected) };
+    return { home: rkvHome(), name: validateClusterName(selected) };
   }
 
   /** Parses '2' or 'node-2'. Throws `USAGE` otherwise. */

@@ -1,7 +1,7 @@
 /**
  * Implements `cluster up`: builds the spec from the flags, runs the launcher and shows progress.
  */
-import { thisProgram } from '../launcher/child.js';
+import { currentProgram } from '../launcher/child.js';
 import { rkvHome } from '../launcher/home.js';
 import { loadClusterSpec } from '../launcher/spec.js';
 import type { Progress } from '../launcher/supervisor-settings.js';
@@ -46,7 +46,7 @@ export async function clusterUp(flags: UpFlags, showProgress: boolean): Promise<
     up({
       spec,
       home: rkvHome(),
-      program: thisProgram(),
+      program: currentProgram(),
       detach: flags.detach,
       onProgress,
       waitMs: flags['wait-timeout'],
@@ -116,7 +116,7 @@ function describeProgress(progress: Progress): string {
     case 'starting':
       return `starting ${progress.nodes} node${progress.nodes === 1 ? '' : 's'}`;
     case 'node-up':
-      return `node ${progress.node} is up (${progress.up} of ${progress.of})`;
+      return `node ${progress.node} is up (${progress.up} of ${progress.total})`;
     case 'probing':
       return `checking reads and writes on ${progress.shards} shards`;
     case 'port-conflict':

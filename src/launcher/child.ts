@@ -8,7 +8,7 @@ import { toFlags } from '../config/load.js';
 import { envVarName } from '../config/option-spec.js';
 import { defaultOptions, type Options } from '../config/options.js';
 import { OPTION_NAMES, type OptionName } from '../config/specs/index.js';
-import { flagsInFull, nodeOptionsInFull } from './node-flags.js';
+import { resolveExecArgs, resolveNodeOptions } from './node-flags.js';
 import type { NodePlan } from './plan.js';
 import type { NodePorts } from './ports.js';
 
@@ -23,10 +23,13 @@ export interface Program {
  * Returns this process's invocation, minus inspector flags: the children would compete for the
  * port.
  */
-export function thisProgram(): Program {
-  const own = process.execArgv.filter((flag) => !/^--inspect/.test(flag));
+export function currentProgram(): Program {
+  const execArgv = process.execArgv.filter((flag) => !/^--inspect/.test(flag));
   // Node.js has already made argv[1] absolute.
-  return { execPath: process.execPath, args: [...flagsInFull(own), process.argv[1] ?? ''] };
+  return {
+    execPath: process.execPath,
+    args: [...resolveExecArgs(execArgv), process.argv[1] ?? ''],
+  };
 }
 
 export interface ChildSpec {
@@ -37,7 +40,7 @@ export interface ChildSpec {
   readonly node: NodePlan;
   readonly ports: NodePorts;
   /** The `--bootstrap` or `--join` flag, or null if the node needs neither. */
-  readonly entry: string | null;
+  readonly membershipFlag: string | null;
   /** How long the node may wait for ports that are in use. */
   readonly portWaitMs: number;
   /** Proxy address for each peer. Null means direct connections and no fault injection. */
@@ -53,7 +56,7 @@ export interface ChildExit {
 
 export interface Child {
   readonly pid: number;
-  readonly mark: ProcessIdentity;
+  readonly identity: ProcessIdentity;
   /** Resolves when the node reports ready. Never settles if the process exits first. */
   readonly ready: Promise<Extract<ChildReport, { kind: 'ready' }>>;
   readonly exit: Promise<ChildExit>;
@@ -82,19 +85,19 @@ export function serveArgs(spec: ChildSpec): string[] {
     `--listen-redis=127.0.0.1:${ports.redis}`,
     `--listen-redis-cluster=127.0.0.1:${ports.redisCluster}`,
     `--listen-peer=127.0.0.1:${ports.peer}`,
-    ...(spec.entry === null ? [] : [spec.entry]),
+    ...(spec.membershipFlag === null ? [] : [spec.membershipFlag]),
     ...(spec.portWaitMs === 0 ? [] : [`--port-timeout=${spec.portWaitMs}ms`]),
     ...faultArgs(spec.dialPeers),
     ...Object.entries(node.labels).map(([name, value]) => `--label=${name}=${value}`),
   ];
 }
 
-const listed = (peers: ReadonlyMap<number, string>): string =>
+const formatPeers = (peers: ReadonlyMap<number, string>): string =>
   [...peers].map(([id, address]) => `${id}=${address}`).join(',');
 
 /** The list is passed even if empty, because a proxied single-node cluster can grow. */
 const faultArgs = (dialPeers: ChildSpec['dialPeers']): string[] =>
-  dialPeers === null ? [] : ['--inject-faults', `--dial-peers=${listed(dialPeers)}`];
+  dialPeers === null ? [] : ['--inject-faults', `--dial-peers=${formatPeers(dialPeers)}`];
 
 /**
  * Builds a node's environment. Option variables are removed, because options are passed as flags.
@@ -103,7 +106,7 @@ export function childEnvironment(options: Options): Record<string, string | unde
   const env: Record<string, string | undefined> = { ...process.env };
   for (const name of [...OPTION_NAMES.map(envVarName), 'RKV_BOOTSTRAP', 'RKV_JOIN'])
     delete env[name];
-  env.NODE_OPTIONS = nodeOptionsInFull();
+  env.NODE_OPTIONS = resolveNodeOptions();
   env.UV_THREADPOOL_SIZE = String(options.threadPoolSize);
   // Limit glibc's per-thread malloc arenas, as bin/run.js does.
   env.MALLOC_ARENA_MAX ??= '2';
@@ -123,16 +126,16 @@ export async function loadSpawn(): Promise<Spawn> {
  */
 export function startChild(execa: Spawn, spec: ChildSpec): Child {
   const options = defaultOptions(spec.options as Partial<Options>);
-  const folder = dirname(spec.node.log);
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  const dir = dirname(spec.node.log);
+  mkdirSync(dir, { recursive: true, mode: 0o700 });
   // execa's types allow only a few descriptor numbers, but any descriptor works.
   const log = openSync(spec.node.log, 'a', 0o600) as 3;
-  const process = execa(
+  const subprocess = execa(
     spec.program.execPath,
     [`--max-semi-space-size=${options.semiSpaceMb}`, ...spec.program.args, ...serveArgs(spec)],
     {
       // The directory in which the user ran `up` may not exist by the next restart.
-      cwd: folder,
+      cwd: dir,
       env: childEnvironment(options),
       extendEnv: false,
       stdin: 'ignore',
@@ -150,87 +153,87 @@ export function startChild(execa: Spawn, spec: ChildSpec): Child {
   );
   closeSync(log);
   let failure: ChildExit['failure'] = null;
-  const orders = new Orders((order) => {
+  const requests = new PendingRequests((request) => {
     // If the channel has just closed, the exit handler rejects the request.
-    process.send(order as never, () => undefined);
+    subprocess.send(request as never, () => undefined);
   });
   const ready = new Promise<Extract<ChildReport, { kind: 'ready' }>>((resolve) => {
-    process.on('message', (message) => {
+    subprocess.on('message', (message) => {
       const report = message as unknown as ChildReport;
       if (report.kind === 'ready') resolve(report);
       else if (report.kind === 'failed') failure = report;
-      else orders.onAnswer(report);
+      else requests.onAck(report);
     });
   });
-  const exit = process.then(async (result): Promise<ChildExit> => {
-    orders.onExit();
-    const wasBorn = result.exitCode !== undefined || result.signal !== undefined;
-    if (!wasBorn) await tellUnborn(spec.node, result.originalMessage ?? 'no reason given');
+  const exit = subprocess.then(async (result): Promise<ChildExit> => {
+    requests.onExit();
+    const spawned = result.exitCode !== undefined || result.signal !== undefined;
+    if (!spawned) await logSpawnFailure(spec.node, result.originalMessage ?? 'no reason given');
     return {
-      code: result.exitCode ?? (wasBorn ? null : 127),
+      code: result.exitCode ?? (spawned ? null : 127),
       signal: result.signal ?? null,
       failure,
     };
   });
-  const pid = process.pid ?? 0;
+  const pid = subprocess.pid ?? 0;
   return {
     pid,
-    mark: identifyProcess(pid),
+    identity: identifyProcess(pid),
     ready,
     exit,
-    signal: (signal) => void process.kill(signal),
-    setFaults: (faults) => orders.give({ kind: 'faults', faults }),
-    addPeers: (peers) => orders.give({ kind: 'dial-peers', list: listed(peers) }),
+    signal: (signal) => void subprocess.kill(signal),
+    setFaults: (faults) => requests.send({ kind: 'faults', faults }),
+    addPeers: (peers) => requests.send({ kind: 'dial-peers', list: formatPeers(peers) }),
   };
 }
 
 /**
  * Appends a pino-style line to the node's log. Ignores errors, so that the exit is still reported.
  */
-function tellUnborn({ id, log }: NodePlan, why: string): Promise<void> {
-  const msg = `cannot start the process: ${why}`;
+function logSpawnFailure({ id, log }: NodePlan, reason: string): Promise<void> {
+  const msg = `cannot start the process: ${reason}`;
   const line = JSON.stringify({ level: 50, time: new Date().toISOString(), node: id, msg });
   return appendFile(log, `${line}\n`).catch(() => undefined);
 }
 
-const gone = (): Error => new Error('the node process has exited');
+const exitedError = (): Error => new Error('the node process has exited');
 
-interface Waiting {
+interface PendingRequest {
   readonly resolve: (hits: FaultHits) => void;
   readonly reject: (error: Error) => void;
 }
 
-type OrderOf<T> = T extends ChildRequest ? Omit<T, 'requestId'> : never;
+type WithoutRequestId<T> = T extends ChildRequest ? Omit<T, 'requestId'> : never;
 
 /** IPC requests that the node has not acknowledged yet. */
-class Orders {
-  readonly #send: (order: ChildRequest) => void;
-  readonly #waiting = new Map<number, Waiting>();
-  #last = 0;
-  #ended = false;
+class PendingRequests {
+  readonly #send: (request: ChildRequest) => void;
+  readonly #pending = new Map<number, PendingRequest>();
+  #lastRequestId = 0;
+  #exited = false;
 
-  constructor(send: (order: ChildRequest) => void) {
+  constructor(send: (request: ChildRequest) => void) {
     this.#send = send;
   }
 
-  give(what: OrderOf<ChildRequest>): Promise<FaultHits> {
-    if (this.#ended) return Promise.reject(gone());
-    this.#last += 1;
-    const requestId = this.#last;
+  send(request: WithoutRequestId<ChildRequest>): Promise<FaultHits> {
+    if (this.#exited) return Promise.reject(exitedError());
+    this.#lastRequestId += 1;
+    const requestId = this.#lastRequestId;
     return new Promise((resolve, reject) => {
-      this.#waiting.set(requestId, { resolve, reject });
-      this.#send({ ...what, requestId });
+      this.#pending.set(requestId, { resolve, reject });
+      this.#send({ ...request, requestId });
     });
   }
 
-  onAnswer({ order, hits }: Extract<ChildReport, { kind: 'ack' }>): void {
-    this.#waiting.get(order)?.resolve(hits);
-    this.#waiting.delete(order);
+  onAck({ order: requestId, hits }: Extract<ChildReport, { kind: 'ack' }>): void {
+    this.#pending.get(requestId)?.resolve(hits);
+    this.#pending.delete(requestId);
   }
 
   onExit(): void {
-    this.#ended = true;
-    for (const { reject } of this.#waiting.values()) reject(gone());
-    this.#waiting.clear();
+    this.#exited = true;
+    for (const { reject } of this.#pending.values()) reject(exitedError());
+    this.#pending.clear();
   }
 }

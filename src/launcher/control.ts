@@ -41,7 +41,7 @@ export type ControlRequest =
   /** Ends all faults. */
   | { readonly op: 'heal' };
 
-type ControlAnswer =
+type ControlResponse =
   | { readonly ok: unknown }
   | {
       readonly error: {
@@ -52,21 +52,21 @@ type ControlAnswer =
     };
 
 /** Generous, because a request may be queued behind another node operation. */
-const ANSWER_MS = 60_000;
+const DEFAULT_TIMEOUT_MS = 60_000;
 /** Gives the supervisor time to respond after the request's own timeout expires. */
-const MARGIN_MS = 5000;
+const TIMEOUT_MARGIN_MS = 5000;
 
 /** Every request needs a client-side timeout, because a suspended supervisor never responds. */
-function limitOf(request: ControlRequest): number {
-  if ('timeoutMs' in request) return request.timeoutMs + MARGIN_MS;
-  return request.op === 'fault' ? request.fault.forMs + ANSWER_MS : ANSWER_MS;
+function requestTimeoutMs(request: ControlRequest): number {
+  if ('timeoutMs' in request) return request.timeoutMs + TIMEOUT_MARGIN_MS;
+  return request.op === 'fault' ? request.fault.forMs + DEFAULT_TIMEOUT_MS : DEFAULT_TIMEOUT_MS;
 }
 
 /** Below the socket path limit of every platform; bind fails with EINVAL beyond that limit. */
 const MAX_SOCKET_PATH = 100;
 const MAX_REQUEST_CHARS = 64 * 1024;
 
-export interface ControlDoor {
+export interface ControlServer {
   readonly path: string;
   /**
    * Stops listening and removes the socket. Open connections last until the process exits, which is
@@ -74,25 +74,25 @@ export interface ControlDoor {
    */
   close(): Promise<void>;
   /** Resolves when all pending responses have been written. */
-  settled(): Promise<void>;
+  flush(): Promise<void>;
 }
 
 /** Listens on a new control socket. `handle` returns the response or throws an `RkvError`. */
-export async function openControl(
+export async function startControlServer(
   handle: (request: ControlRequest) => Promise<unknown>,
-): Promise<ControlDoor> {
-  const folder = await makeFolder(tmpdir());
-  await chmod(folder, 0o700);
-  const path = join(folder, 'control');
+): Promise<ControlServer> {
+  const dir = await makeSocketDir(tmpdir());
+  await chmod(dir, 0o700);
+  const path = join(dir, 'control');
   const sockets = new Set<Socket>();
-  const answers = new Set<Promise<void>>();
+  const pendingResponses = new Set<Promise<void>>();
   const server = createServer((socket) => {
     sockets.add(socket);
     socket.once('close', () => sockets.delete(socket));
     socket.on('error', () => socket.destroy());
     readLine(socket, (line) => {
-      const work = answer(socket, line, handle).finally(() => answers.delete(work));
-      answers.add(work);
+      const work = respond(socket, line, handle).finally(() => pendingResponses.delete(work));
+      pendingResponses.add(work);
     });
   });
   await listen(server, path);
@@ -101,20 +101,20 @@ export async function openControl(
     async close() {
       server.close();
       for (const socket of sockets) socket.unref();
-      await removeControl(path);
+      await removeControlSocket(path);
     },
-    async settled() {
-      await Promise.all(answers);
+    async flush() {
+      await Promise.all(pendingResponses);
     },
   };
 }
 
 /** Falls back to /tmp if the preferred parent is relative, too long or not writable. */
-async function makeFolder(wished: string): Promise<string> {
-  const longest = Buffer.byteLength(join(wished, 'rkv-XXXXXX/control'));
-  if (isAbsolute(wished) && longest < MAX_SOCKET_PATH) {
-    const folder = await mkdtemp(join(wished, 'rkv-')).catch(() => null);
-    if (folder !== null) return folder;
+async function makeSocketDir(preferredParent: string): Promise<string> {
+  const pathBytes = Buffer.byteLength(join(preferredParent, 'rkv-XXXXXX/control'));
+  if (isAbsolute(preferredParent) && pathBytes < MAX_SOCKET_PATH) {
+    const dir = await mkdtemp(join(preferredParent, 'rkv-')).catch(() => null);
+    if (dir !== null) return dir;
   }
   return mkdtemp('/tmp/rkv-');
 }
@@ -126,12 +126,12 @@ function listen(server: Server, path: string): Promise<void> {
   });
 }
 
-async function answer(
+async function respond(
   socket: Socket,
   line: string,
   handle: (request: ControlRequest) => Promise<unknown>,
 ): Promise<void> {
-  let reply: ControlAnswer;
+  let reply: ControlResponse;
   try {
     reply = { ok: (await handle(JSON.parse(line) as ControlRequest)) ?? null };
   } catch (thrown) {
@@ -163,9 +163,9 @@ function readLine(socket: Socket, onLine: (line: string) => void): void {
   socket.on('data', onData);
 }
 
-export interface AskOptions {
+export interface ControlOptions {
   /** Resolve only after the supervisor has exited. */
-  readonly untilGone?: boolean;
+  readonly waitForExit?: boolean;
   /** Defaults to the request's own timeout plus a margin. */
   readonly timeoutMs?: number;
 }
@@ -176,44 +176,44 @@ export interface AskOptions {
  * @throws {RkvError} The supervisor's error, `NO_CLUSTER` if it is unreachable, or `NOT_READY` on
  *   timeout.
  */
-export function askControl(
+export function sendControlRequest(
   { name, control }: Pick<ClusterRecord, 'name' | 'control'>,
   request: ControlRequest,
-  options: AskOptions = {},
+  options: ControlOptions = {},
 ): Promise<unknown> {
   return new Promise((resolve, reject) => {
     // Without --name, the suggested command would stop a different cluster.
-    const named = name === DEFAULT_CLUSTER ? '' : ` --name ${name}`;
-    const hint = `rkv cluster down${named}, then up${named}`;
-    const gone = (): RkvError =>
+    const nameFlag = name === DEFAULT_CLUSTER ? '' : ` --name ${name}`;
+    const hint = `rkv cluster down${nameFlag}, then up${nameFlag}`;
+    const unreachableError = (): RkvError =>
       new RkvError('NO_CLUSTER', 'cannot reach the supervisor of the local cluster', { hint });
-    const late = (): RkvError =>
+    const timeoutError = (): RkvError =>
       new RkvError('NOT_READY', 'timed out waiting for the supervisor of the local cluster', {
         hint: `fg if it was suspended with Ctrl-Z; otherwise ${hint}`,
       });
-    let result: ControlAnswer | null = null;
-    const settle = (): void => {
+    let result: ControlResponse | null = null;
+    const finish = (): void => {
       socket.destroy();
-      if (result === null) reject(gone());
+      if (result === null) reject(unreachableError());
       else if ('ok' in result) resolve(result.ok);
       else reject(remoteError(result.error));
     };
     const socket = createConnection(control ?? '', () =>
       socket.write(`${JSON.stringify(request)}\n`),
     );
-    socket.once('error', settle);
-    socket.once('close', settle);
-    socket.setTimeout(options.timeoutMs ?? limitOf(request), () => {
-      reject(late());
-      settle();
+    socket.once('error', finish);
+    socket.once('close', finish);
+    socket.setTimeout(options.timeoutMs ?? requestTimeoutMs(request), () => {
+      reject(timeoutError());
+      finish();
     });
     let text = '';
     socket.setEncoding('utf8');
     socket.on('data', (chunk: string) => {
       text += chunk;
       if (!text.includes('\n') || result !== null) return;
-      result = JSON.parse(text) as ControlAnswer;
-      if (options.untilGone !== true || !('ok' in result)) settle();
+      result = JSON.parse(text) as ControlResponse;
+      if (options.waitForExit !== true || !('ok' in result)) finish();
     });
   });
 }
@@ -224,7 +224,7 @@ function remoteError(error: { code: string; message: string; hint?: string }): R
 }
 
 /** Removes a control socket and its directory. */
-export async function removeControl(path: string): Promise<void> {
+export async function removeControlSocket(path: string): Promise<void> {
   await rm(path, { force: true });
   await rmdir(dirname(path)).catch(() => undefined);
 }

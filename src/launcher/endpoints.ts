@@ -3,8 +3,8 @@
  * most one small file and avoids heavy imports.
  */
 import { RkvError } from '../common/errors.js';
-import { DEFAULT_CLUSTER, type Environment, mustBeClusterName, rkvHome } from './home.js';
-import { noCluster, readLive } from './record.js';
+import { DEFAULT_CLUSTER, type Environment, rkvHome, validateClusterName } from './home.js';
+import { noClusterError, readRunningRecord } from './record.js';
 
 export interface EndpointFlags {
   /** host:port,… */
@@ -14,10 +14,13 @@ export interface EndpointFlags {
 }
 
 /** The default gRPC address of `rkv serve`. */
-export const LONE_NODE = '127.0.0.1:7410';
+export const DEFAULT_ENDPOINT = '127.0.0.1:7410';
 
 /** Returns the endpoint list from the flag or the environment, with its source, or null. */
-export function namedBy({ endpoints, cluster }: EndpointFlags, env: Environment = process.env) {
+export function explicitEndpoints(
+  { endpoints, cluster }: EndpointFlags,
+  env: Environment = process.env,
+) {
   if (endpoints !== undefined) return { source: '--endpoints', list: endpoints };
   if (cluster !== undefined || !env.RKV_ENDPOINTS) return null;
   return { source: 'RKV_ENDPOINTS', list: env.RKV_ENDPOINTS };
@@ -33,42 +36,42 @@ export async function resolveEndpoints(
   flags: EndpointFlags,
   env: Environment = process.env,
 ): Promise<string[]> {
-  const given = namedBy(flags, env);
-  if (given !== null) return split(given.list, given.source);
+  const explicit = explicitEndpoints(flags, env);
+  if (explicit !== null) return parseEndpoints(explicit.list, explicit.source);
   const home = rkvHome(env);
-  const named = flags.cluster ?? (env.RKV_CLUSTER || undefined);
-  if (named !== undefined) {
-    const found = liveEndpoints(home, mustBeClusterName(named));
-    if (found === null) throw noCluster(named);
-    return found;
+  const clusterName = flags.cluster ?? (env.RKV_CLUSTER || undefined);
+  if (clusterName !== undefined) {
+    const endpoints = liveEndpoints(home, validateClusterName(clusterName));
+    if (endpoints === null) throw noClusterError(clusterName);
+    return endpoints;
   }
-  return liveEndpoints(home, DEFAULT_CLUSTER) ?? [LONE_NODE];
+  return liveEndpoints(home, DEFAULT_CLUSTER) ?? [DEFAULT_ENDPOINT];
 }
 
 /** Returns the nodes' gRPC addresses, or null if the cluster is not running. */
 function liveEndpoints(home: string, name: string): string[] | null {
-  const record = readLive(home, name);
+  const record = readRunningRecord(home, name);
   if (record === null) return null;
-  const found: string[] = [];
+  const endpoints: string[] = [];
   for (const { addresses, ports } of record.nodes) {
-    if (addresses?.grpc) found.push(addresses.grpc);
-    else if (ports !== null) found.push(`127.0.0.1:${ports.grpc}`);
+    if (addresses?.grpc) endpoints.push(addresses.grpc);
+    else if (ports !== null) endpoints.push(`127.0.0.1:${ports.grpc}`);
   }
-  return found.length > 0 ? found : null;
+  return endpoints.length > 0 ? endpoints : null;
 }
 
-function split(list: string, source: string): string[] {
-  const found = list
+function parseEndpoints(list: string, source: string): string[] {
+  const endpoints = list
     .split(',')
     .map((part) => part.trim())
     .filter((part) => part !== '');
-  for (const part of found) {
+  for (const part of endpoints) {
     if (/^\S+:\d{1,5}$/.test(part)) continue;
     throw new RkvError(
       'USAGE',
       `${source}: invalid address '${part}'; expected host:port, like 127.0.0.1:7410`,
     );
   }
-  if (found.length > 0) return found;
+  if (endpoints.length > 0) return endpoints;
   throw new RkvError('USAGE', `${source} requires at least one address`);
 }

@@ -13,32 +13,32 @@ import type { SupervisedNode } from './node.js';
 import type { Direction, Proxies } from './proxies.js';
 
 /** How long a kill fault waits for the node to come back up. */
-const RETURN_MS = 20_000;
+const RESTART_TIMEOUT_MS = 20_000;
 const SEVERITY: Readonly<Record<LinkMode['kind'], number>> = { pass: 0, delay: 1, clog: 2, cut: 3 };
 
 type LinkFault = Extract<Fault, { readonly kind: 'partition' | 'delay' }>;
 type NodeFault = Extract<Fault, { readonly kind: 'slow-disk' | 'disk-error' | 'clock' }>;
 
-interface Running {
+interface ActiveFault {
   readonly fault: Fault;
   /** Ends the fault early. */
-  readonly cut: () => void;
+  readonly cancel: () => void;
 }
 
-export interface FaultsSettings {
-  readonly nodeOf: (id: number) => SupervisedNode;
+export interface FaultInjectorDeps {
+  readonly getNode: (id: number) => SupervisedNode;
   /** Returns null if the cluster is not proxied. */
   readonly proxies: () => Proxies | null;
 }
 
-export class Faults {
-  readonly #settings: FaultsSettings;
-  readonly #running = new Set<Running>();
+export class FaultInjector {
+  readonly #deps: FaultInjectorDeps;
+  readonly #active = new Set<ActiveFault>();
   /** Number of active pause faults per process. */
-  readonly #stopped = new Map<Child, number>();
+  readonly #pauseCounts = new Map<Child, number>();
 
-  constructor(settings: FaultsSettings) {
-    this.#settings = settings;
+  constructor(deps: FaultInjectorDeps) {
+    this.#deps = deps;
   }
 
   /** Resolves when the fault ends. Rejects with `USAGE` if the cluster does not support it. */
@@ -56,118 +56,119 @@ export class Faults {
         return { hits: await this.#pause(fault) };
       case 'partition':
       case 'delay':
-        return { hits: await this.#link(fault) };
+        return { hits: await this.#injectLinkFault(fault) };
       case 'slow-disk':
       case 'disk-error':
       case 'clock':
-        return { hits: await this.#node(fault) };
+        return { hits: await this.#injectNodeFault(fault) };
     }
   }
 
   /** Ends all faults now. */
   heal(): void {
-    for (const { cut } of [...this.#running]) cut();
+    for (const { cancel } of [...this.#active]) cancel();
   }
 
   /** Marks the fault active (synchronously) and resolves when it expires or is healed. */
-  async #last(fault: Fault): Promise<void> {
+  async #activate(fault: Fault): Promise<void> {
     await new Promise<void>((resolve) => {
       const end = (): void => {
         clearTimeout(timer);
-        this.#running.delete(running);
+        this.#active.delete(active);
         resolve();
       };
       const timer = setTimeout(end, fault.forMs);
-      const running: Running = { fault, cut: end };
-      this.#running.add(running);
+      const active: ActiveFault = { fault, cancel: end };
+      this.#active.add(active);
     });
   }
 
   async #kill(fault: Extract<Fault, { kind: 'kill' }>): Promise<number> {
-    const node = this.#settings.nodeOf(fault.node);
-    if (kindOf(node) !== 'up') return 0;
+    const node = this.#deps.getNode(fault.node);
+    if (currentState(node) !== 'up') return 0;
     await node.kill('SIGKILL', false);
-    await this.#last(fault);
+    await this.#activate(fault);
     // Another request may have restarted the node or stopped the cluster.
-    if (kindOf(node) !== 'down') return 1;
-    let late: NodeJS.Timeout | undefined;
+    if (currentState(node) !== 'down') return 1;
+    let timer: NodeJS.Timeout | undefined;
     try {
       node.start();
-      const limit = new Promise<void>((resolve) => {
-        late = setTimeout(resolve, RETURN_MS);
+      const timeout = new Promise<void>((resolve) => {
+        timer = setTimeout(resolve, RESTART_TIMEOUT_MS);
       });
-      await Promise.race([node.whenUp(), limit]);
+      await Promise.race([node.whenUp(), timeout]);
     } catch {
       // The failure is recorded in the node's state.
     } finally {
-      clearTimeout(late);
+      clearTimeout(timer);
     }
     return 1;
   }
 
   async #pause(fault: Extract<Fault, { kind: 'pause' }>): Promise<number> {
-    const { state } = this.#settings.nodeOf(fault.node);
+    const { state } = this.#deps.getNode(fault.node);
     if (state.kind !== 'up') return 0;
     const { child } = state;
-    this.#stopped.set(child, (this.#stopped.get(child) ?? 0) + 1);
+    this.#pauseCounts.set(child, (this.#pauseCounts.get(child) ?? 0) + 1);
     child.signal('SIGSTOP');
-    await this.#last(fault);
+    await this.#activate(fault);
     // Count per process, not per node: the node may have been restarted and paused again.
-    const others = (this.#stopped.get(child) ?? 1) - 1;
-    if (others > 0) this.#stopped.set(child, others);
+    const remaining = (this.#pauseCounts.get(child) ?? 1) - 1;
+    if (remaining > 0) this.#pauseCounts.set(child, remaining);
     else {
-      this.#stopped.delete(child);
+      this.#pauseCounts.delete(child);
       child.signal('SIGCONT');
     }
     return 1;
   }
 
-  async #link(fault: LinkFault): Promise<number> {
-    const proxies = this.#mustProxies();
-    const known = (id: number): void => void this.#settings.nodeOf(id);
-    for (const { from, to } of fault.links) [from, to].forEach(known);
-    const hits = (): number => fault.links.reduce((sum, link) => sum + proxies.hitsOf(link), 0);
+  async #injectLinkFault(fault: LinkFault): Promise<number> {
+    const proxies = this.#requireProxies();
+    const checkNode = (id: number): void => void this.#deps.getNode(id);
+    for (const { from, to } of fault.links) [from, to].forEach(checkNode);
+    const hits = (): number => fault.links.reduce((sum, link) => sum + proxies.hitCount(link), 0);
     const before = hits();
-    const over = this.#last(fault);
-    for (const link of fault.links) this.#adjust(proxies, link);
-    await over;
-    for (const link of fault.links) this.#adjust(proxies, link);
+    const expired = this.#activate(fault);
+    for (const link of fault.links) this.#updateLinkMode(proxies, link);
+    await expired;
+    for (const link of fault.links) this.#updateLinkMode(proxies, link);
     return hits() - before;
   }
 
   /** Applies the most severe active fault for this direction. */
-  #adjust(proxies: Proxies, direction: Direction): void {
+  #updateLinkMode(proxies: Proxies, direction: Direction): void {
     let worst = PASS;
     const affected = ({ from, to }: Direction): boolean =>
       from === direction.from && to === direction.to;
-    for (const { fault } of this.#running) {
+    for (const { fault } of this.#active) {
       if (fault.kind !== 'partition' && fault.kind !== 'delay') continue;
-      const mode = modeOf(fault);
+      const mode = toLinkMode(fault);
       if (fault.links.some(affected) && SEVERITY[mode.kind] > SEVERITY[worst.kind]) worst = mode;
     }
     proxies.setMode(direction, worst);
   }
 
-  async #node(fault: NodeFault): Promise<number> {
-    this.#mustProxies();
-    const node = this.#settings.nodeOf(fault.node);
+  async #injectNodeFault(fault: NodeFault): Promise<number> {
+    this.#requireProxies();
+    const node = this.#deps.getNode(fault.node);
     const { child } = node;
     if (node.state.kind !== 'up' || child === null) return 0;
-    const order = (): Promise<FaultHits> => child.setFaults(this.#faultsOf(fault.node));
+    const sendFaults = (): Promise<FaultHits> =>
+      child.setFaults(this.#activeNodeFaults(fault.node));
     const none: FaultHits = { disk: 0, clock: 0 };
-    const over = this.#last(fault);
-    const before = await order().catch(() => none);
-    await over;
+    const expired = this.#activate(fault);
+    const before = await sendFaults().catch(() => none);
+    await expired;
     // This fails if the process has exited, which also clears its faults.
-    const after = await order().catch(() => null);
+    const after = await sendFaults().catch(() => null);
     if (after === null) return fault.kind === 'disk-error' ? 1 : 0;
     return fault.kind === 'clock' ? after.clock - before.clock : after.disk - before.disk;
   }
 
   /** Combines a node's active disk and clock faults; the newest of each wins. */
-  #faultsOf(id: number): { disk: DiskFault; clockOffsetMs: number } {
+  #activeNodeFaults(id: number): { disk: DiskFault; clockOffsetMs: number } {
     let { disk, clockOffsetMs } = NO_FAULTS;
-    for (const { fault } of this.#running) {
+    for (const { fault } of this.#active) {
       if (!('node' in fault) || fault.node !== id) continue;
       if (fault.kind === 'clock') clockOffsetMs = fault.offsetMs;
       else if (fault.kind === 'disk-error') disk = { kind: 'error' };
@@ -179,15 +180,15 @@ export class Faults {
     return { disk, clockOffsetMs };
   }
 
-  #mustProxies(): Proxies {
-    const proxies = this.#settings.proxies();
+  #requireProxies(): Proxies {
+    const proxies = this.#deps.proxies();
     if (proxies !== null) return proxies;
-    throw notProxied();
+    throw notProxiedError();
   }
 }
 
 /** The error for a fault that requires `cluster up --proxied`. */
-export function notProxied(): RkvError {
+export function notProxiedError(): RkvError {
   return new RkvError(
     'USAGE',
     'cannot inject network, disk or clock faults: the cluster is not proxied',
@@ -197,9 +198,9 @@ export function notProxied(): RkvError {
   );
 }
 
-const kindOf = (node: SupervisedNode): SupervisedNode['state']['kind'] => node.state.kind;
+const currentState = (node: SupervisedNode): SupervisedNode['state']['kind'] => node.state.kind;
 
-function modeOf(fault: LinkFault): LinkMode {
+function toLinkMode(fault: LinkFault): LinkMode {
   if (fault.kind === 'delay') return { kind: 'delay', ms: fault.delayMs };
   return { kind: fault.clog ? 'clog' : 'cut' };
 }

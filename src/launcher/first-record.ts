@@ -3,7 +3,7 @@ import type { ClusterPlan } from './plan.js';
 import { type ClusterRecord, RECORD_FORMAT } from './record.js';
 
 /** Builds the cluster record for a plan, before any node has started. */
-export function firstRecord(plan: ClusterPlan): ClusterRecord {
+export function initialRecord(plan: ClusterPlan): ClusterRecord {
   return {
     format: RECORD_FORMAT,
     name: plan.name,
@@ -16,7 +16,7 @@ export function firstRecord(plan: ClusterPlan): ClusterRecord {
       addresses: null,
       process: null,
     })),
-    born: plan.born,
+    bootstrapped: plan.bootstrapped,
     state: 'starting',
     supervisor: null,
     control: null,

@@ -20,16 +20,16 @@ export type LinkMode =
 export const PASS: LinkMode = { kind: 'pass' };
 
 /** Queue size at which back-pressure is applied to the sender. */
-const MAX_WAITING_BYTES = 8 * 1024 * 1024;
+const MAX_QUEUED_BYTES = 8 * 1024 * 1024;
 
-type Parcel =
-  | { readonly kind: 'bytes'; readonly at: number; readonly bytes: Buffer }
-  | { readonly kind: 'end'; readonly at: number }
+type SocketEvent =
+  | { readonly kind: 'bytes'; readonly deliverAt: number; readonly bytes: Buffer }
+  | { readonly kind: 'end'; readonly deliverAt: number }
   /** The source closed cleanly in both directions. */
-  | { readonly kind: 'close'; readonly at: number }
-  | { readonly kind: 'reset'; readonly at: number };
+  | { readonly kind: 'close'; readonly deliverAt: number }
+  | { readonly kind: 'reset'; readonly deliverAt: number };
 
-export interface FlowSettings {
+export interface ProxyPipeOptions {
   readonly source: Socket;
   readonly sink: Socket;
   readonly mode: LinkMode;
@@ -37,37 +37,41 @@ export interface FlowSettings {
   readonly onHit: () => void;
 }
 
-export class Flow {
+export class ProxyPipe {
   readonly #source: Socket;
   readonly #sink: Socket;
   readonly #onHit: () => void;
   #mode: LinkMode;
-  #parcels: Parcel[] = [];
-  #waitingBytes = 0;
+  #queue: SocketEvent[] = [];
+  #queuedBytes = 0;
   #timer: NodeJS.Timeout | null = null;
   #sinkFull = false;
   /** True once the byte stream has a gap. */
-  lossy = false;
+  droppedData = false;
 
-  constructor({ source, sink, mode, onHit }: FlowSettings) {
+  constructor({ source, sink, mode, onHit }: ProxyPipeOptions) {
     this.#source = source;
     this.#sink = sink;
     this.#mode = mode;
     this.#onHit = onHit;
-    source.on('data', (bytes: Buffer) => this.#take({ kind: 'bytes', at: 0, bytes }));
-    source.on('end', () => this.#take({ kind: 'end', at: 0 }));
-    source.on('close', () => this.#take({ kind: source.readableEnded ? 'close' : 'reset', at: 0 }));
+    source.on('data', (bytes: Buffer) =>
+      this.#onSourceEvent({ kind: 'bytes', deliverAt: 0, bytes }),
+    );
+    source.on('end', () => this.#onSourceEvent({ kind: 'end', deliverAt: 0 }));
+    source.on('close', () =>
+      this.#onSourceEvent({ kind: source.readableEnded ? 'close' : 'reset', deliverAt: 0 }),
+    );
     sink.on('drain', () => {
       this.#sinkFull = false;
-      this.#read();
+      this.#updateBackPressure();
     });
-    this.#read();
+    this.#updateBackPressure();
   }
 
   setMode(mode: LinkMode): void {
     this.#mode = mode;
-    if (mode.kind === 'cut') this.#lose();
-    this.#read();
+    if (mode.kind === 'cut') this.#dropQueued();
+    this.#updateBackPressure();
     this.#deliver();
   }
 
@@ -75,75 +79,75 @@ export class Flow {
   stop(): void {
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#timer = null;
-    this.#parcels = [];
+    this.#queue = [];
   }
 
-  #take(parcel: Parcel): void {
+  #onSourceEvent(event: SocketEvent): void {
     const now = performance.now();
-    const last = this.#parcels.at(-1)?.at ?? now;
+    const last = this.#queue.at(-1)?.deliverAt ?? now;
     switch (this.#mode.kind) {
       case 'cut':
         this.#onHit();
-        this.lossy = true;
+        this.droppedData = true;
         return;
       case 'clog':
       case 'pass':
-        this.#wait(parcel, Math.max(now, last));
+        this.#enqueue(event, Math.max(now, last));
         break;
       case 'delay':
         this.#onHit();
-        this.#wait(parcel, Math.max(now + this.#mode.ms, last));
+        this.#enqueue(event, Math.max(now + this.#mode.ms, last));
         break;
     }
     this.#deliver();
-    this.#read();
+    this.#updateBackPressure();
   }
 
-  #wait(parcel: Parcel, at: number): void {
-    this.#parcels.push({ ...parcel, at });
-    if (parcel.kind === 'bytes') this.#waitingBytes += parcel.bytes.length;
+  #enqueue(event: SocketEvent, deliverAt: number): void {
+    this.#queue.push({ ...event, deliverAt });
+    if (event.kind === 'bytes') this.#queuedBytes += event.bytes.length;
   }
 
-  #lose(): void {
-    if (this.#parcels.length > 0) this.lossy = true;
+  #dropQueued(): void {
+    if (this.#queue.length > 0) this.droppedData = true;
     this.stop();
-    this.#waitingBytes = 0;
+    this.#queuedBytes = 0;
   }
 
-  #read(): void {
+  #updateBackPressure(): void {
     const clogged = this.#mode.kind === 'clog';
     if (clogged) this.#onHit();
-    const wait = clogged || this.#sinkFull || this.#waitingBytes > MAX_WAITING_BYTES;
-    if (wait && this.#mode.kind !== 'cut') this.#source.pause();
+    const shouldPause = clogged || this.#sinkFull || this.#queuedBytes > MAX_QUEUED_BYTES;
+    if (shouldPause && this.#mode.kind !== 'cut') this.#source.pause();
     else this.#source.resume();
   }
 
   #deliver(): void {
     if (this.#mode.kind === 'clog') return;
     const now = performance.now();
-    for (let next = this.#parcels[0]; next !== undefined; next = this.#parcels[0]) {
-      if (next.at > now) break;
-      this.#parcels.shift();
-      this.#hand(next);
+    for (let next = this.#queue[0]; next !== undefined; next = this.#queue[0]) {
+      if (next.deliverAt > now) break;
+      this.#queue.shift();
+      this.#forward(next);
     }
-    const next = this.#parcels[0];
+    const next = this.#queue[0];
     if (next === undefined || this.#timer !== null) return;
     this.#timer = setTimeout(
       () => {
         this.#timer = null;
         this.#deliver();
-        this.#read();
+        this.#updateBackPressure();
       },
-      Math.max(1, next.at - now),
+      Math.max(1, next.deliverAt - now),
     );
   }
 
-  #hand(parcel: Parcel): void {
+  #forward(event: SocketEvent): void {
     const sink = this.#sink;
-    switch (parcel.kind) {
+    switch (event.kind) {
       case 'bytes':
-        this.#waitingBytes -= parcel.bytes.length;
-        if (!sink.destroyed && sink.writable) this.#sinkFull = !sink.write(parcel.bytes);
+        this.#queuedBytes -= event.bytes.length;
+        if (!sink.destroyed && sink.writable) this.#sinkFull = !sink.write(event.bytes);
         break;
       case 'end':
         if (!sink.destroyed) sink.end();

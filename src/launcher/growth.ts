@@ -4,22 +4,22 @@ import { must } from '../common/assert.js';
 import { RkvError } from '../common/errors.js';
 import { clusterDir } from './home.js';
 import type { SupervisedNode } from './node.js';
-import { keepsData } from './own-data.js';
+import { hasPersistentData } from './own-data.js';
 import type { NodePlan } from './plan.js';
 import {
-  baseOf,
+  ephemeralPorts,
+  inferBasePort,
   MAX_NODES_PER_BASE,
   type NodePorts,
-  portsOf,
-  systemPorts,
-  takenPorts,
+  portsForNode,
+  portsInUse,
 } from './ports.js';
 import type { Proxies } from './proxies.js';
 import type { ClusterRecord, NodeRecord } from './record.js';
-import { within } from './within.js';
+import { withDeadline } from './within.js';
 
 /** Record fields of a node that joins an existing cluster with an empty data directory. */
-const ARRIVING = { joined: true, fresh: true } as const;
+const JOINING_NODE = { joined: true, fresh: true } as const;
 
 export async function planNewNode(
   home: string,
@@ -27,43 +27,47 @@ export async function planNewNode(
   id: number,
   labels: Readonly<Record<string, string>>,
 ): Promise<NodeRecord> {
-  const folder = clusterDir(home, record.name);
-  const log = join(folder, `node-${id}.log`);
-  const dataDir = join(dataFolder(record.nodes) ?? folder, `node-${id}`);
-  const ports = await portsFor(record.nodes, id);
-  return { id, labels, dataDir, log, ports, addresses: null, process: null, ...ARRIVING };
+  const dir = clusterDir(home, record.name);
+  const log = join(dir, `node-${id}.log`);
+  const dataDir = join(commonDataParent(record.nodes) ?? dir, `node-${id}`);
+  const ports = await allocatePorts(record.nodes, id);
+  return { id, labels, dataDir, log, ports, addresses: null, process: null, ...JOINING_NODE };
 }
 
 /** Returns the parent directory if all data directories are `PARENT/node-ID`, otherwise null. */
-function dataFolder(nodes: readonly NodeRecord[]): string | null {
-  const folders = new Set(nodes.map(({ dataDir }) => dirname(dataDir)));
-  const named = nodes.every(({ id, dataDir }) => basename(dataDir) === `node-${id}`);
-  const [folder] = folders;
-  return folders.size === 1 && named && folder !== undefined ? folder : null;
+function commonDataParent(nodes: readonly NodeRecord[]): string | null {
+  const parents = new Set(nodes.map(({ dataDir }) => dirname(dataDir)));
+  const hasDefaultNames = nodes.every(({ id, dataDir }) => basename(dataDir) === `node-${id}`);
+  const [dir] = parents;
+  return parents.size === 1 && hasDefaultNames && dir !== undefined ? dir : null;
 }
 
 /**
  * Opens proxies between a new node and the existing ones, and sends the existing nodes their
  * addresses. This must finish before the node joins, or they would dial it directly.
  */
-export async function openWays(
+export async function addNodeProxies(
   proxies: Proxies,
   others: readonly SupervisedNode[],
   { id, ports }: NodeRecord,
   deadline: number,
 ): Promise<void> {
-  const tell = async ({ id: other, child }: SupervisedNode): Promise<void> => {
-    const way = proxies.addressesFor(other).get(id);
+  const notify = async ({ id: other, child }: SupervisedNode): Promise<void> => {
+    const proxyAddress = proxies.addressesFor(other).get(id);
     // A starting node accepts requests once ready. A stopped one gets the address on its next
     // start.
-    if (child === null || way === undefined) return;
+    if (child === null || proxyAddress === undefined) return;
     await Promise.race([child.ready, child.exit]);
-    await child.addPeers(new Map([[id, way]])).catch(() => undefined);
+    await child.addPeers(new Map([[id, proxyAddress]])).catch(() => undefined);
   };
   try {
     await proxies.add(id, must(ports, 'ports of a new node').peer);
-    const told = Promise.all(others.map(tell));
-    await within(told, deadline, () => 'timed out waiting for a node; check whether it is paused');
+    const notified = Promise.all(others.map(notify));
+    await withDeadline(
+      notified,
+      deadline,
+      () => 'timed out waiting for a node; check whether it is paused',
+    );
   } catch (error) {
     proxies.remove(id);
     throw error;
@@ -73,28 +77,28 @@ export async function openWays(
 /**
  * Uses base + 10 * id if the other nodes share a base and the ports are free, else ephemeral ports.
  */
-async function portsFor(nodes: readonly NodeRecord[], id: number): Promise<NodePorts> {
-  const bases = new Set(nodes.map((node) => node.ports && baseOf(node.id, node.ports)));
+async function allocatePorts(nodes: readonly NodeRecord[], id: number): Promise<NodePorts> {
+  const bases = new Set(nodes.map((node) => node.ports && inferBasePort(node.id, node.ports)));
   const [base] = bases;
   if (bases.size === 1 && base !== undefined && base !== null && id <= MAX_NODES_PER_BASE) {
-    const counted = portsOf(base, id);
-    if ((await takenPorts(Object.values(counted) as number[])).length === 0) return counted;
+    const fromBase = portsForNode(base, id);
+    if ((await portsInUse(Object.values(fromBase) as number[])).length === 0) return fromBase;
   }
-  const [given] = await systemPorts(1);
-  return given as NodePorts;
+  const [ephemeral] = await ephemeralPorts(1);
+  return ephemeral as NodePorts;
 }
 
 /** Resets the record of a replaced node, which rejoins like a new one. */
-export const renewed = (nodes: readonly NodeRecord[], id: number): readonly NodeRecord[] =>
+export const markReplaced = (nodes: readonly NodeRecord[], id: number): readonly NodeRecord[] =>
   nodes.map((entry) =>
-    entry.id === id ? { ...entry, addresses: null, process: null, ...ARRIVING } : entry,
+    entry.id === id ? { ...entry, addresses: null, process: null, ...JOINING_NODE } : entry,
   );
 
 /**
  * For a single node the hint is `node replace`, because down and up would discard the data that the
  * other nodes still hold.
  */
-export const stateless = (name: string, id: number | null): RkvError =>
+export const memoryRestartError = (name: string, id: number | null): RkvError =>
   new RkvError(
     'CONFLICT',
     'cannot restart a node that uses the memory engine: it would lose its state',
@@ -107,8 +111,11 @@ export const stateless = (name: string, id: number | null): RkvError =>
   );
 
 /** Updates a node's record from its current state. Clears `fresh` once the node has been up. */
-export function entryNow({ fresh, ...entry }: NodeRecord, node: SupervisedNode): NodeRecord {
-  const process = node.child?.mark ?? null;
+export function updateNodeRecord(
+  { fresh, ...entry }: NodeRecord,
+  node: SupervisedNode,
+): NodeRecord {
+  const process = node.child?.identity ?? null;
   if (node.state.kind === 'up') return { ...entry, addresses: node.state.addresses, process };
   return { ...entry, process, ...(fresh === true ? { fresh } : {}) };
 }
@@ -121,19 +128,21 @@ export function entryNow({ fresh, ...entry }: NodeRecord, node: SupervisedNode):
  * damaged cluster metadata to find its peers. It then includes every node, so that no node can form
  * a quorum alone.
  */
-export function entryOf(
+export function membershipFlag(
   record: ClusterRecord,
   node: Pick<NodePlan, 'id' | 'joined'>,
   dialPeers: ReadonlyMap<number, string> | null,
 ): string | null {
-  const doorOf = ({ ports }: NodeRecord): string => `127.0.0.1:${ports?.peer}`;
+  const peerAddress = ({ ports }: NodeRecord): string => `127.0.0.1:${ports?.peer}`;
   const { nodes } = record;
   const others = nodes.filter(({ id }) => id !== node.id);
-  if (others.length === 0 && (node.joined === true || keepsData(record))) return null;
+  if (others.length === 0 && (node.joined === true || hasPersistentData(record))) return null;
   if (node.joined === true) {
-    const ways = others.map((other) => dialPeers?.get(other.id) ?? doorOf(other));
-    return `--join=${ways.join(',')}`;
+    const addresses = others.map((other) => dialPeers?.get(other.id) ?? peerAddress(other));
+    return `--join=${addresses.join(',')}`;
   }
-  const listed = keepsData(record) ? nodes : nodes.filter(({ joined }) => joined !== true);
-  return `--bootstrap=${listed.map((one) => `${one.id}=${doorOf(one)}`).join(',')}`;
+  const bootstrapNodes = hasPersistentData(record)
+    ? nodes
+    : nodes.filter(({ joined }) => joined !== true);
+  return `--bootstrap=${bootstrapNodes.map((peer) => `${peer.id}=${peerAddress(peer)}`).join(',')}`;
 }

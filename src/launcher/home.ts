@@ -7,7 +7,7 @@ import { RkvError } from '../common/errors.js';
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 export const DEFAULT_CLUSTER = 'default';
-const NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
+const NAME_PATTERN = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
 
 /** RKV_HOME, else $XDG_STATE_HOME/rkv, else ~/.local/state/rkv. */
 export function rkvHome(env: Environment = process.env): string {
@@ -35,12 +35,12 @@ export function makeClusterDir(home: string, name: string): string {
 }
 
 /** The lock file, held while the cluster is running or being deleted. */
-export const clusterLock = (home: string, name: string): string =>
+export const clusterLockPath = (home: string, name: string): string =>
   join(clusterDir(home, name), 'LOCK');
 
 /** Returns the name, or throws `USAGE` if it is not a portable directory name. */
-export function mustBeClusterName(name: string): string {
-  if (NAME.test(name)) return name;
+export function validateClusterName(name: string): string {
+  if (NAME_PATTERN.test(name)) return name;
   throw new RkvError(
     'USAGE',
     `invalid cluster name '${name}': use up to 63 letters, digits, dots, dashes and ` +
@@ -52,7 +52,7 @@ export function mustBeClusterName(name: string): string {
 export function clusterNames(home: string): string[] {
   try {
     return readdirSync(clustersDir(home))
-      .filter((name) => NAME.test(name))
+      .filter((name) => NAME_PATTERN.test(name))
       .sort();
   } catch {
     return [];

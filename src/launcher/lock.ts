@@ -14,10 +14,10 @@ import {
   lockHolder,
   type ProcessIdentity,
 } from '../common/lockfile.js';
-import { clusterLock, makeClusterDir } from './home.js';
+import { clusterLockPath, makeClusterDir } from './home.js';
 import type { ClusterPlan } from './plan.js';
 import { readRecord } from './record.js';
-import { mustBeLeft, runsElsewhere } from './stores.js';
+import { ensureNodesStopped, runningElsewhereError } from './stores.js';
 
 /**
  * Creates and locks the cluster directory for a new supervisor.
@@ -26,8 +26,8 @@ import { mustBeLeft, runsElsewhere } from './stores.js';
  */
 export async function lockToRun({ home, name, previous }: ClusterPlan): Promise<FileLock> {
   makeClusterDir(home, name);
-  if (previous !== null) await mustBeLeft(previous);
-  const result = await acquireLock(clusterLock(home, name));
+  if (previous !== null) await ensureNodesStopped(previous);
+  const result = await acquireLock(clusterLockPath(home, name));
   if (result.kind === 'in-use') {
     const { pid } = result.holder;
     throw new RkvError('IN_USE', `cluster '${name}' is already running under process ${pid}`);
@@ -43,31 +43,37 @@ export async function lockToRun({ home, name, previous }: ClusterPlan): Promise<
   );
 }
 
-const mayLive = (mark: ProcessIdentity): boolean => checkLiveness(mark) !== 'gone';
+const mayBeAlive = (mark: ProcessIdentity): boolean => checkLiveness(mark) !== 'gone';
 
 /**
  * Locks a cluster for deletion. Returns null if the lock is held or the cluster is gone. Deletion
  * is irreversible, so this rejects with `IN_USE` if the holder's liveness cannot be checked.
  */
 export async function lockToWipe(home: string, name: string): Promise<FileLock | null> {
-  const path = clusterLock(home, name);
+  const path = clusterLockPath(home, name);
   try {
-    const result = await acquireLock(path, mayLive);
+    const result = await acquireLock(path, mayBeAlive);
     if (result.kind === 'held') return result.lock;
-    mustBeSeen(name, result.holder);
+    requireVisibleSupervisor(name, result.holder);
     return null;
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'ENOENT') return null;
     // On a full disk no process can create the lock, and wiping is how to free space, so proceed.
-    if (code !== 'ENOSPC' || (await lockHolder(path, mayLive)) !== null) throw error;
+    if (code !== 'ENOSPC' || (await lockHolder(path, mayBeAlive)) !== null) throw error;
     return { release: () => Promise.resolve() };
   }
 }
 
 /** Throws `IN_USE` if the supervisor belongs to another host or PID namespace. */
-export function mustBeSeen(cluster: string, supervisor: ProcessIdentity | null): void {
+export function requireVisibleSupervisor(
+  cluster: string,
+  supervisor: ProcessIdentity | null,
+): void {
   if (supervisor === null || checkLiveness(supervisor) !== 'unseen') return;
-  const where = supervisor.host === undefined ? '' : ` on ${supervisor.host}`;
-  throw runsElsewhere(cluster, `process ${supervisor.pid}${where} is not visible from here`);
+  const onHost = supervisor.host === undefined ? '' : ` on ${supervisor.host}`;
+  throw runningElsewhereError(
+    cluster,
+    `process ${supervisor.pid}${onHost} is not visible from here`,
+  );
 }

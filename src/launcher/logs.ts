@@ -13,15 +13,15 @@ export interface LogSource {
 /**
  * Selects the log of one node, of the supervisor, or by default of all nodes. Throws `NOT_FOUND`.
  */
-export function logSources(view: ClusterView, which: string | undefined): LogSource[] {
+export function logSources(view: ClusterView, target: string | undefined): LogSource[] {
   const nodes = view.nodes.map(({ id, log }) => ({ label: `node-${id}`, path: log }));
-  if (which === undefined) return nodes;
-  if (which === 'supervisor') {
+  if (target === undefined) return nodes;
+  if (target === 'supervisor') {
     return [{ label: 'supervisor', path: join(view.dir, 'supervisor.log') }];
   }
-  const found = nodes.find(({ label }) => label === `node-${which.replace(/^node-/, '')}`);
+  const found = nodes.find(({ label }) => label === `node-${target.replace(/^node-/, '')}`);
   if (found !== undefined) return [found];
-  throw new RkvError('NOT_FOUND', `cluster '${view.name}' has no node ${which}`);
+  throw new RkvError('NOT_FOUND', `cluster '${view.name}' has no node ${target}`);
 }
 
 type WriteLine = (label: string, line: string) => Promise<void>;
@@ -30,7 +30,7 @@ type WriteLine = (label: string, line: string) => Promise<void>;
 class LogReader {
   readonly source: LogSource;
   #offset = 0;
-  #rest = '';
+  #partialLine = '';
 
   constructor(source: LogSource) {
     this.source = source;
@@ -45,16 +45,16 @@ class LogReader {
     if (size === this.#offset) return;
     const range = { start: this.#offset, end: size - 1, encoding: 'utf8' as const };
     for await (const chunk of createReadStream(this.source.path, range)) {
-      const lines = `${this.#rest}${chunk}`.split('\n');
-      this.#rest = lines.pop() ?? '';
+      const lines = `${this.#partialLine}${chunk}`.split('\n');
+      this.#partialLine = lines.pop() ?? '';
       for (const line of lines) await write(this.source.label, line);
     }
     this.#offset = size;
   }
 
   async finish(write: WriteLine): Promise<void> {
-    if (this.#rest !== '') await write(this.source.label, this.#rest);
-    this.#rest = '';
+    if (this.#partialLine !== '') await write(this.source.label, this.#partialLine);
+    this.#partialLine = '';
   }
 }
 
@@ -80,8 +80,8 @@ export async function followLogs(
     changed = true;
     wake();
   };
-  const folders = new Set(sources.map(({ path }) => join(path, '..')));
-  const watchers = [...folders].map((folder) => watch(folder, onChange));
+  const dirs = new Set(sources.map(({ path }) => join(path, '..')));
+  const watchers = [...dirs].map((dir) => watch(dir, onChange));
   signal.addEventListener('abort', onChange, { once: true });
   try {
     while (!signal.aborted) {

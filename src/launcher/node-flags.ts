@@ -14,25 +14,25 @@ const MODULE_FLAGS: readonly string[] = [
 ];
 const FILE_FLAGS: readonly string[] = ['--env-file', '--env-file-if-exists'];
 
-export function flagsInFull(words: readonly string[]): string[] {
-  return words.map((word, index) => {
+export function resolveExecArgs(args: readonly string[]): string[] {
+  return args.map((arg, index) => {
     // Handle both `--flag=value` and `--flag value`.
-    const [, flag = words[index - 1] ?? '', value = word] = /^(--[^=]+)=(.*)$/.exec(word) ?? [];
-    const head = word.slice(0, word.length - value.length);
-    if (MODULE_FLAGS.includes(flag)) return head + moduleInFull(value);
-    return FILE_FLAGS.includes(flag) ? head + resolve(value) : word;
+    const [, flag = args[index - 1] ?? '', value = arg] = /^(--[^=]+)=(.*)$/.exec(arg) ?? [];
+    const prefix = arg.slice(0, arg.length - value.length);
+    if (MODULE_FLAGS.includes(flag)) return prefix + resolveModule(value);
+    return FILE_FLAGS.includes(flag) ? prefix + resolve(value) : arg;
   });
 }
 
 /** Applies `resolveExecArgs` to a NODE_OPTIONS value. */
-export function nodeOptionsInFull(options = process.env.NODE_OPTIONS): string | undefined {
-  const words = options?.split(' ').filter((word) => word !== '');
-  const quoted = (word: string): string => (word.includes(' ') ? JSON.stringify(word) : word);
-  return words && flagsInFull(words).map(quoted).join(' ');
+export function resolveNodeOptions(options = process.env.NODE_OPTIONS): string | undefined {
+  const args = options?.split(' ').filter((arg) => arg !== '');
+  const quoted = (arg: string): string => (arg.includes(' ') ? JSON.stringify(arg) : arg);
+  return args && resolveExecArgs(args).map(quoted).join(' ');
 }
 
 /** Package names need resolving too, because they are looked up from the working directory. */
-function moduleInFull(name: string): string {
+function resolveModule(name: string): string {
   try {
     return createRequire(resolve('here')).resolve(name);
   } catch {

@@ -21,13 +21,13 @@ export interface LastExit {
   readonly at: string;
 }
 
-export interface NodeSettings {
+export interface SupervisedNodeOptions {
   readonly id: number;
   readonly log: string;
   /** Spawns the process, which waits up to `portWaitMs` for busy ports. Throws during shutdown. */
   readonly spawn: (portWaitMs: number) => Child;
   /** Called before each start. Returns an error if the node must not start. */
-  readonly whyNotStart: () => RkvError | null;
+  readonly checkCanStart: () => RkvError | null;
   /** Called after every state change. */
   readonly onChange: () => void;
   /** False for the memory engine, whose state does not survive a restart. */
@@ -37,7 +37,7 @@ export interface NodeSettings {
 /** Time between SIGTERM and SIGKILL. */
 export const STOP_GRACE_MS = 9000;
 /** Signals that do not terminate Node.js. An exit that follows one of them is still unexpected. */
-const OUTLIVED: readonly NodeJS.Signals[] = [
+const NON_FATAL_SIGNALS: readonly NodeJS.Signals[] = [
   'SIGSTOP',
   'SIGTSTP',
   'SIGTTIN',
@@ -56,14 +56,14 @@ export class SupervisedNode {
   state: NodeState = { kind: 'down' };
   restarts = 0;
   lastExit: LastExit | null = null;
-  readonly #settings: NodeSettings;
+  readonly #settings: SupervisedNodeOptions;
   #failedStarts = 0;
   /** True if `kill` or `stop` requested the next exit. */
-  #endWanted = false;
+  #exitExpected = false;
   #waiters: { resolve: (addresses: Addresses) => void; reject: (error: RkvError) => void }[] = [];
   readonly #failureListeners = new Set<(error: RkvError) => void>();
 
-  constructor(settings: NodeSettings) {
+  constructor(settings: SupervisedNodeOptions) {
     this.id = settings.id;
     this.#settings = settings;
   }
@@ -77,7 +77,7 @@ export class SupervisedNode {
   }
 
   /** True if the node is up, starting, or scheduled to restart. */
-  get goesOn(): boolean {
+  get isActive(): boolean {
     return ['starting', 'up', 'restarting'].includes(this.state.kind);
   }
 
@@ -90,18 +90,18 @@ export class SupervisedNode {
     if (kind === 'starting' || kind === 'up') return;
     if (this.state.kind === 'restarting') clearTimeout(this.state.timer);
     if (kind === 'failed') this.#failedStarts = 0;
-    this.#endWanted = false;
-    const reason = this.#settings.whyNotStart();
+    this.#exitExpected = false;
+    const reason = this.#settings.checkCanStart();
     if (reason !== null) {
       this.#fail(reason);
       return;
     }
     const child = this.#settings.spawn(portWaitMs);
-    this.#become({ kind: 'starting', child });
+    this.#setState({ kind: 'starting', child });
     void child.ready.then(({ addresses }) => {
       if (this.state.kind !== 'starting' || this.state.child !== child) return;
       this.#failedStarts = 0;
-      this.#become({ kind: 'up', child, addresses });
+      this.#setState({ kind: 'up', child, addresses });
     });
     void child.exit.then((exit) => this.#onExit(child, exit));
   }
@@ -114,21 +114,21 @@ export class SupervisedNode {
   }
 
   /** Subscribes to future failures. Returns a function that unsubscribes. */
-  onFailure(tell: (error: RkvError) => void): () => void {
-    this.#failureListeners.add(tell);
-    return () => void this.#failureListeners.delete(tell);
+  onFailure(listener: (error: RkvError) => void): () => void {
+    this.#failureListeners.add(listener);
+    return () => void this.#failureListeners.delete(listener);
   }
 
   /** Stops the process gracefully and waits for it to exit. */
   async stop(graceMs = STOP_GRACE_MS): Promise<void> {
     if (this.state.kind === 'restarting') {
       clearTimeout(this.state.timer);
-      this.#become({ kind: 'down' });
+      this.#setState({ kind: 'down' });
     }
     const { child } = this;
     if (child === null) return;
-    this.#endWanted = true;
-    this.#become({ kind: 'stopping', child });
+    this.#exitExpected = true;
+    this.#setState({ kind: 'stopping', child });
     child.signal('SIGTERM');
     // A suspended process cannot handle SIGTERM until it is resumed.
     child.signal('SIGCONT');
@@ -144,10 +144,10 @@ export class SupervisedNode {
   async kill(signal: NodeJS.Signals, respawn: boolean): Promise<void> {
     const { child } = this;
     if (child === null) throw new RkvError('CONFLICT', `node ${this.id} is not running`);
-    const ends = !OUTLIVED.includes(signal);
-    if (ends && !respawn) this.#endWanted = true;
+    const isFatal = !NON_FATAL_SIGNALS.includes(signal);
+    if (isFatal && !respawn) this.#exitExpected = true;
     child.signal(signal);
-    if (ends) await child.exit;
+    if (isFatal) await child.exit;
   }
 
   #onExit(child: Child, exit: ChildExit): void {
@@ -155,35 +155,35 @@ export class SupervisedNode {
     const wasReady = this.state.kind === 'up';
     const { code, signal } = exit;
     this.lastExit = { code, signal, at: new Date().toISOString() };
-    if (this.#endWanted) {
-      this.#become({ kind: 'down' });
+    if (this.#exitExpected) {
+      this.#setState({ kind: 'down' });
       return;
     }
     if (!this.#settings.restartable) {
-      const why = 'its state was in memory and is lost; use rkv node replace to rebuild it';
-      this.#fail(new RkvError('CONFLICT', `node ${this.id} exited: ${why}`));
+      const reason = 'its state was in memory and is lost; use rkv node replace to rebuild it';
+      this.#fail(new RkvError('CONFLICT', `node ${this.id} exited: ${reason}`));
       return;
     }
-    const verdict = onUnexpectedExit({ code, signal, wasReady, failedStarts: this.#failedStarts });
-    if (verdict.kind === 'failed') {
-      if (verdict.isDamaged) {
+    const decision = onUnexpectedExit({ code, signal, wasReady, failedStarts: this.#failedStarts });
+    if (decision.kind === 'failed') {
+      if (decision.isDamaged) {
         const hint = `rkv node replace ${this.id}`;
-        this.#fail(new RkvError('STORAGE_FAILED', `node ${this.id}: ${verdict.why}`, { hint }));
+        this.#fail(new RkvError('STORAGE_FAILED', `node ${this.id}: ${decision.reason}`, { hint }));
         return;
       }
       const { failure } = exit;
-      const words = failure === null ? verdict.why : failure.message;
+      const message = failure === null ? decision.reason : failure.message;
       const hint = failure === null ? { hint: `see ${this.#settings.log}` } : {};
-      this.#fail(new RkvError(failure?.code ?? 'NOT_READY', `node ${this.id}: ${words}`, hint));
+      this.#fail(new RkvError(failure?.code ?? 'NOT_READY', `node ${this.id}: ${message}`, hint));
       return;
     }
-    this.#failedStarts = verdict.failedStarts;
+    this.#failedStarts = decision.failedStarts;
     this.restarts += 1;
-    const timer = setTimeout(() => this.#startAgain(), verdict.delayMs);
-    this.#become({ kind: 'restarting', timer });
+    const timer = setTimeout(() => this.#restart(), decision.delayMs);
+    this.#setState({ kind: 'restarting', timer });
   }
 
-  #startAgain(): void {
+  #restart(): void {
     try {
       this.start(PORT_WAIT_MS);
     } catch (error) {
@@ -192,11 +192,11 @@ export class SupervisedNode {
   }
 
   #fail(error: RkvError): void {
-    this.#become({ kind: 'failed', error });
-    for (const tell of this.#failureListeners) tell(error);
+    this.#setState({ kind: 'failed', error });
+    for (const listener of this.#failureListeners) listener(error);
   }
 
-  #become(state: NodeState): void {
+  #setState(state: NodeState): void {
     this.state = state;
     const waiters = this.#waiters;
     switch (state.kind) {

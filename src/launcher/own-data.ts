@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { RkvError } from '../common/errors.js';
 import { findData } from '../common/volume.js';
-import { borrowedDirs } from './places.js';
+import { dirsOwnedByOriginal } from './places.js';
 import type { ClusterRecord, NodeRecord } from './record.js';
 
 interface Owner {
@@ -16,7 +16,7 @@ interface Owner {
 }
 
 /** Reads the cluster and node ID from node.json. Returns null if it is missing or unreadable. */
-export function ownerOf(dataDir: string): Owner | null {
+export function readDataOwner(dataDir: string): Owner | null {
   try {
     return JSON.parse(readFileSync(join(dataDir, 'node.json'), 'utf8')) as Owner | null;
   } catch {
@@ -25,21 +25,22 @@ export function ownerOf(dataDir: string): Owner | null {
 }
 
 /** True if the cluster has data on disk that could be lost. */
-export const keepsData = ({ born, options }: ClusterRecord): boolean =>
-  born && options.engine !== 'memory';
+export const hasPersistentData = ({ bootstrapped, options }: ClusterRecord): boolean =>
+  bootstrapped && options.engine !== 'memory';
 
 /**
  * Returns an error if the node must not start, otherwise null. A damaged directory passes, because
  * the node itself gives the better diagnosis.
  */
-export function whyNotStart(record: ClusterRecord, id: number): RkvError | null {
-  const node = record.nodes.find((one) => one.id === id);
-  if (node === undefined || !keepsData(record)) return null;
+export function checkNodeData(record: ClusterRecord, id: number): RkvError | null {
+  const node = record.nodes.find((entry) => entry.id === id);
+  if (node === undefined || !hasPersistentData(record)) return null;
   // A fresh node may be empty if it has peers to join. Alone, it would bootstrap a new cluster.
   if (node.fresh === true && record.nodes.length > 1) return null;
   const { dataDir } = node;
-  const owner = ownerOf(dataDir);
-  if (owner === null) return findData(dataDir) === null ? lostData(record.name, node) : null;
+  const owner = readDataOwner(dataDir);
+  if (owner === null)
+    return findData(dataDir) === null ? missingDataError(record.name, node) : null;
   if (owner.clusterId === record.clusterId && owner.nodeId === id) return null;
   return new RkvError(
     'WRONG_IDENTITY',
@@ -48,7 +49,7 @@ export function whyNotStart(record: ClusterRecord, id: number): RkvError | null 
   );
 }
 
-const lostData = (cluster: string, { id, dataDir }: NodeRecord): RkvError =>
+const missingDataError = (cluster: string, { id, dataDir }: NodeRecord): RkvError =>
   new RkvError(
     'CONFLICT',
     `node ${id}: no data found in ${dataDir}; mount the volume, or replace the node if its ` +
@@ -65,36 +66,38 @@ const lostData = (cluster: string, { id, dataDir }: NodeRecord): RkvError =>
  * original's. Exactly half is allowed, because shards may still have a quorum: for example, when
  * the second of two nodes has only just joined.
  */
-export function mustFindData(record: ClusterRecord): void {
-  if (!keepsData(record)) return;
+export function requireClusterData(record: ClusterRecord): void {
+  if (!hasPersistentData(record)) return;
   const { name, copyOf = '' } = record;
   const wipe = `rkv cluster down --wipe --name ${name}`;
-  const borrowed = borrowedDirs(record);
-  if (borrowed.length > 0) {
-    const whose = `cluster '${name}' is a copy of the one in ${copyOf}, which owns the data in`;
-    throw new RkvError('CONFLICT', `${whose} ${borrowed.join(', ')}`, {
+  const shared = dirsOwnedByOriginal(record);
+  if (shared.length > 0) {
+    const prefix = `cluster '${name}' is a copy of the one in ${copyOf}, which owns the data in`;
+    throw new RkvError('CONFLICT', `${prefix} ${shared.join(', ')}`, {
       hint:
         `RKV_HOME=${dirname(dirname(copyOf))} to use the original; ${wipe} removes only the ` +
         'copy',
     });
   }
-  const settled = record.nodes.filter(({ fresh }) => fresh !== true);
-  const lost = settled.filter(({ id }) => whyNotStart(record, id) !== null);
-  if (2 * lost.length <= settled.length) return;
+  const established = record.nodes.filter(({ fresh }) => fresh !== true);
+  const lost = established.filter(({ id }) => checkNodeData(record, id) !== null);
+  if (2 * lost.length <= established.length) return;
   const dirs = lost.map(({ dataDir }) => dataDir).join(', ');
-  const rest =
-    lost.length < settled.length ? 'rkv recover plan with the surviving directories, or\x20' : '';
+  const recoverHint =
+    lost.length < established.length
+      ? 'rkv recover plan with the surviving directories, or\x20'
+      : '';
   throw new RkvError(
     'CONFLICT',
     `cannot start cluster '${name}': its data is missing from ${dirs}`,
-    { hint: `mount the volume; if the disks are lost: ${rest}${wipe}` },
+    { hint: `mount the volume; if the disks are lost: ${recoverHint}${wipe}` },
   );
 }
 
 /** Before the first start, throws `CONFLICT` if a directory holds another cluster's data. */
-export function mustBeNew(nodes: readonly Pick<NodeRecord, 'id' | 'dataDir'>[]): void {
+export function requireUnusedDataDirs(nodes: readonly Pick<NodeRecord, 'id' | 'dataDir'>[]): void {
   for (const { dataDir } of nodes) {
-    const owner = ownerOf(dataDir);
+    const owner = readDataOwner(dataDir);
     if (owner === null) continue;
     throw new RkvError(
       'CONFLICT',

@@ -9,18 +9,18 @@ import { defaultOptions, type Options } from '../config/options.js';
 import type { OptionName } from '../config/specs/index.js';
 import { clusterDir, DEFAULT_CLUSTER } from './home.js';
 import {
-  baseOf,
   candidateBases,
   DEFAULT_BASE,
-  doorsOf,
+  ephemeralPorts,
+  inferBasePort,
+  listenerPorts,
   type NodePorts,
   PORT_NAMES,
-  portsOf,
-  systemPorts,
-  takenPorts,
+  portsForNode,
+  portsInUse,
 } from './ports.js';
 import { type ClusterRecord, isSupervised, type NodeRecord, readRecords } from './record.js';
-import { type ClusterSpec, changedOptions, mustHoldReplicas } from './spec.js';
+import { type ClusterSpec, nonDefaultOptions, validateReplicationFactor } from './spec.js';
 import type { NodeSpec } from './spec-file.js';
 
 /** How to choose ports. An existing cluster always uses `fixed`. */
@@ -52,7 +52,7 @@ export interface ClusterPlan {
   readonly options: Partial<Record<OptionName, Options[OptionName]>>;
   readonly nodes: readonly NodePlan[];
   readonly ports: PortPlan;
-  readonly born: boolean;
+  readonly bootstrapped: boolean;
   readonly waitMs: number;
   readonly readyFile: string | null;
   readonly envFile: string | null;
@@ -68,7 +68,7 @@ export interface PlanSettings {
   readonly proxied?: boolean | undefined;
 }
 
-export function optionsOf(plan: Pick<ClusterPlan, 'options'>): Options {
+export function resolvePlanOptions(plan: Pick<ClusterPlan, 'options'>): Options {
   return defaultOptions(plan.options as Partial<Options>);
 }
 
@@ -87,8 +87,8 @@ export function planCluster(
     proxied: settings.proxied ?? false,
   };
   // A cluster that never finished bootstrapping has no acknowledged data, so it is recreated.
-  if (record?.born) {
-    mustHaveShape(record, spec);
+  if (record?.bootstrapped) {
+    requireMatchingSpec(record, spec);
     return {
       ...common,
       clusterId: record.clusterId,
@@ -98,171 +98,181 @@ export function planCluster(
       nodes: record.nodes.map((node) => ({
         ...node,
         // Labels can change, because a node announces them on every start.
-        labels: listed(spec, node.id)?.labels ?? node.labels,
+        labels: findNodeSpec(spec, node.id)?.labels ?? node.labels,
         ports: null,
       })),
       ports: { kind: 'fixed', ports: record.nodes.map((node) => must(node.ports, 'ports')) },
-      born: true,
+      bootstrapped: true,
     };
   }
-  mustHoldReplicas(spec);
-  const folder = clusterDir(settings.home, spec.name);
+  validateReplicationFactor(spec);
+  const dir = clusterDir(settings.home, spec.name);
   return {
     ...common,
     clusterId: null,
     createdAt: null,
     previous: record,
-    options: changedOptions(spec.options),
+    options: nonDefaultOptions(spec.options),
     nodes: spec.nodes.map((node) => ({
       id: node.id,
       labels: node.labels,
-      dataDir: dataDirOf(node, spec, folder),
-      log: join(folder, `node-${node.id}.log`),
+      dataDir: resolveDataDir(node, spec, dir),
+      log: join(dir, `node-${node.id}.log`),
       ports: node.ports,
     })),
     ports: portPlan(spec, settings.home),
-    born: false,
+    bootstrapped: false,
   };
 }
 
 /** Returns the node's entry in the cluster file, if the file lists nodes individually. */
-const listed = (spec: ClusterSpec, id: number): NodeSpec | undefined =>
-  spec.nodesNamed === 'list' ? spec.nodes.find((node) => node.id === id) : undefined;
+const findNodeSpec = (spec: ClusterSpec, id: number): NodeSpec | undefined =>
+  spec.explicitNodes === 'list' ? spec.nodes.find((node) => node.id === id) : undefined;
 
-function dataDirOf(
+function resolveDataDir(
   node: Pick<NodeSpec, 'id' | 'dataDir'>,
   spec: ClusterSpec,
-  folder: string,
+  dir: string,
 ): string {
   if (node.dataDir !== null) return resolve(node.dataDir);
-  return join(spec.dataDir === null ? folder : resolve(spec.dataDir), `node-${node.id}`);
+  return join(spec.dataDir === null ? dir : resolve(spec.dataDir), `node-${node.id}`);
 }
 
 /** Explicitly set options override the recorded ones. */
 function mergeOptions(record: ClusterRecord, spec: ClusterSpec): ClusterPlan['options'] {
   const merged: Record<string, Options[OptionName]> = { ...record.options };
-  for (const name of spec.named) merged[name] = spec.options[name];
+  for (const name of spec.explicitOptions) merged[name] = spec.options[name];
   return merged;
 }
 
 /** Throws `CONFLICT` if an explicit setting would change the layout of an existing cluster. */
-export function mustHaveShape(record: ClusterRecord, spec: ClusterSpec): void {
-  const differ = (what: string, is: unknown, asked: unknown, hint: string): never => {
-    const differs = `cluster '${record.name}' already exists with ${what} = ${is} (you asked for ${asked})`;
-    throw new RkvError('CONFLICT', `${differs}; cluster up cannot change this`, { hint });
+export function requireMatchingSpec(record: ClusterRecord, spec: ClusterSpec): void {
+  const throwMismatch = (
+    setting: string,
+    actual: unknown,
+    requested: unknown,
+    hint: string,
+  ): never => {
+    const message = `cluster '${record.name}' already exists with ${setting} = ${actual} (you asked for ${requested})`;
+    throw new RkvError('CONFLICT', `${message}; cluster up cannot change this`, { hint });
   };
-  const grow = (command: string): string =>
+  const resizeHint = (command: string): string =>
     `${isSupervised(record) ? '' : `rkv cluster up -d --name ${record.name} && `}` +
     `rkv ${command} --cluster ${record.name}`;
-  const [is, asked] = [record.nodes, spec.nodes].map((nodes) =>
+  const [actual, requested] = [record.nodes, spec.nodes].map((nodes) =>
     nodes.map(({ id }) => id).sort((a, b) => a - b),
   ) as [number[], number[]];
   const recorded = defaultOptions(record.options as Partial<Options>);
   const nodeHint = (): string => {
     const { replicas } = recorded;
-    if (asked.length < Math.min(replicas, is.length)) {
+    if (requested.length < Math.min(replicas, actual.length)) {
       return `another --name for a new cluster; this one needs ${replicas} nodes for its replicas`;
     }
-    const leaves = is.findLast((id) => !asked.includes(id));
-    return grow(is.length > asked.length ? `node remove ${leaves}` : 'node add');
+    const nodeToRemove = actual.findLast((id) => !requested.includes(id));
+    return resizeHint(
+      actual.length > requested.length ? `node remove ${nodeToRemove}` : 'node add',
+    );
   };
-  if (spec.nodesNamed === 'count' && is.length !== asked.length) {
-    differ('nodes', is.length, asked.length, nodeHint());
+  if (spec.explicitNodes === 'count' && actual.length !== requested.length) {
+    throwMismatch('nodes', actual.length, requested.length, nodeHint());
   }
-  if (spec.nodesNamed === 'list' && is.join(' ') !== asked.join(' ')) {
-    differ('nodes', is.join(' '), asked.join(' '), nodeHint());
+  if (spec.explicitNodes === 'list' && actual.join(' ') !== requested.join(' ')) {
+    throwMismatch('nodes', actual.join(' '), requested.join(' '), nodeHint());
   }
   for (const name of ['shards', 'replicas', 'engine', 'leaseReads'] as const) {
-    if (!spec.named.includes(name) || spec.options[name] === recorded[name]) continue;
+    if (!spec.explicitOptions.includes(name) || spec.options[name] === recorded[name]) continue;
     const hint =
       name === 'shards'
-        ? grow(spec.options.shards > recorded.shards ? 'shard split ID' : 'shard merge INTO FROM')
+        ? resizeHint(
+            spec.options.shards > recorded.shards ? 'shard split ID' : 'shard merge INTO FROM',
+          )
         : 'another --name, or delete the cluster and its data: rkv cluster down --wipe --name ' +
           `${record.name}`;
-    differ(name, recorded[name], spec.options[name], hint);
+    throwMismatch(name, recorded[name], spec.options[name], hint);
   }
-  const first = record.nodes.find(({ id }) => (listed(spec, id)?.ports ?? null) === null);
+  const first = record.nodes.find(({ id }) => (findNodeSpec(spec, id)?.ports ?? null) === null);
   if (spec.basePort !== null && first?.ports) {
-    const base = baseOf(first.id, first.ports);
+    const base = inferBasePort(first.id, first.ports);
     const hint = `omit the setting: rkv cluster up --name ${record.name}`;
-    if (base !== spec.basePort) differ('base port', base, spec.basePort, hint);
+    if (base !== spec.basePort) throwMismatch('base port', base, spec.basePort, hint);
   }
-  for (const node of record.nodes) mustStay(record.name, node, spec);
+  for (const node of record.nodes) requireSameLocation(record.name, node, spec);
 }
 
 /** Throws `CONFLICT` if the spec would change an existing node's data directory or ports. */
-function mustStay(cluster: string, node: NodeRecord, spec: ClusterSpec): void {
-  const differ = (what: string, is: string, asked: string): never => {
+function requireSameLocation(cluster: string, node: NodeRecord, spec: ClusterSpec): void {
+  const throwMismatch = (setting: string, actual: string, requested: string): never => {
     throw new RkvError(
       'CONFLICT',
-      `node ${node.id} of cluster '${cluster}' uses ${what} ${is} (you asked for ${asked}); ` +
+      `node ${node.id} of cluster '${cluster}' uses ${setting} ${actual} (you asked for ${requested}); ` +
         'cluster up cannot move a node',
       { hint: `omit the setting: rkv cluster up --name ${cluster}` },
     );
   };
-  const own = listed(spec, node.id);
-  if ((own?.dataDir ?? spec.dataDir) !== null) {
-    const asked = dataDirOf(own ?? { id: node.id, dataDir: null }, spec, '');
-    if (asked !== node.dataDir) differ('data directory', node.dataDir, asked);
+  const nodeSpec = findNodeSpec(spec, node.id);
+  if ((nodeSpec?.dataDir ?? spec.dataDir) !== null) {
+    const requested = resolveDataDir(nodeSpec ?? { id: node.id, dataDir: null }, spec, '');
+    if (requested !== node.dataDir) throwMismatch('data directory', node.dataDir, requested);
   }
-  if (own === undefined || own.ports === null || own.ports === 'auto' || !node.ports) return;
-  const [is, asked] = [node.ports, own.ports].map((ports) =>
+  if (nodeSpec === undefined || nodeSpec.ports === null || nodeSpec.ports === 'auto' || !node.ports)
+    return;
+  const [actual, requested] = [node.ports, nodeSpec.ports].map((ports) =>
     PORT_NAMES.map((name) => ports[name]).join(' '),
   ) as [string, string];
-  if (is !== asked) differ('ports', is, asked);
+  if (actual !== requested) throwMismatch('ports', actual, requested);
 }
 
 function portPlan(spec: ClusterSpec, home: string): PortPlan {
   const ids = spec.nodes.map((node) => node.id);
   if (!spec.nodes.some(({ ports }) => ports === null)) {
-    const named = spec.nodes.flatMap(({ ports }) => (ports === 'auto' || !ports ? [] : [ports]));
-    return named.length < ids.length ? { kind: 'system' } : { kind: 'fixed', ports: named };
+    const explicit = spec.nodes.flatMap(({ ports }) => (ports === 'auto' || !ports ? [] : [ports]));
+    return explicit.length < ids.length ? { kind: 'system' } : { kind: 'fixed', ports: explicit };
   }
   const base = spec.basePort ?? (spec.name === DEFAULT_CLUSTER ? DEFAULT_BASE : null);
-  if (base !== null) return { kind: 'fixed', ports: ids.map((id) => portsOf(base, id)) };
-  return { kind: 'search', bases: candidateBases(ownedBases(home)) };
+  if (base !== null) return { kind: 'fixed', ports: ids.map((id) => portsForNode(base, id)) };
+  return { kind: 'search', bases: candidateBases(reservedBases(home)) };
 }
 
 /** Returns the base ports of all local clusters, including stopped ones. */
-function ownedBases(home: string): Set<number> {
-  const owned = new Set<number>();
+function reservedBases(home: string): Set<number> {
+  const reserved = new Set<number>();
   for (const { id, ports } of readRecords(home).flatMap(({ nodes }) => nodes)) {
-    if (ports !== null) owned.add(baseOf(id, ports));
+    if (ports !== null) reserved.add(inferBasePort(id, ports));
   }
-  return owned;
+  return reserved;
 }
 
 /** Lazily yields port assignments to try until one binds. */
-export async function* layouts(plan: ClusterPlan): AsyncGenerator<readonly NodePorts[]> {
-  const own = async (counted: readonly NodePorts[]): Promise<NodePorts[]> => {
-    const system = await systemPorts(plan.nodes.filter(({ ports }) => ports === 'auto').length);
+export async function* portLayouts(plan: ClusterPlan): AsyncGenerator<readonly NodePorts[]> {
+  const withOverrides = async (fromBase: readonly NodePorts[]): Promise<NodePorts[]> => {
+    const system = await ephemeralPorts(plan.nodes.filter(({ ports }) => ports === 'auto').length);
     return plan.nodes.map((node, index) => {
       if (node.ports === 'auto') return system.shift() as NodePorts;
-      return node.ports ?? (counted[index] as NodePorts);
+      return node.ports ?? (fromBase[index] as NodePorts);
     });
   };
-  await mustHaveNamedPorts(plan);
+  await requireExplicitPortsFree(plan);
   switch (plan.ports.kind) {
     case 'fixed':
-      yield await own(plan.ports.ports);
+      yield await withOverrides(plan.ports.ports);
       return;
     case 'search':
       for (const base of plan.ports.bases) {
-        yield await own(plan.nodes.map((node) => portsOf(base, node.id)));
+        yield await withOverrides(plan.nodes.map((node) => portsForNode(base, node.id)));
       }
       return;
     case 'system':
       // Another process can take a port before the child binds it, so allow a few attempts.
-      for (let attempt = 0; attempt < 5; attempt += 1) yield await own([]);
+      for (let attempt = 0; attempt < 5; attempt += 1) yield await withOverrides([]);
       return;
   }
 }
 
 /** Fails early, because explicit ports are the same in every layout and retrying would not help. */
-async function mustHaveNamedPorts({ nodes }: ClusterPlan): Promise<void> {
+async function requireExplicitPortsFree({ nodes }: ClusterPlan): Promise<void> {
   for (const { id, ports } of nodes) {
     if (ports === null || ports === 'auto') continue;
-    const [taken] = await takenPorts(doorsOf(ports));
+    const [taken] = await portsInUse(listenerPorts(ports));
     if (taken === undefined) continue;
     throw new RkvError(
       'PORT_TAKEN',

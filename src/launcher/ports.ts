@@ -15,8 +15,8 @@ export interface NodePorts {
 
 export const PORT_NAMES = ['grpc', 'redis', 'http', 'peer', 'redisCluster'] as const;
 /** The ports that a node actually binds. */
-const DOORS = PORT_NAMES.filter((name) => name !== 'http');
-export const doorsOf = (ports: NodePorts): number[] => DOORS.map((name) => ports[name]);
+const LISTENERS = PORT_NAMES.filter((name) => name !== 'http');
+export const listenerPorts = (ports: NodePorts): number[] => LISTENERS.map((name) => ports[name]);
 
 export const DEFAULT_BASE = 7400;
 export const FIRST_BASE = 7500;
@@ -25,7 +25,7 @@ export const BASE_STEP = 100;
 /** base + 10 · id must stay below the next base. */
 export const MAX_NODES_PER_BASE = 9;
 
-export const portsAt = (first: number): NodePorts => ({
+export const consecutivePorts = (first: number): NodePorts => ({
   grpc: first,
   redis: first + 1,
   http: first + 2,
@@ -33,7 +33,8 @@ export const portsAt = (first: number): NodePorts => ({
   redisCluster: first + 4,
 });
 
-export const portsOf = (base: number, id: number): NodePorts => portsAt(base + 10 * id);
+export const portsForNode = (base: number, id: number): NodePorts =>
+  consecutivePorts(base + 10 * id);
 
 /** Listens on a loopback port. Resolves with null if it is in use. */
 export function bind(port: number): Promise<Server | null> {
@@ -47,14 +48,14 @@ export function bind(port: number): Promise<Server | null> {
 const close = (server: Server): Promise<void> =>
   new Promise((resolve) => server.close(() => resolve()));
 
-export async function takenPorts(ports: readonly number[]): Promise<number[]> {
+export async function portsInUse(ports: readonly number[]): Promise<number[]> {
   const servers = await Promise.all(ports.map(bind));
   await Promise.all(servers.map((server) => (server === null ? undefined : close(server))));
   return ports.filter((_, index) => servers[index] === null);
 }
 
 /** Gets free ports from the OS. All are bound before any is released, so they are distinct. */
-export async function systemPorts(nodes: number): Promise<NodePorts[]> {
+export async function ephemeralPorts(nodes: number): Promise<NodePorts[]> {
   const servers: Server[] = [];
   for (let i = 0; i < nodes * PORT_NAMES.length; i += 1) {
     const server = await bind(0);
@@ -64,8 +65,14 @@ export async function systemPorts(nodes: number): Promise<NodePorts[]> {
   const numbers = servers.map((server) => (server.address() as { port: number }).port);
   await Promise.all(servers.map(close));
   return Array.from({ length: nodes }, (_, node) => {
-    const of = (index: number): number => numbers[node * PORT_NAMES.length + index] as number;
-    return { grpc: of(0), redis: of(1), http: of(2), peer: of(3), redisCluster: of(4) };
+    const portAt = (index: number): number => numbers[node * PORT_NAMES.length + index] as number;
+    return {
+      grpc: portAt(0),
+      redis: portAt(1),
+      http: portAt(2),
+      peer: portAt(3),
+      redisCluster: portAt(4),
+    };
   });
 }
 
@@ -73,13 +80,13 @@ export async function systemPorts(nodes: number): Promise<NodePorts[]> {
  * Returns the base ports to try for a cluster not named `default`. Skips those of other local
  * clusters, which may be stopped and need them later.
  */
-export function candidateBases(owned: ReadonlySet<number>): number[] {
+export function candidateBases(reserved: ReadonlySet<number>): number[] {
   const bases: number[] = [];
   for (let base = FIRST_BASE; base <= LAST_BASE; base += BASE_STEP) {
-    if (!owned.has(base)) bases.push(base);
+    if (!reserved.has(base)) bases.push(base);
   }
   return bases;
 }
 
 /** The inverse of `portsForNode`. Meaningless for ephemeral ports. */
-export const baseOf = (id: number, ports: NodePorts): number => ports.grpc - 10 * id;
+export const inferBasePort = (id: number, ports: NodePorts): number => ports.grpc - 10 * id;

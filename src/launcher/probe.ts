@@ -21,7 +21,10 @@ export const clientProbe: Probe = async (endpoint, timeoutMs) => {
 };
 
 /** Returns the ID that the cluster will assign to its next node. */
-export async function nextNodeOf(endpoints: readonly string[], timeoutMs: number): Promise<number> {
+export async function fetchNextNodeId(
+  endpoints: readonly string[],
+  timeoutMs: number,
+): Promise<number> {
   const { connect } = await import('../client/connect.js');
   const client = await connect({ endpoints, timeoutMs });
   try {
@@ -32,7 +35,7 @@ export async function nextNodeOf(endpoints: readonly string[], timeoutMs: number
 }
 
 /** Imports the client while the nodes start, because loading gRPC takes longer than the probe. */
-export async function warmProbe(): Promise<void> {
+export async function preloadClient(): Promise<void> {
   await import('../client/connect.js').catch(() => undefined);
 }
 
@@ -52,14 +55,15 @@ export async function probeAll(
 async function probeUntil(endpoint: string, deadline: number, probe: Probe): Promise<void> {
   let reason = 'the timeout expired before the first probe';
   for (;;) {
-    const left = deadline - performance.now();
-    if (left <= 0) throw new RkvError('NOT_READY', `not ready in time: ${endpoint}: ${reason}`);
+    const remainingMs = deadline - performance.now();
+    if (remainingMs <= 0)
+      throw new RkvError('NOT_READY', `not ready in time: ${endpoint}: ${reason}`);
     try {
-      await probe(endpoint, left);
+      await probe(endpoint, remainingMs);
       return;
     } catch (thrown) {
       const error = toRkvError(thrown);
-      if (!mayAskAgain(error)) throw error;
+      if (!shouldRetry(error)) throw error;
       reason = error.message;
     }
     await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
@@ -70,6 +74,6 @@ async function probeUntil(endpoint: string, deadline: number, probe: Probe): Pro
  * The probe's write is idempotent, so an unknown outcome is safe to retry. `EXPIRED` affects only
  * one request and occurs while a new cluster's log time catches up with the wall clock.
  */
-function mayAskAgain(error: RkvError): boolean {
+function shouldRetry(error: RkvError): boolean {
   return error.retryable || error.kind === 'unknown' || error.code === 'EXPIRED';
 }

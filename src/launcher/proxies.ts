@@ -3,7 +3,7 @@
  * real network, a link mode applies to a direction of traffic, regardless of which node dialed.
  */
 import { createServer, connect as dial, type Server, type Socket } from 'node:net';
-import { Flow, type LinkMode, PASS } from './flow.js';
+import { type LinkMode, PASS, ProxyPipe } from './flow.js';
 
 /** A direction of traffic between two nodes. */
 export interface Direction {
@@ -12,26 +12,26 @@ export interface Direction {
 }
 
 const HOST = '127.0.0.1';
-const nameOf = ({ from, to }: Direction): string => `${from}>${to}`;
+const directionKey = ({ from, to }: Direction): string => `${from}>${to}`;
 
 /** One connection through a proxy. */
-interface Passage {
+interface ProxyConnection {
   readonly sockets: readonly Socket[];
-  readonly up: Flow | null;
-  readonly down: Flow | null;
+  readonly upstream: ProxyPipe | null;
+  readonly downstream: ProxyPipe | null;
 }
 
 /** The proxy through which `dialer` connects to `target`. */
 class Link {
-  readonly dialler: number;
+  readonly dialer: number;
   readonly target: number;
   readonly #targetPort: number;
   readonly #server: Server;
   readonly #network: Proxies;
-  readonly #passages = new Set<Passage>();
+  readonly #connections = new Set<ProxyConnection>();
 
-  constructor(network: Proxies, dialler: number, target: number, targetPort: number) {
-    this.dialler = dialler;
+  constructor(network: Proxies, dialer: number, target: number, targetPort: number) {
+    this.dialer = dialer;
     this.target = target;
     this.#targetPort = targetPort;
     this.#network = network;
@@ -55,75 +55,78 @@ class Link {
 
   close(): void {
     this.#server.close();
-    for (const passage of this.#passages) this.#end(passage);
+    for (const connection of this.#connections) this.#destroy(connection);
   }
 
-  get #upward(): Direction {
-    return { from: this.dialler, to: this.target };
+  get #upstreamDirection(): Direction {
+    return { from: this.dialer, to: this.target };
   }
 
-  get #downward(): Direction {
-    return { from: this.target, to: this.dialler };
+  get #downstreamDirection(): Direction {
+    return { from: this.target, to: this.dialer };
   }
 
-  #accept(near: Socket): void {
+  #accept(clientSocket: Socket): void {
     const network = this.#network;
-    near.on('error', () => near.destroy());
-    near.setNoDelay(true);
+    clientSocket.on('error', () => clientSocket.destroy());
+    clientSocket.setNoDelay(true);
     // A TCP handshake needs both directions. If either is blocked, black-hole the connection.
-    for (const direction of [this.#upward, this.#downward]) {
-      const { kind } = network.modeOf(direction);
+    for (const direction of [this.#upstreamDirection, this.#downstreamDirection]) {
+      const { kind } = network.getMode(direction);
       if (kind !== 'cut' && kind !== 'clog') continue;
-      network.hit(direction);
-      near.resume();
-      this.#keep({ sockets: [near], up: null, down: null });
+      network.recordHit(direction);
+      clientSocket.resume();
+      this.#track({ sockets: [clientSocket], upstream: null, downstream: null });
       return;
     }
-    const far = dial({ host: HOST, port: this.#targetPort, allowHalfOpen: true });
-    far.on('error', () => far.destroy());
-    far.setNoDelay(true);
-    const flow = (direction: Direction, source: Socket, sink: Socket): Flow =>
-      new Flow({
+    const targetSocket = dial({ host: HOST, port: this.#targetPort, allowHalfOpen: true });
+    targetSocket.on('error', () => targetSocket.destroy());
+    targetSocket.setNoDelay(true);
+    const createPipe = (direction: Direction, source: Socket, sink: Socket): ProxyPipe =>
+      new ProxyPipe({
         source,
         sink,
-        mode: network.modeOf(direction),
-        onHit: () => network.hit(direction),
+        mode: network.getMode(direction),
+        onHit: () => network.recordHit(direction),
       });
-    const up = flow(this.#upward, near, far);
-    const down = flow(this.#downward, far, near);
-    this.#keep({ sockets: [near, far], up, down });
+    const upstream = createPipe(this.#upstreamDirection, clientSocket, targetSocket);
+    const downstream = createPipe(this.#downstreamDirection, targetSocket, clientSocket);
+    this.#track({ sockets: [clientSocket, targetSocket], upstream, downstream });
   }
 
-  #keep(passage: Passage): void {
-    this.#passages.add(passage);
-    for (const socket of passage.sockets) {
+  #track(connection: ProxyConnection): void {
+    this.#connections.add(connection);
+    for (const socket of connection.sockets) {
       socket.on('close', () => {
-        if (passage.sockets.every((one) => one.destroyed)) this.#end(passage);
+        if (connection.sockets.every((peer) => peer.destroyed)) this.#destroy(connection);
       });
     }
   }
 
-  #end(passage: Passage): void {
-    if (!this.#passages.delete(passage)) return;
-    passage.up?.stop();
-    passage.down?.stop();
-    for (const socket of passage.sockets) socket.destroy();
+  #destroy(connection: ProxyConnection): void {
+    if (!this.#connections.delete(connection)) return;
+    connection.upstream?.stop();
+    connection.downstream?.stop();
+    for (const socket of connection.sockets) socket.destroy();
   }
 
   /**
    * Applies the new modes. Once the link is unblocked, closes connections that lost data or were
    * black-holed.
    */
-  onMode(): void {
-    const upward = this.#network.modeOf(this.#upward);
-    const downward = this.#network.modeOf(this.#downward);
-    const blocked = [upward, downward].some(({ kind }) => kind === 'cut' || kind === 'clog');
-    for (const passage of this.#passages) {
-      const { up, down } = passage;
-      up?.setMode(upward);
-      down?.setMode(downward);
-      const dead = up === null || up.lossy || down === null || down.lossy;
-      if (dead && !blocked) this.#end(passage);
+  onModeChange(): void {
+    const upstreamMode = this.#network.getMode(this.#upstreamDirection);
+    const downstreamMode = this.#network.getMode(this.#downstreamDirection);
+    const blocked = [upstreamMode, downstreamMode].some(
+      ({ kind }) => kind === 'cut' || kind === 'clog',
+    );
+    for (const connection of this.#connections) {
+      const { upstream, downstream } = connection;
+      upstream?.setMode(upstreamMode);
+      downstream?.setMode(downstreamMode);
+      const dead =
+        upstream === null || upstream.droppedData || downstream === null || downstream.droppedData;
+      if (dead && !blocked) this.#destroy(connection);
     }
   }
 }
@@ -161,38 +164,38 @@ export class Proxies {
   /** Closes all proxies to and from a node. */
   remove(node: number): void {
     this.#ports.delete(node);
-    const isOf = ({ dialler, target }: Link): boolean => dialler === node || target === node;
-    for (const link of this.#links.filter(isOf)) link.close();
-    this.#links = this.#links.filter((link) => !isOf(link));
+    const involvesNode = ({ dialer, target }: Link): boolean => dialer === node || target === node;
+    for (const link of this.#links.filter(involvesNode)) link.close();
+    this.#links = this.#links.filter((link) => !involvesNode(link));
   }
 
   /** Returns the proxy address that a node must dial for each of its peers. */
-  addressesFor(dialler: number): ReadonlyMap<number, string> {
-    const own = this.#links.filter((link) => link.dialler === dialler);
-    return new Map(own.map((link) => [link.target, `${HOST}:${link.port}`]));
+  addressesFor(dialer: number): ReadonlyMap<number, string> {
+    const outgoing = this.#links.filter((link) => link.dialer === dialer);
+    return new Map(outgoing.map((link) => [link.target, `${HOST}:${link.port}`]));
   }
 
-  modeOf(direction: Direction): LinkMode {
-    return this.#modes.get(nameOf(direction)) ?? PASS;
+  getMode(direction: Direction): LinkMode {
+    return this.#modes.get(directionKey(direction)) ?? PASS;
   }
 
   setMode(direction: Direction, mode: LinkMode): void {
-    this.#modes.set(nameOf(direction), mode);
+    this.#modes.set(directionKey(direction), mode);
     const { from, to } = direction;
     for (const link of this.#links) {
-      const forth = link.dialler === from && link.target === to;
-      const back = link.dialler === to && link.target === from;
-      if (forth || back) link.onMode();
+      const forward = link.dialer === from && link.target === to;
+      const reverse = link.dialer === to && link.target === from;
+      if (forward || reverse) link.onModeChange();
     }
   }
 
   /** Returns how many times a fault has affected traffic in this direction. */
-  hitsOf(direction: Direction): number {
-    return this.#hits.get(nameOf(direction)) ?? 0;
+  hitCount(direction: Direction): number {
+    return this.#hits.get(directionKey(direction)) ?? 0;
   }
 
-  hit(direction: Direction): void {
-    this.#hits.set(nameOf(direction), this.hitsOf(direction) + 1);
+  recordHit(direction: Direction): void {
+    this.#hits.set(directionKey(direction), this.hitCount(direction) + 1);
   }
 
   close(): void {

@@ -6,46 +6,46 @@
 import { RkvError, toRkvError } from '../common/errors.js';
 import type { SupervisedNode } from './node.js';
 import { type Probe, probeAll } from './probe.js';
-import { within } from './within.js';
+import { withDeadline } from './within.js';
 
 /** Returns the gRPC addresses of the nodes that are up. */
-export const endpointsOf = (nodes: readonly SupervisedNode[]): string[] =>
+export const liveEndpoints = (nodes: readonly SupervisedNode[]): string[] =>
   nodes.flatMap(({ state }) =>
     state.kind === 'up' && state.addresses.grpc !== null ? [state.addresses.grpc] : [],
   );
 
-const failuresOf = (nodes: readonly SupervisedNode[]): RkvError[] =>
+const nodeFailures = (nodes: readonly SupervisedNode[]): RkvError[] =>
   nodes.flatMap(({ state }) => (state.kind === 'failed' ? [state.error] : []));
 
 /**
  * Waits until each node is up or has failed with an error that `mayFail` accepts. Rejects with any
  * other failure, or with `NOT_READY` at `deadline` (a `performance.now()` time).
  */
-export async function allAnswered(
+export async function waitForNodes(
   nodes: readonly SupervisedNode[],
   deadline: number,
   mayFail: (error: RkvError) => boolean,
 ): Promise<void> {
-  const answers = nodes.map(async (node) => {
+  const startups = nodes.map(async (node) => {
     try {
       await node.whenUp();
     } catch (thrown) {
       if (node.state.kind !== 'failed' || !mayFail(node.state.error)) throw thrown;
     }
   });
-  await within(Promise.all(answers), deadline, () => {
-    const late = nodes.filter(({ state }) => state.kind !== 'up' && state.kind !== 'failed');
-    const words = `not ready in time: node ${late.map(({ id }) => id).join(', ')}`;
-    return [words, ...failuresOf(nodes).map(({ message }) => message)].join('; ');
+  await withDeadline(Promise.all(startups), deadline, () => {
+    const pending = nodes.filter(({ state }) => state.kind !== 'up' && state.kind !== 'failed');
+    const summary = `not ready in time: node ${pending.map(({ id }) => id).join(', ')}`;
+    return [summary, ...nodeFailures(nodes).map(({ message }) => message)].join('; ');
   });
 }
 
-export interface Proof {
+export interface ReadinessCheck {
   /** Cluster name, for error messages. */
   readonly name: string;
   readonly nodes: readonly SupervisedNode[];
   /** Nodes whose failure fails the check. Other nodes are skipped once they fail. */
-  readonly needed: readonly SupervisedNode[];
+  readonly required: readonly SupervisedNode[];
   /** A `performance.now()` time. */
   readonly deadline: number;
   readonly probe: Probe;
@@ -55,27 +55,37 @@ export interface Proof {
  * Waits until the probe succeeds through every node that is up. Rejects if a required node fails,
  * or at the deadline with the most specific cause available.
  */
-export async function mustServe({ name, nodes, needed, deadline, probe }: Proof): Promise<void> {
+export async function waitUntilServing({
+  name,
+  nodes,
+  required,
+  deadline,
+  probe,
+}: ReadinessCheck): Promise<void> {
   for (;;) {
-    const endpoints = endpointsOf(nodes);
+    const endpoints = liveEndpoints(nodes);
     if (endpoints.length === 0) {
-      throw whyNotReady(name, nodes, new RkvError('NOT_READY', 'no node is up'));
+      throw explainNotReady(name, nodes, new RkvError('NOT_READY', 'no node is up'));
     }
     const served = probeAll(endpoints, deadline - performance.now(), probe);
-    const failed = await whoFails(nodes, served).catch((thrown: unknown) => {
+    const failed = await raceNodeFailure(nodes, served).catch((thrown: unknown) => {
       const error = toRkvError(thrown);
-      throw error.code === 'NOT_READY' ? whyNotReady(name, nodes, error) : error;
+      throw error.code === 'NOT_READY' ? explainNotReady(name, nodes, error) : error;
     });
     if (failed === null) return;
-    if (needed.includes(failed.node)) throw failed.error;
+    if (required.includes(failed.node)) throw failed.error;
   }
 }
 
 /**
  * Prefers a node's own failure. Otherwise lists the killed nodes, which stay down until restarted.
  */
-function whyNotReady(name: string, nodes: readonly SupervisedNode[], error: RkvError): RkvError {
-  const [failure] = failuresOf(nodes);
+function explainNotReady(
+  name: string,
+  nodes: readonly SupervisedNode[],
+  error: RkvError,
+): RkvError {
+  const [failure] = nodeFailures(nodes);
   if (failure !== undefined) return failure;
   const down = nodes.flatMap(({ id, state }) => (state.kind === 'down' ? [id] : []));
   if (down.length === 0) return error;
@@ -83,23 +93,23 @@ function whyNotReady(name: string, nodes: readonly SupervisedNode[], error: RkvE
   return new RkvError(error.code, `${error.message}; down: node ${down.join(', ')}`, { hint });
 }
 
-interface Failed {
+interface NodeFailure {
   readonly node: SupervisedNode;
   readonly error: RkvError;
 }
 
 /** Returns the first node to fail before `work` resolves, or null. Rejects if `work` does. */
-async function whoFails(
+async function raceNodeFailure(
   nodes: readonly SupervisedNode[],
   work: Promise<void>,
-): Promise<Failed | null> {
+): Promise<NodeFailure | null> {
   const unwatch: (() => void)[] = [];
-  const failing = new Promise<Failed>((resolve) => {
+  const failing = new Promise<NodeFailure>((resolve) => {
     for (const node of nodes) unwatch.push(node.onFailure((error) => resolve({ node, error })));
   });
   try {
     return await Promise.race([work.then(() => null), failing]);
   } finally {
-    for (const end of unwatch) end();
+    for (const unsubscribe of unwatch) unsubscribe();
   }
 }

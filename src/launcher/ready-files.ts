@@ -12,14 +12,18 @@ export interface ReadyFiles {
 /** Writes the env file first, so that a script can source it as soon as the ready file appears. */
 export async function writeReadyFiles(files: ReadyFiles, view: ClusterView): Promise<void> {
   const endpoints = view.nodes.map((node) => node.addresses.grpc).join(',');
-  await put('--env-file', files.envFile, `RKV_CLUSTER=${view.name}\nRKV_ENDPOINTS=${endpoints}\n`);
-  await put('--ready-file', files.readyFile, `${JSON.stringify(view)}\n`);
+  await writeOutputFile(
+    '--env-file',
+    files.envFile,
+    `RKV_CLUSTER=${view.name}\nRKV_ENDPOINTS=${endpoints}\n`,
+  );
+  await writeOutputFile('--ready-file', files.readyFile, `${JSON.stringify(view)}\n`);
 }
 
 /** Removes the files of a previous run. Keeps an env file that rkv did not write. */
-export async function removeStale({ readyFile, envFile }: ReadyFiles): Promise<void> {
-  const lines = envFile ? await linesOf(envFile) : [];
-  const isStale = lines.length > 0 && lines.every(isOwn);
+export async function removeStaleReadyFiles({ readyFile, envFile }: ReadyFiles): Promise<void> {
+  const lines = envFile ? await readNonEmptyLines(envFile) : [];
+  const isStale = lines.length > 0 && lines.every(isRkvEnvLine);
   await removeFiles(isStale ? [readyFile, envFile] : [readyFile]);
 }
 
@@ -33,19 +37,19 @@ export async function removeFiles(files: readonly ReadyFiles['readyFile'][]): Pr
  * Fails before the cluster starts, with `CONFLICT`, if either file cannot be written or the env
  * file has unrelated content that would be overwritten.
  */
-export async function tryReadyFiles({ readyFile, envFile }: ReadyFiles): Promise<void> {
-  await attempt('--env-file', envFile, async (path) => {
-    await tryOut(path);
-    if (!(await linesOf(path)).every(isOwn))
+export async function checkReadyFilesWritable({ readyFile, envFile }: ReadyFiles): Promise<void> {
+  await withOutputFile('--env-file', envFile, async (path) => {
+    await checkWritable(path);
+    if (!(await readNonEmptyLines(path)).every(isRkvEnvLine))
       throw new Error('it contains lines that rkv did not write');
   });
-  await attempt('--ready-file', readyFile, tryOut);
+  await withOutputFile('--ready-file', readyFile, checkWritable);
 }
 
-const isOwn = (line: string): boolean => /^RKV_(CLUSTER|ENDPOINTS)=/.test(line);
+const isRkvEnvLine = (line: string): boolean => /^RKV_(CLUSTER|ENDPOINTS)=/.test(line);
 
 /** Returns no lines for a missing or special file. */
-async function linesOf(path: string): Promise<string[]> {
+async function readNonEmptyLines(path: string): Promise<string[]> {
   if (!(await isReplaceable(path))) return [];
   const text = await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT') return '';
@@ -57,41 +61,45 @@ async function linesOf(path: string): Promise<string[]> {
 /** False for pipes and devices such as /dev/stdout, which must not be removed or replaced. */
 async function isReplaceable(path: string): Promise<boolean> {
   if (path.startsWith('/dev/')) return false;
-  const there = await stat(path).catch(() => null);
-  return there === null || there.isFile();
+  const stats = await stat(path).catch(() => null);
+  return stats === null || stats.isFile();
 }
 
-const put = (flag: string, file: string | null | undefined, text: string): Promise<void> =>
-  attempt(flag, file, async (path) => {
+const writeOutputFile = (
+  flag: string,
+  file: string | null | undefined,
+  text: string,
+): Promise<void> =>
+  withOutputFile(flag, file, async (path) => {
     await mkdir(dirname(path), { recursive: true });
-    if (await isReplaceable(path)) await replace(path, text);
+    if (await isReplaceable(path)) await writeAtomically(path, text);
     else await writeFile(path, text);
   });
 
 /** A sibling path: creating the ready file itself, even briefly, would signal readiness. */
-const draftOf = (path: string): string => `${path}.${process.pid}`;
+const tempPathFor = (path: string): string => `${path}.${process.pid}`;
 
-async function replace(path: string, text: string): Promise<void> {
-  const draft = draftOf(path);
+async function writeAtomically(path: string, text: string): Promise<void> {
+  const tempPath = tempPathFor(path);
   try {
-    await writeFile(draft, text);
-    await rename(draft, path);
+    await writeFile(tempPath, text);
+    await rename(tempPath, path);
   } finally {
-    await rm(draft, { force: true });
+    await rm(tempPath, { force: true });
   }
 }
 
-async function tryOut(path: string): Promise<void> {
+async function checkWritable(path: string): Promise<void> {
   await mkdir(dirname(path), { recursive: true });
-  const there = await stat(path).catch(() => null);
-  if (there?.isDirectory()) throw new Error('it is a directory');
+  const stats = await stat(path).catch(() => null);
+  if (stats?.isDirectory()) throw new Error('it is a directory');
   if (!(await isReplaceable(path))) return;
-  const draft = draftOf(path);
-  await writeFile(draft, '');
-  await rm(draft);
+  const tempPath = tempPathFor(path);
+  await writeFile(tempPath, '');
+  await rm(tempPath);
 }
 
-async function attempt(
+async function withOutputFile(
   flag: string,
   file: string | null | undefined,
   use: (path: string) => Promise<void>,

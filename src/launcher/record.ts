@@ -15,7 +15,7 @@ import type { Addresses } from '../common/status.js';
 import type { OptionValue } from '../config/option-spec.js';
 import type { OptionName } from '../config/specs/index.js';
 import { clusterDir, clusterNames } from './home.js';
-import { asRead, asWritten } from './places.js';
+import { fromStoredRecord, toStoredRecord } from './places.js';
 import type { NodePorts } from './ports.js';
 
 /** Format version of cluster.json. Records with any other version are rejected. */
@@ -47,7 +47,7 @@ export interface ClusterRecord {
   readonly options: Partial<Record<OptionName, OptionValue>>;
   readonly nodes: readonly NodeRecord[];
   /** True once all nodes have been up. The ports and cluster ID are fixed from then on. */
-  readonly born: boolean;
+  readonly bootstrapped: boolean;
   readonly state: 'running' | 'starting' | 'stopped' | 'failed';
   readonly supervisor: ProcessIdentity | null;
   /** Path of the supervisor's socket. */
@@ -85,28 +85,28 @@ export function readRecord(home: string, name: string): ClusterRecord | null {
     format = record.format;
     if (format === RECORD_FORMAT && Array.isArray(record.nodes)) {
       // The directory name overrides the stored name, which differs in a copy.
-      return asRead({ ...record, name }, clusterDir(home, name));
+      return fromStoredRecord({ ...record, name }, clusterDir(home, name));
     }
   } catch {
     // Reported below.
   }
-  throw notUnderstood(home, name, typeof format === 'number' && format !== RECORD_FORMAT);
+  throw unreadableRecordError(home, name, typeof format === 'number' && format !== RECORD_FORMAT);
 }
 
-function notUnderstood(home: string, name: string, isOther: boolean): RkvError {
-  const giveUp = `to delete the cluster and its data: rkv cluster down --wipe --name ${name}`;
+function unreadableRecordError(home: string, name: string, isOtherVersion: boolean): RkvError {
+  const wipeHint = `to delete the cluster and its data: rkv cluster down --wipe --name ${name}`;
   const path = recordPath(home, name);
-  return isOther
+  return isOtherVersion
     ? new RkvError('CONFLICT', `${path} was written by another version of rkv`, {
-        hint: `use that version; ${giveUp}`,
+        hint: `use that version; ${wipeHint}`,
       })
     : new RkvError('CONFLICT', `${path} is damaged; the data directories were not modified`, {
-        hint: `restore this file from a backup; ${giveUp}`,
+        hint: `restore this file from a backup; ${wipeHint}`,
       });
 }
 
 /** Like `readRecord`, but returns null instead of throwing. */
-export function readIfWhole(home: string, name: string): ClusterRecord | null {
+export function tryReadRecord(home: string, name: string): ClusterRecord | null {
   try {
     return readRecord(home, name);
   } catch {
@@ -116,17 +116,17 @@ export function readIfWhole(home: string, name: string): ClusterRecord | null {
 
 /** Reads the records of all local clusters, skipping unreadable ones. */
 export function readRecords(home: string): ClusterRecord[] {
-  return clusterNames(home).flatMap((name) => readIfWhole(home, name) ?? []);
+  return clusterNames(home).flatMap((name) => tryReadRecord(home, name) ?? []);
 }
 
 export function writeRecord(home: string, record: ClusterRecord): Promise<void> {
-  const written = asWritten(record, clusterDir(home, record.name));
-  const text = `${JSON.stringify(written, null, 2)}\n`;
+  const stored = toStoredRecord(record, clusterDir(home, record.name));
+  const text = `${JSON.stringify(stored, null, 2)}\n`;
   return replaceFile(recordPath(home, record.name), text);
 }
 
 /** Returns the record if the cluster's supervisor is alive, otherwise null. */
-export function readLive(home: string, name: string): ClusterRecord | null {
+export function readRunningRecord(home: string, name: string): ClusterRecord | null {
   const record = readRecord(home, name);
   return record !== null && isSupervised(record) ? record : null;
 }
@@ -135,7 +135,7 @@ export function isSupervised(record: ClusterRecord): boolean {
   return record.supervisor !== null && isAlive(record.supervisor);
 }
 
-export function noCluster(name: string): RkvError {
+export function noClusterError(name: string): RkvError {
   return new RkvError('NO_CLUSTER', `no local cluster '${name}' is running`, {
     hint: `rkv cluster up --name ${name}`,
   });

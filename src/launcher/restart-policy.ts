@@ -9,9 +9,9 @@ export const MAX_FAILED_STARTS = 5;
  */
 export const PORT_WAIT_MS = 120_000;
 /** Usage errors, state conflicts and corruption, which a restart cannot fix. */
-const FINAL_CODES: readonly number[] = [2, 7, 8];
+const FATAL_EXIT_CODES: readonly number[] = [2, 7, 8];
 /** Timeouts, no leader or a full disk. These are retried indefinitely. */
-const PATIENT_CODE = 5;
+const TRANSIENT_EXIT_CODE = 5;
 
 export interface NodeExit {
   /** Null if the process was killed by a signal. */
@@ -22,24 +22,24 @@ export interface NodeExit {
   readonly failedStarts: number;
 }
 
-export type Verdict =
+export type RestartDecision =
   | { readonly kind: 'restart'; readonly delayMs: number; readonly failedStarts: number }
-  | { readonly kind: 'failed'; readonly why: string; readonly isDamaged?: true };
+  | { readonly kind: 'failed'; readonly reason: string; readonly isDamaged?: true };
 
 /** Restarts with exponential backoff, unless the exit is fatal or keeps recurring. */
-export function onUnexpectedExit(exit: NodeExit): Verdict {
-  if (exit.code !== null && FINAL_CODES.includes(exit.code)) {
-    return { kind: 'failed', why: `exited with ${exit.code}` };
+export function onUnexpectedExit(exit: NodeExit): RestartDecision {
+  if (exit.code !== null && FATAL_EXIT_CODES.includes(exit.code)) {
+    return { kind: 'failed', reason: `exited with ${exit.code}` };
   }
   if (exit.wasReady) return { kind: 'restart', delayMs: FIRST_DELAY_MS, failedStarts: 0 };
   const failedStarts = exit.failedStarts + 1;
-  if (failedStarts >= MAX_FAILED_STARTS && exit.code !== PATIENT_CODE) {
+  if (failedStarts >= MAX_FAILED_STARTS && exit.code !== TRANSIENT_EXIT_CODE) {
     // LevelDB memory-maps its tables, so a disk read error arrives as SIGBUS.
     if (exit.signal === 'SIGBUS') {
-      const why = 'part of its store cannot be read from disk (SIGBUS on every start)';
-      return { kind: 'failed', why, isDamaged: true };
+      const reason = 'part of its store cannot be read from disk (SIGBUS on every start)';
+      return { kind: 'failed', reason, isDamaged: true };
     }
-    return { kind: 'failed', why: `did not become ready in ${failedStarts} starts` };
+    return { kind: 'failed', reason: `did not become ready in ${failedStarts} starts` };
   }
   const delayMs = Math.min(FIRST_DELAY_MS * 2 ** (failedStarts - 1), MAX_DELAY_MS);
   return { kind: 'restart', delayMs, failedStarts };

@@ -12,7 +12,7 @@ import {
   type YamlMap,
   type YamlNode,
 } from '../config/yaml.js';
-import { doorsOf, type NodePorts, PORT_NAMES, portsAt } from './ports.js';
+import { consecutivePorts, listenerPorts, type NodePorts, PORT_NAMES } from './ports.js';
 
 /** Null derives the ports from the cluster's base port; 'auto' uses ephemeral ports. */
 export type PortsSpec = NodePorts | 'auto' | null;
@@ -26,13 +26,21 @@ export interface NodeSpec {
 
 export const MAX_NODES = 99;
 /** Set by the launcher for each node. */
-export const PER_NODE: readonly OptionName[] = OPTION_NAMES.filter(
+export const PER_NODE_OPTIONS: readonly OptionName[] = OPTION_NAMES.filter(
   (name) =>
     /^(listen|advertise)/.test(name) ||
     ['nodeId', 'clusterName', 'clusterId', 'dataDir'].includes(name),
 );
-const SHORT_OPTIONS = ['shards', 'replicas', 'engine'] as const;
-const FILE_KEYS = ['name', 'nodes', ...SHORT_OPTIONS, 'basePort', 'ports', 'dataDir', 'options'];
+const TOP_LEVEL_OPTIONS = ['shards', 'replicas', 'engine'] as const;
+const FILE_KEYS = [
+  'name',
+  'nodes',
+  ...TOP_LEVEL_OPTIONS,
+  'basePort',
+  'ports',
+  'dataDir',
+  'options',
+];
 const NODE_KEYS = ['id', 'labels', 'ports', 'dataDir'];
 
 /** The settings of a cluster file other than node options. */
@@ -48,111 +56,111 @@ export interface ClusterFile {
  * Applies the file's options to `builder` and returns its other settings. Rejects with a `USAGE`
  * error that gives the file and line.
  */
-export async function readClusterFile(path: string, draft: OptionsBuilder): Promise<ClusterFile> {
+export async function readClusterFile(path: string, builder: OptionsBuilder): Promise<ClusterFile> {
   const map = await readYaml(path);
   rejectUnknownKeys(map, FILE_KEYS, path);
-  for (const name of SHORT_OPTIONS) {
+  for (const name of TOP_LEVEL_OPTIONS) {
     const node = map.get(name);
-    if (node !== undefined) draft.setScalar(name, node.value, 'file', `${path}:${node.line}`);
+    if (node !== undefined) builder.setScalar(name, node.value, 'file', `${path}:${node.line}`);
   }
   const options = map.get('options');
-  if (options !== undefined && options.value !== null) putOptions(options, path, draft);
+  if (options !== undefined && options.value !== null) applyOptions(options, path, builder);
   const ports = map.get('ports');
   if (ports !== undefined && ports.value !== 'auto') {
     throw new RkvError('USAGE', `${path}:${ports.line}: top-level ports must be 'auto'`);
   }
   return {
-    name: textOf(map, 'name', path),
-    nodes: nodesOfFile(map.get('nodes'), path),
-    basePort: numberOf(map, 'basePort', path),
+    name: getString(map, 'name', path),
+    nodes: parseNodes(map.get('nodes'), path),
+    basePort: getNumber(map, 'basePort', path),
     ports: ports === undefined ? undefined : 'auto',
-    dataDir: textOf(map, 'dataDir', path),
+    dataDir: getString(map, 'dataDir', path),
   };
 }
 
-function putOptions(options: YamlNode, path: string, draft: OptionsBuilder): void {
+function applyOptions(options: YamlNode, path: string, builder: OptionsBuilder): void {
   if (!isMap(options.value)) {
     throw new RkvError('USAGE', `${path}:${options.line}: expected 'name: value' lines`);
   }
   rejectUnknownKeys(options.value, OPTION_NAMES, path);
   for (const [name, node] of options.value as ReadonlyMap<OptionName, YamlNode>) {
-    const where = `${path}:${node.line}`;
-    if (PER_NODE.includes(name)) {
+    const source = `${path}:${node.line}`;
+    if (PER_NODE_OPTIONS.includes(name)) {
       throw new RkvError(
         'USAGE',
-        `${where}: ${name} is set by rkv for each node; remove it from options`,
+        `${source}: ${name} is set by rkv for each node; remove it from options`,
       );
     }
-    draft.setScalar(name, node.value, 'file', where);
+    builder.setScalar(name, node.value, 'file', source);
   }
 }
 
-function nodesOfFile(node: YamlNode | undefined, path: string): ClusterFile['nodes'] {
+function parseNodes(node: YamlNode | undefined, path: string): ClusterFile['nodes'] {
   if (node === undefined) return undefined;
   if (typeof node.value === 'number') return node.value;
   if (!isList(node.value) || node.value.length === 0 || node.value.length > MAX_NODES) {
     throw new RkvError('USAGE', `${path}:${node.line}: nodes must be a number or a list of nodes`);
   }
   const seen = new Set<number>();
-  const doors = new Set<number>();
+  const usedPorts = new Set<number>();
   return node.value.map((entry) => {
-    const where = `${path}:${entry.line}`;
-    if (!isMap(entry.value)) throw new RkvError('USAGE', `${where}: expected {id: 1, …}`);
+    const source = `${path}:${entry.line}`;
+    if (!isMap(entry.value)) throw new RkvError('USAGE', `${source}: expected {id: 1, …}`);
     rejectUnknownKeys(entry.value, NODE_KEYS, path);
-    const id = numberOf(entry.value, 'id', path) ?? seen.size + 1;
+    const id = getNumber(entry.value, 'id', path) ?? seen.size + 1;
     if (!Number.isSafeInteger(id) || id < 1 || id > 65_535 || seen.has(id)) {
       throw new RkvError(
         'USAGE',
-        `${where}: node IDs must be unique integers from 1 to 65535, got ${id}`,
+        `${source}: node IDs must be unique integers from 1 to 65535, got ${id}`,
       );
     }
     seen.add(id);
     const labels = entry.value.get('labels');
     const ports = entry.value.get('ports');
-    const own = portsOfYaml(ports, path);
-    if (own !== null && own !== 'auto') {
-      for (const port of doorsOf(own)) {
-        if (!doors.has(port)) doors.add(port);
+    const nodePorts = parsePorts(ports, path);
+    if (nodePorts !== null && nodePorts !== 'auto') {
+      for (const port of listenerPorts(nodePorts)) {
+        if (!usedPorts.has(port)) usedPorts.add(port);
         else throw new RkvError('USAGE', `${path}:${ports?.line}: port ${port} is listed twice`);
       }
     }
     return {
       id,
       labels: labels === undefined ? {} : labelsFromYaml(labels, path),
-      ports: own,
-      dataDir: textOf(entry.value, 'dataDir', path) ?? null,
+      ports: nodePorts,
+      dataDir: getString(entry.value, 'dataDir', path) ?? null,
     };
   });
 }
 
 /** Accepts 'auto', the first of five consecutive ports, or a map from listener name to port. */
-function portsOfYaml(node: YamlNode | undefined, path: string): PortsSpec {
+function parsePorts(node: YamlNode | undefined, path: string): PortsSpec {
   if (node === undefined || node.value === null) return null;
-  const where = `${path}:${node.line}`;
+  const source = `${path}:${node.line}`;
   const isPort = (value: unknown): value is number =>
     Number.isSafeInteger(value) && (value as number) >= 1 && (value as number) <= 65_531;
   if (node.value === 'auto') return 'auto';
-  if (isPort(node.value)) return portsAt(node.value);
+  if (isPort(node.value)) return consecutivePorts(node.value);
   if (!isMap(node.value)) {
     throw new RkvError(
       'USAGE',
-      `${where}: ports must be 'auto', a number or a map like {grpc: 7410, peer: 7413}`,
+      `${source}: ports must be 'auto', a number or a map like {grpc: 7410, peer: 7413}`,
     );
   }
   rejectUnknownKeys(node.value, PORT_NAMES, path);
   const grpc = node.value.get('grpc')?.value;
   if (!isPort(grpc))
-    throw new RkvError('USAGE', `${where}: ports.grpc must be set to a port number`);
-  const ports: Record<string, number> = { ...portsAt(grpc) };
-  for (const [door, entry] of node.value) {
+    throw new RkvError('USAGE', `${source}: ports.grpc must be set to a port number`);
+  const ports: Record<string, number> = { ...consecutivePorts(grpc) };
+  for (const [listener, entry] of node.value) {
     if (!isPort(entry.value))
       throw new RkvError('USAGE', `${path}:${entry.line}: invalid port number`);
-    ports[door] = entry.value;
+    ports[listener] = entry.value;
   }
   return ports as unknown as NodePorts;
 }
 
-function textOf(map: YamlMap, key: string, path: string): string | undefined {
+function getString(map: YamlMap, key: string, path: string): string | undefined {
   const node = map.get(key);
   if (node === undefined || node.value === null) return undefined;
   if (typeof node.value === 'string' && node.value !== '') return node.value;
@@ -160,7 +168,7 @@ function textOf(map: YamlMap, key: string, path: string): string | undefined {
   throw new RkvError('USAGE', `${path}:${node.line}: ${key} must be a string`);
 }
 
-function numberOf(map: YamlMap, key: string, path: string): number | undefined {
+function getNumber(map: YamlMap, key: string, path: string): number | undefined {
   const node = map.get(key);
   if (node === undefined || node.value === null) return undefined;
   if (typeof node.value === 'number') return node.value;

@@ -8,13 +8,13 @@ import { OptionsBuilder } from '../config/load.js';
 import { envVarName, type OptionValue } from '../config/option-spec.js';
 import type { Options } from '../config/options.js';
 import { OPTION_NAMES, type OptionName, optionSpec } from '../config/specs/index.js';
-import { DEFAULT_CLUSTER, type Environment, mustBeClusterName } from './home.js';
+import { DEFAULT_CLUSTER, type Environment, validateClusterName } from './home.js';
 import { MAX_NODES_PER_BASE } from './ports.js';
 import {
   type ClusterFile,
   MAX_NODES,
   type NodeSpec,
-  PER_NODE,
+  PER_NODE_OPTIONS,
   type PortsSpec,
   readClusterFile,
 } from './spec-file.js';
@@ -25,9 +25,9 @@ export interface ClusterSpec {
   /** Options shared by all nodes. Per-node options keep their defaults. */
   readonly options: Options;
   /** Options that the user set. Only these are compared with an existing cluster. */
-  readonly named: readonly OptionName[];
+  readonly explicitOptions: readonly OptionName[];
   /** Whether the user gave a node count, a node list, or neither. */
-  readonly nodesNamed: false | 'count' | 'list';
+  readonly explicitNodes: false | 'count' | 'list';
   readonly basePort: number | null;
   /** Parent of the nodes' data directories. Null means the cluster directory. */
   readonly dataDir: string | null;
@@ -54,44 +54,47 @@ export async function loadClusterSpec(sources: {
   readonly flags?: SpecFlags;
 }): Promise<ClusterSpec> {
   const { flags = {} } = sources;
-  const draft = new OptionsBuilder();
-  const file = sources.file === undefined ? null : await readClusterFile(sources.file, draft);
+  const builder = new OptionsBuilder();
+  const file = sources.file === undefined ? null : await readClusterFile(sources.file, builder);
   const shared = Object.fromEntries(
     Object.entries(sources.env).filter(([name]) => !isPerNodeVariable(name)),
   );
-  draft.applyEnv(shared);
-  draft.applyFlags({ shards: flags.shards, replicas: flags.replicas, engine: flags.engine });
+  builder.applyEnv(shared);
+  builder.applyFlags({ shards: flags.shards, replicas: flags.replicas, engine: flags.engine });
 
   const name = flags.name ?? (sources.env.RKV_CLUSTER || undefined) ?? file?.name;
-  const nodes = nodesOf(flags, file);
-  const nodesNamed = namedBy(flags, file);
-  const notes = notesOn(draft, nodes.length);
+  const nodes = resolveNodes(flags, file);
+  const explicitNodes = explicitNodesKind(flags, file);
+  const notes = replicationWarnings(builder, nodes.length);
   const basePort = flags.basePort ?? file?.basePort ?? null;
-  mustFitBase(nodes, basePort);
+  validateBasePort(nodes, basePort);
   const spec: ClusterSpec = {
-    name: mustBeClusterName(name ?? DEFAULT_CLUSTER),
+    name: validateClusterName(name ?? DEFAULT_CLUSTER),
     nodes,
-    options: draft.build(),
-    named: OPTION_NAMES.filter((name) => draft.origins[name] !== 'default'),
-    nodesNamed,
+    options: builder.build(),
+    explicitOptions: OPTION_NAMES.filter((name) => builder.origins[name] !== 'default'),
+    explicitNodes,
     basePort,
     dataDir: flags.dataDir ?? file?.dataDir ?? null,
     notes,
   };
   // Without an explicit count, defer the check: an existing cluster may exceed the default size.
-  if (nodesNamed !== false) mustHoldReplicas(spec);
+  if (explicitNodes !== false) validateReplicationFactor(spec);
   return spec;
 }
 
-function namedBy(flags: SpecFlags, file: ClusterFile | null): ClusterSpec['nodesNamed'] {
+function explicitNodesKind(
+  flags: SpecFlags,
+  file: ClusterFile | null,
+): ClusterSpec['explicitNodes'] {
   if (Array.isArray(file?.nodes)) return 'list';
   return flags.nodes !== undefined || file?.nodes !== undefined ? 'count' : false;
 }
 
-const PER_NODE_VARIABLES = new Set(PER_NODE.map(envVarName));
+const PER_NODE_VARIABLES = new Set(PER_NODE_OPTIONS.map(envVarName));
 export const isPerNodeVariable = (name: string): boolean => PER_NODE_VARIABLES.has(name);
 
-function nodesOf(flags: SpecFlags, file: ClusterFile | null): NodeSpec[] {
+function resolveNodes(flags: SpecFlags, file: ClusterFile | null): NodeSpec[] {
   const listed = file?.nodes;
   if (Array.isArray(listed) && flags.nodes !== undefined && flags.nodes !== listed.length) {
     throw new RkvError(
@@ -123,46 +126,50 @@ function nodesOf(flags: SpecFlags, file: ClusterFile | null): NodeSpec[] {
 }
 
 /** Throws `CONFLICT` if an explicit replication factor exceeds the node count. */
-export function mustHoldReplicas({ nodes, named, options: { replicas } }: ClusterSpec): void {
-  if (replicas <= nodes.length || !named.includes('replicas')) return;
-  const words =
+export function validateReplicationFactor({
+  nodes,
+  explicitOptions,
+  options: { replicas },
+}: ClusterSpec): void {
+  if (replicas <= nodes.length || !explicitOptions.includes('replicas')) return;
+  const message =
     `replication factor ${replicas} exceeds the node count (${nodes.length}); add nodes or ` +
     'lower --replicas';
-  throw new RkvError('CONFLICT', words);
+  throw new RkvError('CONFLICT', message);
 }
 
 /**
  * The default replication factor may exceed the node count. Shards then have fewer replicas until
  * the cluster grows, which deserves a warning.
  */
-function notesOn(draft: OptionsBuilder, nodes: number): string[] {
-  const asked = draft.origins.replicas !== 'default';
-  if (asked || nodes === 1 || Number(draft.value('replicas')) <= nodes) return [];
+function replicationWarnings(builder: OptionsBuilder, nodes: number): string[] {
+  const isExplicit = builder.origins.replicas !== 'default';
+  if (isExplicit || nodes === 1 || Number(builder.value('replicas')) <= nodes) return [];
   return [
     `${nodes} nodes: using replication factor 1, so a shard is unavailable while its node is ` +
       'down. Use three nodes to tolerate one failure.',
   ];
 }
 
-function mustFitBase(nodes: readonly NodeSpec[], basePort: number | null): void {
+function validateBasePort(nodes: readonly NodeSpec[], basePort: number | null): void {
   if (
     basePort !== null &&
     (!Number.isSafeInteger(basePort) || basePort < 1024 || basePort > 65_400)
   ) {
     throw new RkvError('USAGE', `the base port must be from 1024 to 65400, not ${basePort}`);
   }
-  const beyond = nodes.find((node) => node.ports === null && node.id > MAX_NODES_PER_BASE);
-  if (beyond === undefined) return;
+  const outOfRange = nodes.find((node) => node.ports === null && node.id > MAX_NODES_PER_BASE);
+  if (outOfRange === undefined) return;
   throw new RkvError('USAGE', `a base port supports at most ${MAX_NODES_PER_BASE} nodes`, {
     hint: '--ports auto',
   });
 }
 
 /** Returns the shared options that differ from their defaults, for the cluster record. */
-export function changedOptions(options: Options): Partial<Record<OptionName, OptionValue>> {
+export function nonDefaultOptions(options: Options): Partial<Record<OptionName, OptionValue>> {
   const changed: Partial<Record<OptionName, OptionValue>> = {};
   for (const name of OPTION_NAMES) {
-    if (!PER_NODE.includes(name) && options[name] !== optionSpec(name).default) {
+    if (!PER_NODE_OPTIONS.includes(name) && options[name] !== optionSpec(name).default) {
       changed[name] = options[name];
     }
   }

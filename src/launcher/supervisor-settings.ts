@@ -1,10 +1,10 @@
 import type { Program } from './child.js';
 import type { ClusterPlan } from './plan.js';
-import type { nextNodeOf, Probe } from './probe.js';
+import type { fetchNextNodeId, Probe } from './probe.js';
 
 export type Progress =
   | { readonly kind: 'starting'; readonly nodes: number }
-  | { readonly kind: 'node-up'; readonly node: number; readonly up: number; readonly of: number }
+  | { readonly kind: 'node-up'; readonly node: number; readonly up: number; readonly total: number }
   | { readonly kind: 'probing'; readonly shards: number }
   | { readonly kind: 'port-conflict'; readonly message: string };
 
@@ -13,6 +13,6 @@ export interface SupervisorSettings {
   readonly program: Program;
   readonly probe?: Probe;
   /** Fetches the ID for a new node. Tests replace it. */
-  readonly nextNode?: typeof nextNodeOf;
+  readonly nextNode?: typeof fetchNextNodeId;
   readonly onProgress?: (progress: Progress) => void;
 }

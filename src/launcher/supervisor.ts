@@ -7,50 +7,57 @@ import { randomUUID } from 'node:crypto';
 import { RkvError } from '../common/errors.js';
 import { type FileLock, identifyProcess } from '../common/lockfile.js';
 import { loadSpawn, type Program, type Spawn, startChild } from './child.js';
-import { type ControlDoor, type ControlRequest, openControl } from './control.js';
-import { Faults } from './faults.js';
-import { firstRecord } from './first-record.js';
-import { entryNow, entryOf, openWays, planNewNode, renewed, stateless } from './growth.js';
-import { takeAll } from './last-steps.js';
+import { type ControlRequest, type ControlServer, startControlServer } from './control.js';
+import { FaultInjector } from './faults.js';
+import { initialRecord } from './first-record.js';
+import {
+  addNodeProxies,
+  markReplaced,
+  membershipFlag,
+  memoryRestartError,
+  planNewNode,
+  updateNodeRecord,
+} from './growth.js';
+import { runCleanupSteps } from './last-steps.js';
 import { lockToRun } from './lock.js';
 import { SupervisedNode } from './node.js';
-import { whyNotStart } from './own-data.js';
-import { type ClusterPlan, layouts, type NodePlan, optionsOf } from './plan.js';
+import { checkNodeData } from './own-data.js';
+import { type ClusterPlan, type NodePlan, portLayouts, resolvePlanOptions } from './plan.js';
 import type { NodePorts } from './ports.js';
-import { takenPorts } from './ports.js';
-import { clientProbe, nextNodeOf, type Probe, warmProbe } from './probe.js';
+import { portsInUse } from './ports.js';
+import { clientProbe, fetchNextNodeId, type Probe, preloadClient } from './probe.js';
 import { Proxies } from './proxies.js';
-import { allAnswered, endpointsOf, mustServe } from './readiness.js';
-import { removeFiles, removeStale, writeReadyFiles } from './ready-files.js';
+import { liveEndpoints, waitForNodes, waitUntilServing } from './readiness.js';
+import { removeFiles, removeStaleReadyFiles, writeReadyFiles } from './ready-files.js';
 import { type ClusterRecord, type NodeRecord, writeRecord } from './record.js';
-import { removeNewData, removeRemains, setAside } from './remains.js';
-import { restartInTurn } from './restart.js';
+import { archiveDataDir, cleanUpPreviousRun, removeDataDirs } from './remains.js';
+import { rollingRestart } from './restart.js';
 import { PORT_WAIT_MS } from './restart-policy.js';
 import type { Progress, SupervisorSettings } from './supervisor-settings.js';
-import { type ClusterView, viewOf } from './view.js';
-import { within } from './within.js';
+import { buildClusterView, type ClusterView } from './view.js';
+import { withDeadline } from './within.js';
 
 export class Supervisor {
   readonly #plan: ClusterPlan;
-  readonly #nextNode: typeof nextNodeOf;
+  readonly #nextNode: typeof fetchNextNodeId;
   readonly #program: Program;
   readonly #probe: Probe;
   readonly #onProgress: (progress: Progress) => void;
   #nodes: SupervisedNode[] = [];
   #proxies: Proxies | null = null;
-  readonly #faults: Faults;
+  readonly #faults: FaultInjector;
   #record: ClusterRecord;
   readonly #readyFiles: Set<string | null>;
   #spawn: Spawn | null = null;
   #lock: FileLock | null = null;
-  #door: ControlDoor | null = null;
-  #writing: Promise<void> = Promise.resolve();
-  #changing: Promise<void> = Promise.resolve();
+  #controlServer: ControlServer | null = null;
+  #recordWrites: Promise<void> = Promise.resolve();
+  #nodeOperations: Promise<void> = Promise.resolve();
   #started: Promise<void> = Promise.resolve();
   #stopping: Promise<void> | null = null;
   /** The most recent replace job handled for each node ID. */
-  readonly #renewedFor = new Map<number, number>();
-  #announceEnd!: () => void;
+  readonly #lastReplaceJob = new Map<number, number>();
+  #resolveEnded!: () => void;
   /** Resolves when everything has stopped, by `stop` or by a control request. */
   readonly ended: Promise<void>;
 
@@ -58,16 +65,16 @@ export class Supervisor {
     this.#plan = settings.plan;
     this.#program = settings.program;
     this.#probe = settings.probe ?? clientProbe;
-    this.#nextNode = settings.nextNode ?? nextNodeOf;
+    this.#nextNode = settings.nextNode ?? fetchNextNodeId;
     this.#onProgress = settings.onProgress ?? (() => undefined);
-    this.#record = firstRecord(settings.plan);
+    this.#record = initialRecord(settings.plan);
     this.#readyFiles = new Set([settings.plan.readyFile]);
-    this.#faults = new Faults({
-      nodeOf: (id) => this.#nodeOf(id),
+    this.#faults = new FaultInjector({
+      getNode: (id) => this.#getNode(id),
       proxies: () => this.#proxies,
     });
     this.ended = new Promise((resolve) => {
-      this.#announceEnd = resolve;
+      this.#resolveEnded = resolve;
     });
   }
 
@@ -85,28 +92,28 @@ export class Supervisor {
     const lock = await lockToRun(this.#plan);
     if (this.#stopping !== null) {
       await lock.release();
-      throw stopped(this.#plan.name);
+      throw stoppingError(this.#plan.name);
     }
     this.#lock = lock;
     try {
-      await removeStale(this.#plan);
-      await removeRemains(this.#plan);
+      await removeStaleReadyFiles(this.#plan);
+      await cleanUpPreviousRun(this.#plan);
       this.#spawn = await loadSpawn();
-      this.#door = await openControl((request) => this.#answer(request));
+      this.#controlServer = await startControlServer((request) => this.#handleRequest(request));
       if (this.#stopping !== null) {
         // Shutdown ran before the control server existed, so close it here and leave the record
         // alone.
-        await this.#door.close();
-        throw stopped(this.#plan.name);
+        await this.#controlServer.close();
+        throw stoppingError(this.#plan.name);
       }
-      await this.#put({
+      await this.#updateRecord({
         state: 'starting',
         supervisor: identifyProcess(process.pid),
-        control: this.#door.path,
+        control: this.#controlServer.path,
       });
       await this.#startNodes(deadline);
-      await this.#mustServe(deadline, this.#plan.born ? [] : this.#nodes);
-      await this.#put({ state: 'running' });
+      await this.#waitUntilServing(deadline, this.#plan.bootstrapped ? [] : this.#nodes);
+      await this.#updateRecord({ state: 'running' });
       await writeReadyFiles(this.#plan, this.view());
     } catch (error) {
       this.#stopping ??= this.#shutDown('failed');
@@ -116,7 +123,7 @@ export class Supervisor {
   }
 
   view(): ClusterView {
-    return viewOf(this.#plan.home, this.#record, this.#nodes);
+    return buildClusterView(this.#plan.home, this.#record, this.#nodes);
   }
 
   /** Stops all nodes gracefully and keeps their data. Idempotent. */
@@ -126,8 +133,8 @@ export class Supervisor {
   }
 
   /** Resolves when pending control responses have been written, so that the process can exit. */
-  async settled(): Promise<void> {
-    await this.#door?.settled();
+  async flushResponses(): Promise<void> {
+    await this.#controlServer?.flush();
   }
 
   /** Sends SIGKILL to all nodes. Used on the second Ctrl-C. */
@@ -136,11 +143,11 @@ export class Supervisor {
   }
 
   async #startNodes(deadline: number): Promise<void> {
-    let lost: RkvError | null = null;
-    for await (const ports of layouts(this.#plan)) {
+    let portError: RkvError | null = null;
+    for await (const ports of portLayouts(this.#plan)) {
       if (
         this.#plan.ports.kind === 'search' &&
-        (await takenPorts(ports.flatMap(listOf))).length > 0
+        (await portsInUse(ports.flatMap(portList))).length > 0
       ) {
         continue;
       }
@@ -149,17 +156,19 @@ export class Supervisor {
         return;
       } catch (error) {
         if (!(error instanceof RkvError) || error.code !== 'PORT_TAKEN') throw error;
-        lost = error;
+        portError = error;
         await this.#undoLayout();
         this.#onProgress({ kind: 'port-conflict', message: error.message });
       }
     }
-    throw lost ?? new RkvError('PORT_TAKEN', 'no free port range found', { hint: '--ports auto' });
+    throw (
+      portError ?? new RkvError('PORT_TAKEN', 'no free port range found', { hint: '--ports auto' })
+    );
   }
 
   async #startLayout(ports: readonly NodePorts[], deadline: number): Promise<void> {
     const { nodes } = this.#plan;
-    await this.#put({
+    await this.#updateRecord({
       nodes: this.#record.nodes.map((node, index) => ({
         ...node,
         ports: ports[index] as NodePorts,
@@ -173,36 +182,36 @@ export class Supervisor {
     this.#nodes = nodes.map((node) => this.#supervise(node));
     this.#onProgress({ kind: 'starting', nodes: nodes.length });
     for (const node of this.#nodes) node.start();
-    if (this.#probe === clientProbe) void warmProbe();
+    if (this.#probe === clientProbe) void preloadClient();
     let up = 0;
-    const tell = (node: number): void => {
+    const reportUp = (node: number): void => {
       up += 1;
-      this.#onProgress({ kind: 'node-up', node, up, of: nodes.length });
+      this.#onProgress({ kind: 'node-up', node, up, total: nodes.length });
     };
-    for (const node of this.#nodes) void node.whenUp().then(() => tell(node.id), ignore);
-    const { born } = this.#plan;
-    await allAnswered(this.#nodes, deadline, ({ code }) => born && code !== 'PORT_TAKEN');
-    await this.#put({ born: true });
+    for (const node of this.#nodes) void node.whenUp().then(() => reportUp(node.id), ignore);
+    const { bootstrapped } = this.#plan;
+    await waitForNodes(this.#nodes, deadline, ({ code }) => bootstrapped && code !== 'PORT_TAKEN');
+    await this.#updateRecord({ bootstrapped: true });
   }
 
   /** Stops the nodes after a port conflict. For a new cluster, also discards its data and ID. */
   async #undoLayout(): Promise<void> {
     await this.#stopNodes();
     this.#nodes = [];
-    if (this.#record.born) return;
-    await removeNewData(this.#record);
-    await this.#put({ clusterId: randomUUID() });
+    if (this.#record.bootstrapped) return;
+    await removeDataDirs(this.#record);
+    await this.#updateRecord({ clusterId: randomUUID() });
   }
 
   #supervise(node: NodePlan): SupervisedNode {
     return new SupervisedNode({
       id: node.id,
       log: node.log,
-      restartable: optionsOf(this.#plan).engine !== 'memory',
+      restartable: resolvePlanOptions(this.#plan).engine !== 'memory',
       onChange: () => this.#onChange(),
-      whyNotStart: () => whyNotStart(this.#record, node.id),
+      checkCanStart: () => checkNodeData(this.#record, node.id),
       spawn: (portWaitMs) => {
-        if (this.#stopping !== null || this.#spawn === null) throw stopped(this.#plan.name);
+        if (this.#stopping !== null || this.#spawn === null) throw stoppingError(this.#plan.name);
         const { nodes, clusterId } = this.#record;
         const dialPeers = this.#proxies?.addressesFor(node.id) ?? null;
         return startChild(this.#spawn, {
@@ -212,7 +221,7 @@ export class Supervisor {
           options: this.#plan.options,
           node,
           ports: nodes.find(({ id }) => id === node.id)?.ports as NodePorts,
-          entry: entryOf(this.#record, node, dialPeers),
+          membershipFlag: membershipFlag(this.#record, node, dialPeers),
           portWaitMs,
           dialPeers,
         });
@@ -224,22 +233,28 @@ export class Supervisor {
     if (this.#nodes.length === 0) return;
     const nodes = this.#record.nodes.map((entry) => {
       const node = this.#nodes.find(({ id }) => id === entry.id);
-      return node === undefined ? entry : entryNow(entry, node);
+      return node === undefined ? entry : updateNodeRecord(entry, node);
     });
-    this.#put({ nodes }).catch(ignore);
+    this.#updateRecord({ nodes }).catch(ignore);
   }
 
   /**
    * Waits for the readiness probe. Rejects if a `required` node fails or the cluster is stopped.
    */
-  async #mustServe(deadline: number, needed: readonly SupervisedNode[]): Promise<void> {
-    this.#onProgress({ kind: 'probing', shards: optionsOf(this.#plan).shards });
+  async #waitUntilServing(deadline: number, required: readonly SupervisedNode[]): Promise<void> {
+    this.#onProgress({ kind: 'probing', shards: resolvePlanOptions(this.#plan).shards });
     const { name } = this.#plan;
-    const proof = mustServe({ name, nodes: this.#nodes, needed, deadline, probe: this.#probe });
-    await Promise.race([proof, this.ended.then(() => Promise.reject(stopped(name)))]);
+    const serving = waitUntilServing({
+      name,
+      nodes: this.#nodes,
+      required,
+      deadline,
+      probe: this.#probe,
+    });
+    await Promise.race([serving, this.ended.then(() => Promise.reject(stoppingError(name)))]);
   }
 
-  async #answer(request: ControlRequest): Promise<unknown> {
+  async #handleRequest(request: ControlRequest): Promise<unknown> {
     switch (request.op) {
       case 'status':
         return this.view();
@@ -251,7 +266,7 @@ export class Supervisor {
         await this.stop();
         return this.view();
       case 'kill':
-        await this.#nodeOf(request.node).kill(request.signal, request.respawn);
+        await this.#getNode(request.node).kill(request.signal, request.respawn);
         return this.view();
       case 'fault':
         return this.#faults.inject(request.fault);
@@ -259,37 +274,42 @@ export class Supervisor {
         this.#faults.heal();
         return this.view();
       case 'restart':
-        return this.#changeNodes(() => this.#restart(request.node, request.timeoutMs));
+        return this.#enqueueNodeOperation(() => this.#restart(request.node, request.timeoutMs));
       case 'add':
-        return this.#changeNodes(() => this.#add(request.labels, request.timeoutMs));
+        return this.#enqueueNodeOperation(() => this.#add(request.labels, request.timeoutMs));
       case 'forget':
-        return this.#changeNodes(() => this.#forget(request.node));
+        return this.#enqueueNodeOperation(() => this.#forget(request.node));
       case 'replace':
-        return this.#changeNodes(() => this.#renew(request.node, request.job));
+        return this.#enqueueNodeOperation(() => this.#replace(request.node, request.job));
     }
   }
 
   async #waitReady(timeoutMs: number): Promise<void> {
     const deadline = performance.now() + timeoutMs;
-    await within(this.#started, deadline, () => 'not ready in time: the cluster is still starting');
-    const wanted = this.#nodes.filter(({ state }) => state.kind !== 'down');
-    await allAnswered(wanted, deadline, () => true);
-    await this.#mustServe(deadline, []);
+    await withDeadline(
+      this.#started,
+      deadline,
+      () => 'not ready in time: the cluster is still starting',
+    );
+    const expected = this.#nodes.filter(({ state }) => state.kind !== 'down');
+    await waitForNodes(expected, deadline, () => true);
+    await this.#waitUntilServing(deadline, []);
   }
 
   async #restart(id: number | null, timeoutMs: number): Promise<void> {
     const deadline = performance.now() + timeoutMs;
-    if (optionsOf(this.#plan).engine === 'memory') throw stateless(this.#plan.name, id);
-    const nodes = id === null ? this.#nodes : [this.#nodeOf(id)];
-    await restartInTurn(nodes, deadline, (started) => this.#mustServe(deadline, started));
+    if (resolvePlanOptions(this.#plan).engine === 'memory')
+      throw memoryRestartError(this.#plan.name, id);
+    const nodes = id === null ? this.#nodes : [this.#getNode(id)];
+    await rollingRestart(nodes, deadline, (started) => this.#waitUntilServing(deadline, started));
   }
 
   /**
    * Serializes node operations: concurrent ones could pick the same ID or ports, or break a quorum.
    */
-  #changeNodes(change: () => Promise<void>): Promise<ClusterView> {
-    const done = this.#changing.then(change);
-    this.#changing = done.catch(ignore);
+  #enqueueNodeOperation(operation: () => Promise<void>): Promise<ClusterView> {
+    const done = this.#nodeOperations.then(operation);
+    this.#nodeOperations = done.catch(ignore);
     return done.then(() => this.view());
   }
 
@@ -299,56 +319,57 @@ export class Supervisor {
    */
   async #add(labels: Readonly<Record<string, string>>, timeoutMs: number): Promise<void> {
     const deadline = performance.now() + timeoutMs;
-    const id = await this.#nextNode(endpointsOf(this.#nodes), timeoutMs);
-    const late = this.#record.nodes.find((one) => one.id === id);
+    const id = await this.#nextNode(liveEndpoints(this.#nodes), timeoutMs);
+    const existing = this.#record.nodes.find((candidate) => candidate.id === id);
     const plan = (): Promise<NodeRecord> => planNewNode(this.#plan.home, this.#record, id, labels);
-    const entry = late === undefined ? await plan() : { ...late, labels };
-    if (late !== undefined) await this.#nodeOf(id).stop();
-    else if (this.#proxies !== null) await openWays(this.#proxies, this.#nodes, entry, deadline);
-    await this.#put({ nodes: [...without(this.#record.nodes, id), entry] });
+    const entry = existing === undefined ? await plan() : { ...existing, labels };
+    if (existing !== undefined) await this.#getNode(id).stop();
+    else if (this.#proxies !== null)
+      await addNodeProxies(this.#proxies, this.#nodes, entry, deadline);
+    await this.#updateRecord({ nodes: [...without(this.#record.nodes, id), entry] });
     const node = this.#supervise({ ...entry, ports: null });
     this.#nodes = [...without(this.#nodes, id), node];
     try {
       node.start();
-      await within(node.whenUp(), deadline, () => `node ${id} was not ready in time`);
+      await withDeadline(node.whenUp(), deadline, () => `node ${id} was not ready in time`);
     } catch (error) {
       if (node.state.kind === 'failed') await this.#forget(id);
       throw error;
     }
-    await this.#mustServe(deadline, [node]);
+    await this.#waitUntilServing(deadline, [node]);
   }
 
   /** Stops a node that is not a cluster member and deletes its data directory. */
   async #forget(id: number): Promise<void> {
-    const node = this.#nodeOf(id);
+    const node = this.#getNode(id);
     await node.stop();
     this.#nodes = without(this.#nodes, id);
     this.#proxies?.remove(id);
-    const gone = this.#record.nodes.filter((entry) => entry.id === id);
-    await this.#put({ nodes: without(this.#record.nodes, id) });
-    await removeNewData({ ...this.#record, nodes: gone });
+    const removed = this.#record.nodes.filter((entry) => entry.id === id);
+    await this.#updateRecord({ nodes: without(this.#record.nodes, id) });
+    await removeDataDirs({ ...this.#record, nodes: removed });
   }
 
   /**
    * Restarts a node with an empty directory. It rejoins once its old replicas have been removed.
    */
-  async #renew(id: number, job: number): Promise<void> {
-    const before = this.#nodeOf(id);
+  async #replace(id: number, job: number): Promise<void> {
+    const previous = this.#getNode(id);
     // Do not repeat this for the same job: the cluster admits only one replacement disk.
-    if (this.#renewedFor.get(id) === job && before.goesOn) return;
-    await before.stop();
-    await this.#put({ nodes: renewed(this.#record.nodes, id) });
-    for (const entry of this.#record.nodes.filter((one) => one.id === id)) {
-      await setAside(entry.dataDir);
+    if (this.#lastReplaceJob.get(id) === job && previous.isActive) return;
+    await previous.stop();
+    await this.#updateRecord({ nodes: markReplaced(this.#record.nodes, id) });
+    for (const entry of this.#record.nodes.filter((candidate) => candidate.id === id)) {
+      await archiveDataDir(entry.dataDir);
       const node = this.#supervise({ ...entry, ports: null });
-      this.#nodes = this.#nodes.map((one) => (one.id === id ? node : one));
+      this.#nodes = this.#nodes.map((candidate) => (candidate.id === id ? node : candidate));
       node.start(PORT_WAIT_MS);
     }
-    this.#renewedFor.set(id, job);
+    this.#lastReplaceJob.set(id, job);
   }
 
-  #nodeOf(id: number): SupervisedNode {
-    const node = this.#nodes.find((one) => one.id === id);
+  #getNode(id: number): SupervisedNode {
+    const node = this.#nodes.find((candidate) => candidate.id === id);
     if (node !== undefined) return node;
     throw new RkvError('NOT_FOUND', `cluster '${this.#plan.name}' has no node ${id}`);
   }
@@ -356,19 +377,19 @@ export class Supervisor {
   /** Never rejects, so that `ended` resolves even if a cleanup step fails. */
   async #shutDown(state: 'stopped' | 'failed'): Promise<void> {
     // Without the lock, nothing was started and the record belongs to another process.
-    if (this.#lock !== null) await this.#takeLastSteps(state);
-    this.#announceEnd();
+    if (this.#lock !== null) await this.#cleanUp(state);
+    this.#resolveEnded();
   }
 
-  #takeLastSteps(state: 'stopped' | 'failed'): Promise<void> {
-    return takeAll({
+  #cleanUp(state: 'stopped' | 'failed'): Promise<void> {
+    return runCleanupSteps({
       'stopping the nodes': () => this.#stopNodes(),
       // After a failed bootstrap, keep the logs but remove data that would block the next attempt.
       'removing new data': () =>
-        state === 'failed' && !this.#record.born && removeNewData(this.#record),
+        state === 'failed' && !this.#record.bootstrapped && removeDataDirs(this.#record),
       'removing the ready file': () => removeFiles([...this.#readyFiles]),
-      'recording the end': () => this.#put({ state, supervisor: null, control: null }),
-      'closing the control socket': () => this.#door?.close(),
+      'recording the end': () => this.#updateRecord({ state, supervisor: null, control: null }),
+      'closing the control socket': () => this.#controlServer?.close(),
       'releasing the lock': () => this.#lock?.release(),
     });
   }
@@ -382,21 +403,21 @@ export class Supervisor {
   }
 
   /** Updates the record and persists it. Writes are serialized. */
-  #put(changes: Partial<ClusterRecord>): Promise<void> {
+  #updateRecord(changes: Partial<ClusterRecord>): Promise<void> {
     this.#record = { ...this.#record, ...changes };
-    this.#writing = this.#writing
+    this.#recordWrites = this.#recordWrites
       .catch(ignore)
       .then(() => writeRecord(this.#plan.home, this.#record));
-    return this.#writing;
+    return this.#recordWrites;
   }
 }
 
 const ignore = (): void => undefined;
 
 const without = <T extends { readonly id: number }>(nodes: readonly T[], id: number): T[] =>
-  nodes.filter((one) => one.id !== id);
+  nodes.filter((candidate) => candidate.id !== id);
 
-const stopped = (name: string): RkvError =>
+const stoppingError = (name: string): RkvError =>
   new RkvError('CANCELLED', `cluster '${name}' is being stopped`);
 
-const listOf = (ports: NodePorts): number[] => Object.values(ports) as number[];
+const portList = (ports: NodePorts): number[] => Object.values(ports) as number[];

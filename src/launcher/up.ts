@@ -8,14 +8,14 @@ import { type ErrorCode, isErrorCode, RkvError, toRkvError } from '../common/err
 import { lockHolder } from '../common/lockfile.js';
 import { TERMINATION_SIGNALS } from '../common/signals.js';
 import { loadSpawn, type Program } from './child.js';
-import { askControl } from './control.js';
-import { clusterLock, makeClusterDir } from './home.js';
-import { tellLog } from './last-steps.js';
-import { nodeOptionsInFull } from './node-flags.js';
-import { mustBeNew, mustFindData } from './own-data.js';
-import { type ClusterPlan, mustHaveShape, type PlanSettings, planCluster } from './plan.js';
+import { sendControlRequest } from './control.js';
+import { clusterLockPath, makeClusterDir } from './home.js';
+import { logSupervisor } from './last-steps.js';
+import { resolveNodeOptions } from './node-flags.js';
+import { requireClusterData, requireUnusedDataDirs } from './own-data.js';
+import { type ClusterPlan, type PlanSettings, planCluster, requireMatchingSpec } from './plan.js';
 import type { Probe } from './probe.js';
-import { tryReadyFiles, writeReadyFiles } from './ready-files.js';
+import { checkReadyFilesWritable, writeReadyFiles } from './ready-files.js';
 import { type ClusterRecord, isSupervised, readRecord } from './record.js';
 import type { ClusterSpec } from './spec.js';
 import { Supervisor } from './supervisor.js';
@@ -59,83 +59,87 @@ export async function up(request: UpRequest): Promise<UpResult> {
   const { spec, home } = request;
   const record = readRecord(home, spec.name);
   if (record !== null && isSupervised(record)) {
-    await tryReadyFiles(request);
+    await checkReadyFilesWritable(request);
     return alreadyUp(record, request);
   }
-  if (record !== null) mustFindData(record);
+  if (record !== null) requireClusterData(record);
   const plan = planCluster(spec, record, request);
-  if (record === null) mustBeNew(plan.nodes);
-  await tryReadyFiles(request);
+  if (record === null) requireUnusedDataDirs(plan.nodes);
+  await checkReadyFilesWritable(request);
   try {
-    return await (request.detach ? upDetached(plan, request) : upHere(plan, request));
+    return await (request.detach ? upDetached(plan, request) : upForeground(plan, request));
   } catch (error) {
-    const other = toRkvError(error).code === 'IN_USE' ? await whoWasFaster(request) : null;
+    const other = toRkvError(error).code === 'IN_USE' ? await findConcurrentStart(request) : null;
     if (other === null) throw error;
     return alreadyUp(other, request);
   }
 }
 
-const LOOK_AGAIN_MS = 25;
+const POLL_MS = 25;
 
 /**
  * Waits for a concurrent `up` that won the lock to write its record. Returns null on timeout, or if
  * the lock is free, in which case the `IN_USE` error had another cause.
  */
-async function whoWasFaster({ home, spec, waitMs }: UpRequest): Promise<ClusterRecord | null> {
+async function findConcurrentStart({
+  home,
+  spec,
+  waitMs,
+}: UpRequest): Promise<ClusterRecord | null> {
   const deadline = performance.now() + waitMs;
-  while ((await lockHolder(clusterLock(home, spec.name))) !== null) {
+  while ((await lockHolder(clusterLockPath(home, spec.name))) !== null) {
     const record = readRecord(home, spec.name);
     if (record !== null && isSupervised(record)) return record;
     if (performance.now() > deadline) return null;
-    await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS));
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }
   return null;
 }
 
 async function alreadyUp(record: ClusterRecord, request: UpRequest): Promise<UpResult> {
-  mustHaveShape(record, request.spec);
+  requireMatchingSpec(record, request.spec);
   if (request.proxied === true && record.proxied !== true) {
     throw new RkvError('CONFLICT', `cluster '${record.name}' is already running without proxies`, {
       hint: `rkv cluster down --name ${record.name}, then up --proxied --name ${record.name}`,
     });
   }
   const { readyFile, waitMs } = request;
-  const goesAtTheEnd = readyFile ? { readyFile: resolve(readyFile) } : {};
-  const ask = { op: 'wait', timeoutMs: waitMs, ...goesAtTheEnd } as const;
-  const view = (await askControl(record, ask)) as ClusterView;
+  const cleanup = readyFile ? { readyFile: resolve(readyFile) } : {};
+  const waitRequest = { op: 'wait', timeoutMs: waitMs, ...cleanup } as const;
+  const view = (await sendControlRequest(record, waitRequest)) as ClusterView;
   await writeReadyFiles(request, view);
   return { kind: 'was-running', view };
 }
 
-async function upHere(plan: ClusterPlan, request: UpRequest): Promise<UpResult> {
+async function upForeground(plan: ClusterPlan, request: UpRequest): Promise<UpResult> {
   const { program, onProgress, probe } = request;
   const supervisor = new Supervisor({ plan, program, onProgress, ...(probe ? { probe } : {}) });
-  const signalled = stopOnSignal(supervisor);
+  const signalExitCode = stopOnSignal(supervisor);
   try {
     await supervisor.start();
   } catch (error) {
-    const code = signalled();
-    await supervisor.settled();
+    const code = signalExitCode();
+    await supervisor.flushResponses();
     if (code !== null) process.exit(code);
-    signalled.ignore();
+    signalExitCode.dispose();
     throw error;
   }
   const ended = supervisor.ended.then(async () => {
-    await supervisor.settled();
-    return signalled() ?? 0;
+    await supervisor.flushResponses();
+    return signalExitCode() ?? 0;
   });
   return { kind: 'foreground', view: supervisor.view(), ended, stop: () => supervisor.stop() };
 }
 
-interface Signalled {
+interface SignalWatcher {
   /** Returns the exit code for the first signal received, or null if there was none. */
   (): number | null;
   /** Restores the default signal handling. */
-  ignore(): void;
+  dispose(): void;
 }
 
 /** The first signal stops the nodes gracefully; the second kills them. */
-function stopOnSignal(supervisor: Supervisor): Signalled {
+function stopOnSignal(supervisor: Supervisor): SignalWatcher {
   let first: number | null = null;
   const listeners = Object.entries(TERMINATION_SIGNALS).map(([signal, code]) => {
     const onSignal = (): void => {
@@ -148,22 +152,22 @@ function stopOnSignal(supervisor: Supervisor): Signalled {
   });
   return Object.assign(() => first, {
     ignore: () => {
-      for (const end of listeners) end();
+      for (const removeListener of listeners) removeListener();
     },
   });
 }
 
 /** The hidden command that runs a detached supervisor. */
-export const SUPERVISE_WORDS = ['cluster', 'supervise'] as const;
+export const SUPERVISE_COMMAND = ['cluster', 'supervise'] as const;
 
 async function upDetached(plan: ClusterPlan, request: UpRequest): Promise<UpResult> {
   const execa = await loadSpawn();
-  const folder = makeClusterDir(plan.home, plan.name);
-  const log = openSync(join(folder, 'supervisor.log'), 'a', 0o600) as 3;
+  const dir = makeClusterDir(plan.home, plan.name);
+  const log = openSync(join(dir, 'supervisor.log'), 'a', 0o600) as 3;
   const { execPath, args } = request.program;
-  const supervisor = execa(execPath, [...args, ...SUPERVISE_WORDS], {
-    cwd: folder,
-    env: { NODE_OPTIONS: nodeOptionsInFull() },
+  const supervisor = execa(execPath, [...args, ...SUPERVISE_COMMAND], {
+    cwd: dir,
+    env: { NODE_OPTIONS: resolveNodeOptions() },
     stdin: 'ignore',
     stdout: log,
     stderr: log,
@@ -174,12 +178,12 @@ async function upDetached(plan: ClusterPlan, request: UpRequest): Promise<UpResu
     detached: true,
     cleanup: false,
   });
-  const gone = supervisor.then((): never => {
+  const exited = supervisor.then((): never => {
     throw new RkvError('INTERNAL', 'the supervisor exited unexpectedly', {
-      hint: `see ${join(folder, 'supervisor.log')}`,
+      hint: `see ${join(dir, 'supervisor.log')}`,
     });
   });
-  const said = new Promise<ClusterView>((resolve, reject) => {
+  const ready = new Promise<ClusterView>((resolve, reject) => {
     supervisor.on('message', (message) => {
       const report = message as unknown as SupervisorReport;
       switch (report.kind) {
@@ -190,20 +194,20 @@ async function upDetached(plan: ClusterPlan, request: UpRequest): Promise<UpResu
           resolve(report.view);
           break;
         case 'failed':
-          reject(errorOf(report));
+          reject(errorFromReport(report));
           break;
       }
     });
   });
   supervisor.send(plan as never);
-  const view = await Promise.race([said, gone]);
+  const view = await Promise.race([ready, exited]);
   // Let this process exit while the supervisor keeps running.
   supervisor.disconnect();
   supervisor.unref();
   return { kind: 'detached', view };
 }
 
-function errorOf(report: Extract<SupervisorReport, { kind: 'failed' }>): RkvError {
+function errorFromReport(report: Extract<SupervisorReport, { kind: 'failed' }>): RkvError {
   const code = isErrorCode(report.code) ? report.code : 'INTERNAL';
   return new RkvError(code, report.message, report.hint === null ? {} : { hint: report.hint });
 }
@@ -217,28 +221,29 @@ export async function supervise(program: Program, probe?: Probe): Promise<number
   const plan = await new Promise<ClusterPlan>((resolve) => {
     process.once('message', (message) => resolve(message as ClusterPlan));
   });
-  const onProgress = (progress: Progress): void => void say({ kind: 'progress', progress });
+  const onProgress = (progress: Progress): void =>
+    void reportToParent({ kind: 'progress', progress });
   const supervisor = new Supervisor({ plan, program, onProgress, ...(probe ? { probe } : {}) });
-  const signalled = stopOnSignal(supervisor);
+  const signalExitCode = stopOnSignal(supervisor);
   const interrupted = (): void => void supervisor.stop();
   process.once('disconnect', interrupted);
   try {
     await supervisor.start();
   } catch (thrown) {
     const { code, message, details, exitCode } = toRkvError(thrown);
-    tellLog(message);
-    await say({ kind: 'failed', code, message, hint: details.hint ?? null });
-    await supervisor.settled();
+    logSupervisor(message);
+    await reportToParent({ kind: 'failed', code, message, hint: details.hint ?? null });
+    await supervisor.flushResponses();
     return exitCode;
   }
   process.off('disconnect', interrupted);
-  await say({ kind: 'ready', view: supervisor.view() });
+  await reportToParent({ kind: 'ready', view: supervisor.view() });
   await supervisor.ended;
-  await supervisor.settled();
-  return signalled() ?? 0;
+  await supervisor.flushResponses();
+  return signalExitCode() ?? 0;
 }
 
-function say(report: SupervisorReport): Promise<void> {
+function reportToParent(report: SupervisorReport): Promise<void> {
   if (process.send === undefined || !process.connected) return Promise.resolve();
   return new Promise((resolve) => {
     process.send?.(report, undefined, undefined, () => resolve());

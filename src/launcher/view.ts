@@ -27,16 +27,16 @@ export interface ClusterView {
   readonly nodes: readonly NodeView[];
 }
 
-export function viewOf(
+export function buildClusterView(
   home: string,
   record: ClusterRecord,
   nodes: readonly SupervisedNode[],
 ): ClusterView {
-  const hopeless = nodes.length > 0 && nodes.every((node) => node.state.kind === 'failed');
+  const allFailed = nodes.length > 0 && nodes.every((node) => node.state.kind === 'failed');
   return {
     name: record.name,
     dir: clusterDir(home, record.name),
-    state: record.state === 'running' && hopeless ? 'failed' : record.state,
+    state: record.state === 'running' && allFailed ? 'failed' : record.state,
     supervisor: record.supervisor === null ? null : { pid: record.supervisor.pid },
     ...(record.proxied === true ? { proxied: true } : {}),
     nodes: record.nodes.map((entry) => {
@@ -48,7 +48,7 @@ export function viewOf(
 
 /** Builds the view from the record alone, for a stopped or unresponsive supervisor. */
 export function recordedView(home: string, record: ClusterRecord): ClusterView {
-  const view = viewOf(home, record, []);
+  const view = buildClusterView(home, record, []);
   if (isSupervised(record)) {
     const nodes = view.nodes.map((node, index) => runningNode(node, record.nodes[index]?.process));
     return { ...view, nodes };
@@ -58,8 +58,8 @@ export function recordedView(home: string, record: ClusterRecord): ClusterView {
   return { ...view, state, supervisor: null };
 }
 
-const runningNode = (node: NodeView, mark: ProcessIdentity | null | undefined): NodeView =>
-  mark && isAlive(mark) ? { ...node, state: 'up', pid: mark.pid } : node;
+const runningNode = (node: NodeView, identity: ProcessIdentity | null | undefined): NodeView =>
+  identity && isAlive(identity) ? { ...node, state: 'up', pid: identity.pid } : node;
 
 function liveNode(entry: NodeRecord, node: SupervisedNode): NodeView {
   return {
@@ -68,7 +68,7 @@ function liveNode(entry: NodeRecord, node: SupervisedNode): NodeView {
     state: node.state.kind,
     restarts: node.restarts,
     lastExit: node.lastExit,
-    addresses: node.state.kind === 'up' ? node.state.addresses : addressesOf(entry),
+    addresses: node.state.kind === 'up' ? node.state.addresses : recordedAddresses(entry),
     log: entry.log,
     ...(node.state.kind === 'failed' ? { reason: node.state.error.message } : {}),
   };
@@ -81,21 +81,21 @@ function stoppedNode(entry: NodeRecord): NodeView {
     state: 'down',
     restarts: 0,
     lastExit: null,
-    addresses: addressesOf(entry),
+    addresses: recordedAddresses(entry),
     log: entry.log,
   };
 }
 
 /** Returns the last reported addresses, or derives them from the assigned ports. */
-function addressesOf(entry: NodeRecord): Addresses {
+function recordedAddresses(entry: NodeRecord): Addresses {
   if (entry.addresses !== null) return entry.addresses;
-  const at = (port: number | undefined): string | null =>
+  const loopback = (port: number | undefined): string | null =>
     port === undefined ? null : `127.0.0.1:${port}`;
   return {
-    grpc: at(entry.ports?.grpc),
-    redis: at(entry.ports?.redis),
+    grpc: loopback(entry.ports?.grpc),
+    redis: loopback(entry.ports?.redis),
     http: null,
-    peer: at(entry.ports?.peer),
-    redisCluster: at(entry.ports?.redisCluster),
+    peer: loopback(entry.ports?.peer),
+    redisCluster: loopback(entry.ports?.redisCluster),
   };
 }

@@ -1,16 +1,20 @@
 import { RkvError } from '../common/errors.js';
 
 /** Awaits `work`, rejecting with `NOT_READY` at `deadline` (a `performance.now()` time). */
-export async function within<T>(work: Promise<T>, deadline: number, why: () => string): Promise<T> {
+export async function withDeadline<T>(
+  work: Promise<T>,
+  deadline: number,
+  describeTimeout: () => string,
+): Promise<T> {
   let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<never>((_, reject) => {
+  const timeout = new Promise<never>((_, reject) => {
     timer = setTimeout(
-      () => reject(new RkvError('NOT_READY', why())),
+      () => reject(new RkvError('NOT_READY', describeTimeout())),
       Math.max(0, deadline - performance.now()),
     );
   });
   try {
-    return await Promise.race([work, late]);
+    return await Promise.race([work, timeout]);
   } finally {
     clearTimeout(timer);
   }

@@ -4,7 +4,7 @@ import { createServer, type Server } from 'node:net';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { connect } from '../../src/client/connect.js';
 import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../src/common/limits.js';
-import { portsOf } from '../../src/launcher/ports.js';
+import { portsForNode } from '../../src/launcher/ports.js';
 import { type LocalCluster, NO_REDIS, ownBase, type Ran, useSandbox } from './support.js';
 import { endpointsOf } from './writers.js';
 
@@ -67,7 +67,7 @@ describe('without a cluster', () => {
 
   it('a port that is taken: exit 7 names it and the node', async () => {
     const base = await ownBase();
-    const port = portsOf(base, 1).grpc;
+    const port = portsForNode(base, 1).grpc;
     const taken = await listening(port);
     try {
       const alone = ['serve', '--data-dir', sandbox.path('alone'), ...SOME_PORTS.slice(2)];

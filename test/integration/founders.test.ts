@@ -4,13 +4,13 @@ import { once } from 'node:events';
 import { cp, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { systemPorts } from '../../src/launcher/ports.js';
+import { ephemeralPorts } from '../../src/launcher/ports.js';
 import { isAlive, kill, NO_REDIS, useSandbox, waitFor } from './support.js';
 
 const sandbox = useSandbox('each');
 let peers: readonly string[];
 beforeEach(async () => {
-  peers = (await systemPorts(3)).map((ports) => `127.0.0.1:${ports.peer}`);
+  peers = (await ephemeralPorts(3)).map((ports) => `127.0.0.1:${ports.peer}`);
 });
 
 const dirOf = (id: number): string => sandbox.path(`n${id}`);

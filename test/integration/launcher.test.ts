@@ -8,7 +8,7 @@ import { join, relative } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { STOP_GRACE_MS } from '../../src/launcher/node.js';
-import { bind, systemPorts } from '../../src/launcher/ports.js';
+import { bind, ephemeralPorts } from '../../src/launcher/ports.js';
 import { isAlive, kill, NO_REDIS, PROJECT, useSandbox, waitFor } from './support.js';
 
 /** Neither gone nor dead and waiting for its new parent to look. */
@@ -142,7 +142,7 @@ describe('cluster up', () => {
 
 /** Three nodes by hand on free ports; resolves with their client addresses when all serve. */
 async function startByHand(): Promise<{ nodes: ChildProcess[]; addresses: string[] }> {
-  const [first, second, third] = await systemPorts(3);
+  const [first, second, third] = await ephemeralPorts(3);
   const peers = [first, second, third].map((ports) => `127.0.0.1:${ports?.peer}`);
   const bootstrap = peers.map((address, i) => `${i + 1}=${address}`).join(',');
   const nodes = peers.map((address, i) => {

@@ -14,8 +14,8 @@ import {
   BASE_STEP,
   bind,
   MAX_NODES_PER_BASE,
-  portsOf,
-  takenPorts,
+  portsForNode,
+  portsInUse,
 } from '../../src/launcher/ports.js';
 
 export const PROJECT = resolve(import.meta.dirname, '../..');
@@ -45,8 +45,8 @@ export async function ownBase(): Promise<number> {
     server.unref();
     claims.set(base, server);
     const ids = Array.from({ length: MAX_NODES_PER_BASE }, (_, i) => i + 1);
-    const ports = ids.flatMap((id) => Object.values(portsOf(base, id)));
-    if ((await takenPorts(ports)).length === 0) return base;
+    const ports = ids.flatMap((id) => Object.values(portsForNode(base, id)));
+    if ((await portsInUse(ports)).length === 0) return base;
     freeBase(base);
   }
   throw new Error('all ports of the tests are taken');

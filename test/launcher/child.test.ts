@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { defaultOptions } from '../../src/config/options.js';
 import { childEnvironment, loadSpawn, startChild } from '../../src/launcher/child.js';
-import { portsAt } from '../../src/launcher/ports.js';
+import { consecutivePorts } from '../../src/launcher/ports.js';
 
 afterEach(() => vi.unstubAllEnvs());
 
@@ -37,8 +37,8 @@ it('a process that cannot be started leaves the reason in the log of its node', 
     clusterId: 'c',
     options: {},
     node: { id: 1, labels: {}, dataDir: join(folder, 'node-1'), log, ports: null },
-    ports: portsAt(7410),
-    entry: null,
+    ports: consecutivePorts(7410),
+    membershipFlag: null,
     portWaitMs: 0,
     dialPeers: null,
   });

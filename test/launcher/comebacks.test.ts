@@ -1,8 +1,8 @@
 /** How long each start of a node may wait for ports that another process has got. */
 import { readFile } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { askControl } from '../../src/launcher/control.js';
-import { restart, waitFor } from '../../src/launcher/local.js';
+import { sendControlRequest } from '../../src/launcher/control.js';
+import { restart, waitUntilReady } from '../../src/launcher/local.js';
 import { readRecord } from '../../src/launcher/record.js';
 import { PORT_WAIT_MS } from '../../src/launcher/restart-policy.js';
 import { Home, waitUntil } from './support.js';
@@ -23,7 +23,7 @@ it('none at the first, two minutes when it comes back by itself, less when asked
   const first = await home.up({ nodes: 2 });
   process.kill((await home.status()).nodes[0]?.pid ?? expect.fail('no pid'), 'SIGKILL');
   await waitUntil('a restart', async () => (await home.status()).nodes[0]?.restarts === 1);
-  await waitFor(home.cluster, 10_000);
+  await waitUntilReady(home.cluster, 10_000);
   expect(await waits()).toEqual([0, PORT_WAIT_MS]);
 
   await restart(home.cluster, 1, 10_000);
@@ -33,8 +33,8 @@ it('none at the first, two minutes when it comes back by itself, less when asked
   expect(asked).toBeLessThanOrEqual(5000);
 
   const record = readRecord(home.path, 't') ?? expect.fail('no record');
-  await askControl(record, { op: 'replace', node: 1, job: 7 });
-  await waitFor(home.cluster, 10_000);
+  await sendControlRequest(record, { op: 'replace', node: 1, job: 7 });
+  await waitUntilReady(home.cluster, 10_000);
   expect(await waits()).toEqual([0, PORT_WAIT_MS, asked, PORT_WAIT_MS]);
 
   await first.stop();

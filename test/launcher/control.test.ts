@@ -4,7 +4,7 @@ import { createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, it, vi } from 'vitest';
-import { askControl, openControl } from '../../src/launcher/control.js';
+import { sendControlRequest, startControlServer } from '../../src/launcher/control.js';
 
 afterEach(() => vi.unstubAllEnvs());
 
@@ -16,13 +16,17 @@ it('is given up after the time it was given, or when nobody listens', async () =
   await new Promise<void>((resolve) => server.listen(path, resolve));
   const gone = (hint: string) => ({ code: 'NO_CLUSTER', exitCode: 3, details: { hint } });
   const late = (hint: string) => ({ code: 'NOT_READY', exitCode: 5, details: { hint } });
-  const named = askControl({ name: 'x', control: path }, { op: 'status' }, { timeoutMs: 50 });
+  const named = sendControlRequest(
+    { name: 'x', control: path },
+    { op: 'status' },
+    { timeoutMs: 50 },
+  );
   await expect(named).rejects.toMatchObject(
     late('if it was stopped with Ctrl-Z: fg; else rkv cluster down --name x, then up --name x'),
   );
   for (const socket of silent) socket.destroy();
   await new Promise((resolve) => server.close(resolve));
-  const unnamed = askControl({ name: 'default', control: path }, { op: 'status' });
+  const unnamed = sendControlRequest({ name: 'default', control: path }, { op: 'status' });
   await expect(unnamed).rejects.toMatchObject(gone('rkv cluster down, then up'));
   await rm(folder, { recursive: true });
 });
@@ -34,9 +38,11 @@ it.each([
 ])('TMPDIR with %s: it is below /tmp', async (_, folder) => {
   if (folder.includes('ö')) await mkdir(folder, { recursive: true });
   vi.stubEnv('TMPDIR', folder);
-  const door = await openControl(async () => 'here');
+  const door = await startControlServer(async () => 'here');
   expect(door.path).toMatch(/^\/tmp\/rkv-\w{6}\/control$/);
-  expect(await askControl({ name: 'x', control: door.path }, { op: 'status' })).toBe('here');
+  expect(await sendControlRequest({ name: 'x', control: door.path }, { op: 'status' })).toBe(
+    'here',
+  );
   await door.close();
   if (folder.includes('ö')) await rm(folder, { recursive: true });
 });

@@ -2,7 +2,7 @@
 import { cp } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { forgetLost, listAll } from '../../src/launcher/local.js';
+import { dropLostNodes, listClusters } from '../../src/launcher/local.js';
 import { readRecord } from '../../src/launcher/record.js';
 import { Home } from './support.js';
 
@@ -18,18 +18,18 @@ const copy = (...parts: string[]) => join(home.path, 'clusters', 'copy', ...part
 const nodesOf = (name: string) => readRecord(home.path, name)?.nodes.map(({ id }) => id);
 
 it('is known by the name of its folder', async () => {
-  expect((await listAll(home.path)).map(({ name }) => name)).toEqual(['copy', 't']);
+  expect((await listClusters(home.path)).map(({ name }) => name)).toEqual(['copy', 't']);
 });
 
 it('loses its nodes alone when it is recovered, wherever it lies', async () => {
   const cluster = { id: readRecord(home.path, 't')?.clusterId ?? '' };
   const from = (dir: string) => ({ cluster, survivors: [{ node: 1, dir }], lost: [{ node: 2 }] });
   await cp(copy(), join(home.path, 'away'), { recursive: true });
-  await forgetLost(from(join(home.path, 'away', 'node-1')), home.path);
+  await dropLostNodes(from(join(home.path, 'away', 'node-1')), home.path);
   expect([nodesOf('copy'), nodesOf('t')]).toEqual([
     [1, 2],
     [1, 2],
   ]);
-  await forgetLost(from(copy('node-1')), home.path);
+  await dropLostNodes(from(copy('node-1')), home.path);
   expect([nodesOf('copy'), nodesOf('t')]).toEqual([[1], [1, 2]]);
 });

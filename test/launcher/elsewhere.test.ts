@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { identifyProcess } from '../../src/common/lockfile.js';
-import { clusterLock } from '../../src/launcher/home.js';
+import { clusterLockPath } from '../../src/launcher/home.js';
 import { down, prune } from '../../src/launcher/local.js';
 import { readRecord, writeRecord } from '../../src/launcher/record.js';
 import { holdStore } from '../support/hold-store.js';
@@ -24,7 +24,7 @@ async function runElsewhere(engine = 'level'): Promise<void> {
   if (record === null) throw new Error('no record');
   const supervisor = { ...identifyProcess(process.pid), pidNamespace: 'pid:[1]' };
   await writeRecord(home.path, { ...record, state: 'running', supervisor });
-  await writeFile(clusterLock(home.path, 't'), JSON.stringify({ ...supervisor, nonce: 'x' }));
+  await writeFile(clusterLockPath(home.path, 't'), JSON.stringify({ ...supervisor, nonce: 'x' }));
 }
 
 it('nothing is deleted of a cluster that may run there', async () => {
@@ -53,7 +53,7 @@ it('a node that has its store open keeps its cluster, whatever the marks say', a
   expect(await readFile(home.folder('cluster.json'), 'utf8')).toBe(before);
   const record = JSON.parse(before) as object;
   await writeFile(home.folder('cluster.json'), JSON.stringify({ ...record, supervisor: null }));
-  await writeFile(clusterLock(home.path, 't'), '');
+  await writeFile(clusterLockPath(home.path, 't'), '');
   expect(await prune(home.path, ['t'])).toMatchObject({ removed: [], refusal: IN_USE });
   await end();
   expect((await prune(home.path, ['t'])).removed).toEqual(['t']);

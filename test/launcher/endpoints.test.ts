@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { identifyProcess } from '../../src/common/lockfile.js';
 import { resolveEndpoints } from '../../src/launcher/endpoints.js';
 import { rkvHome } from '../../src/launcher/home.js';
-import { portsOf } from '../../src/launcher/ports.js';
+import { portsForNode } from '../../src/launcher/ports.js';
 import { type ClusterRecord, writeRecord } from '../../src/launcher/record.js';
 
 let home: string;
@@ -28,11 +28,11 @@ async function record(name: string, base: number, changes: Partial<ClusterRecord
       labels: {},
       dataDir: '/d',
       log: '/l',
-      ports: portsOf(base, id),
+      ports: portsForNode(base, id),
       addresses: null,
       process: null,
     })),
-    born: true,
+    bootstrapped: true,
     state: 'running',
     supervisor: identifyProcess(process.pid),
     control: null,

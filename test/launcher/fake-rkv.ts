@@ -3,7 +3,7 @@
  * with fake nodes and a probe that always answers. `up` prints its view, then stays if it
  * is in the foreground.
  */
-import { thisProgram } from '../../src/launcher/child.js';
+import { currentProgram } from '../../src/launcher/child.js';
 import { loadClusterSpec } from '../../src/launcher/spec.js';
 import { supervise, up } from '../../src/launcher/up.js';
 import { FAKE } from './support.js';
@@ -19,7 +19,7 @@ async function run(): Promise<void> {
   const result = await up({
     spec,
     home: process.env.RKV_HOME ?? '',
-    program: second === '-d' ? thisProgram() : FAKE,
+    program: second === '-d' ? currentProgram() : FAKE,
     detach: second === '-d',
     waitMs: 20_000,
     onProgress: () => undefined,

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { createConnection } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Fault } from '../../src/launcher/fault-types.js';
-import { healFaults, injectFault, statusOf } from '../../src/launcher/local.js';
+import { clusterStatus, healFaults, injectFault } from '../../src/launcher/local.js';
 import { readRecord } from '../../src/launcher/record.js';
 import { loadClusterSpec } from '../../src/launcher/spec.js';
 import { up } from '../../src/launcher/up.js';
@@ -24,7 +24,7 @@ const faultsOf = async (node: number): Promise<unknown> =>
 const LONG_MS = 500_000;
 
 async function stateOf(id: number): Promise<string> {
-  const { nodes } = await statusOf(cluster());
+  const { nodes } = await clusterStatus(cluster());
   return nodes.find((node) => node.id === id)?.state ?? expect.fail('no such node');
 }
 
@@ -43,12 +43,12 @@ describe('a proxied cluster', () => {
     const peer = /2=127\.0\.0\.1:(\d+)/.exec(/--bootstrap=(\S+)/.exec(log)?.[1] ?? '')?.[1];
     expect(peer).toBeDefined();
     expect(dialled).not.toBe(peer);
-    expect((await statusOf(cluster())).proxied).toBe(true);
+    expect((await clusterStatus(cluster())).proxied).toBe(true);
   });
 
   it('is not what a cluster of the usual kind is', async () => {
     await home.up({ nodes: 2 });
-    expect((await statusOf(cluster())).proxied).toBeUndefined();
+    expect((await clusterStatus(cluster())).proxied).toBeUndefined();
     expect(await readFile(home.folder('node-1.log'), 'utf8')).not.toContain('--inject-faults');
     const spec = await loadClusterSpec({ env: {}, flags: { name: 't' } });
     const asked = up({

@@ -5,11 +5,11 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
   addNode,
+  cleanUpRemovedNode,
   forgetNode,
-  forgetRemoved,
   injectFault,
   killNode,
-  renewLost,
+  replaceLocalNode,
 } from '../../src/launcher/local.js';
 import { readRecord } from '../../src/launcher/record.js';
 import { Home, misbehave, waitUntil } from './support.js';
@@ -100,12 +100,12 @@ describe('growth', () => {
     const id = readRecord(home.path, 't')?.clusterId ?? '';
     process.env.RKV_HOME = home.path;
     try {
-      await forgetRemoved(id, 2);
+      await cleanUpRemovedNode(id, 2);
       const isThere = (name: string) => existsSync(home.folder(name));
       for (const job of [7, 7, 8]) {
         // Asked for twice, the disk that is on its way is not lost again.
         expect(isThere('node-3.lost-2')).toBe(false);
-        expect(await renewLost(id, 3, job)).toBe(true);
+        expect(await replaceLocalNode(id, 3, job)).toBe(true);
         await waitUntil('its new directory', () => isThere('node-3/starts'));
       }
       expect(isThere('node-3.lost-2')).toBe(true);
@@ -118,13 +118,13 @@ describe('growth', () => {
       process.kill((await third())?.pid ?? expect.fail('a process'), 'SIGKILL');
       await becomes('failed');
       misbehave({});
-      expect(await renewLost(id, 3, 8)).toBe(true);
+      expect(await replaceLocalNode(id, 3, 8)).toBe(true);
       await becomes('up');
       await killNode(home.cluster, 3, 'SIGKILL', false);
-      expect(await renewLost(id, 3, 8)).toBe(true);
+      expect(await replaceLocalNode(id, 3, 8)).toBe(true);
       await becomes('up');
       expect([3, 4, 5].map((i) => isThere(`node-3.lost-${i}`))).toEqual([true, true, false]);
-      expect(await renewLost('of another cluster', 3, 7)).toBe(false);
+      expect(await replaceLocalNode('of another cluster', 3, 7)).toBe(false);
     } finally {
       delete process.env.RKV_HOME;
     }

@@ -1,7 +1,7 @@
 /** Flags of Node that hold in any folder. */
 import { resolve } from 'node:path';
 import { expect, it } from 'vitest';
-import { flagsInFull, nodeOptionsInFull } from '../../src/launcher/node-flags.js';
+import { resolveExecArgs, resolveNodeOptions } from '../../src/launcher/node-flags.js';
 
 const TSX = resolve('node_modules/tsx/dist/loader.mjs');
 
@@ -14,7 +14,7 @@ it('name modules and files in full, and leave the rest as it is', () => {
     '.env',
     '--stack-size=9',
   ];
-  expect(flagsInFull(words)).toEqual([
+  expect(resolveExecArgs(words)).toEqual([
     '--import',
     TSX,
     `--require=${resolve('bin/run.js')}`,
@@ -23,10 +23,10 @@ it('name modules and files in full, and leave the rest as it is', () => {
     '--stack-size=9',
   ]);
   const known = ['--import', 'data:text/javascript,', '-r', './none.js', `--import=${TSX}`];
-  expect(flagsInFull(known)).toEqual(known);
+  expect(resolveExecArgs(known)).toEqual(known);
 });
 
 it('the same in NODE_OPTIONS', () => {
-  expect(nodeOptionsInFull('--import tsx  --no-warnings')).toBe(`--import ${TSX} --no-warnings`);
-  expect(nodeOptionsInFull('')).toBe('');
+  expect(resolveNodeOptions('--import tsx  --no-warnings')).toBe(`--import ${TSX} --no-warnings`);
+  expect(resolveNodeOptions('')).toBe('');
 });

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { cp, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { askControl } from '../../src/launcher/control.js';
+import { sendControlRequest } from '../../src/launcher/control.js';
 import { addNode, down, prune, restart } from '../../src/launcher/local.js';
 import { type ClusterRecord, readRecord } from '../../src/launcher/record.js';
 import { loadClusterSpec } from '../../src/launcher/spec.js';
@@ -100,7 +100,7 @@ describe('a cluster that was up', () => {
     await waitUntil('it to fail', async () => (await statesOf())[0] === 'failed');
     expect(existsSync(dir)).toBe(false);
     const record = readRecord(home.path, 't') ?? expect.fail('no record');
-    await askControl(record, { op: 'replace', node: 1, job: 7 });
+    await sendControlRequest(record, { op: 'replace', node: 1, job: 7 });
     await waitUntil('its new disk', async () => (await statesOf())[0] === 'up');
     expect(await readFile(home.folder('node-1.log'), 'utf8')).toMatch(/ --join=\S+ \S+\n$/);
     // From then on it has data to lose.

@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { RkvError } from '../../src/common/errors.js';
 import { identifyProcess } from '../../src/common/lockfile.js';
-import { firstRecord } from '../../src/launcher/first-record.js';
-import { layouts, planCluster } from '../../src/launcher/plan.js';
-import { bind, portsAt } from '../../src/launcher/ports.js';
+import { initialRecord } from '../../src/launcher/first-record.js';
+import { planCluster, portLayouts } from '../../src/launcher/plan.js';
+import { bind, consecutivePorts } from '../../src/launcher/ports.js';
 import type { ClusterRecord } from '../../src/launcher/record.js';
 import { loadClusterSpec, type SpecFlags } from '../../src/launcher/spec.js';
 
@@ -26,7 +26,7 @@ async function plan(text: string | null, flags: SpecFlags, record: ClusterRecord
 
 /** The record of a cluster that was started once with these words. */
 async function born(text: string | null, flags: SpecFlags = {}): Promise<ClusterRecord> {
-  return { ...firstRecord(await plan(text, flags, null)), born: true };
+  return { ...initialRecord(await plan(text, flags, null)), bootstrapped: true };
 }
 
 describe('a recorded cluster', () => {
@@ -116,7 +116,7 @@ describe('a recorded cluster', () => {
     const found = await born(text);
     const nodes = found.nodes.map((node) => ({
       ...node,
-      ports: portsAt(node.id === 1 ? 9000 : 8020),
+      ports: consecutivePorts(node.id === 1 ? 9000 : 8020),
     }));
     const record = { ...found, nodes };
     await plan(text, {}, record);
@@ -139,7 +139,7 @@ it.each([
   const { port } = server.address() as { port: number };
   const found = await plan(`name: x\nnodes:\n  - {id: 1, ports: ${port - 1}}\n${others}`, {}, null);
   expect(found.ports.kind).toBe(kind);
-  await expect(layouts(found).next()).rejects.toMatchObject({
+  await expect(portLayouts(found).next()).rejects.toMatchObject({
     exitCode: 7,
     message: `node 1: port ${port} is taken`,
   });

@@ -6,7 +6,14 @@ import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { identifyProcess, isAlive } from '../../src/common/lockfile.js';
-import { down, killNode, listAll, prune, statusOf, waitFor } from '../../src/launcher/local.js';
+import {
+  clusterStatus,
+  down,
+  killNode,
+  listClusters,
+  prune,
+  waitUntilReady,
+} from '../../src/launcher/local.js';
 import { readRecord } from '../../src/launcher/record.js';
 import type { ClusterView } from '../../src/launcher/view.js';
 import { Home, misbehave, waitUntil } from './support.js';
@@ -73,9 +80,9 @@ describe('detached', () => {
     const { supervisor, nodes } = await upDetached();
     await rm(caller, { recursive: true });
     process.kill(nodes[0]?.pid ?? 0, 'SIGKILL');
-    const nodeOne = async () => (await statusOf(cluster())).nodes[0];
+    const nodeOne = async () => (await clusterStatus(cluster())).nodes[0];
     await waitUntil('its end', async () => (await nodeOne())?.lastExit !== null);
-    await waitFor(cluster(), 20_000);
+    await waitUntilReady(cluster(), 20_000);
     const after = await nodeOne();
     expect(after).toMatchObject({ state: 'up', restarts: 1 });
     for (const pid of [supervisor?.pid, after?.pid]) {
@@ -106,7 +113,7 @@ describe('detached', () => {
     const view = await upDetached();
     process.kill(view.supervisor?.pid ?? 0, 'SIGKILL');
     await waitUntil('the nodes to end', noneAlive);
-    expect(await statusOf(cluster())).toMatchObject({ state: 'stopped', supervisor: null });
+    expect(await clusterStatus(cluster())).toMatchObject({ state: 'stopped', supervisor: null });
     expect((await upDetached()).state).toBe('running');
   });
 
@@ -132,7 +139,7 @@ describe('detached', () => {
     await writeFile(home.folder('cluster.json'), '');
     await down(cluster(), true);
     expect(await home.inhabitants()).toEqual([]);
-    expect(await listAll(home.path)).toEqual([]);
+    expect(await listClusters(home.path)).toEqual([]);
   });
 
   it('is seen and stopped though its socket was deleted', async () => {
@@ -140,7 +147,7 @@ describe('detached', () => {
     const mark = identifyProcess(supervisor?.pid ?? 0);
     const socket = readRecord(home.path, 't')?.control ?? '';
     await rm(dirname(socket), { recursive: true });
-    const [seen] = await listAll(home.path);
+    const [seen] = await listClusters(home.path);
     expect(seen).toMatchObject({ name: 't', state: 'running', supervisor });
     expect(seen?.nodes.map(({ state, pid }) => [state, pid])).toEqual(
       nodes.map(({ pid }) => ['up', pid]),
@@ -158,7 +165,7 @@ describe('detached', () => {
     child.kill('SIGKILL');
     await waitUntil('the nodes to end', noneAlive);
     await waitUntil('the supervisor to end', async () => {
-      const view = await statusOf(cluster());
+      const view = await clusterStatus(cluster());
       return view.supervisor === null && view.state !== 'running';
     });
     // It writes for a moment longer than its record says.
@@ -177,7 +184,7 @@ describe('in the foreground', () => {
     child.kill(signal);
     expect(await ended).toEqual([code, null]);
     expect(await home.alive()).toEqual([]);
-    const view = await statusOf(cluster());
+    const view = await clusterStatus(cluster());
     expect(view).toMatchObject({ state: 'stopped', supervisor: null });
   });
 

@@ -121,7 +121,7 @@ describe('proxies', () => {
     doorOf(net, 2).say('welcome');
     await waitUntil('both words', () => doorOf(net, 2).text === 'hello' && caller.text !== '');
     expect(caller.text).toBe('welcome');
-    expect(net.proxies.hitsOf({ from: 1, to: 2 })).toBe(0);
+    expect(net.proxies.hitCount({ from: 1, to: 2 })).toBe(0);
   });
 
   it('pass the end of a connection on, in either direction', async () => {
@@ -157,7 +157,7 @@ describe('proxies', () => {
     caller.socket.write('lost');
     doorOf(net, 2).say('lost too');
     await waitUntil('both losses', () =>
-      [net.proxies.hitsOf({ from: 1, to: 2 }), net.proxies.hitsOf({ from: 2, to: 1 })].every(
+      [net.proxies.hitCount({ from: 1, to: 2 }), net.proxies.hitCount({ from: 2, to: 1 })].every(
         (hits) => hits > 0,
       ),
     );
@@ -175,7 +175,7 @@ describe('proxies', () => {
     const caller = await connected(net, 1, 2);
     net.proxies.setMode({ from: 1, to: 2 }, CUT);
     caller.socket.destroy();
-    await waitUntil('the loss', () => net.proxies.hitsOf({ from: 1, to: 2 }) > 0);
+    await waitUntil('the loss', () => net.proxies.hitCount({ from: 1, to: 2 }) > 0);
     await pause();
     expect(doorOf(net, 2).closed).toBe(0);
     net.proxies.setMode({ from: 1, to: 2 }, PASS);
@@ -192,7 +192,7 @@ describe('proxies', () => {
     back.socket.write('heard by 1 too');
     doorOf(net, 1).say('lost');
     await waitUntil('what 2 says', () => forth.text !== '' && doorOf(net, 1).text !== '');
-    await waitUntil('both losses', () => net.proxies.hitsOf({ from: 1, to: 2 }) === 2);
+    await waitUntil('both losses', () => net.proxies.hitCount({ from: 1, to: 2 }) === 2);
     await pause();
     expect([forth.text, doorOf(net, 1).text]).toEqual(['heard by 1', 'heard by 1 too']);
     expect([doorOf(net, 2).text, back.text]).toEqual(['', '']);
@@ -227,7 +227,7 @@ describe('proxies', () => {
     await waitUntil('the other way', () => caller.text === 'the other way');
     await pause();
     expect(doorOf(net, 2).text).toBe('a');
-    expect(net.proxies.hitsOf({ from: 1, to: 2 })).toBeGreaterThan(0);
+    expect(net.proxies.hitCount({ from: 1, to: 2 })).toBeGreaterThan(0);
     net.proxies.setMode({ from: 1, to: 2 }, PASS);
     await waitUntil('all of it', () => doorOf(net, 2).text.endsWith('end'));
     expect(doorOf(net, 2).text).toHaveLength(1 + 20 * filling.length + 3);
@@ -240,10 +240,10 @@ describe('proxies', () => {
     net.proxies.setMode({ from: 1, to: 2 }, { kind: 'delay', ms: 150 });
     const begin = performance.now();
     caller.socket.write('1');
-    await waitUntil('the first to be met', () => net.proxies.hitsOf({ from: 1, to: 2 }) === 1);
+    await waitUntil('the first to be met', () => net.proxies.hitCount({ from: 1, to: 2 }) === 1);
     net.proxies.setMode({ from: 1, to: 2 }, { kind: 'delay', ms: 1 });
     caller.socket.write('2');
-    await waitUntil('the second to be met', () => net.proxies.hitsOf({ from: 1, to: 2 }) === 2);
+    await waitUntil('the second to be met', () => net.proxies.hitCount({ from: 1, to: 2 }) === 2);
     net.proxies.setMode({ from: 1, to: 2 }, PASS);
     caller.socket.end('3');
     doorOf(net, 2).say('at once');
@@ -260,7 +260,7 @@ describe('proxies', () => {
     const caller = await connected(net, 1, 2);
     net.proxies.setMode({ from: 1, to: 3 }, CUT);
     const held = net.call(1, 3);
-    await waitUntil('the call that is held', () => net.proxies.hitsOf({ from: 1, to: 3 }) > 0);
+    await waitUntil('the call that is held', () => net.proxies.hitCount({ from: 1, to: 3 }) > 0);
     net.proxies.close();
     await waitUntil(
       'all to end',

@@ -4,7 +4,7 @@ import { createServer } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { failureNotes } from '../../src/cli/cluster-up.js';
 import { RkvError } from '../../src/common/errors.js';
-import { killNode, restart, waitFor } from '../../src/launcher/local.js';
+import { killNode, restart, waitUntilReady } from '../../src/launcher/local.js';
 import { readRecord } from '../../src/launcher/record.js';
 import { Home, misbehave, waitUntil } from './support.js';
 
@@ -28,7 +28,7 @@ describe('a node that cannot start', () => {
     await home.up({}, { readyFile: home.folder('ready') });
     expect(await statesOf()).toEqual(['up', 'up', 'failed']);
     expect(existsSync(home.folder('ready'))).toBe(true);
-    const view = await waitFor(home.cluster, 10_000);
+    const view = await waitUntilReady(home.cluster, 10_000);
     expect(view).toMatchObject({ state: 'running', nodes: [{}, {}, { reason: rotten.message }] });
     expect(failureNotes(view)).toEqual([
       'node 3: segment 3 is rotten; every shard serves without it ' +
@@ -102,7 +102,7 @@ describe('a cluster that has lost its majority to kills', () => {
   });
 
   it('says who is down, and what starts them', async () => {
-    await expect(waitFor(home.cluster, 300)).rejects.toMatchObject({
+    await expect(waitUntilReady(home.cluster, 300)).rejects.toMatchObject({
       code: 'NOT_READY',
       message: expect.stringMatching(/shard 2 has no leader; down: node 2, 3$/),
       details: { hint: 'rkv cluster restart --name t' },

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { identifyProcess } from '../../src/common/lockfile.js';
-import { down, listAll } from '../../src/launcher/local.js';
+import { down, listClusters } from '../../src/launcher/local.js';
 import { readRecord, writeRecord } from '../../src/launcher/record.js';
 import { Home } from './support.js';
 
@@ -23,7 +23,7 @@ it.each([
   await writeFile(path, of(await readFile(path, 'utf8')));
   expect(() => readRecord(home.path, 't')).toThrow(`${path} is ${why}`);
   await expect(down(home.cluster, false)).rejects.toMatchObject({ code: 'CONFLICT' });
-  expect(await listAll(home.path)).toMatchObject([{ name: 't', state: 'failed' }]);
+  expect(await listClusters(home.path)).toMatchObject([{ name: 't', state: 'failed' }]);
   expect(existsSync(home.folder('node-1'))).toBe(true);
   expect(await down(home.cluster, true)).toMatchObject({ name: 't', nodes: [] });
   expect(existsSync(home.folder())).toBe(false);

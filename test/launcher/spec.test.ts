@@ -23,7 +23,7 @@ describe('cluster spec', () => {
     expect(spec).toMatchObject({ name: 'default', basePort: null, nodesNamed: false, notes: [] });
     expect(spec.nodes.map(({ id }) => id)).toEqual([1, 2, 3]);
     expect(spec.options).toMatchObject({ shards: 4, replicas: 3, engine: 'level' });
-    expect(spec.named).toEqual([]);
+    expect(spec.explicitOptions).toEqual([]);
   });
 
   it('takes file < environment < flag', async () => {

@@ -5,17 +5,17 @@ import { createServer, type Server } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { RkvError } from '../../src/common/errors.js';
 import { acquireLock } from '../../src/common/lockfile.js';
-import { askControl } from '../../src/launcher/control.js';
-import { clusterLock } from '../../src/launcher/home.js';
+import { sendControlRequest } from '../../src/launcher/control.js';
+import { clusterLockPath } from '../../src/launcher/home.js';
 import {
+  clusterStatus,
   down,
   killNode,
-  leftClusters,
-  listAll,
+  listClusters,
   prune,
   restart,
-  statusOf,
-  waitFor,
+  stoppedClusters,
+  waitUntilReady,
 } from '../../src/launcher/local.js';
 import { readRecord } from '../../src/launcher/record.js';
 import { loadClusterSpec } from '../../src/launcher/spec.js';
@@ -179,7 +179,7 @@ describe('start', () => {
   it('is waited for from its first moment on', async () => {
     const started = (await home.supervisor({ nodes: 1 })).start();
     await waitUntil('its socket', () => Boolean(readRecord(home.path, 't')?.control));
-    const view = await waitFor(home.cluster, 20_000);
+    const view = await waitUntilReady(home.cluster, 20_000);
     expect(view).toMatchObject({ state: 'running', nodes: [{ state: 'up' }] });
     await started;
   });
@@ -255,7 +255,7 @@ describe('a node', () => {
     const pid = (await nodeOne())?.pid ?? 0;
     process.kill(pid, 'SIGKILL');
     await waitUntil('a restart', async () => (await nodeOne())?.restarts === 1);
-    await waitFor(home.cluster, 10_000);
+    await waitUntilReady(home.cluster, 10_000);
     const node = await nodeOne();
     expect(node).toMatchObject({
       state: 'up',
@@ -337,9 +337,9 @@ describe('the whole cluster', () => {
   it('is stopped by `down`, once more is fine, and wiped whole', async () => {
     const supervisor = await home.up({ nodes: 2 });
     const path = readRecord(home.path, 't')?.control ?? '';
-    const stopped = askControl({ name: 't', control: path }, { op: 'stop' });
+    const stopped = sendControlRequest({ name: 't', control: path }, { op: 'stop' });
     await supervisor.ended;
-    await supervisor.settled();
+    await supervisor.flushResponses();
     expect(await stopped).toMatchObject({
       state: 'stopped',
       nodes: [{ state: 'down' }, { state: 'down' }],
@@ -347,7 +347,7 @@ describe('the whole cluster', () => {
     expect(existsSync(path)).toBe(false);
     expect((await down(home.cluster, false)).state).toBe('stopped');
     await down(home.cluster, true);
-    expect(await listAll(home.path)).toEqual([]);
+    expect(await listClusters(home.path)).toEqual([]);
     await expect(down(home.cluster, true)).rejects.toMatchObject({
       code: 'NO_CLUSTER',
       exitCode: 3,
@@ -357,9 +357,9 @@ describe('the whole cluster', () => {
   it('is pruned only when nobody runs it, and when it was asked for', async () => {
     for (const name of ['old', 'older']) await (await home.up({ nodes: 1, name })).stop();
     await home.up({ nodes: 1 });
-    expect(leftClusters(home.path)).toEqual(['old', 'older']);
+    expect(stoppedClusters(home.path)).toEqual(['old', 'older']);
     expect((await prune(home.path, ['old', 't'])).removed).toEqual(['old']);
-    expect((await listAll(home.path)).map(({ name, state }) => [name, state])).toEqual([
+    expect((await listClusters(home.path)).map(({ name, state }) => [name, state])).toEqual([
       ['older', 'stopped'],
       ['t', 'running'],
     ]);
@@ -367,7 +367,7 @@ describe('the whole cluster', () => {
 
   it('is wiped by nobody while somebody is about to start it', async () => {
     await (await home.up({ nodes: 1 })).stop();
-    const lock = await acquireLock(clusterLock(home.path, 't'));
+    const lock = await acquireLock(clusterLockPath(home.path, 't'));
     expect((await prune(home.path, ['t'])).removed).toEqual([]);
     await expect(down(home.cluster, true)).rejects.toMatchObject({ code: 'IN_USE', exitCode: 7 });
     expect(await home.startsOf(1)).toBe(1);
@@ -378,10 +378,12 @@ describe('the whole cluster', () => {
 
   it('is asked for in vain when it does not run', async () => {
     await (await home.up({ nodes: 1 })).stop();
-    await expect(waitFor(home.cluster, 100)).rejects.toMatchObject({
+    await expect(waitUntilReady(home.cluster, 100)).rejects.toMatchObject({
       code: 'NO_CLUSTER',
       exitCode: 3,
     });
-    await expect(statusOf({ ...home.cluster, name: 'no' })).rejects.toMatchObject({ exitCode: 3 });
+    await expect(clusterStatus({ ...home.cluster, name: 'no' })).rejects.toMatchObject({
+      exitCode: 3,
+    });
   });
 });

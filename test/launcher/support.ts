@@ -3,7 +3,7 @@ import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Program } from '../../src/launcher/child.js';
-import { statusOf } from '../../src/launcher/local.js';
+import { clusterStatus } from '../../src/launcher/local.js';
 import { planCluster } from '../../src/launcher/plan.js';
 import type { Probe } from '../../src/launcher/probe.js';
 import { readRecord } from '../../src/launcher/record.js';
@@ -52,7 +52,7 @@ export class Home {
   }
 
   status() {
-    return statusOf(this.cluster);
+    return clusterStatus(this.cluster);
   }
 
   /** How often this node has been started. */

@@ -5,7 +5,11 @@ import { link, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { removeFiles, tryReadyFiles, writeReadyFiles } from '../../src/launcher/ready-files.js';
+import {
+  checkReadyFilesWritable,
+  removeFiles,
+  writeReadyFiles,
+} from '../../src/launcher/ready-files.js';
 import { loadClusterSpec } from '../../src/launcher/spec.js';
 import { up } from '../../src/launcher/up.js';
 import { FAKE, misbehave } from './support.js';
@@ -85,7 +89,7 @@ it('the files are there whole or not at all', async () => {
 
 it('trying a file out leaves nothing that looks like the word itself', async () => {
   await mkdir(join(folder, 'own'));
-  await tryReadyFiles({ readyFile: join(folder, 'own', 'r'), envFile: '/dev/null' });
+  await checkReadyFilesWritable({ readyFile: join(folder, 'own', 'r'), envFile: '/dev/null' });
   expect(await readdir(join(folder, 'own'))).toEqual([]);
 });
 

@@ -8,13 +8,13 @@ import { connect } from '../../client/connect.js';
 import { RkvError, toRkvError } from '../../common/errors.js';
 import type { FaultKind } from '../../launcher/fault-types.js';
 import {
-  type ClusterName,
+  type ClusterRef,
+  clusterStatus,
   healFaults,
   injectFault,
-  statusOf,
-  waitFor,
+  waitUntilReady,
 } from '../../launcher/local.js';
-import { noCluster, readRecord } from '../../launcher/record.js';
+import { noClusterError, readRecord } from '../../launcher/record.js';
 import type { ClusterView } from '../../launcher/view.js';
 import type { HistoryOp } from '../verify/history.js';
 import { HistoryChecker } from '../verify/linearizability.js';
@@ -48,17 +48,17 @@ const DELETE_BATCH_SIZE = 64;
 
 /** Returns a running cluster's view and capabilities. Rejects with `NO_CLUSTER`. */
 export async function inspectCluster(
-  cluster: ClusterName,
+  cluster: ClusterRef,
 ): Promise<{ view: ClusterView } & ClusterCapabilities> {
-  const view = await statusOf(cluster);
-  if (view.supervisor === null || view.state !== 'running') throw noCluster(cluster.name);
+  const view = await clusterStatus(cluster);
+  if (view.supervisor === null || view.state !== 'running') throw noClusterError(cluster.name);
   const { proxied = false, nodes, name } = view;
   const inMemory = readRecord(cluster.home, name)?.options.engine === 'memory';
   return { view, proxied, nodes: nodes.length, inMemory, cluster: name };
 }
 
 export interface ChaosRequest extends Omit<ChaosOptions, 'rates'> {
-  readonly cluster: ClusterName;
+  readonly cluster: ClusterRef;
   readonly requestedKinds: readonly FaultKind[];
   readonly rates: ReadonlyMap<FaultKind, number>;
   /** Ends the run early, with partial results. */
@@ -78,7 +78,7 @@ export async function runChaos(request: ChaosRequest): Promise<ChaosReport> {
   const connections: Client[] = [];
   let workloadClients: readonly WorkloadClient[] = [];
   try {
-    const view = await waitFor(cluster, READY_TIMEOUT_MS);
+    const view = await waitUntilReady(cluster, READY_TIMEOUT_MS);
     connections.push(...(await connectAll(view, options.timeoutMs)));
     workloadClients = createWorkloadClients(options.via, { ...options, view, connections });
     const report = await new Run(request, options, view, {
@@ -247,7 +247,7 @@ class Run {
     log('waiting for the digests of all replicas');
     const replicas = await compareReplicas(this.#client);
     this.#quarantines.stop();
-    const problems = [...this.#quarantines.found, ...failedNodes(await statusOf(cluster))];
+    const problems = [...this.#quarantines.found, ...failedNodes(await clusterStatus(cluster))];
     log('checking the history');
     const history = checkAll(this.#checker);
     if (problems.length === 0) return { history, replicas };
