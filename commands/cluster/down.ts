@@ -12,7 +12,7 @@ export default class ClusterDown extends ClusterCommand<typeof ClusterDown> {
   };
 
   async run(): Promise<void> {
-    const { down } = await import('../../src/launcher/local.js');
+    const { down } = await import('../../src/launcher/operations.js');
     await this.printView(await down(this.cluster, this.flags.wipe));
   }
 }

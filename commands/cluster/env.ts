@@ -5,7 +5,7 @@ export default class ClusterEnv extends ClusterCommand<typeof ClusterEnv> {
   static override examples = ['eval "$(<%= config.bin %> cluster env --name five)"'];
 
   async run(): Promise<void> {
-    const { clusterEnvironment, clusterStatus } = await import('../../src/launcher/local.js');
+    const { clusterEnvironment, clusterStatus } = await import('../../src/launcher/operations.js');
     const { noClusterError } = await import('../../src/launcher/record.js');
     const view = await clusterStatus(this.cluster);
     if (view.supervisor === null) throw noClusterError(view.name);

@@ -17,7 +17,7 @@ export default class ClusterKill extends ClusterCommand<typeof ClusterKill> {
   };
 
   async run(): Promise<void> {
-    const { killNode, parseSignal } = await import('../../src/launcher/local.js');
+    const { killNode, parseSignal } = await import('../../src/launcher/operations.js');
     const { signal, respawn } = this.flags;
     const node = this.parseNodeId(this.args.node);
     await this.printView(await killNode(this.cluster, node, parseSignal(signal), respawn));

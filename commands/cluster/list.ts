@@ -5,7 +5,7 @@ export default class ClusterList extends BaseCommand<typeof ClusterList> {
   static override summary = 'List local clusters';
 
   async run(): Promise<void> {
-    const { listClusters } = await import('../../src/launcher/local.js');
+    const { listClusters } = await import('../../src/launcher/operations.js');
     const clusters = await listClusters(rkvHome());
     const table = await this.table();
     const rows = clusters.map(({ name, state, nodes, dir }) => {

@@ -11,7 +11,7 @@ export default class ClusterLogs extends ClusterCommand<typeof ClusterLogs> {
   };
 
   async run(): Promise<void> {
-    const { clusterStatus } = await import('../../src/launcher/local.js');
+    const { clusterStatus } = await import('../../src/launcher/operations.js');
     const { followLogs, logSources, printLogs } = await import('../../src/launcher/logs.js');
     const sources = logSources(await clusterStatus(this.cluster), this.args.node);
     // A label would make the line invalid JSON, and JSON lines already identify their node.

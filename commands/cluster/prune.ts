@@ -15,7 +15,7 @@ export default class ClusterPrune extends BaseCommand<typeof ClusterPrune> {
   };
 
   async run(): Promise<void> {
-    const { stoppedClusters, prune } = await import('../../src/launcher/local.js');
+    const { stoppedClusters, prune } = await import('../../src/launcher/operations.js');
     const home = rkvHome();
     const found = stoppedClusters(home);
     const confirmed = !this.flags['dry-run'] && (found.length === 0 || (await this.confirm(found)));

@@ -17,7 +17,7 @@ export default class ClusterRestart extends ClusterCommand<typeof ClusterRestart
   };
 
   async run(): Promise<void> {
-    const { restart } = await import('../../src/launcher/local.js');
+    const { restart } = await import('../../src/launcher/operations.js');
     const { node } = this.args;
     const id = node === undefined ? null : this.parseNodeId(node);
     const view = await restart(this.cluster, id, this.flags.timeout);

@@ -7,7 +7,7 @@ export default class ClusterStatus extends ClusterCommand<typeof ClusterStatus> 
     'status" or "rkv health" to check shard availability.';
 
   async run(): Promise<void> {
-    const { clusterStatus } = await import('../../src/launcher/local.js');
+    const { clusterStatus } = await import('../../src/launcher/operations.js');
     await this.printView(await clusterStatus(this.cluster));
   }
 }

@@ -14,7 +14,7 @@ export default class ClusterWait extends ClusterCommand<typeof ClusterWait> {
   };
 
   async run(): Promise<void> {
-    const { waitUntilReady } = await import('../../src/launcher/local.js');
+    const { waitUntilReady } = await import('../../src/launcher/operations.js');
     const view = await waitUntilReady(this.cluster, this.flags.timeout);
     await this.warnIfDiskLow(view);
     await this.printView(view);

@@ -28,7 +28,7 @@ export default class NodeAdd extends ClusterCommand<typeof NodeAdd> {
 
   async run(): Promise<void> {
     const [{ addNode }, { parseLabels }] = await Promise.all([
-      import('../../src/launcher/local.js'),
+      import('../../src/launcher/operations.js'),
       import('../../src/config/membership.js'),
     ]);
     const labels = parseLabels(this.flags.label ?? []);

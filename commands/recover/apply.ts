@@ -28,7 +28,7 @@ export default class RecoverApply extends BaseCommand<typeof RecoverApply> {
     const table = await this.table();
     if (!this.flags.yes) await this.#confirm(planTable(table, plan), plan.cluster.name);
     await applyPlan(plan);
-    const { dropLostNodes } = await import('../../src/launcher/local.js');
+    const { dropLostNodes } = await import('../../src/launcher/operations.js');
     await dropLostNodes(plan);
     const lost = plan.lost.map(({ node }) => node);
     const nodes = plan.survivors.map(({ node }) => node);

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { Args, type Command, Flags } from '@oclif/core';
 import { RkvError } from '../common/errors.js';
 import { DEFAULT_CLUSTER, rkvHome, validateClusterName } from '../launcher/home.js';
-import type { ClusterRef } from '../launcher/local.js';
+import type { ClusterRef } from '../launcher/operations.js';
 import type { ClusterView } from '../launcher/view.js';
 import { BaseCommand } from './base-command.js';
 import type { Views } from './output.js';

@@ -4,7 +4,7 @@
 import { currentProgram } from '../launcher/child.js';
 import { rkvHome } from '../launcher/home.js';
 import { loadClusterSpec } from '../launcher/spec.js';
-import type { Progress } from '../launcher/supervisor-settings.js';
+import type { Progress } from '../launcher/supervisor.js';
 import { up } from '../launcher/up.js';
 import type { ClusterView } from '../launcher/view.js';
 import { setShutdownHook } from './exit.js';

@@ -8,7 +8,7 @@ import { toFlags } from '../config/load.js';
 import { envVarName } from '../config/option-spec.js';
 import { defaultOptions, type Options } from '../config/options.js';
 import { OPTION_NAMES, type OptionName } from '../config/specs/index.js';
-import { resolveExecArgs, resolveNodeOptions } from './node-flags.js';
+import { resolveExecArgs, resolveNodeOptions } from './exec-args.js';
 import type { NodePlan } from './plan.js';
 import type { NodePorts } from './ports.js';
 

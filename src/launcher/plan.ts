@@ -2,6 +2,8 @@
  * Plans `cluster up` by combining the spec with the cluster record. An existing cluster keeps its
  * nodes, ports, ID and immutable options; labels and other options can change on each start.
  */
+
+import { randomUUID } from 'node:crypto';
 import { join, resolve } from 'node:path';
 import { must } from '../common/assert.js';
 import { RkvError } from '../common/errors.js';
@@ -19,7 +21,13 @@ import {
   portsForNode,
   portsInUse,
 } from './ports.js';
-import { type ClusterRecord, isSupervised, type NodeRecord, readRecords } from './record.js';
+import {
+  type ClusterRecord,
+  isSupervised,
+  type NodeRecord,
+  RECORD_FORMAT,
+  readRecords,
+} from './record.js';
 import { type ClusterSpec, nonDefaultOptions, validateReplicationFactor } from './spec.js';
 import type { NodeSpec } from './spec-file.js';
 
@@ -279,4 +287,27 @@ async function requireExplicitPortsFree({ nodes }: ClusterPlan): Promise<void> {
       `node ${id}: port ${taken} is already in use; free it or choose another port`,
     );
   }
+}
+
+/** Builds the cluster record for a plan, before any node has started. */
+export function initialRecord(plan: ClusterPlan): ClusterRecord {
+  return {
+    format: RECORD_FORMAT,
+    name: plan.name,
+    clusterId: plan.clusterId ?? randomUUID(),
+    createdAt: plan.createdAt ?? new Date().toISOString(),
+    options: plan.options,
+    nodes: plan.nodes.map((node, index) => ({
+      ...node,
+      ports: (plan.ports.kind === 'fixed' ? plan.ports.ports[index] : null) ?? null,
+      addresses: null,
+      process: null,
+    })),
+    bootstrapped: plan.bootstrapped,
+    state: 'starting',
+    supervisor: null,
+    control: null,
+    readyFile: plan.readyFile,
+    ...(plan.proxied ? { proxied: true } : {}),
+  };
 }

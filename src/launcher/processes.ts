@@ -2,8 +2,8 @@
 
 import { RkvError } from '../common/errors.js';
 import { isAlive, type ProcessIdentity } from '../common/lockfile.js';
-import { STOP_GRACE_MS } from './node.js';
 import type { ClusterRecord } from './record.js';
+import { STOP_GRACE_MS } from './supervised-node.js';
 
 /**
  * Kills nodes that outlived their supervisor, which happens only if they are hung or suspended.

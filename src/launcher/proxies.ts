@@ -3,7 +3,7 @@
  * real network, a link mode applies to a direction of traffic, regardless of which node dialed.
  */
 import { createServer, connect as dial, type Server, type Socket } from 'node:net';
-import { type LinkMode, PASS, ProxyPipe } from './flow.js';
+import { type LinkMode, PASS, ProxyPipe } from './proxy-pipe.js';
 
 /** A direction of traffic between two nodes. */
 export interface Direction {

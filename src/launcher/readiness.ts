@@ -4,9 +4,8 @@
  * `rkv node replace` needs a running cluster.
  */
 import { RkvError, toRkvError } from '../common/errors.js';
-import type { SupervisedNode } from './node.js';
 import { type Probe, probeAll } from './probe.js';
-import { withDeadline } from './within.js';
+import type { SupervisedNode } from './supervised-node.js';
 
 /** Returns the gRPC addresses of the nodes that are up. */
 export const liveEndpoints = (nodes: readonly SupervisedNode[]): string[] =>
@@ -111,5 +110,25 @@ async function raceNodeFailure(
     return await Promise.race([work.then(() => null), failing]);
   } finally {
     for (const unsubscribe of unwatch) unsubscribe();
+  }
+}
+
+/** Awaits `work`, rejecting with `NOT_READY` at `deadline` (a `performance.now()` time). */
+export async function withDeadline<T>(
+  work: Promise<T>,
+  deadline: number,
+  describeTimeout: () => string,
+): Promise<T> {
+  let timer: NodeJS.Timeout | undefined;
+  const timeout = new Promise<never>((_, reject) => {
+    timer = setTimeout(
+      () => reject(new RkvError('NOT_READY', describeTimeout())),
+      Math.max(0, deadline - performance.now()),
+    );
+  });
+  try {
+    return await Promise.race([work, timeout]);
+  } finally {
+    clearTimeout(timer);
   }
 }

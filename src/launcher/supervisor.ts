@@ -4,12 +4,15 @@
  * dies, the nodes see their IPC channels close and exit.
  */
 import { randomUUID } from 'node:crypto';
-import { RkvError } from '../common/errors.js';
+import { writeSync } from 'node:fs';
+import { RkvError, toRkvError } from '../common/errors.js';
 import { type FileLock, identifyProcess } from '../common/lockfile.js';
 import { loadSpawn, type Program, type Spawn, startChild } from './child.js';
+import { archiveDataDir, cleanUpPreviousRun, removeDataDirs } from './cleanup.js';
 import { type ControlRequest, type ControlServer, startControlServer } from './control.js';
-import { FaultInjector } from './faults.js';
-import { initialRecord } from './first-record.js';
+import { checkNodeData } from './data-checks.js';
+import { FaultInjector } from './fault-injector.js';
+import { lockToRun } from './lock.js';
 import {
   addNodeProxies,
   markReplaced,
@@ -17,25 +20,24 @@ import {
   memoryRestartError,
   planNewNode,
   updateNodeRecord,
-} from './growth.js';
-import { runCleanupSteps } from './last-steps.js';
-import { lockToRun } from './lock.js';
-import { SupervisedNode } from './node.js';
-import { checkNodeData } from './own-data.js';
-import { type ClusterPlan, type NodePlan, portLayouts, resolvePlanOptions } from './plan.js';
+} from './membership.js';
+import {
+  type ClusterPlan,
+  initialRecord,
+  type NodePlan,
+  portLayouts,
+  resolvePlanOptions,
+} from './plan.js';
 import type { NodePorts } from './ports.js';
 import { portsInUse } from './ports.js';
 import { clientProbe, fetchNextNodeId, type Probe, preloadClient } from './probe.js';
 import { Proxies } from './proxies.js';
-import { liveEndpoints, waitForNodes, waitUntilServing } from './readiness.js';
+import { liveEndpoints, waitForNodes, waitUntilServing, withDeadline } from './readiness.js';
 import { removeFiles, removeStaleReadyFiles, writeReadyFiles } from './ready-files.js';
 import { type ClusterRecord, type NodeRecord, writeRecord } from './record.js';
-import { archiveDataDir, cleanUpPreviousRun, removeDataDirs } from './remains.js';
-import { rollingRestart } from './restart.js';
 import { PORT_WAIT_MS } from './restart-policy.js';
-import type { Progress, SupervisorSettings } from './supervisor-settings.js';
+import { SupervisedNode } from './supervised-node.js';
 import { buildClusterView, type ClusterView } from './view.js';
-import { withDeadline } from './within.js';
 
 export class Supervisor {
   readonly #plan: ClusterPlan;
@@ -421,3 +423,67 @@ const stoppingError = (name: string): RkvError =>
   new RkvError('CANCELLED', `cluster '${name}' is being stopped`);
 
 const portList = (ports: NodePorts): number[] => Object.values(ports) as number[];
+
+/**
+ * Writes a line to stderr, the supervisor's log. Synchronous and never throws, because the error
+ * being logged may be that the log's own disk is full.
+ */
+export function logSupervisor(message: string): void {
+  try {
+    writeSync(2, `${new Date().toISOString()} ${message}\n`);
+  } catch {
+    // There is nowhere else to report this.
+  }
+}
+
+/** Runs all steps in order, logging failures instead of stopping at them. */
+export async function runCleanupSteps(
+  steps: Readonly<Record<string, () => unknown>>,
+): Promise<void> {
+  for (const [name, step] of Object.entries(steps)) {
+    try {
+      await step();
+    } catch (thrown) {
+      logSupervisor(`${name} failed: ${toRkvError(thrown).message}`);
+    }
+  }
+}
+
+/**
+ * Restarts nodes one at a time, so that every shard keeps its quorum. Nodes that are not up go
+ * first, together, because there may be no quorum without them.
+ *
+ * @param deadline - The `performance.now()` time at which to reject with `NOT_READY`.
+ * @param checkServing - Awaited after each batch.
+ */
+export async function rollingRestart(
+  nodes: readonly SupervisedNode[],
+  deadline: number,
+  checkServing: (started: readonly SupervisedNode[]) => Promise<void>,
+): Promise<void> {
+  const notUp = nodes.filter(({ state }) => state.kind !== 'up');
+  const others = nodes.filter((node) => !notUp.includes(node)).map((node) => [node]);
+  for (const batch of notUp.length > 0 ? [notUp, ...others] : others) {
+    await Promise.all(batch.map((node) => node.stop()));
+    // Use half the remaining time, so that the user gets the port error instead of a timeout.
+    const portWaitMs = Math.max(0, Math.floor((deadline - performance.now()) / 2));
+    for (const node of batch) node.start(portWaitMs);
+    await waitForNodes(batch, deadline, () => false);
+    await checkServing(batch);
+  }
+}
+
+export type Progress =
+  | { readonly kind: 'starting'; readonly nodes: number }
+  | { readonly kind: 'node-up'; readonly node: number; readonly up: number; readonly total: number }
+  | { readonly kind: 'probing'; readonly shards: number }
+  | { readonly kind: 'port-conflict'; readonly message: string };
+
+export interface SupervisorSettings {
+  readonly plan: ClusterPlan;
+  readonly program: Program;
+  readonly probe?: Probe;
+  /** Fetches the ID for a new node. Tests replace it. */
+  readonly nextNode?: typeof fetchNextNodeId;
+  readonly onProgress?: (progress: Progress) => void;
+}

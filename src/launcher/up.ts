@@ -9,17 +9,16 @@ import { lockHolder } from '../common/lockfile.js';
 import { TERMINATION_SIGNALS } from '../common/signals.js';
 import { loadSpawn, type Program } from './child.js';
 import { sendControlRequest } from './control.js';
+import { requireClusterData, requireUnusedDataDirs } from './data-checks.js';
+import { resolveNodeOptions } from './exec-args.js';
 import { clusterLockPath, makeClusterDir } from './home.js';
-import { logSupervisor } from './last-steps.js';
-import { resolveNodeOptions } from './node-flags.js';
-import { requireClusterData, requireUnusedDataDirs } from './own-data.js';
 import { type ClusterPlan, type PlanSettings, planCluster, requireMatchingSpec } from './plan.js';
 import type { Probe } from './probe.js';
 import { checkReadyFilesWritable, writeReadyFiles } from './ready-files.js';
 import { type ClusterRecord, isSupervised, readRecord } from './record.js';
 import type { ClusterSpec } from './spec.js';
-import { Supervisor } from './supervisor.js';
-import type { Progress } from './supervisor-settings.js';
+import type { Progress } from './supervisor.js';
+import { logSupervisor, Supervisor } from './supervisor.js';
 import type { ClusterView } from './view.js';
 
 export interface UpRequest extends PlanSettings {

@@ -2,8 +2,8 @@
 import { isAlive, type ProcessIdentity } from '../common/lockfile.js';
 import type { Addresses } from '../common/status.js';
 import { clusterDir } from './home.js';
-import type { LastExit, SupervisedNode } from './node.js';
 import { type ClusterRecord, isSupervised, type NodeRecord } from './record.js';
+import type { LastExit, SupervisedNode } from './supervised-node.js';
 
 export interface NodeView {
   readonly id: number;

@@ -7,7 +7,7 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { connect } from '../../src/client/connect.js';
 import type { ClusterStatus } from '../../src/common/status.js';
 import type { Fault } from '../../src/launcher/fault-types.js';
-import { healFaults, injectFault } from '../../src/launcher/local.js';
+import { healFaults, injectFault } from '../../src/launcher/operations.js';
 import { isAlive, type LocalCluster, useSandbox, waitFor } from './support.js';
 import { clientOf, settled, startWriters } from './writers.js';
 

@@ -7,8 +7,8 @@ import type { Server } from 'node:net';
 import { join, relative } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
-import { STOP_GRACE_MS } from '../../src/launcher/node.js';
 import { bind, ephemeralPorts } from '../../src/launcher/ports.js';
+import { STOP_GRACE_MS } from '../../src/launcher/supervised-node.js';
 import { isAlive, kill, NO_REDIS, PROJECT, useSandbox, waitFor } from './support.js';
 
 /** Neither gone nor dead and waiting for its new parent to look. */

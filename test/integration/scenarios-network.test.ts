@@ -8,7 +8,7 @@ import { createServer, connect as dial, type Socket } from 'node:net';
 import { describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
-import { healFaults, injectFault } from '../../src/launcher/local.js';
+import { healFaults, injectFault } from '../../src/launcher/operations.js';
 import { type LocalCluster, NO_REDIS, useSandbox, waitFor } from './support.js';
 import { clientOf, endpointsOf } from './writers.js';
 

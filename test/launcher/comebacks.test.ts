@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { sendControlRequest } from '../../src/launcher/control.js';
-import { restart, waitUntilReady } from '../../src/launcher/local.js';
+import { restart, waitUntilReady } from '../../src/launcher/operations.js';
 import { readRecord } from '../../src/launcher/record.js';
 import { PORT_WAIT_MS } from '../../src/launcher/restart-policy.js';
 import { Home, waitUntil } from './support.js';

@@ -2,7 +2,7 @@
 import { cp } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { dropLostNodes, listClusters } from '../../src/launcher/local.js';
+import { dropLostNodes, listClusters } from '../../src/launcher/operations.js';
 import { readRecord } from '../../src/launcher/record.js';
 import { Home } from './support.js';
 

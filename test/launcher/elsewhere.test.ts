@@ -4,7 +4,7 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { identifyProcess } from '../../src/common/lockfile.js';
 import { clusterLockPath } from '../../src/launcher/home.js';
-import { down, prune } from '../../src/launcher/local.js';
+import { down, prune } from '../../src/launcher/operations.js';
 import { readRecord, writeRecord } from '../../src/launcher/record.js';
 import { holdStore } from '../support/hold-store.js';
 import { Home } from './support.js';

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { createConnection } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Fault } from '../../src/launcher/fault-types.js';
-import { clusterStatus, healFaults, injectFault } from '../../src/launcher/local.js';
+import { clusterStatus, healFaults, injectFault } from '../../src/launcher/operations.js';
 import { readRecord } from '../../src/launcher/record.js';
 import { loadClusterSpec } from '../../src/launcher/spec.js';
 import { up } from '../../src/launcher/up.js';

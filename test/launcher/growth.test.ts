@@ -10,7 +10,7 @@ import {
   injectFault,
   killNode,
   replaceLocalNode,
-} from '../../src/launcher/local.js';
+} from '../../src/launcher/operations.js';
 import { readRecord } from '../../src/launcher/record.js';
 import { Home, misbehave, waitUntil } from './support.js';
 

@@ -1,7 +1,7 @@
 /** Flags of Node that hold in any folder. */
 import { resolve } from 'node:path';
 import { expect, it } from 'vitest';
-import { resolveExecArgs, resolveNodeOptions } from '../../src/launcher/node-flags.js';
+import { resolveExecArgs, resolveNodeOptions } from '../../src/launcher/exec-args.js';
 
 const TSX = resolve('node_modules/tsx/dist/loader.mjs');
 

@@ -1,6 +1,6 @@
 /** What people do to single nodes: signals, and restarts at the same time. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { killNode, restart } from '../../src/launcher/local.js';
+import { killNode, restart } from '../../src/launcher/operations.js';
 import { Home, waitUntil } from './support.js';
 
 let home: Home;

@@ -4,7 +4,7 @@ import { cp, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/pro
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { sendControlRequest } from '../../src/launcher/control.js';
-import { addNode, down, prune, restart } from '../../src/launcher/local.js';
+import { addNode, down, prune, restart } from '../../src/launcher/operations.js';
 import { type ClusterRecord, readRecord } from '../../src/launcher/record.js';
 import { loadClusterSpec } from '../../src/launcher/spec.js';
 import { up } from '../../src/launcher/up.js';

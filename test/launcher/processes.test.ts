@@ -13,7 +13,7 @@ import {
   listClusters,
   prune,
   waitUntilReady,
-} from '../../src/launcher/local.js';
+} from '../../src/launcher/operations.js';
 import { readRecord } from '../../src/launcher/record.js';
 import type { ClusterView } from '../../src/launcher/view.js';
 import { Home, misbehave, waitUntil } from './support.js';

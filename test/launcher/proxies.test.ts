@@ -10,8 +10,8 @@ import {
   type Socket,
 } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
-import type { LinkMode } from '../../src/launcher/flow.js';
 import { Proxies } from '../../src/launcher/proxies.js';
+import type { LinkMode } from '../../src/launcher/proxy-pipe.js';
 import { waitUntil } from './support.js';
 
 const endings: (() => void)[] = [];

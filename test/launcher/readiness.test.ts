@@ -4,7 +4,7 @@ import { createServer } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { failureNotes } from '../../src/cli/cluster-up.js';
 import { RkvError } from '../../src/common/errors.js';
-import { killNode, restart, waitUntilReady } from '../../src/launcher/local.js';
+import { killNode, restart, waitUntilReady } from '../../src/launcher/operations.js';
 import { readRecord } from '../../src/launcher/record.js';
 import { Home, misbehave, waitUntil } from './support.js';
 

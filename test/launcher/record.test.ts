@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { identifyProcess } from '../../src/common/lockfile.js';
-import { down, listClusters } from '../../src/launcher/local.js';
+import { down, listClusters } from '../../src/launcher/operations.js';
 import { readRecord, writeRecord } from '../../src/launcher/record.js';
 import { Home } from './support.js';
 

@@ -16,7 +16,7 @@ import {
   restart,
   stoppedClusters,
   waitUntilReady,
-} from '../../src/launcher/local.js';
+} from '../../src/launcher/operations.js';
 import { readRecord } from '../../src/launcher/record.js';
 import { loadClusterSpec } from '../../src/launcher/spec.js';
 import { up } from '../../src/launcher/up.js';

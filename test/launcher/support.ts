@@ -3,13 +3,13 @@ import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Program } from '../../src/launcher/child.js';
-import { clusterStatus } from '../../src/launcher/local.js';
+import { clusterStatus } from '../../src/launcher/operations.js';
 import { planCluster } from '../../src/launcher/plan.js';
 import type { Probe } from '../../src/launcher/probe.js';
 import { readRecord } from '../../src/launcher/record.js';
 import { loadClusterSpec, type SpecFlags } from '../../src/launcher/spec.js';
+import type { Progress } from '../../src/launcher/supervisor.js';
 import { Supervisor } from '../../src/launcher/supervisor.js';
-import type { Progress } from '../../src/launcher/supervisor-settings.js';
 
 export const FAKE: Program = {
   execPath: process.execPath,

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { afterEach, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { preferredLeader } from '../../src/common/shard/preferred-leader.js';
-import { injectFault, killNode } from '../../src/launcher/local.js';
+import { injectFault, killNode } from '../../src/launcher/operations.js';
 import type { Direction } from '../../src/launcher/proxies.js';
 import { inspectSurvivors } from '../../src/tools/recover/apply.js';
 import { kill, type LocalCluster, useSandbox, waitFor } from '../integration/support.js';

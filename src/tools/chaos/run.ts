@@ -13,7 +13,7 @@ import {
   healFaults,
   injectFault,
   waitUntilReady,
-} from '../../launcher/local.js';
+} from '../../launcher/operations.js';
 import { noClusterError, readRecord } from '../../launcher/record.js';
 import type { ClusterView } from '../../launcher/view.js';
 import type { HistoryOp } from '../verify/history.js';

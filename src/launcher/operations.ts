@@ -5,15 +5,17 @@
 import { constants } from 'node:os';
 import { type ErrorCode, RkvError } from '../common/errors.js';
 import { lockHolder } from '../common/lockfile.js';
+import { cleanUpOrphans, wipeCluster } from './cleanup.js';
 import { type ControlRequest, sendControlRequest } from './control.js';
 import type { Fault, FaultOutcome } from './fault-types.js';
 import { clusterDir, clusterLockPath, clusterNames, rkvHome, validateClusterName } from './home.js';
-import { requireVisibleSupervisor } from './lock.js';
-import { dirsOwnedByOriginal, isSameDir } from './places.js';
+import { ensureNodesStopped, requireVisibleSupervisor } from './lock.js';
 import { resume, terminateSupervisor } from './processes.js';
 import {
   type ClusterRecord,
+  dirsOwnedByOriginal,
   isRecorded,
+  isSameDir,
   isSupervised,
   noClusterError,
   readRecord,
@@ -21,8 +23,6 @@ import {
   tryReadRecord,
   writeRecord,
 } from './record.js';
-import { cleanUpOrphans, wipeCluster } from './remains.js';
-import { ensureNodesStopped } from './stores.js';
 import { type ClusterView, recordedView } from './view.js';
 
 /** Identifies a local cluster by its state directory (RKV_HOME) and name. */

@@ -8,9 +8,9 @@ import { RkvError } from '../common/errors.js';
 import { type DiskFault, type FaultHits, NO_FAULTS } from '../config/launcher-ipc.js';
 import type { Child } from './child.js';
 import { type Fault, type FaultOutcome, MAX_FAULT_MS } from './fault-types.js';
-import { type LinkMode, PASS } from './flow.js';
-import type { SupervisedNode } from './node.js';
 import type { Direction, Proxies } from './proxies.js';
+import { type LinkMode, PASS } from './proxy-pipe.js';
+import type { SupervisedNode } from './supervised-node.js';
 
 /** How long a kill fault waits for the node to come back up. */
 const RESTART_TIMEOUT_MS = 20_000;

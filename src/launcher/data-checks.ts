@@ -7,8 +7,8 @@ import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { RkvError } from '../common/errors.js';
 import { findData } from '../common/volume.js';
-import { dirsOwnedByOriginal } from './places.js';
 import type { ClusterRecord, NodeRecord } from './record.js';
+import { dirsOwnedByOriginal } from './record.js';
 
 interface Owner {
   readonly clusterId?: unknown;

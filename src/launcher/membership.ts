@@ -2,9 +2,8 @@
 import { basename, dirname, join } from 'node:path';
 import { must } from '../common/assert.js';
 import { RkvError } from '../common/errors.js';
+import { hasPersistentData } from './data-checks.js';
 import { clusterDir } from './home.js';
-import type { SupervisedNode } from './node.js';
-import { hasPersistentData } from './own-data.js';
 import type { NodePlan } from './plan.js';
 import {
   ephemeralPorts,
@@ -15,8 +14,9 @@ import {
   portsInUse,
 } from './ports.js';
 import type { Proxies } from './proxies.js';
+import { withDeadline } from './readiness.js';
 import type { ClusterRecord, NodeRecord } from './record.js';
-import { withDeadline } from './within.js';
+import type { SupervisedNode } from './supervised-node.js';
 
 /** Record fields of a node that joins an existing cluster with an empty data directory. */
 const JOINING_NODE = { joined: true, fresh: true } as const;

@@ -2,15 +2,19 @@
 import { readdir, rename, rm, rmdir } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { removeControlSocket } from './control.js';
+import { readDataOwner } from './data-checks.js';
 import { clusterDir } from './home.js';
-import { lockToWipe, requireVisibleSupervisor } from './lock.js';
-import { readDataOwner } from './own-data.js';
-import { dirsOwnedByOriginal } from './places.js';
+import { lockStores, lockToWipe, requireVisibleSupervisor } from './lock.js';
 import type { ClusterPlan } from './plan.js';
 import { killOrphanedNodes } from './processes.js';
 import { removeFiles } from './ready-files.js';
-import { type ClusterRecord, isRecorded, isSupervised, tryReadRecord } from './record.js';
-import { lockStores } from './stores.js';
+import {
+  type ClusterRecord,
+  dirsOwnedByOriginal,
+  isRecorded,
+  isSupervised,
+  tryReadRecord,
+} from './record.js';
 
 /**
  * Returns the data directories that are safe to delete: those whose node.json has this cluster's
