@@ -1,4 +1,4 @@
-/** Administration as the doors offer it: status of everything, topology, transfers, probes. */
+/** Implements the admin API: status, topology, leader transfers, jobs and health probes. */
 import { randomBytes } from 'node:crypto';
 import type { ClusterMetadata, ShardMember } from '../../cluster/metadata/cluster-metadata.js';
 import { findShard } from '../../cluster/metadata/cluster-metadata.js';
@@ -41,7 +41,9 @@ export interface AdminParts {
 }
 
 const POLL_MS = 20;
-/** A node that does not answer within this share of the caller's time is shown as down. */
+/**
+ * A node that does not respond within this fraction of the client's timeout is reported as down.
+ */
 const STATUS_SHARE = 0.5;
 
 export function createAdmin(parts: AdminParts): Admin {
@@ -60,7 +62,7 @@ export function createAdmin(parts: AdminParts): Admin {
   };
   parts.meta.watch(onChange);
   parts.host.leaders.onChange(onChange);
-  // The time goes with the topology.
+  // Topology updates also carry the cluster time, so send one as soon as it is known.
   parts.host.heartbeats.onClockTrusted(onChange);
 
   return {
@@ -104,7 +106,7 @@ function topologyOf(parts: AdminParts, version: number): Topology {
   };
 }
 
-/** From whoever has a replica of it; the newest configuration wins. */
+/** Members of the metadata group, from the report with the highest membership epoch. */
 function metaMembers(reports: ReadonlyMap<NodeId, NodeReport>): readonly ShardMember[] {
   const told = [...reports.values()].flatMap(({ groups }) =>
     groups.filter((one) => one.group === META_GROUP),
@@ -138,7 +140,7 @@ async function transfer(
   const group = shardId(id);
   while (parts.host.leaders.get(group) !== to) {
     if (parts.clock.monotonic() >= deadline) {
-      const hint = 'the wish stands: it is carried out as soon as that replica keeps up';
+      const hint = 'the transfer remains pending and completes once that replica has caught up';
       throw new RkvError('NOT_READY', `node ${to} does not lead shard ${id} yet`, {
         shard: id,
         hint,
@@ -151,10 +153,10 @@ async function transfer(
   }
 }
 
-/** What a probe that found no answer has written goes by itself. */
+/** The TTL cleans up after a probe that times out before deleting its key. */
 const PROBE_OPTIONS = ['PX', '60000'].map((word) => Buffer.from(word));
 
-/** A key of the probe's own in the shard that begins with this bucket. */
+/** Finds a key that is unique to this probe and hashes into the bucket range. */
 function probeKey(firstBucket: number, lastBucket: number, token: string): Uint8Array {
   for (let n = 0; ; n++) {
     const key = Buffer.from(`probe:${token}:${n}`);
@@ -163,9 +165,9 @@ function probeKey(firstBucket: number, lastBucket: number, token: string): Uint8
   }
 }
 
-/** That nobody answered in time would tell nothing of what to do about it. */
+/** Replaces a probe's timeout with its actionable cause. */
 const noSpace = (node: NodeId, cause: unknown): RkvError =>
-  new RkvError('FULL', `node ${node} has too little free disk space to take any write`, { cause });
+  new RkvError('FULL', `node ${node} has too little free disk space to accept writes`, { cause });
 
 async function probe(parts: AdminParts, timeoutMs: number) {
   const { shards } = parts.meta.metadata;
@@ -210,7 +212,7 @@ async function localRead(
   }
   const command: Command = { code: commandCode('get'), database, args: [key] };
   const result = await replica.machine.read(command, parts.host.clusterClock.now(), true);
-  if (result.kind !== 'reply') throw new RkvError('MOVED', 'the key has left this shard');
+  if (result.kind !== 'reply') throw new RkvError('MOVED', 'the key has moved to another shard');
   return result.reply.kind === 'item' ? result.reply.value : null;
 }
 

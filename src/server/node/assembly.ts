@@ -1,4 +1,4 @@
-/** What every part of a starting node needs to know of it. */
+/** State shared by the components of a node. */
 import type { Clock } from '../../common/clock.js';
 import type { NodeId } from '../../common/ids.js';
 import type { Logger } from '../../common/logging/logger.js';
@@ -18,8 +18,8 @@ export interface Assembly {
   readonly environment: Environment;
   readonly failure: Failure;
   readonly entrance: Entrance;
-  /** How to close what is open, in the order of opening. */
+  /** Close functions of the components opened so far, in opening order. */
   readonly opened: (() => Promise<void>)[];
-  /** Set once it stands: log, store and transport are open before it. */
+  /** Null early in startup: the WAL, store and transport are opened first. */
   host: RaftStore | null;
 }

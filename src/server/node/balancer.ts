@@ -1,7 +1,7 @@
 /**
- * The balancer at work. The node that leads the meta group looks at the cluster every so often,
- * asks the planner, and begins what comes next: wishes for leaders, and one change of replicas at a
- * time, as a job like any other. It remembers nothing that matters: whoever leads next goes on.
+ * The balancer loop. The metadata leader periodically collects statistics, runs the planner and
+ * starts the next steps: leader transfers, and one replica change at a time as an ordinary job. It
+ * keeps no essential state, so a new leader simply continues.
  */
 
 import {
@@ -45,16 +45,15 @@ export interface BalancerParts extends GatherParts {
 }
 
 const TIMEOUT_MS = 2_000;
-/** While there is work it looks so many times more often. */
+/** Rounds run this many times more often while there is work. */
 const HASTE = 5;
-/** Leaders that change at a time. */
 const MAX_LEADERS = 8;
 
 export class Balancer {
   readonly #parts: BalancerParts;
-  /** What was seen over some time: one busy moment moves nobody. */
+  /** Moving average per shard, so that a brief spike moves nothing. */
   readonly #loads = new Map<number, number>();
-  /** Since when it has been small beside a border: a lull in the load merges nothing. */
+  /** When each boundary became a merge candidate, so that a brief lull merges nothing. */
   readonly #smallSince = new Map<number, MonoMs>();
   #timer: Timer | null = null;
   #stopped = false;
@@ -91,8 +90,8 @@ export class Balancer {
         const begun = await this.#begin({ ...sight, stableBoundaries: this.#calm(sight) });
         busy = begun.length > 0 || this.#jobs().length > 0;
       } catch (error) {
-        // Without a leader of the meta group, say: the next round finds out.
-        logger.debug({ error: String(error) }, 'the balancer was interrupted');
+        // For example, the metadata group lost its leader. The next round retries.
+        logger.debug({ error: String(error) }, 'balancer round failed');
       }
     }
     this.#arm(busy);
@@ -114,7 +113,7 @@ export class Balancer {
     const plan: BalanceStep[] = [];
     for (const step of planAll(sight)) {
       plan.push(step);
-      // Requests go first.
+      // Yield to client requests.
       await sleep(this.#parts.clock, 0);
     }
     return plan;
@@ -129,7 +128,7 @@ export class Balancer {
       nodes: new Map(metadata.nodes.map(({ id }) => [id, this.#sightOf(nodeId(id), reports)])),
       shards: shardSights(reports),
       policy: options,
-      // Who asks does not want to wait.
+      // Operator-requested runs skip the merge delay.
       stableBoundaries: null,
     };
   }
@@ -151,7 +150,7 @@ export class Balancer {
     return { ...sight, shards };
   }
 
-  /** Borders beside which it has been small for long enough, look after look. */
+  /** Boundaries that have been merge candidates in every round for `mergeAfterMs`. */
   #calm(sight: ClusterView): ReadonlySet<number> {
     const now = this.#parts.clock.monotonic();
     const small = new Set(mergeCandidates(sight).map(({ boundary }) => boundary));
@@ -166,7 +165,7 @@ export class Balancer {
     return new Set(calm.map(([border]) => border));
   }
 
-  /** What comes next, as far as nothing stands before it; returns what was begun. */
+  /** Starts the next steps that are not blocked by a running job, and returns them. */
   async #begin(sight: ClusterView): Promise<readonly BalanceStep[]> {
     const begun: BalanceStep[] = [];
     const work = async (steps: readonly BalanceStep[]): Promise<void> => {
@@ -187,11 +186,11 @@ export class Balancer {
     return begun;
   }
 
-  /** Whether it changed anything. */
+  /** Returns whether the command changed the metadata. */
   async #propose(command: MetaCommand, timeoutMs: number): Promise<boolean> {
     const reply = await this.#parts.metaClient.propose(command, timeoutMs);
     if (reply.ok) return reply.changed;
-    // The catalogue has moved on since the plan was made: the next one knows.
+    // The plan is stale. The next round plans again.
     if (reply.code === 'CONFLICT' || reply.code === 'NOT_FOUND') return false;
     throw new RkvError(reply.code, reply.message);
   }
@@ -201,7 +200,7 @@ export class Balancer {
     return jobs.filter((job) => isAutomaticJob(job) && !isFinished(job)).map(({ id }) => id);
   }
 
-  /** Shards that are about to be led elsewhere. */
+  /** Shards whose leader is about to move to the preferred node. */
   #leaving({ metadata, nodes }: ClusterView): readonly number[] {
     const { leaders } = this.#parts.host;
     return metadata.shards
@@ -237,7 +236,7 @@ function commandOf({ metadata }: ClusterView, step: BalanceStep): MetaCommand {
   return { op: 'start-job', request, plan: { kind: 'rebalance', args: { shard: id, desired } } };
 }
 
-/** Its leader knows the size; reads are served by others, too. */
+/** Takes size and writes from the leader, and sums reads over all replicas. */
 function shardSights(reports: ReadonlyMap<NodeId, NodeReport>): ReadonlyMap<number, ShardStats> {
   const shards = new Map<number, ShardStats>();
   for (const { groups } of reports.values()) {

@@ -1,11 +1,11 @@
 /**
- * The founding of a cluster, on one of its nodes: when every other founder is there it makes its
- * first groups. Until then it neither votes nor leads nor serves.
+ * Bootstraps a new cluster on this node. The node creates its initial groups once it is connected
+ * to all other bootstrap nodes; until then it does not vote, lead or serve.
  *
- * Every other, not a majority: a founder whose directory was deleted looks like a new one, and a
- * majority of such would found the cluster anew beside a node that still holds what was
- * acknowledged. That node knows the disks it has met at its own birth and refuses others. All at
- * once, for who has gone again may come back with another disk.
+ * A majority is not enough. A node whose directory was deleted looks new, and a majority of such
+ * nodes could bootstrap again while another still holds acknowledged writes. That node remembers
+ * the original disk IDs and rejects different ones. All connections must be up at the same time,
+ * because a node that disconnects may return with a different disk.
  */
 
 import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
@@ -16,7 +16,7 @@ import { createFirstGroups } from './first-groups.js';
 import type { PeerLink } from './peer-link.js';
 import type { Storage } from './storage.js';
 
-/** Founders that are started together have met by then. */
+/** Nodes that are started together normally connect within this time. */
 const PATIENCE_MS = 2_000;
 
 interface Founding {
@@ -26,13 +26,13 @@ interface Founding {
   readonly plans: readonly GroupPlan[];
 }
 
-/** Rejects when another founder knows this node with another disk. */
+/** Rejects if another bootstrap node knows this node with a different disk. */
 export async function bootstrapCluster(assembly: Assembly, parts: Founding): Promise<void> {
   const { self, dataDir, failure } = assembly;
   const { storage, meta, link, plans } = parts;
   await meetFounders(assembly, link);
   await failure.orEnd(createFirstGroups(self, plans, meta, storage.log, storage.state));
-  // Also what this node knows of the others' disks is durable with it: files are written in turn.
+  // Files are written in order, so the peers' disk IDs are durable once this resolves.
   await dataDir.markBootstrapped();
 }
 
@@ -52,8 +52,11 @@ async function meetFounders(assembly: Assembly, link: PeerLink): Promise<void> {
   });
   link.transport.setPeers(others);
   const timer = clock.after(PATIENCE_MS, () => {
-    const founders = Object.fromEntries(missing());
-    logger.info({ founders }, 'the cluster is founded when these others are there, too');
+    const waitingFor = Object.fromEntries(missing());
+    logger.info(
+      { waitingFor },
+      'waiting for the other bootstrap nodes before creating the cluster',
+    );
   });
   await failure.orEnd(met).finally(() => timer.cancel());
 }

@@ -1,6 +1,6 @@
 /**
- * The catalogue of a node that has no replica of the meta group yet: asked for again and again, so
- * that it routes and registers like any other. Ends by itself once the node's own copy speaks.
+ * Polls peers for the cluster metadata until this node has its own replica of the metadata group,
+ * so that a node that has just joined can already route requests and register.
  */
 
 import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
@@ -38,7 +38,7 @@ export function startMetadataFeed(parts: MetadataFeedParts): { stop(): void } {
   };
 }
 
-/** The meta group's leader knows best; before it is known, anybody who lives. */
+/** Prefers the metadata leader and falls back to any live node. */
 function source({ host, meta }: MetadataFeedParts): NodeId | null {
   const leader = host.leaders.get(META_GROUP);
   if (leader !== null && leader !== host.node) return leader;

@@ -1,6 +1,6 @@
 /**
- * What each change of the catalogue means for this node: the peers to keep streams to, what the
- * host shall work towards, and the end of a node that was removed.
+ * Applies metadata changes to this node: updates its peers and the desired state of its replicas,
+ * and shuts it down if it has been removed.
  */
 
 import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
@@ -24,7 +24,7 @@ export interface FollowerParts {
 export class MetadataFollower {
   readonly #parts: FollowerParts;
   readonly #peerAddresses: PeerAddresses;
-  /** Which one each node came with last. */
+  /** The last known disk ID of each node. */
   readonly #disks = new Map<NodeId, string | null>();
   readonly #unwatch: () => void;
 
@@ -43,7 +43,9 @@ export class MetadataFollower {
     this.#unwatch();
   }
 
-  /** Peers that are not reached where the catalogue has them may have to be dialled elsewhere. */
+  /**
+   * Switches unreachable peers to their alternative address when it is time; see `PeerAddresses`.
+   */
   maybeRedial(): void {
     const { metadata } = this.#parts.meta;
     if (this.#peerAddresses.hasTurned(metadata.nodes)) this.#onMetadata(metadata);

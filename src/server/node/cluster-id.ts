@@ -5,7 +5,11 @@
 import { createHash } from 'node:crypto';
 import type { NodeId } from '../../common/ids.js';
 
-/** A UUID (version 8 of RFC 9562: made from a hash) of the name and the sorted list. */
+/**
+ * Derives the cluster ID for `--bootstrap` without `--cluster-id`, so that all bootstrap nodes
+ * agree on it without communicating. It is a version 8 UUID (RFC 9562) hashed from the name and
+ * node list.
+ */
 export function bootstrapClusterId(
   clusterName: string,
   bootstrap: ReadonlyMap<NodeId, string>,

@@ -1,6 +1,6 @@
 /**
- * The catalogue for those who must not be told what was true a moment ago: a node's own copy may be
- * behind what the meta group has acknowledged (it hears of commits later, or has just come back).
+ * Linearizable reads of the cluster metadata. A node's local copy can lag behind acknowledged
+ * commands, for example right after a restart.
  */
 
 import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
@@ -22,10 +22,10 @@ export interface ConfirmedParts {
 }
 
 const RETRY_MS = 50;
-/** A leader that is silent for longer may lead no more. */
+/** A leader that takes longer may have been deposed. */
 const LEADER_MS = 1_000;
 
-/** Any read will do: once it is answered, all that was acknowledged before it is applied there. */
+/** The result is ignored: a linearizable read only succeeds once earlier writes are applied. */
 const ANY_READ = {
   command: { code: commandCode('dbsize'), database: 0, args: [] },
   mode: LINEARIZABLE,
@@ -34,7 +34,11 @@ const ANY_READ = {
 const patience = (clock: Clock, deadline: MonoMs): number =>
   Math.min(LEADER_MS, Math.max(1, deadline - clock.monotonic()));
 
-/** With everything that was acknowledged before the call; rejects NO_LEADER when time is up. */
+/**
+ * Returns metadata that includes every command acknowledged before the call.
+ *
+ * @throws {RkvError} `NO_LEADER` on timeout.
+ */
 export async function confirmedMetadata(
   parts: ConfirmedParts,
   timeoutMs: number,
@@ -47,15 +51,15 @@ export async function confirmedMetadata(
     const metadata = node === null ? null : await calls.metadata(node, patience(clock, deadline));
     if (metadata !== null) return metadata;
     if (clock.monotonic() + RETRY_MS >= deadline) {
-      throw new RkvError('NO_LEADER', 'the meta group has no leader', { shard: META_GROUP });
+      throw new RkvError('NO_LEADER', 'the metadata group has no leader', { shard: META_GROUP });
     }
     await sleep(clock, RETRY_MS);
   }
 }
 
 /**
- * A node whose replica of the group has applied everything that was acknowledged before the call:
- * this one, or the group's leader; null: neither has answered.
+ * Finds a node whose replica of the group has applied everything acknowledged before the call: this
+ * node or the leader. Returns null if neither responds.
  */
 export async function whoKnows(
   { clock, host, calls }: Pick<ConfirmedParts, 'clock' | 'host' | 'calls'>,
@@ -68,7 +72,7 @@ export async function whoKnows(
     else replica.read({ ...ANY_READ, deadline, done });
   });
   if (here.kind === 'reply') return host.node;
-  // There is no replica here, or one that has not heard of its leader yet.
+  // The local replica is missing or does not know its leader yet.
   const leader = host.leaders.get(group);
   if (leader === null || leader === host.node) return null;
   const timeoutMs = patience(clock, deadline);

@@ -1,6 +1,6 @@
 /**
- * The last step of a node's way out. Its shards have left it by then (a drain is a job); what is
- * left is its vote in the meta group, without which the others must be able to decide.
+ * The last step of decommissioning a node. A drain job has moved its shards away; this waits until
+ * it is no longer a voter of the metadata group and then removes it.
  */
 
 import { findNode, findShard } from '../../cluster/metadata/cluster-metadata.js';
@@ -18,8 +18,9 @@ export interface DepartureParts extends ConfirmedParts, GatherParts {
 const POLL_MS = 50;
 
 /**
- * A shard that has come to the node by a change which the catalogue has not heard of yet: with one
- * copy of each shard it is the only one. Who does not answer has got nothing of late.
+ * Finds a shard that has moved to the node but is not yet shown there in the metadata. With a
+ * replication factor of 1, that replica is the only copy. An unresponsive node is assumed to have
+ * none.
  */
 async function newcomer(parts: DepartureParts, id: number, timeoutMs: number) {
   const found = (await reportOf(parts, nodeId(id), timeoutMs))?.groups.find(
@@ -31,7 +32,7 @@ async function newcomer(parts: DepartureParts, id: number, timeoutMs: number) {
   return found?.group;
 }
 
-/** Resolves when the cluster has no such node any more, also when it had none before. */
+/** Resolves once the node is no longer a member. Idempotent. */
 export async function removeNode(
   parts: DepartureParts,
   id: number,
@@ -41,7 +42,7 @@ export async function removeNode(
   const deadline = clock.monotonic() + timeoutMs;
   const votes = (): boolean => {
     const members = host.replicas.get(META_GROUP)?.descriptor.members;
-    // Who has no replica of the group yet cannot tell.
+    // Without a local replica the members are unknown, so assume that it votes.
     if (members === undefined || members.length === 0) return true;
     return members.some(
       ({ node, role, outgoing }) => node === id && (role === 'voter' || outgoing === 'voter'),
@@ -49,21 +50,28 @@ export async function removeNode(
   };
   const obstacle = async (): Promise<{ readonly why: string; readonly hint: string } | null> => {
     if (votes()) {
-      const hint = 'ask again: another node takes its place as soon as it has caught up';
-      return { why: 'still votes in the meta group', hint };
+      const hint = 'retry shortly: another node takes over its vote after catching up';
+      return { why: 'still votes in the metadata group', hint };
     }
-    // Half of the time stays for the removal itself.
+    // Reserve half of the remaining time for the removal itself.
     const patience = Math.max(POLL_MS, (deadline - clock.monotonic()) / 2);
     const shard = await newcomer(parts, id, patience);
     if (shard === undefined) return null;
-    return { why: `has just got shard ${shard}`, hint: 'ask again: the shard leaves it, too' };
+    return {
+      why: `has just received a replica of shard ${shard}`,
+      hint: 'retry shortly: that replica will be drained too',
+    };
   };
-  // Its drain may have ended a moment ago, which this node has not heard yet.
+  // The local copy may not yet show a drain that has just finished.
   const known = findNode(await confirmedMetadata(parts, timeoutMs), id);
   if (known?.lifecycle === 'serving') {
-    throw new RkvError('CONFLICT', `node ${id} serves: its replicas have to leave it first`, {
-      hint: `rkv node drain ${id}`,
-    });
+    throw new RkvError(
+      'CONFLICT',
+      `cannot remove node ${id}: it is still serving and must be drained first`,
+      {
+        hint: `rkv node drain ${id}`,
+      },
+    );
   }
   while (known !== undefined) {
     const found = await obstacle();

@@ -1,7 +1,6 @@
 /**
- * What a node takes from the machine it runs on: time, chance, files, peers, a door for clients.
- * `systemEnvironment` is the real one; the simulator brings one of its own and runs the very same
- * node in it (docs/simulation.md).
+ * A node's access to the outside world: clock, randomness, files and network. `systemEnvironment`
+ * is the real one; the simulator runs the same node code in its own.
  */
 import { randomBytes, randomInt } from 'node:crypto';
 import { join } from 'node:path';
@@ -28,38 +27,38 @@ import { type DataDir, type OpenDataDir, openDataDir } from './identity.js';
 import { mustHavePorts } from './join/doors.js';
 import type { Strangers } from './join/joining.js';
 
-/** Who looks on; each may put itself between the node and one of its parts. */
+/** Hooks that let the simulator observe or wrap a node's components. */
 export interface Witness {
-  /** What the Raft core of a group tells of itself. */
+  /** Receives trace events from a group's Raft core. */
   trace(group: GroupId, event: TraceEvent): void;
-  /** Before its replicas are opened. */
+  /** Called before the replicas are opened. */
   host(host: RaftStore): void;
   log(log: Log): Log;
   machine(group: GroupId, machine: StateMachine): StateMachine;
 }
 
 export interface Environment {
-  /** What `status` says of the process, for people who look for it. */
+  /** The process ID shown in the cluster status. */
   readonly pid: number;
   readonly clock: Clock;
-  /** A whole number from 0 to `bound` − 1. */
+  /** Returns an integer from 0 to `bound` - 1. */
   random(bound: number): number;
   randomBytes(count: number): Buffer;
   openDataDir(request: OpenDataDir): Promise<DataDir>;
-  /** The disk under the log, and the room left on it. */
+  /** The file system used by the WAL. */
   readonly files: LogFs;
   readonly space: SpaceFs;
-  /** The ordered store of a data directory. */
+  /** Opens the storage engine of a data directory. */
   openStore(dir: string, options: Options): Promise<OrderedStore>;
   openTransport(options: GrpcTransportOptions): Promise<GrpcTransport>;
-  /** Tries the ports of all doors. Absent: on this machine nobody else could have them. */
+  /** Checks that all listen ports are free. Absent if port conflicts are impossible. */
   mustHavePorts?(options: Options): Promise<void>;
-  /** The way to peer doors for a node that is no peer yet. */
+  /** Reaches peer ports before this node is a member. */
   readonly strangers: Strangers;
   openDoor(options: GrpcDoorOptions): Promise<GrpcDoor>;
-  /** Rows that one slice of a clean-up in the store has; absent: as many as suit a real disk. */
+  /** Records deleted per store cleanup batch. The default suits a real disk. */
   readonly cleanUpRows?: number;
-  /** Absent: this machine has no place for Redis clients. */
+  /** Absent if the environment does not support Redis clients. */
   openRedisDoor?(options: RespDoorOptions): Promise<RespDoor>;
   readonly witness: Witness | null;
 }

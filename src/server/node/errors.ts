@@ -1,4 +1,4 @@
-/** Errors of log, store and transport as the codes that doors and exit codes know. */
+/** Fatal node errors and their mapping to rkv error codes. */
 
 import { type ErrorCode, RkvError, toRkvError } from '../../common/errors.js';
 import { UnknownEntryError } from '../../rpc/codec/entry/unknown.js';
@@ -11,7 +11,7 @@ import {
   LogMismatch,
 } from '../../storage/wal/errors.js';
 
-/** What a node ends with when one of its parts can no longer be trusted. */
+/** Converts a WAL, store or codec failure to the error that the node exits with. */
 export function toNodeError(thrown: unknown): RkvError {
   if (thrown instanceof RkvError) return thrown;
   if (thrown instanceof LogCorruption) {
@@ -27,15 +27,15 @@ export function toNodeError(thrown: unknown): RkvError {
     return new RkvError(codeOf(storeErrorCode(thrown)), thrown.message, { cause: thrown });
   }
   if (thrown instanceof UnknownEntryError) {
-    const message = `${thrown.message} was written by a newer rkv: this build cannot go on`;
+    const message = `${thrown.message} was written by a newer rkv; upgrade this node`;
     return new RkvError('CONFLICT', message, { cause: thrown });
   }
   return toRkvError(thrown);
 }
 
 /**
- * What was acknowledged is in the log. Where only room was missing, or a descriptor, the node may
- * start again, and waits for it there.
+ * Running out of disk space or file descriptors loses no acknowledged data, so these get codes that
+ * allow a restart.
  */
 function codeOf(systemCode: string): ErrorCode {
   if (isNoRoom(systemCode)) return 'FULL';

@@ -2,6 +2,7 @@
 import type { RkvError } from '../../common/errors.js';
 import { toNodeError } from './errors.js';
 
+/** Captures a node's first fatal error. Later errors are consequences and are ignored. */
 export class Failure {
   readonly promise: Promise<RkvError>;
   #resolve: (error: RkvError) => void = () => undefined;
@@ -12,7 +13,7 @@ export class Failure {
     });
   }
 
-  /** `work`, unless the node fails before: a log that failed never tells its callers. */
+  /** Awaits `work`, but rejects if the node fails first: a failed WAL never runs its callbacks. */
   orEnd<T>(work: Promise<T>): Promise<T> {
     const ended = this.promise.then((error) => Promise.reject(error));
     return Promise.race([work, ended]);

@@ -1,7 +1,7 @@
 /**
- * The birth of a cluster on one of its nodes: every group this node belongs to gets a floor in the
- * log, then a descriptor in the store. Each step may be repeated after a crash: nothing has been
- * voted for or acknowledged before `markBootstrapped`.
+ * Creates this node's share of a new cluster: each group gets a start position (floor) in the WAL,
+ * then a descriptor in the store. Every step can be repeated after a crash, because nothing is
+ * voted on or acknowledged before `markBootstrapped`.
  */
 
 import { type ClusterMetadata, METADATA_VERSION } from '../../cluster/metadata/cluster-metadata.js';
@@ -23,7 +23,7 @@ import { FIRST_VERSION } from './versions.js';
 
 const DESCRIPTOR_FORMAT = 1;
 
-/** The catalogue every node of a new cluster starts from, computed alike on all of them. */
+/** The metadata of a new cluster. Every bootstrap node computes the same value. */
 export function initialMetadata(
   clusterName: string,
   peers: ReadonlyMap<NodeId, string>,
@@ -53,7 +53,7 @@ export function initialMetadata(
       members: plan.members.map(({ replica, node, role }) => ({
         replica,
         node,
-        role: must(role, 'role at birth'),
+        role: must(role, 'initial role'),
       })),
       nextReplica: plan.members.length + 1,
       pact: NOT_MERGING,
@@ -101,7 +101,7 @@ function descriptorOf(plan: GroupPlan, node: NodeId, state: NodeState): Descript
   };
 }
 
-/** Makes this node's groups; resolves when all is durable. `meta` null: that group is not one. */
+/** Durably creates this node's replicas. `meta` may be null if `plans` omits the metadata group. */
 export async function createFirstGroups(
   node: NodeId,
   plans: readonly GroupPlan[],
@@ -128,7 +128,7 @@ function writeFloors(node: NodeId, plans: readonly GroupPlan[], log: Log): Promi
     if (log.restored.groups.has(plan.group)) continue;
     const self = must(
       plan.members.find((member) => member.node === node),
-      'own member',
+      'local member',
     );
     const own: { group: GroupId; replica: typeof self.replica } = {
       group: plan.group,

@@ -1,19 +1,18 @@
 /**
- * Room for the first steps of a start on a full disk. Before it can make any it must know that the
- * directory is its own, and its lock alone wants a block. A few are held for that as a file, which
- * is written again before anything else may take them, so there is always a next time. If that is
- * not enough the ballast goes, too.
+ * Lets a node start on a full disk. It must lock its directory before it can reclaim space, but the
+ * lock file itself needs a block. A small reserve file is deleted to provide it, and is rewritten
+ * before anything else can use the space. If that is not enough, the ballast file is deleted too.
  */
 import { rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isNoRoom, systemCodeOf } from '../../storage/wal/errors.js';
 import { BALLAST_NAME, nodeSpaceFs } from '../../storage/wal/space.js';
 
-/** Builds that do not know it take it for a part of the ballast. */
+/** Shares the ballast's prefix, so the data directory check accepts it. */
 const FIRST_ROOM_NAME = `${BALLAST_NAME}.first`;
 const FIRST_ROOM_BYTES = 256 * 1024;
 
-/** After the lock is taken. On a full disk it holds what there is. */
+/** Call after taking the lock. On a full disk, reserves as much as fits. */
 export async function holdFirstRoom(dir: string): Promise<void> {
   const file = join(dir, FIRST_ROOM_NAME);
   if ((await nodeSpaceFs.sizeOf(file)) === FIRST_ROOM_BYTES) return;
@@ -22,7 +21,7 @@ export async function holdFirstRoom(dir: string): Promise<void> {
   });
 }
 
-/** Runs `start`, again with more room as long as it fails for want of that and there is some. */
+/** Runs `start`. If the disk is full, retries after deleting the reserve, and then the ballast. */
 export async function withRoom<T>(
   dir: string,
   isOurs: () => Promise<boolean>,

@@ -1,7 +1,7 @@
 /**
- * Forwards, until a leader is known that was not asked. A node that is cut off says nothing, and
- * its connection is given up only seconds after another leads: what waits for it is asked of that
- * one. The stamp is the same, so a write that had arrived after all is not applied twice.
+ * Tracks forwarded requests and abandons them when a different node becomes leader, so that the
+ * router retries there. The connection to a partitioned leader would take seconds longer to time
+ * out. The retry has the same request ID, so a write that did arrive is not applied twice.
  */
 import type { Clock } from '../../common/clock.js';
 import type { ForwardRequest, RouteResult } from '../../common/forward.js';
@@ -9,7 +9,7 @@ import type { GroupId, NodeId } from '../../common/ids.js';
 import type { LeaderCache } from '../../raftstore/leader-cache.js';
 import { lost, type PeerCalls } from './peer-calls.js';
 
-/** Who has handed leadership over still answers what it had committed. */
+/** After a transfer, the old leader still responds to the requests that it had committed. */
 const LAST_WORDS_MS = 200;
 
 interface Waiting {

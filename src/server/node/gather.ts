@@ -1,4 +1,4 @@
-/** What the nodes say of themselves; who does not answer in time is not in it. */
+/** Collects status reports from all nodes, omitting those that do not respond in time. */
 
 import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import type { NodeId } from '../../common/ids.js';
@@ -15,7 +15,7 @@ export interface GatherParts {
   readonly ownReport: () => NodeReport;
 }
 
-/** Null: the node is not heard of, or does not answer in time. */
+/** Returns null if the node is down or does not respond in time. */
 export async function reportOf(
   { node, host, calls, ownReport }: GatherParts,
   id: NodeId,

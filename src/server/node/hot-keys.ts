@@ -5,7 +5,7 @@ import type { LoadSampler } from '../../common/shard/load-sampler.js';
 import type { HotKey, ShardStatus } from '../../common/status.js';
 
 const MOST = 5;
-/** A shard with fewer requests a second is not hot, whatever they ask for. */
+/** Shards below this load report no hot keys. */
 const LEAST_LOAD = 20;
 
 export function hottestOf(heat: LoadSampler, requestsPerSecond: number): readonly HotKey[] {

@@ -1,6 +1,6 @@
 /**
- * node.json and peers.json: bytes to identity and back. Each carries a CRC over its own fields,
- * since a rotten disk id or boot count would make a node another one.
+ * Encodes node.json, peers.json and joining.json. Each has a CRC, because a corrupted disk ID or
+ * boot count would change the node's identity.
  */
 import { crc32 } from '../../common/checksum.js';
 import { RkvError } from '../../common/errors.js';
@@ -8,38 +8,40 @@ import { type NodeId, nodeId } from '../../common/ids.js';
 import type { ImmutableOptions } from '../../config/options.js';
 import { FIRST_VERSION, SPOKEN } from './versions.js';
 
-/** Of the files beside node.json. */
+/** Format of the data directory. Unreleased builds wrote 1 and 2, which cannot be migrated. */
 const FORMAT = 1;
 
 export interface Identity {
   /**
-   * The version of the cluster that the data may be of. Builds that do not speak it know by this
-   * number that they must not open them.
+   * The highest cluster version that the data may use. Builds without support for it refuse to
+   * start.
    */
   readonly format: number;
   readonly clusterId: string;
   readonly nodeId: NodeId;
-  /** Random, of this directory: a node that comes back with another one has lost its data. */
+  /** Random ID of this directory. A node that returns with a different one has lost its data. */
   readonly diskId: string;
-  /** Starts of this directory, this one included. */
+  /** Number of starts from this directory, including the current one. */
   readonly bootCount: number;
-  /** Ids of the last of them, newest first: what tells this directory from an old copy of it. */
+  /**
+   * IDs of the latest boots, newest first. Peers use them to detect a stale copy of the directory.
+   */
   readonly boots: readonly string[];
   readonly bootstrapped: boolean;
-  /** The hard options the directory was born with. */
+  /** The options that were fixed when the cluster was created. */
   readonly hard: ImmutableOptions;
-  /** Of a node that joined: peer doors of the others then. It has nothing else to find them by. */
+  /** For a node that joined: the peer addresses at that time, used until it has the metadata. */
   readonly seeds?: readonly string[];
   /**
-   * The newest replica of each group that this node may have had on an earlier disk: no message
-   * makes it, or one before it, here again.
+   * Per group, the highest replica ID that this node could have had on an earlier disk. Replicas up
+   * to that ID are never recreated here.
    */
   readonly former?: FormerReplicas;
-  /** The cluster has removed this node for good. */
+  /** Set once the cluster has permanently removed this node. */
   readonly removed?: true;
   /**
-   * Peers took the last start for that of an old copy. The next one goes on with its boot: so many
-   * new ones could come in vain that what the copy lacks is further back than anybody asks for.
+   * Peers rejected the last boot as a stale copy, so the next start reuses its ID and count.
+   * Otherwise repeated restarts would push the divergence out of the boot history that peers check.
    */
   readonly inVain?: true;
 }
@@ -58,14 +60,14 @@ function unseal(text: string, path: string): Fields {
   try {
     parsed = JSON.parse(text);
   } catch {
-    throw new RkvError('CORRUPT', `${path} is not what rkv wrote: no JSON`);
+    throw new RkvError('CORRUPT', `${path} is corrupt: it is not valid JSON`);
   }
   if (typeof parsed !== 'object' || parsed === null || Array.isArray(parsed)) {
-    throw new RkvError('CORRUPT', `${path} is not what rkv wrote: no object`);
+    throw new RkvError('CORRUPT', `${path} is corrupt: it is not a JSON object`);
   }
   const { crc, ...fields } = parsed as Record<string, unknown>;
   if (crc !== crc32(Buffer.from(JSON.stringify(fields)))) {
-    throw new RkvError('CORRUPT', `${path} is not what rkv wrote: its checksum does not fit`);
+    throw new RkvError('CORRUPT', `${path} is corrupt: checksum mismatch`);
   }
   return fields;
 }
@@ -91,7 +93,9 @@ function mustSpeak(version: unknown, path: string): number {
 
 export const encodeIdentity = (identity: Identity): string => seal({ ...identity });
 
-/** Throws CORRUPT, or WRONG_IDENTITY for data that only a newer build reads. */
+/**
+ * @throws {RkvError} `CORRUPT`, or `WRONG_IDENTITY` for an unsupported format or cluster version.
+ */
 export function decodeIdentity(text: string, path: string): Identity {
   const fields = unseal(text, path);
   const format = mustSpeak(fields.format, path);
@@ -104,14 +108,13 @@ export function decodeIdentity(text: string, path: string): Identity {
     typeof bootstrapped === 'boolean' &&
     typeof hard === 'object' &&
     hard !== null;
-  if (!whole) throw new RkvError('CORRUPT', `${path} lacks a field`);
+  if (!whole) throw new RkvError('CORRUPT', `${path} is corrupt: a required field is missing`);
   return {
     format,
     clusterId,
     nodeId: nodeId(fields.nodeId as number),
     diskId,
     bootCount,
-    // Earlier builds wrote none.
     boots: Array.isArray(boots) ? boots.map(String) : [],
     bootstrapped,
     hard: hard as ImmutableOptions,
@@ -122,7 +125,7 @@ export function decodeIdentity(text: string, path: string): Identity {
   };
 }
 
-/** A disk that asks to join keeps its name until it is a node's, so that it is let in only once. */
+/** Persists the disk ID during a join, so that a retry after a crash gets the same node ID. */
 export const encodeApplicant = (diskId: string): string => seal({ format: FORMAT, diskId });
 
 export function decodeApplicant(text: string, path: string): string {
@@ -131,11 +134,11 @@ export function decodeApplicant(text: string, path: string): string {
   return String(fields.diskId);
 }
 
-/** The last boot of a peer: its count, and the id that tells one process from a copy's. */
+/** A peer's latest boot. The ID distinguishes it from a copied directory with the same count. */
 export interface PeerBoot {
   readonly count: number;
   readonly bootId: string;
-  /** Boots are counted by disk. */
+  /** Boots are counted per disk. */
   readonly diskId: string;
 }
 

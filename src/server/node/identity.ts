@@ -1,9 +1,9 @@
 /**
- * Who a data directory is: cluster, node, disk, boot count, hard options, and the lock that keeps a
- * second process out. Opened before anything else of a node; the log and the store lie inside.
+ * Opens and locks a data directory and manages its identity: cluster, node, disk, boot count and
+ * immutable options. This happens before the WAL and store are opened.
  *
- * node.json is durable before wal/ or db/ hold their first byte, so a directory with data but
- * without it has lost it, and is refused instead of being taken for a new one.
+ * node.json is durable before anything is written to wal/ or db/. A directory with data but no
+ * node.json is therefore damaged, and is rejected instead of being treated as new.
  */
 import { randomUUID } from 'node:crypto';
 import { access, chmod, constants, mkdir, readdir, readFile, rm, stat } from 'node:fs/promises';
@@ -36,17 +36,19 @@ export type { Identity } from './identity-file.js';
 export interface OpenDataDir {
   readonly dir: string;
   readonly nodeId: NodeId;
-  /** Null: whatever the directory says. */
+  /** The expected cluster ID, or null to accept the stored one. */
   readonly clusterId: string | null;
-  /** The id a fresh directory gets when `clusterId` is null; default: a random one. */
+  /** The ID for a new directory when `clusterId` is null. Defaults to a random one. */
   readonly freshClusterId?: string;
   readonly fingerprint: ImmutableOptions;
   /**
-   * The memory engine: log and state do not outlive the process, so neither may the identity under
-   * which this node has voted. Nothing but the lock is written; each start is another disk.
+   * Set for the memory engine. The log does not survive a restart, so the identity that voted must
+   * not either: only the lock is written, and every start gets a new disk ID.
    */
   readonly ephemeral?: boolean;
-  /** Asks a running cluster for the identity of a fresh directory; default: it founds one. */
+  /**
+   * Obtains a new directory's identity from a running cluster. If absent, the node bootstraps one.
+   */
   readonly admit?: (diskId: string) => Promise<Admitted>;
   readonly logger?: Logger;
 }
@@ -59,30 +61,28 @@ export interface DataDir {
   readonly identity: Identity;
   /** The directory had no identity before this start. */
   readonly fresh: boolean;
-  /** Random, of this process's start: tells two boots apart that carry the same count. */
+  /** Random ID of this start. Distinguishes two boots with the same count. */
   readonly bootId: string;
   /**
-   * Writes this boot down, before any peer hears of it. Not earlier than the store is open: another
-   * process may have the directory, which LOCK does not show when it runs in another container.
-   * Rejects with FULL.
+   * Persists this boot. Call it before contacting any peer, but after opening the store: the LOCK
+   * file cannot detect a process in another container, while the store's lock can.
+   *
+   * @throws {RkvError} `FULL` if the disk is full.
    */
   countBoot(): Promise<void>;
-  /** The last boot seen of a peer, also by earlier starts of this node. */
+  /** The peer's latest known boot. Survives restarts of this node. */
   peerBoot(peer: NodeId): PeerBoot | null;
-  /** Peers take this boot for that of an old copy. */
+  /** Records that peers rejected this boot as a stale copy. */
   markInVain(): Promise<void>;
-  /** Remembers a peer's boot, durably. */
+  /** Durably records a peer's boot. */
   recordPeerBoot(peer: NodeId, boot: PeerBoot): Promise<void>;
-  /** The groups of a new cluster exist in the log: `--bootstrap` is not looked at again. */
+  /** Records that the initial groups exist, so later starts do not bootstrap again. */
   markBootstrapped(): Promise<void>;
-  /**
-   * The data may be of this version of the cluster from now on: builds that do not speak it refuse
-   * the directory.
-   */
+  /** Records that the data may now use this cluster version, which locks out older builds. */
   markVersion(version: number): Promise<void>;
-  /** The cluster has removed this node: no later start may take part again. */
+  /** Records that the cluster has removed this node, so later starts fail. */
   markRemoved(): Promise<void>;
-  /** Lets another process in. After log and store are closed. */
+  /** Releases the lock. Call after closing the WAL and the store. */
   release(): Promise<void>;
 }
 
@@ -91,13 +91,16 @@ const PEERS_FILE = 'peers.json';
 const APPLICANT_FILE = 'joining.json';
 const LOCK_FILE = 'LOCK';
 const FILES = [IDENTITY_FILE, PEERS_FILE, APPLICANT_FILE, LOCK_FILE, BALLAST_NAME];
-/** So many starts may pass while a peer is away, and it still finds the one that it saw last. */
+/** A peer can miss this many restarts and still find the boot that it saw last. */
 const BOOTS_KEPT = 64;
 
 /**
- * Rejects with IN_USE (another process has it), WRONG_IDENTITY (another cluster, node, format or
- * hard option), CORRUPT (identity unreadable or lost), CONFLICT (no data directory at all), FULL
- * (no space even without the ballast, which is what such a start works with).
+ * Locks the data directory, creating it if necessary, and loads or creates its identity.
+ *
+ * @throws {RkvError} `IN_USE` if another process has it; `WRONG_IDENTITY` for a different cluster,
+ *   node, format or immutable option; `CORRUPT` if the identity is unreadable or missing;
+ *   `CONFLICT` if it is not a data directory; `FULL` if there is no space even after deleting the
+ *   ballast.
  */
 export async function openDataDir(request: OpenDataDir): Promise<DataDir> {
   const { dir } = request;
@@ -109,7 +112,7 @@ export async function openDataDir(request: OpenDataDir): Promise<DataDir> {
   }
 }
 
-/** A full disk by its code, everything else as it is. */
+/** Converts an out-of-space error to `FULL` and passes other errors through. */
 const named = (error: unknown, dir: string): unknown =>
   isFull(error)
     ? new RkvError('FULL', `no space left to open the data directory ${dir}`, { cause: error })
@@ -139,13 +142,13 @@ async function openWithin(request: OpenDataDir): Promise<DataDir> {
   }
 }
 
-/** The identity as it stands, without opening: what a directory was born with. Null: none yet. */
+/** Reads the stored identity without locking or changing anything. Null if there is none. */
 export async function readIdentity(dir: string): Promise<Identity | null> {
   const text = await readIfThere(join(dir, IDENTITY_FILE));
   return text === null ? null : decodeIdentity(text, join(dir, IDENTITY_FILE));
 }
 
-/** Makes it if it is not there, and private; one that is refused stays as it is. */
+/** Creates the directory if needed and makes it private. A rejected directory is not modified. */
 async function takeDirectory({ dir, logger }: OpenDataDir): Promise<void> {
   try {
     await mkdir(dir, { recursive: true, mode: 0o700 });
@@ -164,8 +167,8 @@ async function takeDirectory({ dir, logger }: OpenDataDir): Promise<void> {
 }
 
 /**
- * False: only its owner may do that, but this user can work in it. So are volumes that Kubernetes
- * gives to a group (fsGroup).
+ * Sets mode 0700. Returns false if this user can use the directory but does not own it, as with
+ * Kubernetes `fsGroup` volumes.
  */
 async function shutOutOthers(dir: string): Promise<boolean> {
   try {
@@ -183,7 +186,7 @@ async function shutOutOthers(dir: string): Promise<boolean> {
 
 const namesIn = async (dir: string): Promise<string[]> => withoutSystemEntries(await readdir(dir));
 
-/** A typing error must not turn somebody's home directory into a data directory. */
+/** Keeps a mistyped path, such as a home directory, from becoming a data directory. */
 async function mustBeDataDir(dir: string): Promise<void> {
   const names = await namesIn(dir);
   if (names.includes(IDENTITY_FILE)) return;
@@ -191,7 +194,10 @@ async function mustBeDataDir(dir: string): Promise<void> {
     (name) => !DATA_FOLDERS.includes(name) && !FILES.some((ours) => name.startsWith(ours)),
   );
   if (foreign === undefined) return;
-  throw new RkvError('CONFLICT', `${dir} is no data directory of rkv: it holds '${foreign}'`);
+  throw new RkvError(
+    'CONFLICT',
+    `${dir} is not an rkv data directory: it contains '${foreign}'; use an empty directory`,
+  );
 }
 
 async function bootIdentity(request: OpenDataDir): Promise<{ identity: Identity; fresh: boolean }> {
@@ -201,7 +207,7 @@ async function bootIdentity(request: OpenDataDir): Promise<{ identity: Identity;
     if (old === null) return { identity: await newIdentity(request, randomUUID()), fresh: true };
     throw new RkvError(
       'WRONG_IDENTITY',
-      `${dir} holds data of the engine 'level'; the memory engine would not see it`,
+      `${dir} holds data of the 'level' engine; use that engine or another directory`,
     );
   }
   if (old !== null) {
@@ -223,7 +229,7 @@ async function bootIdentity(request: OpenDataDir): Promise<{ identity: Identity;
   return { identity, fresh: true };
 }
 
-/** The disk an earlier start has asked with, or a new one, durable before anybody is asked. */
+/** Reuses the disk ID of an interrupted join, or persists a new one before it is sent. */
 async function applicantDisk(path: string): Promise<string> {
   const text = await readIfThere(path);
   if (text !== null) return decodeApplicant(text, path);
@@ -234,7 +240,7 @@ async function applicantDisk(path: string): Promise<string> {
 
 async function newIdentity(request: OpenDataDir, diskId: string): Promise<Identity> {
   const common = { diskId, bootCount: 1, boots: [randomUUID()] };
-  // Who joins has no first groups to make: they come from the others.
+  // A joining node creates no initial groups. It receives its replicas from the cluster.
   if (request.admit !== undefined) {
     return { ...common, ...(await request.admit(diskId)), bootstrapped: true };
   }
@@ -253,7 +259,8 @@ function mustHoldNoData(dir: string): void {
   if (folder === null) return;
   throw new RkvError(
     'CORRUPT',
-    `${dir} holds data in ${folder}/ but has lost ${IDENTITY_FILE}: it cannot say whose they are`,
+    `${dir} holds data in ${folder}/ but has lost ${IDENTITY_FILE}, so its identity is ` +
+      'unknown; replace the node with `rkv node replace`',
   );
 }
 
@@ -267,11 +274,11 @@ function mustMatch(old: Identity, request: OpenDataDir): void {
   }
   if (nodeId !== old.nodeId) refuse(`node ${old.nodeId}, not to node ${nodeId}`);
   if (old.removed === true) {
-    refuse(`node ${nodeId}, which was removed from its cluster; a new directory may join it`);
+    refuse(`node ${nodeId}, which was removed from its cluster; rejoin with an empty directory`);
   }
   for (const name of new Set([...Object.keys(old.hard), ...Object.keys(fingerprint)])) {
     if (old.hard[name] === fingerprint[name]) continue;
-    refuse(`a cluster born with ${name} ${old.hard[name]}, not ${fingerprint[name]}`);
+    refuse(`a cluster created with ${name} ${old.hard[name]}, not ${fingerprint[name]}`);
   }
 }
 
@@ -302,14 +309,14 @@ class OpenedDataDir implements DataDir {
   readonly release: () => Promise<void>;
   readonly #request: OpenDataDir;
   readonly #peerBoots: Map<NodeId, PeerBoot>;
-  /** One replacement of a file at a time, in the order of the calls. */
+  /** Serializes file replacements in call order. */
   #writing: Promise<void> = Promise.resolve();
 
   constructor(request: OpenDataDir, opened: Opened) {
     this.#request = request;
     this.identity = opened.identity;
     this.fresh = opened.fresh;
-    this.bootId = must(opened.identity.boots[0], 'the id of this boot');
+    this.bootId = must(opened.identity.boots[0], 'the ID of this boot');
     this.release = () => this.#writing.catch(() => undefined).then(opened.release);
     this.#peerBoots = opened.peerBoots;
   }
@@ -355,7 +362,7 @@ class OpenedDataDir implements DataDir {
 
   #replace(name: string, text: () => string): Promise<void> {
     if (this.#request.ephemeral) return Promise.resolve();
-    // a failed write is told to its caller; a later one may still succeed
+    // A failed write rejects its own promise and must not block later writes.
     this.#writing = this.#writing
       .catch(() => undefined)
       .then(() => replaceFile(join(this.#request.dir, name), text()));

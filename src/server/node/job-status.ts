@@ -1,4 +1,4 @@
-/** A job as people see it: the catalogue's row, with what the leaders say of copies under way. */
+/** Builds the user-visible status of a job from its record and the leaders' copy progress. */
 
 import { isFinished, type JobRecord } from '../../cluster/jobs/job.js';
 import { countSteps } from '../../cluster/jobs/progress.js';
@@ -24,7 +24,7 @@ export interface Copied {
 
 const NOTHING: Copied = { done: 0, total: 0 };
 
-/** Bytes that new replicas of a shard have and need; an estimate until each has caught up. */
+/** Estimates the copied and total bytes for a shard's new replicas. */
 function copiedOf(shard: ShardRecord, leader: GroupReport | undefined): Copied {
   if (shard.desired === null || leader === undefined) return NOTHING;
   if (isPlacementCommitted(shard, shard.desired))
@@ -52,7 +52,7 @@ function leaderOf(
     .sort((a, b) => b.term - a.term)[0];
 }
 
-/** What a running job copies at the moment. */
+/** Progress of the shard that a running job is currently copying. */
 export function copiesOf(
   metadata: ClusterMetadata,
   job: JobRecord,
@@ -65,7 +65,7 @@ export function copiesOf(
   return shard === undefined ? NOTHING : copiedOf(shard, leaderOf(reports, shard.id));
 }
 
-/** Bytes of the shards that a job copies after that one: a node is drained or filled one by one. */
+/** Bytes in the shards that a drain or replace job has yet to start copying. */
 export function bytesAhead(
   metadata: ClusterMetadata,
   job: JobRecord,
@@ -80,7 +80,7 @@ export function bytesAhead(
     .reduce((sum, { id }) => sum + (leaderOf(reports, id)?.bytes ?? 0), 0);
 }
 
-/** Who keeps a running job from going on; null: nobody. */
+/** Describes what blocks a running job, or returns null if nothing does. */
 export function waitsFor(
   metadata: ClusterMetadata,
   job: JobRecord,
@@ -90,13 +90,13 @@ export function waitsFor(
   const shards = findShards(metadata, job.shards);
   const wished = shards.filter((shard) => shard.desired !== null || shard.pendingSplit !== null);
   const headless = wished.find(({ id }) => !lives.shard(id));
-  if (headless !== undefined) return `waits for shard ${headless.id}, which has no leader`;
+  if (headless !== undefined) return `waiting for shard ${headless.id}, which has no leader`;
   const nodes = wished.flatMap(({ desired }) => desired ?? []).map(({ node }) => node);
   const down = [...nodes, ...missedBy(metadata, job)].find((node) => !lives.node(node));
-  return down === undefined ? null : `waits for node ${down}, which is down`;
+  return down === undefined ? null : `waiting for node ${down}, which is down`;
 }
 
-/** Who could take over the next replica of a drain if they were up. */
+/** If a drain has no target for its next replica, the unreachable nodes that might serve as one. */
 function missedBy(metadata: ClusterMetadata, job: JobRecord): readonly number[] {
   if (job.kind !== 'drain') return [];
   const { node } = job.args;
@@ -137,7 +137,7 @@ function progressOf(metadata: ClusterMetadata, job: JobRecord, copied: Copied): 
   return total === 0 ? 0 : Math.round((Math.min(total, done + part) / total) * 1000) / 1000;
 }
 
-/** Time left, from how fast the bytes have come since they were first looked at. */
+/** Estimates a job's remaining milliseconds from its copy rate since it was first observed. */
 export class Etas {
   readonly #first = new Map<number, { readonly at: MonoMs; readonly left: number }>();
 
@@ -148,7 +148,7 @@ export class Etas {
     }
     const first = this.#first.get(job.id);
     const left = total - done + ahead;
-    // A copy has begun anew, or nobody has looked yet.
+    // This is the first sample, or a copy has restarted.
     if (first === undefined || left > first.left) {
       this.#first.set(job.id, { at: now, left });
       return null;

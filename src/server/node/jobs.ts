@@ -1,6 +1,6 @@
 /**
- * Jobs for the doors: asked for in slots, started and cancelled in the meta group, watched in this
- * node's own copy of the catalogue, which may be behind: what it lacks is asked of the group.
+ * The admin API for jobs. It converts slots to buckets, proposes to the metadata group, and watches
+ * the local copy of the metadata, falling back to a linearizable read when that copy lags.
  */
 
 import { isFinished, type JobPlan, type JobRecord } from '../../cluster/jobs/job.js';
@@ -29,14 +29,14 @@ export interface JobParts extends GatherParts {
   readonly options: Pick<Options, 'jobBytesPerSecond'>;
 }
 
-/** Progress may be told without those that do not answer. */
+/** Progress is reported without the nodes that take longer. */
 const REPORT_MS = 500;
-/** Less than callers wait as a rule, so that they hear why. */
+/** Shorter than the usual client timeout, so that the client receives the specific error. */
 const CONFIRM_MS = 4_000;
 
 function bucketAt(slot: number): number {
   if (slot % SLOTS_PER_BUCKET === 0 && slot <= SLOTS) return slot / SLOTS_PER_BUCKET;
-  const message = `slot ${slot} is on no border: shards begin at multiples of ${SLOTS_PER_BUCKET}`;
+  const message = `slot ${slot} is not a valid boundary: shards start at multiples of ${SLOTS_PER_BUCKET}`;
   throw new RkvError('USAGE', message);
 }
 
@@ -50,7 +50,7 @@ function planOf(request: JobRequest): JobPlan {
       const [from, to] = request.slots;
       const first = bucketAt(from);
       const last = bucketAt(to + 1) - 1;
-      if (last < first) throw new RkvError('USAGE', `slots ${from}-${to} are none`);
+      if (last < first) throw new RkvError('USAGE', `slot range ${from}-${to} is empty`);
       return { kind: 'create', args: { first, last, nodes: request.nodes } };
     }
     case 'move': {
@@ -67,7 +67,7 @@ function planOf(request: JobRequest): JobPlan {
   }
 }
 
-export class Jobs implements JobsAdmin {
+export class Jobs {
   readonly #parts: JobParts;
   readonly #etas = new Etas();
 
@@ -82,7 +82,7 @@ export class Jobs implements JobsAdmin {
     return this.#shown(id, timeoutMs, () => true);
   }
 
-  /** What the meta group would make of it now: its decisions are a pure function. */
+  /** Dry run: applies the command to the latest metadata without proposing it. */
   async preview(asked: JobRequest): Promise<JobStatus> {
     const plan = planOf(asked);
     this.#mustAnswer(plan);
@@ -93,7 +93,7 @@ export class Jobs implements JobsAdmin {
       plan,
     });
     if (!reply.ok) throw new RkvError(reply.code, reply.message);
-    const job = must(findJob(metadata, reply.job ?? 0), 'the job that would be');
+    const job = must(findJob(metadata, reply.job ?? 0), 'the previewed job');
     const none = { done: 0, total: 0 };
     const more = { etaMs: null, waits: null, maxBytesPerSecond: null };
     return { ...jobStatus(metadata, job, none, more), state: 'queued' };
@@ -123,7 +123,9 @@ export class Jobs implements JobsAdmin {
     return Promise.all(metadata.jobs.map((job) => this.#status(job, metadata)));
   }
 
-  /** This node's catalogue if the job is in it; that it is nowhere only the meta group can say. */
+  /**
+   * Returns the local metadata if it has the job. Only a linearizable read can prove its absence.
+   */
   async #knowing(job: number): Promise<ClusterMetadata> {
     const { metadata } = this.#parts.meta;
     if (findJob(metadata, job) !== undefined) return metadata;
@@ -131,16 +133,20 @@ export class Jobs implements JobsAdmin {
   }
 
   /**
-   * A replica cannot come to a node that is down: the job would wait for it without end. And who is
-   * up has not lost its disk.
+   * Rejects a move to a node that is down, which would wait forever, and replacing a node that is
+   * up.
    */
   #mustAnswer(plan: JobPlan): void {
     const { meta, host, node } = this.#parts;
     if (plan.kind === 'replace' && host.heartbeats.isAlive(nodeId(plan.args.node))) {
       const { node: id } = plan.args;
-      throw new RkvError('CONFLICT', `node ${id} is up: only one whose disk is lost is replaced`, {
-        hint: `stop it first, or move its replicas away: rkv node drain ${id}`,
-      });
+      throw new RkvError(
+        'CONFLICT',
+        `node ${id} is up; only a node that has lost its disk can be replaced`,
+        {
+          hint: `stop it first, or move its replicas away: rkv node drain ${id}`,
+        },
+      );
     }
     const nodes = plan.kind === 'move' ? [plan.args.to] : [];
     if (plan.kind === 'create') nodes.push(...(plan.args.nodes ?? []));
@@ -157,11 +163,11 @@ export class Jobs implements JobsAdmin {
   async #propose(command: MetaCommand, timeoutMs: number): Promise<number> {
     const reply = await this.#parts.metaClient.propose(command, timeoutMs);
     if (reply.ok && reply.job !== undefined) return reply.job;
-    if (reply.ok) throw new Error(`a reply to ${command.op} without a job`);
+    if (reply.ok) throw new Error(`the reply to ${command.op} has no job ID`);
     throw new RkvError(reply.code, reply.message);
   }
 
-  /** The job as soon as this node's catalogue shows it so; it may be a little behind. */
+  /** Waits until the local, possibly lagging, copy of the job satisfies the predicate. */
   async #shown(
     id: number,
     timeoutMs: number,
@@ -174,7 +180,7 @@ export class Jobs implements JobsAdmin {
     const { metadata } = this.#parts.meta;
     const job = findJob(metadata, id);
     if (job !== undefined) return this.#status(job, metadata);
-    const message = `job ${id} stands, but this node has not heard of it yet`;
+    const message = `job ${id} exists, but has not been replicated to this node yet`;
     throw new RkvError('NOT_READY', message, { hint: `rkv job watch ${id}` });
   }
 
@@ -193,7 +199,7 @@ export class Jobs implements JobsAdmin {
     return jobStatus(metadata, job, copied, { etaMs, waits, maxBytesPerSecond });
   }
 
-  /** Resolves when the catalogue is so, or after `ms`. */
+  /** Resolves when the metadata satisfies the predicate, or after `ms`. */
   #until(ms: number, isSo: (metadata: ClusterMetadata) => boolean): Promise<void> {
     const { meta, clock } = this.#parts;
     if (isSo(meta.metadata)) return Promise.resolve();

@@ -1,15 +1,17 @@
-/** The options table as the limits of host and transport. */
+/**
+ * Derives the limits of the RaftStore, the gRPC server and the transport from the node's options.
+ */
 
 import type { Options } from '../../config/options.js';
 import type { RaftStoreLimits } from '../../raftstore/types.js';
 import { DEFAULT_TRANSPORT_LIMITS, type TransportLimits } from '../../rpc/transport/limits.js';
 import type { GrpcDoorLimits } from '../grpc/types.js';
 
-/** Entries of a group without their majority; meanwhile the next batch gathers. */
+/** Uncommitted entries per group. The next batch accumulates while they replicate. */
 const ENTRIES_IN_FLIGHT = 2;
-/** Read rounds under way at once: one confirmed while the next gathers. */
+/** Concurrent ReadIndex rounds: one is being confirmed while the next collects reads. */
 const READ_ROUNDS = 2;
-/** A run of apply ends after so much, so that no shard keeps the loop from the others. */
+/** Apply yields after this much work, so that one shard cannot starve the others. */
 const RUN_COMMANDS = 256;
 const RUN_MS = 2;
 
@@ -32,7 +34,7 @@ export function hostLimits(options: Options): RaftStoreLimits {
     maxWaitingBytes: options.maxUncommittedBytes,
     maxEntriesInFlight: ENTRIES_IN_FLIGHT,
     maxReadRounds: READ_ROUNDS,
-    // A leader's whole window may wait to be committed while another is applied.
+    // One full replication window can await commit while another is being applied.
     maxUnappliedBytes: 2 * options.maxInflightBytes,
     runCommands: RUN_COMMANDS,
     runMs: RUN_MS,

@@ -1,4 +1,6 @@
-/** Opens what a node has on its disk, before it meets anybody: log, store and catalogue. */
+/**
+ * Opens a node's on-disk state before it connects to peers: the WAL, store and cluster metadata.
+ */
 
 import { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import { META_GROUP } from '../../common/ids.js';
@@ -12,7 +14,7 @@ export interface LocalState {
   readonly storage: Storage;
   readonly space: NodeSpace;
   readonly meta: MetadataState;
-  /** The first groups of a cluster that this very start is to found; null: it exists. */
+  /** The initial groups to create, or null if the node is already bootstrapped. */
   readonly unborn: readonly GroupPlan[] | null;
 }
 
@@ -33,7 +35,7 @@ export async function openLocalState(assembly: Assembly): Promise<LocalState> {
   if (storage.state.descriptors.has(META_GROUP)) {
     await meta.restore(storage.state.shard(META_GROUP));
   }
-  // Who joined has none until the meta group's leader sends it.
+  // A node that joined has no metadata replica until the leader sends it a snapshot.
   if (!meta.hasLocalReplica && dataDir.identity.seeds !== undefined) {
     const { metadata } = await assembly.entrance.member(dataDir.identity);
     meta.adopt(metadata);

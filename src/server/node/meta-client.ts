@@ -1,6 +1,6 @@
 /**
- * Commands to the meta group from any node: here if this node leads it, else to the node that does;
- * asked again until somebody has answered or the time is up.
+ * Proposes commands to the metadata group from any node, forwarding them to the leader if
+ * necessary.
  */
 
 import { decodeMetaReply, encodeMetaCommand } from '../../cluster/metadata/codec.js';
@@ -27,7 +27,7 @@ export class MetaClient {
     this.#calls = calls;
   }
 
-  /** Proposes on this node; null when it does not lead (or leads no more). */
+  /** Proposes on this node. The reply is null if it is not, or stops being, the leader. */
   here(command: Uint8Array, timeoutMs: number, done: (reply: Uint8Array | null) => void): void {
     const replica = this.#host.replicas.get(META_GROUP);
     if (replica === undefined || !replica.isLeader) {
@@ -42,7 +42,11 @@ export class MetaClient {
     });
   }
 
-  /** All meta commands may be repeated safely: each says what shall be, not what to add. */
+  /**
+   * Retries until a leader replies, which is safe because metadata commands are idempotent.
+   *
+   * @throws {RkvError} `NO_LEADER` on timeout.
+   */
   async propose(command: MetaCommand, timeoutMs: number): Promise<MetaReply> {
     const bytes = encodeMetaCommand(command);
     const deadline = this.#clock.monotonic() + timeoutMs;
@@ -50,7 +54,7 @@ export class MetaClient {
       const reply = await this.#ask(bytes, timeoutMs);
       if (reply !== null) return decodeMetaReply(reply);
       if (this.#clock.monotonic() + RETRY_MS >= deadline) {
-        throw new RkvError('NO_LEADER', 'the meta group has no leader', { shard: META_GROUP });
+        throw new RkvError('NO_LEADER', 'the metadata group has no leader', { shard: META_GROUP });
       }
       await sleep(this.#clock, RETRY_MS);
     }

@@ -1,7 +1,6 @@
 /**
- * One node, put together: data directory, log, store, peers, replicas, router, doors. Each part is
- * opened when all it stands on is there, and closed in the opposite order; nothing else is decided
- * here.
+ * Wires up one node: data directory, WAL, store, transport, replicas, router and servers.
+ * Components are opened in dependency order and closed in reverse.
  */
 
 import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
@@ -47,13 +46,14 @@ import { peerServices } from './services.js';
 import type { Storage } from './storage.js';
 import type { NodeOptions, RunningNode } from './types.js';
 
-/** How long a stopping node waits for others to take over what it leads. */
+/** How long a stopping node waits for its leader transfers. */
 const HAND_OVER_MS = 1_500;
 const HAND_OVER_POLL_MS = 10;
 
 /**
- * Starts a node in this process. Rejects with an RkvError when it cannot; what had been opened by
- * then is closed again.
+ * Starts a node in this process.
+ *
+ * @throws {RkvError} If startup fails. Everything opened up to that point is closed again.
  */
 export async function startNode(
   nodeOptions: NodeOptions,
@@ -79,7 +79,7 @@ export async function startNode(
   });
   const { identity } = dataDir;
   const assembly: Assembly = {
-    // What the cluster was born with holds for whoever joined it.
+    // A node that joined inherits the cluster's immutable options.
     nodeOptions: { ...nodeOptions, options: inheritStoredOptions(options, () => false, identity) },
     logger: join?.nodeId === null ? logger.child({ node: identity.nodeId }) : logger,
     self: identity.nodeId,
@@ -180,7 +180,7 @@ interface Answering {
   readonly report: () => NodeReport;
 }
 
-/** From here on this node answers its peers, and those who want to be. */
+/** Starts handling peer RPCs and join requests. */
 function answerPeers(
   { clock, dataDir }: Assembly,
   link: PeerLink,
@@ -202,7 +202,7 @@ function answerPeers(
   );
 }
 
-/** What others are told of a door: nothing of one that is off. */
+/** The address to advertise for a listener, or null if it is disabled. */
 const advertised = (told: string | null, bound: string | null | undefined): string | null =>
   bound === null || bound === undefined ? null : (told ?? bound);
 
@@ -249,7 +249,7 @@ function createHost(
 const formerOf = ({ former = [] }: Identity): ReadonlyMap<GroupId, ReplicaId> =>
   new Map(former.map(([group, replica]) => [groupId(group), replica as ReplicaId]));
 
-/** This node in the status document. */
+/** Returns a function that builds this node's status report. */
 function ownReport(
   { self, nodeOptions, clock, environment }: Assembly,
   host: RaftStore,
@@ -279,7 +279,7 @@ function ownReport(
   });
 }
 
-/** Beside the requests: rows are checked, space is watched, the catalogue asked for, and so on. */
+/** Starts the metadata poller, scrubber and balancer. `stop` also stops the disk space monitor. */
 function startBackground(
   { nodeOptions: { options }, clock, logger }: Assembly,
   host: RaftStore,
@@ -310,7 +310,7 @@ interface Stopping {
   readonly doors: readonly { close(): Promise<void> }[];
 }
 
-/** Others take over first, callers get their answers, then log and store are closed whole. */
+/** Graceful shutdown: transfer leadership, finish client requests, then close the WAL and store. */
 async function stop({ clock, dataDir }: Assembly, parts: Stopping): Promise<void> {
   const { host } = parts;
   parts.registration.stop();

@@ -1,27 +1,27 @@
 /**
- * How many clients a node can take beside its own files. The log and LevelDB open files all the
- * time; LevelDB cannot go on when it finds no descriptor for one.
+ * Keeps client connections from exhausting file descriptors. The WAL and LevelDB open files
+ * continually, and LevelDB fails permanently if it cannot.
  */
 import { readFile } from 'node:fs/promises';
 import type { Logger } from '../../common/logging/logger.js';
 import type { Options } from '../../config/options.js';
 
 /**
- * Of log, store, peers, strangers at their port, and Node.js; LevelDB also keeps tables open in a
- * fifth of the limit.
+ * For the WAL, store, peers, pending handshakes and Node.js. LevelDB also uses up to a fifth of the
+ * limit for table files.
  */
 const OWN_FILES = 100;
-/** gRPC and Redis: each counts its own connections. */
+/** The gRPC and RESP servers each have their own connection limit. */
 const DOORS = 2;
 
-/** Files this process may have open; null where the system does not say. Node.js has raised it. */
+/** The soft limit (which Node.js raises at startup), or null if it cannot be determined. */
 async function openFileLimit(): Promise<number | null> {
   const limits = await readFile('/proc/self/limits', 'utf8').catch(() => '');
   const soft = /^Max open files +(\d+)/m.exec(limits)?.[1];
   return soft === undefined ? null : Number(soft);
 }
 
-/** The options with no more connections than there can be files; says so if that changes them. */
+/** Lowers `maxConnections` to fit the open file limit, with a warning. */
 export async function withinOpenFiles(
   options: Options,
   logger: Logger,
@@ -33,7 +33,8 @@ export async function withinOpenFiles(
   if (maxConnections >= options.maxConnections) return options;
   logger.warn(
     { openFiles, maxConnections },
-    `takes ${maxConnections} client connections a door, not ${options.maxConnections}: see ulimit -n`,
+    `limiting client connections to ${maxConnections} per server instead of ` +
+      `${options.maxConnections}; raise ulimit -n`,
   );
   return { ...options, maxConnections };
 }

@@ -1,19 +1,19 @@
 /**
- * Where peers are dialled. The catalogue knows where each node was last; when all of them have
- * moved (another network, new addresses), nobody is left to tell it. So who is not reached there is
- * looked for at the address of the `--bootstrap` list too, in turns.
+ * Chooses the address at which to dial each peer. If all nodes change address at once, there is no
+ * quorum to update the metadata, so an unreachable peer is dialed alternately at its registered
+ * address and its `--bootstrap` address.
  */
 
 import type { NodeRecord } from '../../cluster/metadata/cluster-metadata.js';
 import type { Clock } from '../../common/clock.js';
 import type { NodeId } from '../../common/ids.js';
 
-/** Time for a dial and its hello; then the other address has its turn. */
+/** Long enough for a dial and a handshake. */
 const TURN_MS = 3_000;
 
 export interface PeerAddressesParts {
   readonly clock: Pick<Clock, 'monotonic'>;
-  /** Null: none was given. */
+  /** The `--bootstrap` list, if given. */
   readonly bootstrap: ReadonlyMap<NodeId, string> | null;
   readonly connected: (node: NodeId) => boolean;
 }
@@ -28,14 +28,14 @@ export class PeerAddresses {
     this.#startedAt = parts.clock.monotonic();
   }
 
-  /** Null: it has none yet. */
+  /** Returns null if the node has not registered an address. */
   of(node: NodeId, { addresses: { peer } }: Pick<NodeRecord, 'addresses'>): string | null {
     const listed = this.#parts.bootstrap?.get(node);
     if (peer === null || listed === undefined || this.#parts.connected(node)) return peer;
     return this.#turn % 2 === 0 ? peer : listed;
   }
 
-  /** Whether somebody is looked for elsewhere since this was asked last. */
+  /** Whether any peer's dial address has rotated since the last call. */
   hasTurned(nodes: readonly Pick<NodeRecord, 'id' | 'addresses'>[]): boolean {
     const turn = this.#turn;
     if (turn === this.#told) return false;

@@ -1,6 +1,6 @@
 /**
- * Calls between nodes: forwards of callers' commands, meta commands on their way to the meta
- * leader, status, and the hosts' own errands. One table of methods, one codec each.
+ * RPCs between nodes: forwarded client commands, metadata proposals, status, and RaftStore control
+ * messages. Defines the method numbers, their encodings, the dispatcher and the client.
  */
 
 import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
@@ -58,36 +58,36 @@ const nameOf = ([group, replica]: readonly [number, number]): ReplicaRef => ({
 const namesOf = (bytes: Uint8Array): ReplicaRef[] =>
   (fromJson(bytes) as (readonly [number, number])[]).map(nameOf);
 
-/** What a node does for its peers. */
+/** Handlers for incoming peer RPCs. */
 export interface PeerServices {
   forward(forward: ForwardRequest, deadline: MonoMs, done: (answer: RouteResult) => void): void;
   digest(report: DigestReport): void;
   fence(group: number, replica: number, reason: string): void;
   snapshot(group: number, replica: number): void;
-  /** A replica of this node is no member any more. */
+  /** Notifies this node that one of its replicas has been removed from its group. */
   gone(replica: ReplicaRef): void;
-  /** Which of these are no members any more. */
+  /** Returns those of the replicas that have been removed from their groups. */
   whoIsGone(replicas: readonly ReplicaRef[]): readonly ReplicaRef[];
-  /** Up to where this node has applied those of the groups that it has. */
+  /** Returns the applied position of each of the groups that this node hosts. */
   applied(groups: readonly GroupId[]): readonly AppliedGroup[];
-  /** Leadership of a group led here to that node, if it can take it. */
+  /** Transfers leadership of a group led by this node, if the target is ready. */
   transfer(group: number, to: number): void;
   status(): unknown;
-  /** As this node knows it. */
+  /** This node's copy, which may be stale. */
   metadata(): ClusterMetadata;
-  /** Null: this node does not lead the meta group. */
+  /** Proposes a metadata command. The reply is null if this node is not the leader. */
   meta(command: Uint8Array, timeoutMs: number, done: (reply: Uint8Array | null) => void): void;
 }
 
-/** What a forward is answered with when its own answer is too large, or waits behind too many. */
+/** Fallback responses for when the real one is too large or the send queue is full. */
 const APPLIED = encodeForwardResponse({ kind: 'reply', reply: { kind: 'applied' } });
 const TOO_LARGE = encodeForwardResponse({ kind: 'refused', code: 'REPLY_TOO_LARGE' });
 const NO_ROOM = encodeForwardResponse({ kind: 'refused', code: 'OVERLOADED' });
 
-/** An answer of at most so much finds room always: calls are counted. */
+/** Responses up to this size are always sent, since the number of calls in flight is bounded. */
 const SHORT_BYTES = 256;
 
-/** Measured before it is encoded: a few small commands can ask for gigabytes. */
+/** Checks the reply's size before encoding it: a small command can request gigabytes. */
 function answerForward(kind: ForwardRequest['kind'], result: RouteResult, answer: Respond): void {
   const isWrite = kind === 'write';
   if (result.kind !== 'reply') answer(encodeForwardResponse(result));
@@ -100,7 +100,9 @@ function answerForward(kind: ForwardRequest['kind'], result: RouteResult, answer
   }
 }
 
-/** Reads the body of a call, all of it, and gives what there is to do. Null: an unknown method. */
+/**
+ * Fully decodes a call and returns the function that executes it, or null for an unknown method.
+ */
 function taskOf(
   services: PeerServices,
   clock: Clock,
@@ -164,8 +166,8 @@ function taskOf(
 }
 
 /**
- * Answers one call. A newer build beside this one may ask what this one cannot read, or does not
- * know: that stays without an answer, and the caller runs into its time limit.
+ * Handles one call. An unknown or undecodable call, perhaps from a newer build, gets no response,
+ * so the sender times out.
  */
 export function serveCall(
   services: PeerServices,
@@ -186,11 +188,11 @@ export function serveCall(
 const UNREACHABLE: RouteResult = { kind: 'unreachable' };
 const DROPPED: RouteResult = { kind: 'dropped' };
 
-/** What becomes of a forward that was sent and is not answered. */
+/** The outcome of a forwarded request that was sent but got no response. */
 export const lost = ({ kind }: ForwardRequest): RouteResult =>
   kind === 'read' ? UNREACHABLE : DROPPED;
 
-/** Null: the answer cannot be read, so nobody knows what became of the request. */
+/** Returns null if the response is undecodable, which leaves the request's outcome unknown. */
 function answerOf(body: Uint8Array): RouteResult | null {
   try {
     return decodeForwardResponse(body);
@@ -200,10 +202,10 @@ function answerOf(body: Uint8Array): RouteResult | null {
   }
 }
 
-/** The calling side. */
+/** Sends RPCs to peers. */
 export class PeerCalls implements PeerRpc {
   readonly #transport: Transport;
-  /** Callers' commands this node sent on to another one, since its start. */
+  /** Number of client commands forwarded since this node started. */
   forwarded = 0;
 
   constructor(transport: Transport) {
@@ -224,7 +226,7 @@ export class PeerCalls implements PeerRpc {
     });
   }
 
-  /** The meta leader's reply, or null: ask again, it may lead no more or be out of reach. */
+  /** Proposes a metadata command. Null means retry: the node is unreachable or not the leader. */
   async meta(to: NodeId, command: Uint8Array): Promise<Uint8Array | null> {
     const reply = await this.#transport
       .call(to, METHOD.meta, command, ERRAND_TIMEOUT_MS)
@@ -232,7 +234,7 @@ export class PeerCalls implements PeerRpc {
     return reply.length === 0 ? null : reply;
   }
 
-  /** Null: no answer, or one of a newer build. */
+  /** Returns null if there is no response or its format is unsupported. */
   metadata(to: NodeId, timeoutMs: number): Promise<ClusterMetadata | null> {
     return this.#transport
       .call(to, METHOD.metadata, NOTHING, timeoutMs)
@@ -280,7 +282,7 @@ export class PeerCalls implements PeerRpc {
     this.#ask(to, method, body, () => undefined);
   }
 
-  /** Lost errands are repeated by those who need them, on their own clock. */
+  /** Best effort: the senders of control messages retry on their own timers. */
   #ask(to: NodeId, method: number, body: Uint8Array, onAnswer: (body: Uint8Array) => void): void {
     this.#transport.call(to, method, body, ERRAND_TIMEOUT_MS).then(onAnswer, () => undefined);
   }

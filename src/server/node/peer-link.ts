@@ -1,7 +1,7 @@
 /**
- * The transport of a node: its identity in the handshake, its rules for peers, and the handler that
- * leads into the host. It is open before the host stands: what comes until then is dropped, as a
- * slow network would.
+ * Opens the node's peer transport and connects it to peer validation and the RaftStore. The
+ * transport opens first; messages that arrive before the RaftStore exists are dropped, like network
+ * loss.
  */
 
 import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
@@ -20,7 +20,7 @@ import { SPOKEN } from './versions.js';
 type Serve = (method: number, body: Uint8Array, answer: (body: Uint8Array) => void) => void;
 type Admit = (question: unknown) => Promise<unknown>;
 
-/** What is there only when the transport has long been open. */
+/** Handlers that are installed after the transport has opened. */
 interface Late {
   serve: Serve | null;
   admit: Admit | null;
@@ -29,11 +29,11 @@ interface Late {
 
 export interface PeerLink {
   readonly transport: GrpcTransport;
-  /** Peers that are connected, both ways, and since when by this node's wall clock. */
+  /** Peers connected in both directions, with the local wall-clock time of connection. */
   readonly connected: ReadonlyMap<NodeId, EpochMs>;
-  /** Called when one more peer is connected. */
+  /** Sets the listener that is called whenever a peer connects. */
   onMet(tell: () => void): void;
-  /** Calls of peers, and of those who want to be, are answered from here on. */
+  /** Starts handling peer RPCs and join requests. */
   serve(calls: Serve, strangers: Admit): void;
 }
 
@@ -48,7 +48,7 @@ export async function openPeerLink(assembly: Assembly, meta: MetadataState): Pro
   const transport = await environment.openTransport({
     self,
     listen: options.listenPeer,
-    // Behind proxies nobody may learn the way around them.
+    // Behind fault proxies, advertise nothing so that peers cannot bypass them.
     advertise: nodeOptions.dialPeers === undefined ? options.advertisePeer : '',
     identity: {
       clusterId,
@@ -118,7 +118,7 @@ function handlerOf(
       return assembly.host.onSnapshot(from, header);
     },
     onRefused(peer, reason, mutual) {
-      // That is no opinion of one node: its catalogue shows what the meta group decided.
+      // One peer is enough: its metadata reflects a committed removal.
       if (reason === 'removed-node') void leaveForGood(assembly);
       const why = refusals.judge(peer, reason, mutual);
       if (why !== null) void leaveRefused(assembly, reason, why);
@@ -133,8 +133,8 @@ async function leaveRefused(
 ): Promise<void> {
   if (reason === 'old-boot') await dataDir.markInVain().catch(() => undefined);
   failure.report(
-    new RkvError('WRONG_IDENTITY', `the other nodes refuse node ${self}: ${why}`, {
-      hint: `start it on its own data directory; if that is lost: rkv node replace ${self}`,
+    new RkvError('WRONG_IDENTITY', `the other nodes rejected node ${self}: ${why}`, {
+      hint: `start it with its original data directory; if that is lost: rkv node replace ${self}`,
     }),
   );
 }

@@ -1,19 +1,19 @@
 /**
- * Whether peers that refuse this node mean that it can never be of their cluster again. One wrong
- * peer must not end a right node, so in general a majority has to say so.
+ * Decides whether handshake rejections mean that this node must shut down. In general that takes a
+ * majority, so that one faulty peer cannot stop a healthy node.
  */
 import type { NodeId } from '../../common/ids.js';
 
-/** What peers say to a node that can never be of their cluster again. */
+/** Rejection reasons that a retry cannot fix, with their explanations. */
 const FINAL: Readonly<Record<string, string>> = {
-  'wrong-disk': 'they know this node with another disk: its data were lost or replaced',
+  'wrong-disk': 'it is registered with a different disk, so its data was lost or replaced',
   'old-boot': 'this data directory is an old copy',
 };
 
 export interface PeerRefusalsParts {
-  /** Of the cluster, as far as this node knows. */
+  /** The cluster size according to this node's metadata. */
   readonly nodes: () => number;
-  /** The cluster was founded, or joined. */
+  /** Whether this node has finished bootstrapping or joining. */
   readonly bootstrapped: () => boolean;
 }
 
@@ -30,13 +30,15 @@ export class PeerRefusals {
   }
 
   /**
-   * Why this node has to end; null: not yet. `mutual`: it finds the same of the peer.
+   * Records a rejection. Returns why this node must shut down, or null if it can keep running.
    *
-   * A single peer suffices before the birth, as a founder is not born without the word of each, and
-   * the others may have lost what this one knows. It suffices also where it has met a boot that
-   * this directory lacks: the third node may have been down at that time, and would take the copy
-   * for the original. Only where each of the two lacks a boot that the other has met, one of them
-   * has a past of its own, as a copy that was once started elsewhere: then the majority knows.
+   * A single peer is enough before bootstrap, which needs every node's consent: the others may have
+   * lost what that peer remembers. It is also enough if the peer has seen a boot that this
+   * directory lacks, because the other nodes may have been down then and would accept the stale
+   * copy.
+   *
+   * @param mutual - This node considers the peer stale too. One of the two has a diverged history
+   *   (a copy that was started elsewhere), and the majority decides which.
    */
   judge(peer: NodeId, reason: string, mutual: boolean): string | null {
     const why = FINAL[reason];

@@ -1,11 +1,11 @@
 /**
- * Which peers this node talks to (DESIGN section 6, "Identity"): members with the disk they are
- * known by, in a boot that follows the one seen last. The cluster id, the node number and the
- * protocol versions were checked by the handshake.
+ * Decides which peers to accept: members with their registered disk, whose boot history includes
+ * the last boot seen. The handshake has already checked the cluster ID, node ID and versions.
  *
- * Who was away while another was let in has a catalogue that does not tell of it. If the other
- * leads the meta group by now, nobody else can: so it is believed what it says of itself, when its
- * catalogue is the later one. An empty or copied directory has none that names its disk and is.
+ * A node that was down during a join does not know the new member. If that member now leads the
+ * metadata group, no other node can deliver the update. A peer with newer metadata is therefore
+ * trusted about its own membership. An empty or copied directory cannot have newer metadata that
+ * lists its disk.
  */
 
 import { findNode } from '../../cluster/metadata/cluster-metadata.js';
@@ -20,7 +20,7 @@ export interface PeerRulesParts {
   readonly self: NodeId;
   readonly meta: MetadataState;
   readonly dataDir: DataDir;
-  /** What this node's replica of the meta group has applied; null: it has none, or not yet. */
+  /** Applied index of the local metadata replica, or null if there is none. */
   readonly applied: () => LogIndex | null;
 }
 
@@ -31,7 +31,7 @@ export class PeerRules {
     this.#parts = parts;
   }
 
-  /** What this node says of its own standing (`Identity`). */
+  /** The metadata index sent in the handshake, or 0 if the metadata does not list this disk. */
   get metadataAt(): number {
     const { self, meta, dataDir, applied } = this.#parts;
     const own = findNode(meta.metadata, self);
@@ -41,7 +41,7 @@ export class PeerRules {
 
   readonly check = (hello: PeerHello): RefusalReason | null => {
     const { meta, dataDir, applied } = this.#parts;
-    // Numbers are never given out again: that one stays true.
+    // Node IDs are never reused, so a removal holds even if the local metadata is stale.
     if (meta.metadata.removedNodes.includes(hello.node)) return 'removed-node';
     const isNews = hello.metadataAt > (applied() ?? Number.POSITIVE_INFINITY);
     const refusal = isNews ? null : this.#refusalByMetadata(hello);
@@ -50,11 +50,11 @@ export class PeerRules {
   };
 
   /**
-   * The peer was reached where it is known to be, and has said this there. A hello alone may come
-   * from anybody: who remembered it would take the right one for an old copy from then on.
+   * Records a boot only after reaching the peer at its known address. An inbound handshake could
+   * come from a copy, and recording that boot would make the real node look stale.
    */
   onPeerUp(peer: NodeId, { bootId, bootCount: count, diskId }: PeerProcess): void {
-    // Not waited for: until it is durable a crash here merely forgets this boot.
+    // Not awaited: a crash before the write completes only forgets this boot.
     this.#parts.dataDir.recordPeerBoot(peer, { count, bootId, diskId }).catch(() => undefined);
   }
 
@@ -62,7 +62,7 @@ export class PeerRules {
     const known = findNode(this.#parts.meta.metadata, node);
     if (known === undefined) return 'unknown-node';
     if (known.lifecycle === 'lost') {
-      // The disk it comes with is a member in a moment, if it is one that was let in.
+      // A new disk may have just been admitted, so give it the retryable reason.
       return known.diskId === diskId ? 'wrong-disk' : 'unknown-node';
     }
     const disk = known.diskId ?? this.#diskAtBirth(node) ?? diskId;
@@ -70,8 +70,8 @@ export class PeerRules {
   }
 
   /**
-   * Before the first registration the disk met at this node's own birth is the one that counts.
-   * Until then nobody has promised anything, and a founder may begin again with an empty directory.
+   * Until a peer registers, its disk is the one seen at bootstrap. Before bootstrap nothing has
+   * been promised, so a peer may restart with an empty directory.
    */
   #diskAtBirth(node: NodeId): string | null {
     const { dataDir } = this.#parts;
@@ -80,10 +80,10 @@ export class PeerRules {
 }
 
 /**
- * Whether a directory was copied before the boot of its disk that was seen last: then it does not
- * name that one among its own. Its count proves nothing, since every start of the copy raises it,
- * also one that met nobody. A boot is durable in its directory before any peer hears of it, so a
- * crash never makes a right one look like a copy. Further back than a hello tells, counts decide.
+ * Whether the peer runs from a copy made before its last known boot, in which case its history
+ * lacks that boot. The count alone proves nothing, since every start of the copy increments it.
+ * Boots are persisted before peers see them, so a crash never causes a false positive. Beyond the
+ * length of the history, only the counts are compared.
  */
 function isOldCopy(hello: PeerHello, last: PeerBoot | null): boolean {
   if (last === null || last.diskId !== hello.diskId || last.bootId === hello.bootId) return false;

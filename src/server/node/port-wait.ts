@@ -1,6 +1,6 @@
 /**
- * How a node comes back when another process has got one of its ports meanwhile: it waits, for who
- * has it is mostly an outgoing connection. A first start does not, so that its user hears at once.
+ * Checks and waits for a node's listen ports. A restarting node waits for a busy port, since the
+ * holder is usually a short-lived outgoing connection. A first start fails immediately instead.
  */
 import { sleep, systemClock } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
@@ -12,19 +12,20 @@ const PAUSE_MS = 100;
 
 export interface PortWait {
   readonly options: Options;
-  /** How long at most; 0: not at all. */
+  /** Maximum time to wait. 0 disables waiting. */
   readonly waitMs: number;
   readonly logger: Logger;
 }
 
-/** As `start`, which may be repeated; rejects with PORT_TAKEN when the time is over. */
+/** Calls `start`, retrying on `PORT_TAKEN` until the wait is over. `start` must be repeatable. */
 export async function startWithPorts<T>(start: () => Promise<T>, wait: PortWait): Promise<T> {
   const { options, waitMs, logger } = wait;
   if (waitMs === 0) return start();
   const until = systemClock.monotonic() + waitMs;
   for (let tries = 0; ; tries++) {
     try {
-      // Before the log is read and peers are met; what is lost after this look, `start` tells.
+      // Fail before the expensive WAL replay. `start` reports a port that is taken after this
+      // check.
       await mustHavePorts(options);
       return await start();
     } catch (thrown) {

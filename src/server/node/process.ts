@@ -1,6 +1,6 @@
 /**
- * The process around one node: what signals, the launcher's channel and a failed node make of it.
- * `commands/serve` calls it; embedding users call `startNode` and keep their own process.
+ * Runs a node as a process: signals, the launcher's IPC channel and exit codes. Used by `rkv
+ * serve`; embedded nodes call `startNode` directly.
  */
 import { constants } from 'node:os';
 import { setFlagsFromString } from 'node:v8';
@@ -9,18 +9,18 @@ import type { Log } from '../../common/logging/logger.js';
 import type { ChildReport } from '../../config/launcher-ipc.js';
 import type { RunningNode } from './types.js';
 
-/** A stop that takes longer than this is given up: the log has all that was acknowledged. */
+/** Abandoning a slow shutdown is safe, because every acknowledged write is in the WAL. */
 const STOP_LIMIT_MS = 8000;
-/** Without its launcher a node has nobody to wait for it. */
+/** Shorter, because no launcher is left to wait for the node. */
 const ORPHAN_STOP_LIMIT_MS = 3000;
-/** A terminal's Ctrl-C reaches a process and its re-executed child, which is told again. */
+/** A re-executed child gets Ctrl-C twice: from the terminal and forwarded by its parent. */
 const SAME_SIGNAL_MS = 1000;
 const LOG_FLUSH_MS = 300;
 
 /**
- * How much a heap grows until V8 collects all of it: fourfold, as it does by itself while that is
- * cheap beside the program. Else it waits for less, and buffers count. So a node of 20 MB that took
- * values of 1 MiB collected ten times a second, for half of its CPU.
+ * Lets the heap grow fourfold between full collections. V8 otherwise lowers the factor when GC is
+ * expensive, and buffers count toward it: a node with a 20 MB heap receiving 1 MiB values collected
+ * ten times per second and spent half its CPU on it.
  */
 const HEAP_GROWTH = '--heap-growing-percent=300';
 
@@ -30,18 +30,20 @@ type End =
   | { readonly kind: 'failed'; readonly error: RkvError };
 
 /**
- * Runs a node until it is told to end, and resolves with the process's exit code: 0 for SIGTERM
- * and for the launcher's end, 128 + n for another signal, the error's code for a failed node.
- * Rejects when the node does not start; the launcher has then been told why.
+ * Runs a node until it is stopped or fails. If it cannot start, reports that to the launcher and
+ * rejects.
+ *
+ * @returns The exit code: 0 for SIGTERM or launcher exit, 128 + n for another signal, or the
+ *   error's exit code if the node failed.
  */
 export async function runNodeProcess(start: () => Promise<RunningNode>, log: Log): Promise<number> {
-  // what log and store create is for the owner only
+  // WAL and store files are accessible to the owner only.
   process.umask(0o077);
   setFlagsFromString(HEAP_GROWTH);
   const end = watchForEnd();
   let node: RunningNode;
   let starting = true;
-  // asked when the end comes: once the node is up, ending it is the business of `finish`
+  // Once the node is up, `shutDown` handles the exit instead.
   const cutShort = end.then((how) =>
     starting ? leaveWhileStarting(how) : new Promise<never>(() => undefined),
   );
@@ -63,7 +65,7 @@ export async function runNodeProcess(start: () => Promise<RunningNode>, log: Log
   return code;
 }
 
-/** A start that is cut short is a crash, and a crash is safe; nothing is worth waiting for. */
+/** Exiting during startup is equivalent to a crash, which is safe. */
 function leaveWhileStarting(end: End): never {
   process.exit(end.kind === 'signal' ? exitCodeOf(end.signal) : 0);
 }
@@ -77,7 +79,7 @@ async function finish(node: RunningNode, end: End, log: Log): Promise<number> {
       return end.error.exitCode;
     }
     case 'orphaned':
-      log.logger.warn({}, 'the launcher is gone: stopping');
+      log.logger.warn({}, 'the launcher has exited; stopping');
       await stopWithin(node, ORPHAN_STOP_LIMIT_MS, log);
       return 0;
     case 'signal':
@@ -87,15 +89,15 @@ async function finish(node: RunningNode, end: End, log: Log): Promise<number> {
   }
 }
 
-/** A failing stop must not turn into a process that never ends. */
+/** A failed or hanging shutdown must not keep the process alive. */
 async function stopWithin(node: RunningNode, limitMs: number, log: Log): Promise<void> {
   let timer: NodeJS.Timeout | undefined;
-  const limit = new Promise<'late'>((resolve) => {
-    timer = setTimeout(() => resolve('late'), limitMs);
+  const limit = new Promise<'timeout'>((resolve) => {
+    timer = setTimeout(() => resolve('timeout'), limitMs);
   });
   const outcome = await Promise.race([node.stop().then(() => 'stopped', toRkvError), limit]);
   clearTimeout(timer);
-  if (outcome === 'late') log.logger.warn({ limitMs }, 'the node did not stop in time');
+  if (outcome === 'timeout') log.logger.warn({ limitMs }, 'the node did not stop in time');
   if (outcome instanceof RkvError) {
     log.logger.error({ code: outcome.code }, `stopping failed: ${outcome.message}`);
   }
@@ -104,7 +106,7 @@ async function stopWithin(node: RunningNode, limitMs: number, log: Log): Promise
 const exitCodeOf = (signal: 'SIGTERM' | 'SIGINT' | 'SIGHUP'): number =>
   signal === 'SIGTERM' ? 0 : 128 + constants.signals[signal];
 
-/** Resolves at the first reason to end; a second signal, a while later, ends at once. */
+/** Resolves on the first signal or launcher disconnect. A later second signal exits immediately. */
 function watchForEnd(): Promise<End> {
   return new Promise((resolve) => {
     let first: number | null = null;
@@ -129,13 +131,12 @@ const describe = (error: RkvError): { code: RkvError['code']; message: string } 
   message: error.message,
 });
 
-/** Doors that are open. */
 function shown(node: RunningNode): Record<string, string> {
   const open = Object.entries(node.addresses).filter(([, address]) => address !== null);
   return Object.fromEntries(open) as Record<string, string>;
 }
 
-/** To the launcher, if there is one; a channel that just broke is no error here. */
+/** Does nothing if there is no launcher or its channel has closed. */
 function report(message: ChildReport): Promise<void> {
   if (process.send === undefined || !process.connected) return Promise.resolve();
   return new Promise((resolve) => {

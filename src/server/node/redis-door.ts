@@ -1,4 +1,4 @@
-/** The Redis door of a node: what it knows of this node and the cluster, and where it listens. */
+/** Configures the node's RESP server and gives it a view of the node and the cluster. */
 
 import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import type { Router, RouterDeps } from '../../cluster/router/types.js';
@@ -28,7 +28,7 @@ export interface RedisDoorParts {
   readonly routing: RouterDeps;
   readonly admin: Admin;
   readonly gate: Gate;
-  /** Peers with a connection, and since when. */
+  /** Connected peers, with the time of connection. */
   readonly connected: ReadonlyMap<NodeId, EpochMs>;
 }
 
@@ -96,7 +96,7 @@ function doorNode(parts: RedisDoorParts): DoorNode {
   };
 }
 
-/** Null: both listeners are off. */
+/** Returns null if both Redis listeners are disabled. */
 export async function openRedisDoor(
   parts: RedisDoorParts,
   open: (options: RespDoorOptions) => Promise<RespDoor>,

@@ -1,6 +1,7 @@
 /**
- * This node in the catalogue: its disk, addresses and labels, told until the meta group shows them.
- * By the same clock the shards led here are reported, and by the meta group's leader who is silent.
+ * Periodically updates the cluster metadata with this node's disk, addresses and labels, and the
+ * state of the shards it leads. On the metadata leader, it also reports unreachable nodes and
+ * raises the cluster version.
  */
 
 import { findNode, type NodeInfo } from '../../cluster/metadata/cluster-metadata.js';
@@ -15,9 +16,9 @@ import { REPORT_TIMEOUT_MS, type ShardReportParts, ShardReports } from './shard-
 import { SPOKEN } from './versions.js';
 
 const EVERY_MS = 1_000;
-/** More than a restart takes: who is silent for longer gets no new replicas. */
+/** Longer than a restart takes. Unreachable nodes get no new replicas. */
 const SILENT_MS = 10_000;
-/** A node whose start is not over asks more often: nobody can reach its doors before. */
+/** Retry quickly until registered, because clients cannot discover the node before that. */
 const FIRST_MS = 50;
 
 export type RegistrationParts = FollowerParts & ShardReportParts;
@@ -27,7 +28,7 @@ export class Registration {
   readonly #follower: MetadataFollower;
   readonly #reports: ShardReports;
   #addresses = NO_ADDRESSES;
-  /** The data directory is durably marked with it. */
+  /** The cluster version recorded in the data directory. */
   #version: number;
   #timer: Timer | null = null;
   #stopped = false;
@@ -73,7 +74,6 @@ export class Registration {
     await this.#markVersion();
     const registered = await this.#register();
     if (registered) await this.#reports.report();
-    // By the one node whose word counts: it leads the group that keeps the catalogue.
     if (this.#parts.host.replicas.get(META_GROUP)?.isLeader === true) {
       await this.#reportSilent();
       await this.#raiseVersion();
@@ -86,8 +86,8 @@ export class Registration {
   }
 
   /**
-   * The cluster is raised when all nodes tell that they have done this. It is tried again every
-   * round: a full disk holds up the next version, and nothing else.
+   * Records the next cluster version in the data directory. The cluster upgrades once all nodes
+   * have done so. Failures are retried each round, so a full disk only delays the upgrade.
    */
   async #markVersion(): Promise<void> {
     const { assembly, meta } = this.#parts;
@@ -101,7 +101,7 @@ export class Registration {
     );
   }
 
-  /** True when the catalogue shows this node as it is. */
+  /** Returns whether this node's record is up to date. */
   async #register(): Promise<boolean> {
     const { assembly, meta, metaClient } = this.#parts;
     const facts = this.#facts();
@@ -128,7 +128,10 @@ export class Registration {
       .catch(() => null);
   }
 
-  /** After the last node of an upgrade: only now may anybody propose what the old build did not. */
+  /**
+   * Completes a rolling upgrade. Only then may nodes propose entries that the old build cannot
+   * read.
+   */
   async #raiseVersion(): Promise<void> {
     const { meta, metaClient } = this.#parts;
     const version = nextVersion(meta.metadata);

@@ -1,4 +1,4 @@
-/** The release this build is, as in package.json. */
+/** This build's release version, from package.json. */
 import { readFileSync } from 'node:fs';
 
 const here = import.meta.url;
@@ -12,7 +12,7 @@ function readRelease(): string {
       const { name, version } = JSON.parse(text) as { name?: string; version?: string };
       if (name === 'rkv' && version !== undefined) return version;
     } catch {
-      // Not at this depth: the other one is tried.
+      // Try the next candidate.
     }
   }
   return 'unknown';

@@ -2,13 +2,14 @@
 import { RkvError } from '../../common/errors.js';
 import type { Assembly } from './assembly.js';
 
+/** Shuts down a node that the cluster has removed, and marks its data directory as unusable. */
 export async function leaveForGood({ self, dataDir, failure }: Assembly): Promise<void> {
-  // A write that fails now only means that the next start is told again.
+  // If this write fails, the next start learns of the removal from its peers.
   await dataDir.markRemoved().catch(() => undefined);
   const cluster = dataDir.identity.clusterId;
   failure.report(
     new RkvError('WRONG_IDENTITY', `node ${self} was removed from cluster ${cluster}`, {
-      hint: 'its data directory can be deleted; a new one may join under a new id',
+      hint: 'its data directory can be deleted; an empty one can join under a new ID',
     }),
   );
 }

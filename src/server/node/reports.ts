@@ -1,6 +1,6 @@
 /**
- * Status: what each node says of itself and its replicas, and the one document made of all their
- * reports. Who does not answer is down.
+ * Per-node status reports and their aggregation into the cluster status. A node without a report is
+ * shown as down.
  */
 
 import { findMerge } from '../../cluster/jobs/merges.js';
@@ -31,7 +31,7 @@ export interface ProgressReport {
   readonly state: 'probe' | 'replicate' | 'snapshot';
   readonly match: number;
   readonly digest: { readonly index: number; readonly value: string } | null;
-  /** Of the snapshot on its way to it. */
+  /** Bytes of the current snapshot sent to this replica. */
   readonly sentBytes: number;
 }
 
@@ -47,21 +47,23 @@ export interface GroupReport {
   readonly bytes: number;
   readonly readsPerSecond: number;
   readonly writesPerSecond: number;
-  /** See `Heat.halves`. */
+  /**
+   * The bucket boundary that best halves the load, and the lighter half's fraction. Leaders only.
+   */
   readonly halves: { readonly at: number; readonly part: number } | null;
-  /** Of the requests that this node took. */
+  /** Based on the requests that this node served. */
   readonly hottest: readonly HotKey[];
   readonly members: readonly ShardMember[];
   readonly rangeEpoch: number;
   readonly membersEpoch: number;
-  /** The leader's view of everybody; empty elsewhere. */
+  /** Replication progress of every member. Empty on followers. */
   readonly progress: readonly ProgressReport[];
 }
 
 export interface NodeReport {
   readonly node: Omit<NodeStatus, 'leaders' | 'replicas' | 'state'>;
   readonly groups: readonly GroupReport[];
-  /** What it may still store; null: there is no disk. */
+  /** Remaining disk capacity, or null for the memory engine. */
   readonly roomBytes: number | null;
 }
 
@@ -71,10 +73,10 @@ interface Sample {
   readonly writes: number;
 }
 
-/** Requests a second, from two samples at least a second apart. */
+/** Computes requests per second from counter samples taken at least a second apart. */
 class Rates {
   readonly #clock: Clock;
-  /** One that comes back to this node counts anew. */
+  /** Keyed by object, so a shard that returns to this node starts from zero. */
   readonly #samples = new WeakMap<Replica, [Sample, Sample]>();
 
   constructor(clock: Clock) {
@@ -157,7 +159,7 @@ const slotsOf = (first: number, last: number): readonly [number, number] => [
   (last + 1) * SLOTS_PER_BUCKET - 1,
 ];
 
-/** What its leader works towards; it serves all the while, unless it is frozen. */
+/** The change in progress. The shard keeps serving during all of them except `frozen`. */
 function workOn(
   metadata: ClusterMetadata,
   { id, pendingSplit, desired, mergeState }: ShardRecord,
@@ -168,7 +170,7 @@ function workOn(
   return desired === null ? 'serving' : 'moving';
 }
 
-/** All that is known of a group, from whoever answered. */
+/** Combines the available reports on one group. */
 function groupStatus(
   id: number,
   slots: readonly [number, number],

@@ -1,4 +1,4 @@
-/** The router's ports, from the catalogue, the known leaders and this node's replicas. */
+/** Implements `RouterDeps` from the cluster metadata, the known leaders and the local replicas. */
 
 import type { ClusterMetadata, ShardReport } from '../../cluster/metadata/cluster-metadata.js';
 import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
@@ -26,7 +26,7 @@ interface Table {
   readonly firstBuckets: readonly number[];
 }
 
-/** Bucket by bucket the larger range epoch wins; of equals the first. */
+/** For each bucket, the highest range epoch wins. Ties go to the first shard. */
 function tableOf(shards: readonly ShardReport[]): Table {
   const places: (ShardRoute | null)[] = new Array(BUCKETS).fill(null);
   for (const { id, range, rangeEpoch, members } of shards) {
@@ -47,13 +47,13 @@ function tableOf(shards: readonly ShardReport[]): Table {
   return { places, firstBuckets };
 }
 
-/** A replica as the router meets it. */
+/** Adapts a replica to the router's interface. */
 const localShard = (replica: Replica, { duties }: RaftStore): LocalShard => ({
   get isLeader() {
     return replica.isLeader && !replica.quarantined && !replica.stopped;
   },
   get readable() {
-    // While the disk hangs nothing new is applied here.
+    // Nothing is applied while the disk is stalled.
     return (
       !duties.diskHangs && !replica.quarantined && !replica.stopped && replica.machine !== null
     );
@@ -69,7 +69,7 @@ export function createRouting(parts: RoutingParts): RouterDeps {
   const tell = (): void => {
     for (const listener of listeners) listener();
   };
-  // A split or merge that was applied here counts before the catalogue has heard of it.
+  // Locally applied splits and merges take effect before the metadata reflects them.
   let news: readonly ShardReport[] = [];
   const rebuild = ({ shards, merged }: ClusterMetadata): void => {
     const known = (id: number): number => shards.find((one) => one.id === id)?.rangeEpoch ?? 0;
@@ -105,7 +105,7 @@ export function createRouting(parts: RoutingParts): RouterDeps {
     clusterNow: () => host.clusterClock.now(),
     after: (ms, run) => void clock.after(ms, run),
     defer: (run) => clock.defer(run),
-    // Before the time of day is known no request can be stamped: it waits.
+    // Request IDs contain a timestamp, so requests wait until the cluster time is known.
     route: (bucket) => (host.clusterClock.trusted ? (table.places[bucket] ?? null) : null),
     firstBuckets: () => table.firstBuckets,
     leader: (group) => host.leaders.get(group),

@@ -1,6 +1,6 @@
 /**
- * Stored rows against their digests, in the background and rate-limited: once after the start, then
- * again and again with a rest between. What does not fit fences the replica.
+ * Verifies stored records against their digests in the background, at a limited rate: shortly after
+ * startup, and then periodically. A mismatch quarantines the replica.
  */
 import type { Clock } from '../../common/clock.js';
 import type { GroupId } from '../../common/ids.js';
@@ -38,7 +38,7 @@ export function startScrubber(parts: ScrubberParts): { stop(): void } {
   };
 }
 
-/** What is found wrong comes back through the store's own `onCorrupt`, which fences. */
+/** The store reports mismatches through its `onCorrupt` hook, which quarantines the replica. */
 async function scrub(parts: ScrubberParts, group: GroupId, stopped: () => boolean): Promise<void> {
   const { state, logger, bytesPerSecond } = parts;
   try {
@@ -48,7 +48,7 @@ async function scrub(parts: ScrubberParts, group: GroupId, stopped: () => boolea
       'scrubbed',
     );
   } catch (error) {
-    // A replica that is dropped or replaced meanwhile has nothing to scrub.
+    // The replica may have been removed or replaced during the scrub.
     logger.debug({ group, error: String(error) }, 'scrub ended early');
   }
 }

@@ -1,4 +1,4 @@
-/** `rkv serve` below its flags: options from all sources, then a node in this process. */
+/** Implements `rkv serve`: resolves options from flags, environment and file, then runs a node. */
 
 import { RkvError } from '../../common/errors.js';
 import { type NodeId, nodeId } from '../../common/ids.js';
@@ -31,16 +31,16 @@ export interface ServeRequest {
   readonly bootstrap: string | undefined;
   readonly join: string | undefined;
   readonly joinTimeoutMs?: number | undefined;
-  /** How long to wait for ports that are taken; default: not at all. */
+  /** How long to wait for ports that are in use. Defaults to 0. */
   readonly portTimeoutMs?: number | undefined;
   readonly labels: readonly string[];
-  /** Takes faults of disk and clock from the launcher: for tests of a cluster on one machine. */
+  /** Accept disk and clock faults from the launcher, for testing local clusters. */
   readonly injectFaults?: boolean;
-  /** '2=host:port,…': where to dial peers instead of where they say. */
+  /** Overrides the peers' advertised addresses, as `2=host:port,...`. */
   readonly dialPeers?: string | undefined;
 }
 
-/** Keys of a server file that are no options. */
+/** Keys of a server config file that are not in the option table. */
 export const SERVER_FILE_KEYS = ['labels', 'bootstrap', 'join'];
 
 /** Resolves with the exit code of the process; rejects when the node does not start. */
@@ -50,12 +50,12 @@ export async function serve(request: ServeRequest): Promise<number> {
   const log = createLog({
     level: options.logLevel,
     format: options.logFormat,
-    // Who is given an id does not know it yet.
+    // A joining node does not know its assigned ID yet.
     fields: nodeOptions.join?.nodeId === null ? {} : { node: options.nodeId },
   });
   warn(log.logger);
   if (nodeOptions.faults !== undefined) {
-    log.logger.warn({}, 'this node takes injected faults of its disk and clock');
+    log.logger.warn({}, 'disk and clock fault injection is enabled on this node');
     takeOrders(nodeOptions.faults, nodeOptions.dialPeers ?? new Map());
   }
   return runNodeProcess(async () => {
@@ -69,7 +69,7 @@ export async function serve(request: ServeRequest): Promise<number> {
 
 export interface ResolvedServe {
   readonly nodeOptions: NodeOptions;
-  /** Tells what was given but has no effect. */
+  /** Logs warnings, mostly about settings that have no effect. */
   readonly warn: (logger: Logger) => void;
 }
 
@@ -139,7 +139,9 @@ function membership(
   };
 }
 
-/** Throws USAGE when somebody beyond this machine could reach a node that can be made to fail. */
+/**
+ * @throws {RkvError} `USAGE` if fault injection is enabled on a node that listens beyond loopback.
+ */
 function faultsAsked(
   { injectFaults, dialPeers }: ServeRequest,
   options: Options,
@@ -151,19 +153,23 @@ function faultsAsked(
   };
 }
 
-/** Of a cluster of one there is nobody to dial yet. */
+/** The list is empty for a single-node cluster. */
 const waysTo = (peers: string): Map<NodeId, string> =>
   peers === '' ? new Map() : parseBootstrap(peers, '--dial-peers');
 
 function mustBeFounder({ options, bootstrap, join }: NodeOptions): void {
   if (bootstrap !== null && join !== null) {
-    throw new RkvError('USAGE', '--bootstrap founds a cluster, --join enters one: not both');
+    throw new RkvError(
+      'USAGE',
+      'use --bootstrap to create a cluster or --join to join one, not both',
+    );
   }
   const ids: readonly number[] | null = bootstrap === null ? null : [...bootstrap.keys()];
   if (ids === null || ids.includes(options.nodeId)) return;
   throw new RkvError(
     'USAGE',
-    `node ${options.nodeId} is not in the bootstrap list (${ids.join(', ')}): each founder must be`,
+    `node ${options.nodeId} is not in the bootstrap list (${ids.join(', ')}); add it or ` +
+      'change --node-id',
   );
 }
 
@@ -171,10 +177,17 @@ function warnings(logger: Logger, loaded: LoadedOptions, bootstrapIgnored: boole
   const { options, origins } = loaded;
   const named = (name: keyof Options): boolean => origins[name] !== 'default';
   if (bootstrapIgnored) {
-    logger.info({}, 'the data directory has an identity: the bootstrap list founds no cluster');
+    logger.info(
+      {},
+      'the data directory is already initialized, so the bootstrap list does not create a new ' +
+        'cluster',
+    );
   }
   if (named('listenHttp')) {
-    logger.warn({ option: 'listenHttp' }, 'this door is not in this version of rkv');
+    logger.warn(
+      { option: 'listenHttp' },
+      'the HTTP server is not available in this version of rkv',
+    );
   }
   const pool = process.env.UV_THREADPOOL_SIZE;
   if (named('threadPoolSize') && pool !== String(options.threadPoolSize)) {
@@ -185,7 +198,10 @@ function warnings(logger: Logger, loaded: LoadedOptions, bootstrapIgnored: boole
   }
   const young = `--max-semi-space-size=${options.semiSpaceMb}`;
   if (named('semiSpaceMb') && !process.execArgv.includes(young)) {
-    logger.warn({ option: 'semiSpaceMb' }, `start node with ${young}: only the launcher does it`);
+    logger.warn(
+      { option: 'semiSpaceMb' },
+      `pass ${young} to Node.js: only the launcher applies this option automatically`,
+    );
   }
   if (options.engine === 'memory') {
     logger.warn({}, 'log and state are in memory: a restarted node must rejoin as a new member');

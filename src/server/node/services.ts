@@ -1,4 +1,4 @@
-/** What this node does when a peer calls: see `peer-calls.ts` for the table. */
+/** Handlers for the peer RPCs defined in peer-rpc.ts. */
 
 import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
 import { specByCode } from '../../common/commands/table.js';
@@ -12,7 +12,7 @@ export interface ServiceParts {
   readonly metaClient: MetaClient;
   readonly status: () => unknown;
   readonly metadata: () => ClusterMetadata;
-  /** To another node. */
+  /** Forwards a request to another node. */
   readonly forward: PeerCalls['forward'];
   readonly now: () => MonoMs;
 }

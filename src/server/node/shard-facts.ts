@@ -2,6 +2,7 @@
 import type { ShardReport } from '../../cluster/metadata/cluster-metadata.js';
 import type { Descriptor } from '../../common/shard/descriptor.js';
 
+/** Converts a local replica's descriptor to the form stored in the cluster metadata. */
 export const factsOf = (descriptor: Descriptor): ShardReport => ({
   id: descriptor.shard,
   range: descriptor.range,
@@ -11,8 +12,8 @@ export const factsOf = (descriptor: Descriptor): ShardReport => ({
   members: descriptor.members.map(({ replica, node, role }) => ({
     replica,
     node,
-    // Who leaves the voters by a joint change counts as gone from them: a wish made of these
-    // places, before the change is over, must not bring it back as one voter too many.
+    // Report an outgoing voter of a joint configuration as a learner. Otherwise a desired placement
+    // derived from this report would add it back as an extra voter.
     role: role ?? 'learner',
   })),
   mergeState: descriptor.pact,

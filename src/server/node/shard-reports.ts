@@ -1,6 +1,6 @@
 /**
- * What the shards led here have decided, told to the meta group until the catalogue shows it; and
- * what their leaders ask it to decide.
+ * Reports the state of the shards that this node leads to the metadata group, and forwards their
+ * requests to commit or abort a merge.
  */
 
 import { findShard } from '../../cluster/metadata/cluster-metadata.js';
@@ -42,12 +42,12 @@ export class ShardReports {
     this.#stopped = true;
   }
 
-  /** All that the catalogue does not show yet. */
+  /** Reports every shard whose metadata record is out of date. */
   async report(): Promise<void> {
     const { host, meta } = this.#parts;
     for (const [group, replica] of host.replicas) {
       if (group === META_GROUP || !replica.isLeader || replica.machine === null) continue;
-      // Of a shard that is part of another by now nobody wants to hear.
+      // Skip shards that have been merged away.
       const isOver = meta.metadata.merged.some(({ shard }) => shard === group);
       const facts = factsOf(replica.descriptor);
       if (isOver || reflectsReport(findShard(meta.metadata, group), facts)) continue;
@@ -55,7 +55,6 @@ export class ShardReports {
     }
   }
 
-  /** The leaders of two shards that merge have the outcome decided. */
   async #decideMerge(request: DecisionRequest): Promise<void> {
     const { attempt } = request;
     const command =
@@ -70,12 +69,15 @@ export class ShardReports {
     await this.#parts.metaClient.propose(command, REPORT_TIMEOUT_MS).catch(() => null);
   }
 
-  /** A job goes on when the catalogue shows what was done. */
+  /** Report immediately, because the job waits for the metadata to show the change. */
   async #onPlaced(shard: Descriptor): Promise<void> {
     if (shard.shard !== META_GROUP && !this.#stopped) await this.#reportShard(shard);
   }
 
-  /** Callers on other nodes wait for the catalogue to show both; no bucket is ever without one. */
+  /**
+   * Other nodes need both reports for routing. The child goes first, so every bucket keeps an
+   * owner.
+   */
   async #onSplit({ parent, child, isLeader }: SplitEvent): Promise<void> {
     if (!isLeader || this.#stopped) return;
     await this.#reportShard(child);

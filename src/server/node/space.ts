@@ -1,20 +1,22 @@
 /**
- * Free disk space, watched: low, and this node takes no more data; critical, and it acknowledges no
- * appends (DESIGN section 5, "A full disk is no failure"). On a full disk a start frees the ballast
- * to have room to work in; a node that is up writes it again.
+ * Monitors free disk space. When it is low the node accepts no new data, and when it is critical
+ * the node stops acknowledging appends. A start on a full disk deletes the ballast file to get
+ * working space, and restores it once the node is up.
  */
 import type { NodeStatus } from '../../common/status.js';
 import { watchSpace } from '../../storage/wal/space.js';
 import type { Assembly } from './assembly.js';
 
 export interface NodeSpace {
-  /** The node is up: the ballast may be written again. */
+  /** Call when startup is complete. Restores the ballast. */
   onReady(): void;
-  /** What the node may still store before it comes to the reserve; null: there is no disk. */
+  /** Free bytes above the reserve, or null for the memory engine. */
   roomBytes(): number | null;
-  /** See SpaceWatch. */
+  /**
+   * Bytes that can be written before space is critical. Work that `shrinks` the data may use more.
+   */
   spareBytes(shrinks: boolean): Promise<number>;
-  /** For the status document; empty: there is enough. */
+  /** The status field for low disk space. Empty if there is enough. */
   shortage(): Pick<NodeStatus, 'nearlyFull'>;
   stop(): void;
 }
@@ -39,7 +41,7 @@ export async function watchNodeSpace(assembly: Assembly): Promise<NodeSpace> {
     disk: environment.space,
     logger: (line) => logger.warn({ part: 'space' }, line),
     onChange(level) {
-      logger.warn({ level, reserve: options.diskReserveBytes }, 'disk space');
+      logger.warn({ level, reserve: options.diskReserveBytes }, 'disk space level changed');
       assembly.host?.duties.setSpace(level);
     },
   });
@@ -47,9 +49,9 @@ export async function watchNodeSpace(assembly: Assembly): Promise<NodeSpace> {
   return {
     onReady() {
       assembly.host?.duties.setSpace(space.level);
-      // Without room for it later looks try again.
+      // If there is no space now, later checks retry.
       space.holdBallast().catch((error: unknown) => {
-        logger.warn({ part: 'space', error: String(error) }, 'no ballast written');
+        logger.warn({ part: 'space', error: String(error) }, 'could not write the ballast file');
       });
     },
     roomBytes: () => Math.max(0, space.freeBytes - options.diskReserveBytes),

@@ -1,4 +1,4 @@
-/** Log and store of a node: opened together, compared with each other, closed in order. */
+/** Opens a node's WAL and store, checks them against each other, and closes them in order. */
 import { join } from 'node:path';
 import type { Clock } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
@@ -16,7 +16,7 @@ import { openMemoryLog } from '../../storage/wal/memory-log.js';
 import { SPARE_NAME } from '../../storage/wal/segment.js';
 import type { Environment } from './environment.js';
 
-/** As far as the system's randomness goes. */
+/** The largest range that `crypto.randomInt` supports. */
 const MAX_SEED = 2 ** 48 - 1;
 
 export interface StorageRequest {
@@ -28,7 +28,9 @@ export interface StorageRequest {
   readonly environment: Environment;
   readonly logger: Logger;
   readonly hooks: NodeStateHooks;
-  /** The node's first groups are not all made yet: a log without a store is a start that died. */
+  /**
+   * Bootstrap is incomplete, so a WAL without a store means an interrupted start, not data loss.
+   */
   readonly newborn: boolean;
   readonly onFatal: (error: unknown) => void;
 }
@@ -40,12 +42,13 @@ export interface Storage {
 }
 
 /**
- * Rejects with IN_USE when another process has the store, else with the log's or the store's own
- * errors; `toNodeError` names them. Nothing is left open then.
+ * Opens the store and the WAL. Nothing stays open on failure.
+ *
+ * @throws `IN_USE` if another process has the store, or a WAL or store error (see `toNodeError`).
  */
 export async function openStorage(request: StorageRequest): Promise<Storage> {
-  // Opening a log cuts it, and the data directory's LOCK does not see into other containers. The
-  // store's lock is the kernel's: whoever has it may touch the log.
+  // Open the store first. Opening the WAL can truncate it, and only the store's kernel lock
+  // excludes processes in other containers.
   const store = await openStore(request);
   let log: Log | null = null;
   let state: OpenedNodeState | null = null;
@@ -58,7 +61,7 @@ export async function openStorage(request: StorageRequest): Promise<Storage> {
     await closeAll(log, state, store).catch(() => undefined);
     throw thrown;
   }
-  // Pieces that no descriptor lists are deleted behind the start, in slices.
+  // Delete data that no descriptor references, incrementally in the background.
   state.sweep().catch(request.onFatal);
   const parts = { log, state };
   return { ...parts, close: () => closeAll(parts.log, parts.state, store) };
@@ -68,7 +71,7 @@ interface Closable {
   close(): Promise<void>;
 }
 
-/** One after the other; one that fails to close keeps no other open. Rejects with its error. */
+/** Closes all components in order, even if some fail. Rejects with the first error. */
 async function closeAll(...parts: readonly (Closable | null)[]): Promise<void> {
   const failures: unknown[] = [];
   for (const part of parts) await part?.close().catch((error) => void failures.push(error));
@@ -90,8 +93,8 @@ async function openStore(request: StorageRequest): Promise<OrderedStore> {
 }
 
 /**
- * The log's next segment, which never holds anything. Nobody else writes it: the store had its lock
- * when it found no room. False: there is none.
+ * Deletes the WAL's preallocated, empty segment and returns whether there was one. No other process
+ * is using it, since the store had acquired its lock before it ran out of space.
  */
 async function deleteSpare({ dir, environment: { files } }: StorageRequest): Promise<boolean> {
   const deleted = files.unlink(join(dir, 'wal', SPARE_NAME));
@@ -117,7 +120,7 @@ async function openState(store: OrderedStore, request: StorageRequest): Promise<
   if (!state.lostBatch) return state;
   await state.close();
   const lost = state.damage ?? 'the store has lost a synced batch';
-  throw new RkvError('CORRUPT', `${lost}: this state is not used`, {
+  throw new RkvError('CORRUPT', `${lost}, so the node cannot start from this data`, {
     hint: `if other nodes have its shards: rkv node replace ${request.nodeId}`,
   });
 }
@@ -142,12 +145,11 @@ function openLog(request: StorageRequest): Promise<Log> {
 }
 
 /**
- * The store may lag behind the log, never lead it: what it has applied and the log does not hold
- * was acknowledged once and is lost (DESIGN section 5, "Log and store are compared at start"). A
- * snapshot whose record is durable in the log is finished first.
+ * Completes interrupted removals and snapshot installs, then checks that the store is not ahead of
+ * the WAL. If it is, the WAL has lost acknowledged entries.
  */
 async function compare(log: Log, state: NodeState, request: StorageRequest): Promise<void> {
-  // A removal that a crash cut short: the tombstone is there, the data are still, too.
+  // A crash during replica removal can leave data behind its tombstone.
   for (const [group, buried] of log.restored.tombstones) {
     const replica = state.descriptors.get(group)?.replica;
     if (replica !== undefined && replica <= buried) state.drop(group);
@@ -164,19 +166,20 @@ async function compare(log: Log, state: NodeState, request: StorageRequest): Pro
     } as const;
     log.write([done], false, () => undefined);
   }
-  // An empty replica has no rows; one whose log has begun had some.
+  // An uninitialized replica has no records, but one whose log starts above index 0 must have some.
   const begun = [...log.restored.groups.values()].some(({ floor }) => floor.index > 0);
   if (!request.newborn && state.descriptors.size === 0 && begun) {
     const db = join(request.dir, 'db');
     throw new RkvError(
       'CORRUPT',
-      `the store in ${db} is empty, but the log holds replicas: it is lost`,
+      `the store in ${db} is empty, but the WAL holds replicas: the store was lost, so ` +
+        'replace this node',
     );
   }
   for (const [group, descriptor] of state.descriptors) {
     const held = log.restored.groups.get(group);
     const end = held === undefined ? 0 : (held.entries.at(-1)?.index ?? held.floor.index);
-    // Until all first groups are made, a start begins their logs again.
+    // An interrupted bootstrap recreates the missing logs.
     if (held === undefined && request.newborn) continue;
     if (descriptor.applied.index > end) throw logLost(group, end, descriptor.applied.index);
   }

@@ -1,4 +1,4 @@
-/** What `startNode` takes and gives; `commands/serve` and embedding users meet it. */
+/** The options and result of `startNode`. */
 
 import type { RkvError } from '../../common/errors.js';
 import type { NodeId } from '../../common/ids.js';
@@ -7,41 +7,56 @@ import type { ImmutableOptions, Options } from '../../config/options.js';
 import type { FaultBoard } from './faults/board.js';
 
 export interface NodeOptions {
-  /** Every row of the option table, resolved. */
+  /** The resolved value of every option. */
   readonly options: Options;
-  /** First start of a cluster of several: every node's peer address. Null: a cluster of one. */
+  /** Peer addresses of all bootstrap nodes, or null for a single-node cluster. */
   readonly bootstrap: ReadonlyMap<NodeId, string> | null;
-  /** A running cluster to belong to, unless the directory belongs to one already. */
+  /** A running cluster to join, unless the data directory already belongs to one. */
   readonly join: JoinOptions | null;
   readonly labels: Readonly<Record<string, string>>;
   /**
-   * Where to dial these peers, whatever the catalogue says: the proxies of a local cluster. The
-   * launcher adds to it, each time before the catalogue shows the new peer.
+   * Overrides peer addresses with a local cluster's fault proxies. The launcher adds each new peer
+   * before it appears in the metadata.
    */
   readonly dialPeers?: Map<NodeId, string>;
-  /** Disk and clock are met through it. Absent: they are met directly, no fault is possible. */
+  /** Injects disk and clock faults. If absent, no wrappers are installed. */
   readonly faults?: FaultBoard;
 }
 
 export interface JoinOptions {
-  /** Peer doors of members; a name may stand for several addresses. */
+  /** Peer addresses of members. A host name may resolve to several addresses. */
   readonly addresses: readonly string[];
   readonly timeoutMs: number;
-  /** Null: the id that the cluster gives. */
+  /** Null lets the cluster assign the ID. */
   readonly nodeId: NodeId | null;
-  /** Hard options somebody named: the cluster must have been born with them. */
+  /** Immutable options that were set explicitly. They must match the cluster's. */
   readonly hard: ImmutableOptions;
 }
 
+/**
+ * A handle to an rkv node running in this process. Its listeners are open, but its shards may still
+ * be electing leaders. Call {@link RunningNode.stop} to release its ports and data directory.
+ */
 export interface RunningNode {
+  /** The node's ID in its cluster, from 1 to 65535. Stable across restarts. */
   readonly nodeId: NodeId;
-  /** Advertised addresses, with the ports really bound. */
+  /**
+   * The advertised `host:port` of each listener, or null for a disabled one. A listener configured
+   * with port 0 shows the port that was actually bound.
+   */
   readonly addresses: Addresses;
   /**
-   * Resolves when the node must end by itself (a failed sync, corruption); the process exits with
-   * its code.
+   * Resolves with the first fatal error, such as `STORAGE_FAILED` after a failed fsync, `CORRUPT`,
+   * or `WRONG_IDENTITY` after removal from the cluster. It never rejects, and stays pending after a
+   * normal stop. `rkv serve` exits with the error's exit code; an embedding application should stop
+   * the node.
    */
   readonly failed: Promise<RkvError>;
-  /** Hands leadership away, seals the log, flushes, closes. */
+  /**
+   * Shuts down gracefully: transfers leadership (waiting up to 1.5 seconds), closes the listeners,
+   * flushes and closes the WAL and store, and unlocks the data directory.
+   *
+   * @throws If the WAL or store fails to close. Acknowledged writes on disk remain durable.
+   */
   stop(): Promise<void>;
 }

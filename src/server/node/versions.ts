@@ -1,10 +1,10 @@
-/** Versions of what the nodes of a cluster say to each other. */
+/** Cluster versions, which gate changes to the peer protocol and to replicated behavior. */
 
 /**
- * What every cluster begins with, so that builds of different age can found one together. It is
- * raised as soon as all nodes have told what they speak.
+ * New clusters start at this version, so that different builds can bootstrap together. The version
+ * is raised once all nodes support a higher one.
  */
-export const FIRST_VERSION = 1;
+export const FIRST_VERSION = 2;
 const CLUSTER_VERSION = 2;
-/** What this build speaks. */
+/** The range of cluster versions that this build supports. */
 export const SPOKEN = { min: FIRST_VERSION, max: CLUSTER_VERSION };

@@ -1,7 +1,4 @@
-/**
- * What the catalogue wants of the groups led here, and where it says that groups live, in the
- * host's words.
- */
+/** Presents the cluster metadata as the desired state that the RaftStore reconciles toward. */
 
 import { findMerge } from '../../cluster/jobs/merges.js';
 import {
@@ -57,7 +54,7 @@ function ofMeta(host: RaftStore, { nodes }: ClusterMetadata) {
   });
 }
 
-/** What an attempt asks of one of the two shards that it binds. */
+/** The next step of a merge attempt for one of its two shards. */
 function mergeWishOf(metadata: ClusterMetadata, merge: MergeRecord, group: GroupId): DesiredMerge {
   const { attempt, tries: abortedAttempts, target, source, phase, frozen } = merge;
   const isTarget = group === target;

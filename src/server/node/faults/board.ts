@@ -1,26 +1,26 @@
 /**
- * Which faults this node's disk and clock have right now. Exists only in a node that was started
- * with `--inject-faults`; the adapters beside it ask it at every operation, and an order from the
- * launcher changes it.
+ * The disk and clock faults currently injected into this node. Exists only with `--inject-faults`.
+ * The wrappers in environment.ts consult it on every operation, and the launcher updates it over
+ * IPC.
  */
 import type { DiskFault, FaultHits, NodeFaults } from '../../../config/launcher-ipc.js';
 import { NO_FAULTS } from '../../../config/launcher-ipc.js';
 
-/** What becomes of one write or sync. */
+/** Whether a write or sync proceeds or fails. */
 export type Verdict = 'go' | 'fail';
 
 export class FaultBoard {
   #faults = NO_FAULTS;
   #diskHits = 0;
   #clockHits = 0;
-  /** Operations that hang until the disk has another fault, or none. */
+  /** Operations that hang until the disk fault changes. */
   #held: (() => void)[] = [];
 
   get faults(): NodeFaults {
     return this.#faults;
   }
 
-  /** So far, all faults together. */
+  /** Number of operations affected by any fault so far. */
   get hits(): FaultHits {
     return { disk: this.#diskHits, clock: this.#clockHits };
   }
@@ -40,8 +40,8 @@ export class FaultBoard {
   }
 
   /**
-   * Calls `run` once, when a write or sync that is asked for now may go to the disk: at once as
-   * long as there is no fault.
+   * Calls `run` once, when the write or sync may proceed or must fail. Synchronous if there is no
+   * fault.
    */
   beforeDisk(run: (verdict: Verdict) => void): void {
     const { disk } = this.#faults;

@@ -3,6 +3,7 @@ import type { Clock } from '../../../common/clock.js';
 import type { EpochMs } from '../../../common/ids.js';
 import type { FaultBoard } from './board.js';
 
+/** Offsets the wall clock. Monotonic time is unaffected. */
 export function shiftedClock(clock: Clock, board: FaultBoard): Clock {
   return {
     monotonic: () => clock.monotonic(),

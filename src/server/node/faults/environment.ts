@@ -1,6 +1,5 @@
 /**
- * The machine a node runs on, with a disk and a clock that can be made to fail. Everything else is
- * as it is; a node without `--inject-faults` never meets this.
+ * Wraps an `Environment` with injectable disk and clock faults. Used only with `--inject-faults`.
  */
 import type { Environment } from '../environment.js';
 import type { FaultBoard } from './board.js';

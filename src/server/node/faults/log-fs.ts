@@ -5,7 +5,7 @@
 import type { LogFs } from '../../../storage/wal/fs.js';
 import type { FaultBoard } from './board.js';
 
-/** What the system would say of a broken disk. */
+/** The error that the operating system reports for a failing disk. */
 export function diskError(doing: string): NodeJS.ErrnoException {
   const error: NodeJS.ErrnoException = new Error(`EIO: injected i/o error, ${doing}`);
   error.code = 'EIO';
@@ -13,6 +13,7 @@ export function diskError(doing: string): NodeJS.ErrnoException {
   return error;
 }
 
+/** Injects faults into WAL writes and syncs. Reads are exempt: most would hit the page cache. */
 export function faultyLogFs(files: LogFs, board: FaultBoard): LogFs {
   const guarded = <T>(doing: string, run: () => Promise<T>): Promise<T> =>
     new Promise<void>((resolve, reject) => {

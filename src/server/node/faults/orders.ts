@@ -1,10 +1,10 @@
-/** What the launcher orders over the IPC channel, as nobody else can: faults, ways to new peers. */
+/** Requests that only the launcher can send, over IPC: set faults, and add peer proxy addresses. */
 import type { NodeId } from '../../../common/ids.js';
 import type { ChildReport, ChildRequest } from '../../../config/launcher-ipc.js';
 import { parseBootstrap } from '../../../config/membership.js';
 import type { FaultBoard } from './board.js';
 
-/** Takes orders from now on; each is answered with what the faults have met so far. */
+/** Starts handling requests. Each is acknowledged with the current fault hit counts. */
 export function takeOrders(board: FaultBoard, dialPeers: Map<NodeId, string>): void {
   process.on('message', (message: ChildRequest) => {
     if (message.kind === 'faults') board.set(message.faults);

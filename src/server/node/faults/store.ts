@@ -7,6 +7,7 @@ import type { OrderedStore, StoreBatch } from '../../../storage/engine/ordered-s
 import type { FaultBoard, Verdict } from './board.js';
 import { diskError } from './log-fs.js';
 
+/** Injects faults into storage engine writes. Reads are exempt, as for the WAL. */
 export function faultyStore(store: OrderedStore, board: FaultBoard): OrderedStore {
   return {
     getSync: (key) => store.getSync(key),

@@ -1,6 +1,6 @@
 /**
- * The members' side of joining: any of them answers at its peer door, the meta group decides.
- * Asking twice is harmless, since a disk keeps the id it was given.
+ * The cluster's side of a join. Any member accepts the request on its peer port and proposes it to
+ * the metadata group. Joining is idempotent, because a disk keeps its assigned node ID.
  */
 
 import { findNode } from '../../../cluster/metadata/cluster-metadata.js';
@@ -23,15 +23,18 @@ export interface AdmissionParts extends ConfirmedParts, GatherParts {
 }
 
 const PROPOSE_MS = 2_000;
-/** The command is applied elsewhere first; a moment later this node has it too. */
 const SHOWN_MS = 1_000;
 const POLL_MS = 10;
 
-/** Answers whoever asks at the peer door without being a peer. */
+/** Handles a pre-join RPC from a node that is not a peer yet. */
 export async function admit(parts: AdmissionParts, question: unknown): Promise<JoinAnswer> {
   const asked = parseQuestion(question);
   if (asked === null) {
-    return { kind: 'refused', code: 'CONFLICT', message: 'this build does not know the question' };
+    return {
+      kind: 'refused',
+      code: 'CONFLICT',
+      message: 'unsupported join request; check that both nodes run compatible rkv versions',
+    };
   }
   const { clusterId, hard, meta } = parts;
   const { clusterName } = meta.metadata;
@@ -42,7 +45,7 @@ export async function admit(parts: AdmissionParts, question: unknown): Promise<J
   }
   const other = Object.keys(asked.hard).find((name) => asked.hard[name] !== hard[name]);
   if (other !== undefined) {
-    const message = `the cluster was born with ${other} ${hard[other]}, not ${asked.hard[other]}`;
+    const message = `the cluster was created with ${other} ${hard[other]}, not ${asked.hard[other]}`;
     return { kind: 'refused', code: 'WRONG_IDENTITY', message };
   }
   try {
@@ -60,29 +63,29 @@ async function propose(
   { id, fresh, node }: Extract<JoinQuestion, { readonly ask: 'join' }>,
 ): Promise<JoinAnswer> {
   const { clock, host, meta, metaClient } = parts;
-  // A member that starts again needs no decision; when all start, there may be nobody to take one
-  // until it is up.
+  // A restarting member needs no proposal. After a full restart there may be no quorum without it.
   const known = meta.metadata.nodes.find(({ diskId }) => diskId === node.diskId);
   const isMember =
     known !== undefined && known.lifecycle !== 'lost' && (id === null || id === known.id);
   if (isMember) return welcome(parts, known.id, fresh);
-  // A founder that listens at a port of the system's choice: the other would never find it again.
+  // A bootstrap node listening on port 0 must register its real port before the new node can dial
+  // it.
   if (findNode(meta.metadata, host.node)?.addresses.peer?.endsWith(':0') === true) {
-    return notYet('this node has yet to tell its address');
+    return notYet('this node has not registered its address yet');
   }
   const untold = id === null ? null : await untoldOf(parts, id);
-  if (untold !== null) return notYet(`shard ${untold} has yet to tell where it lives`);
+  if (untold !== null) return notYet(`shard ${untold} has not reported its current members yet`);
   const facts = { ...node, addresses: NO_ADDRESSES };
   const reply = await metaClient.propose({ op: 'join-node', id, node: facts }, PROPOSE_MS);
   if (!reply.ok) return { kind: 'refused', code: reply.code, message: reply.message };
   const given = reply.node ?? 0;
-  // What it is told must not be older than its admission.
+  // The metadata in the response must include the join itself.
   return (await shown(meta, clock, given, node.diskId))
     ? welcome(parts, given, fresh)
-    : notYet(`node ${given} is a member, but this one has not heard of it yet`);
+    : notYet(`node ${given} has joined, but this node has not applied the change yet`);
 }
 
-/** Of a node whose disk is lost: the shard that may have had a replica there unheard of. */
+/** For a node whose disk is lost: finds a shard that may have had an unreported replica on it. */
 async function untoldOf(parts: AdmissionParts, id: number): Promise<number | null> {
   const metadata = await confirmedMetadata(parts, PROPOSE_MS);
   return findNode(metadata, id)?.lifecycle === 'lost'
@@ -95,7 +98,7 @@ function welcome(parts: AdmissionParts, node: number, fresh: boolean): JoinAnswe
   const { metadata } = meta;
   const own = host.replicas.get(META_GROUP)?.descriptor;
   if (fresh && (own === undefined || own.members.length === 0)) {
-    return notYet('this node has no replica of the meta group yet');
+    return notYet('this node has no replica of the metadata group yet');
   }
   const now = own?.members.find((member) => member.node === node)?.replica;
   const former = (now ?? own?.nextReplica ?? 1) - 1;
@@ -106,7 +109,7 @@ function welcome(parts: AdmissionParts, node: number, fresh: boolean): JoinAnswe
   };
 }
 
-/** The command is applied elsewhere first. */
+/** The leader applies the join first. Returns whether this node has applied it in time. */
 async function shown(
   meta: MetadataState,
   clock: Clock,

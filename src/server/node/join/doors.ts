@@ -11,7 +11,14 @@ import { listenError } from '../../../common/errors.js';
 import { OFF } from '../../../config/option-spec.js';
 import type { Options } from '../../../config/options.js';
 
-/** Rejects with PORT_TAKEN, or USAGE for an address that is not of this machine. */
+/**
+ * Checks that all listen addresses can be bound, and releases them again.
+ *
+ * A node does this before joining; otherwise the cluster would gain a member that never starts. If
+ * a port is taken after the check, startup fails and the next start reuses the assigned ID.
+ *
+ * @throws {RkvError} `PORT_TAKEN`, or `USAGE` for an address that is not local.
+ */
 export async function mustHavePorts(options: Options): Promise<void> {
   const doors = [
     ['peers', options.listenPeer],
@@ -21,7 +28,7 @@ export async function mustHavePorts(options: Options): Promise<void> {
   ] as const;
   const held: Server[] = [];
   try {
-    // All at once: two doors may have been given one port.
+    // Hold all ports at once, to detect two listeners configured with the same one.
     for (const [door, address] of doors) {
       if (address !== OFF) held.push(await hold(address, door));
     }

@@ -1,7 +1,6 @@
 /**
- * How a node that founds nothing comes by its identity, and by the catalogue until it has a replica
- * of the meta group: from members of the cluster, found by `--join` or by what it was told when it
- * joined.
+ * Obtains a joining node's identity and initial metadata from cluster members, found through
+ * `--join` or the seed addresses saved when it joined.
  */
 
 import { commonVersion, formerReplicas } from '../../../cluster/metadata/nodes.js';
@@ -16,7 +15,7 @@ import { SPOKEN } from '../versions.js';
 import { join, mustBeOfCluster, type Search } from './joining.js';
 import type { Membership } from './words.js';
 
-/** For a node that was let in before and is not told how long to look for the others. */
+/** Used when a node that joined earlier restarts without `--join`. */
 const DEFAULT_TIMEOUT_MS = 30_000;
 
 interface Applicant {
@@ -38,7 +37,7 @@ export class Entrance {
     this.#logger = logger;
   }
 
-  /** For a fresh directory: a new member of the cluster that `--join` leads to. */
+  /** Registers an empty data directory as a new member. */
   async admit(diskId: string): Promise<Admitted> {
     const { options, join: wish } = this.#nodeOptions;
     const id = wish?.nodeId ?? null;
@@ -54,13 +53,13 @@ export class Entrance {
     return { format, clusterId, nodeId: nodeId(node), hard, seeds, former };
   }
 
-  /** What the members know, for a node that has no replica of the meta group. */
+  /** Fetches the metadata for a member that has no replica of the metadata group yet. */
   async member({ diskId, nodeId: id, clusterId, seeds }: Identity): Promise<Membership> {
     this.#member ??= await this.#ask(seeds ?? [], { diskId, id, clusterId, fresh: false });
     return this.#member;
   }
 
-  /** Throws WRONG_IDENTITY when `--join` leads to another cluster than the directory's. */
+  /** @throws {RkvError} `WRONG_IDENTITY` if `--join` points to a different cluster. */
   async check({ clusterId }: Identity): Promise<void> {
     if (this.#nodeOptions.join !== null) await mustBeOfCluster(this.#search([]), clusterId);
   }

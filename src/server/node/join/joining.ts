@@ -1,18 +1,18 @@
 /**
- * The new node's side of joining: it asks everybody it was told of, every address of every name,
- * again and again until one lets it in or the time is up. What it was told is durable before it
- * acts on it (identity.ts), and the same disk is given the same id, so it may die at any step.
+ * The new node's side of a join. It tries every resolved address of every seed, with backoff, until
+ * it is admitted or times out. A crash at any step is safe: the identity is persisted before use
+ * (data-dir.ts), and the same disk always gets the same node ID.
  */
 import { type Clock, sleep } from '../../../common/clock.js';
 import { ERRORS, RkvError, toRkvError } from '../../../common/errors.js';
 import type { Logger } from '../../../common/logging/logger.js';
 import { type JoinAnswer, type JoinQuestion, type Membership, parseAnswer } from './words.js';
 
-/** How a node reaches doors before it has an identity. */
+/** Network access for a node that has no identity yet. */
 export interface Strangers {
-  /** The addresses behind `host:port` now; none when the name is not known in time. */
+  /** Resolves `host:port` to addresses. Returns none if the lookup fails or times out. */
   recordsOf(address: string, timeoutMs: number): Promise<readonly string[]>;
-  /** One question at a peer door. */
+  /** Sends one pre-join RPC to a peer port. */
   knock(address: string, question: unknown, timeoutMs: number): Promise<unknown>;
 }
 
@@ -21,7 +21,7 @@ export interface Search {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly random: (bound: number) => number;
-  /** Peer doors, as `host:port`. */
+  /** Peer addresses of the seeds, as `host:port`. */
   readonly addresses: readonly string[];
   readonly timeoutMs: number;
 }
@@ -29,10 +29,10 @@ export interface Search {
 const KNOCK_MS = 3_000;
 const FIRST_WAIT_MS = 100;
 const MAX_WAIT_MS = 3_000;
-/** A start is not held up longer by a check that only guards against a mix-up. */
+/** The check only guards against misconfiguration, so it must not delay startup for long. */
 const CHECK_MS = 1_000;
 
-/** Rejects with the cluster's refusal, or NOT_READY when nobody let it in within the time. */
+/** @throws {RkvError} The cluster's non-retryable rejection, or `NOT_READY` on timeout. */
 export async function join(search: Search, question: JoinQuestion): Promise<Membership> {
   const { clock, logger, timeoutMs } = search;
   const deadline = clock.monotonic() + timeoutMs;
@@ -42,24 +42,30 @@ export async function join(search: Search, question: JoinQuestion): Promise<Memb
       if (typeof answer === 'string') reasons.push(answer);
       else if (answer.kind === 'member') return answer.member;
       else if (answer.kind === 'refused' && !ERRORS[answer.code].retryable) {
-        throw new RkvError(answer.code, `${record} does not let this node in: ${answer.message}`);
+        throw new RkvError(answer.code, `${record} rejected the join request: ${answer.message}`);
       } else if (answer.kind === 'refused') reasons.push(`${record}: ${answer.message}`);
     }
     const pause = wait / 2 + search.random(wait);
     if (clock.monotonic() + pause >= deadline) throw nobody(timeoutMs, reasons);
-    logger.info({ reasons }, 'no member of the cluster lets this node in yet');
+    logger.info({ reasons }, 'could not join the cluster yet; retrying');
     await sleep(clock, pause);
   }
 }
 
 const nobody = (timeoutMs: number, reasons: readonly string[]): RkvError =>
-  new RkvError('NOT_READY', `joined no cluster within ${timeoutMs} ms: ${reasons.join('; ')}`, {
-    hint: '--join takes peer doors of running nodes: `peer` in rkv status -o json',
-  });
+  new RkvError(
+    'NOT_READY',
+    `could not join a cluster within ${timeoutMs} ms: ${reasons.join('; ')}`,
+    {
+      hint: '--join takes peer addresses of running nodes: see `peer` in rkv status -o json',
+    },
+  );
 
 /**
- * For a directory that has an identity already: throws WRONG_IDENTITY when those who answer are all
- * of another cluster. Who does not answer says nothing: a whole cluster may be starting.
+ * Checks that the seeds belong to the data directory's cluster. Unreachable seeds are ignored,
+ * because the whole cluster may be starting.
+ *
+ * @throws {RkvError} `WRONG_IDENTITY` if every seed that responds is in a different cluster.
  */
 export async function mustBeOfCluster(search: Search, clusterId: string): Promise<void> {
   const deadline = search.clock.monotonic() + CHECK_MS;
@@ -68,7 +74,7 @@ export async function mustBeOfCluster(search: Search, clusterId: string): Promis
     if (typeof answer === 'string' || answer.kind !== 'cluster') continue;
     const { cluster } = answer;
     if (cluster.clusterId === clusterId) return;
-    other ??= `${record} is of cluster ${cluster.clusterId} ('${cluster.clusterName}')`;
+    other ??= `${record} belongs to cluster ${cluster.clusterId} ('${cluster.clusterName}')`;
   }
   if (other === null) return;
   const message = `the data directory belongs to cluster ${clusterId}, but ${other}`;
@@ -77,7 +83,7 @@ export async function mustBeOfCluster(search: Search, clusterId: string): Promis
   });
 }
 
-/** One round: every record of every name in turn; a text says why there is no answer. */
+/** Calls each resolved address once, in order. A string response describes a failure. */
 async function* asked(
   { strangers, addresses, clock }: Search,
   question: JoinQuestion,
@@ -91,7 +97,7 @@ async function* asked(
     for (const record of records) {
       if (left() <= 0) return;
       const answer = await strangers.knock(record, question, left()).then(
-        (given) => parseAnswer(given) ?? `${record} speaks another protocol`,
+        (given) => parseAnswer(given) ?? `${record} does not use the rkv join protocol`,
         (thrown: unknown) => toRkvError(thrown).message,
       );
       yield { record, answer };

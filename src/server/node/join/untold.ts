@@ -10,7 +10,12 @@ import { type GroupId, groupId, type MonoMs } from '../../../common/ids.js';
 import { type ConfirmedParts, whoKnows } from '../confirmed.js';
 import { type GatherParts, gatherReports } from '../gather.js';
 
-/** A shard that has moved on from what the catalogue shows, or that nobody answers for; or null. */
+/**
+ * Finds a shard that is ahead of the metadata or cannot be reached, or returns null.
+ *
+ * Such a shard may have added a replica on the lost disk without reporting it. If the node rejoined
+ * now, it would be addressed as that replica without having its log or vote.
+ */
 export async function untoldShard(
   parts: ConfirmedParts & GatherParts,
   { shards }: ClusterMetadata,
@@ -20,7 +25,7 @@ export async function untoldShard(
   const knowing = await Promise.all(
     shards.map((shard) => whoKnows(parts, groupId(shard.id), deadline)),
   );
-  // Asked now, each node tells of everything that its shards had acknowledged before.
+  // Reports collected after the barrier reads include everything acknowledged before them.
   const reports = await gatherReports(parts, timeoutMs);
   const untold = shards.find((shard, i) => {
     const node = knowing[i] ?? null;

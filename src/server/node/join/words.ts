@@ -1,25 +1,22 @@
-/**
- * What a node and the members of a cluster say to each other before it is one of them. Asked once
- * in its life, so it is JSON; each side checks what the other sent.
- */
+/** Messages of the join protocol. They are rare, so they use JSON, which each side validates. */
 
 import type { ClusterMetadata, NodeInfo } from '../../../cluster/metadata/cluster-metadata.js';
 import { type ErrorCode, isErrorCode } from '../../../common/errors.js';
 import type { ImmutableOptions } from '../../../config/options.js';
 
 export type JoinQuestion =
-  /** Which cluster is this? */
+  /** Requests the cluster's ID and name. */
   | { readonly ask: 'cluster' }
-  /** May I be a member? Asked again by one that is: it gets the same id, and the others' list. */
+  /** Requests membership. An existing member gets its ID again, with the current metadata. */
   | {
       readonly ask: 'join';
-      /** Null: whichever cluster it is. */
+      /** Null accepts any cluster. */
       readonly clusterId: string | null;
-      /** Null: the next free one. */
+      /** Null allocates the next free node ID. */
       readonly id: number | null;
-      /** Hard options that somebody named: the cluster must have been born with them. */
+      /** Immutable options that were set explicitly. They must match the cluster's. */
       readonly hard: ImmutableOptions;
-      /** Its directory is empty: it has to be told which replicas it may have had before. */
+      /** The data directory is empty, so the node needs to learn its former replica IDs. */
       readonly fresh: boolean;
       readonly node: Pick<NodeInfo, 'labels' | 'release' | 'versions'> & {
         readonly diskId: string;
@@ -31,13 +28,13 @@ export interface ClusterName {
   readonly clusterName: string;
 }
 
-/** All that a new member starts from. */
+/** Everything that a new member needs to start. */
 export interface Membership extends ClusterName {
   readonly node: number;
-  /** Options that are the same on every node of the cluster, for as long as it lives. */
+  /** Options that are identical on all nodes and never change. */
   readonly hard: ImmutableOptions;
   readonly metadata: ClusterMetadata;
-  /** The newest replica of the meta group that the node may have had on an earlier disk. */
+  /** The highest metadata group replica ID that the node could have had on an earlier disk. */
   readonly former: number;
 }
 
@@ -55,7 +52,7 @@ const isText = (value: unknown): value is string =>
 const isCount = (value: unknown): value is number =>
   Number.isSafeInteger(value) && (value as number) > 0;
 
-/** Null: not a question of this protocol. */
+/** Returns null if the request is malformed. */
 export function parseQuestion(value: unknown): JoinQuestion | null {
   if (!isRecord(value)) return null;
   if (value.ask === 'cluster') return { ask: 'cluster' };
@@ -75,7 +72,7 @@ export function parseQuestion(value: unknown): JoinQuestion | null {
   return { ask, clusterId, id, hard: hard as ImmutableOptions, fresh: isFresh, node: whole };
 }
 
-/** Null: not an answer of this protocol. The catalogue is read as one of this build. */
+/** Returns null if the response is malformed. The metadata is only checked superficially. */
 export function parseAnswer(value: unknown): JoinAnswer | null {
   if (!isRecord(value)) return null;
   if (value.kind === 'refused') {
