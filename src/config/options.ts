@@ -37,12 +37,12 @@ export function immutableOptions(options: Options): ImmutableOptions {
 export function inheritStoredOptions(
   options: Options,
   isExplicit: (name: OptionName) => boolean,
-  stored: { readonly nodeId: number; readonly hard: ImmutableOptions },
+  stored: { readonly nodeId: number; readonly immutableOptions: ImmutableOptions },
 ): Options {
   const merged: Record<string, OptionValue> = { ...options };
   if (!isExplicit('nodeId')) merged.nodeId = stored.nodeId;
   for (const name of OPTION_NAMES) {
-    const value = stored.hard[name];
+    const value = stored.immutableOptions[name];
     if (value !== undefined && !isExplicit(name)) merged[name] = value;
   }
   return merged as unknown as Options;

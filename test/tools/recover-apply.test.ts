@@ -10,7 +10,7 @@ import { type EpochMs, META_GROUP, nodeId, replicaId } from '../../src/common/id
 import { initialGroups } from '../../src/common/shard/bootstrap.js';
 import { defaultOptions, immutableOptions } from '../../src/config/options.js';
 import type { EntryPayload } from '../../src/rpc/codec/entry/types.js';
-import { createFirstGroups, initialMetadata } from '../../src/server/node/first-groups.js';
+import { createInitialGroups, initialMetadata } from '../../src/server/node/first-groups.js';
 import { openDataDir } from '../../src/server/node/identity.js';
 import { applyPlan } from '../../src/tools/recover/apply-plan.js';
 import { withStorage } from '../../src/tools/recover/data-dir.js';
@@ -35,12 +35,17 @@ async function born(left: readonly number[], nodes: number): Promise<void> {
   for (const node of left) {
     const dir = dirOf(node);
     const fingerprint = immutableOptions(defaultOptions({ shards: nodes }));
-    const opened = await openDataDir({ dir, nodeId: nodeId(node), clusterId: 'c', fingerprint });
+    const opened = await openDataDir({
+      dir,
+      nodeId: nodeId(node),
+      clusterId: 'c',
+      immutableOptions: fingerprint,
+    });
     await opened.markBootstrapped();
     await opened.release();
     await withStorage(dir, async ({ log, state }) => {
       const meta = new MetadataState(initialMetadata('test', peers, plans, 3));
-      await createFirstGroups(nodeId(node), plans, meta, log, state);
+      await createInitialGroups(nodeId(node), plans, meta, log, state);
     });
   }
 }

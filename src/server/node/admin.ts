@@ -20,22 +20,22 @@ import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { Admin } from '../ports.js';
 import type { Balancer } from './balancer.js';
 import { removeNode } from './departure.js';
-import { gatherReports } from './gather.js';
-import { Jobs } from './jobs.js';
+import { collectReports } from './gather.js';
+import { JobService } from './jobs.js';
 import type { MetaClient } from './meta-client.js';
-import type { PeerCalls } from './peer-calls.js';
+import type { PeerClient } from './peer-calls.js';
 import { clusterStatus, type NodeReport } from './reports.js';
 
-export interface AdminParts {
+export interface AdminDeps {
   readonly node: NodeId;
   readonly clusterId: string;
   readonly clock: Clock;
-  readonly host: RaftStore;
+  readonly raftStore: RaftStore;
   readonly meta: MetadataState;
   readonly metaClient: MetaClient;
-  readonly calls: PeerCalls;
+  readonly peers: PeerClient;
   readonly router: Router;
-  readonly ownReport: () => NodeReport;
+  readonly localReport: () => NodeReport;
   readonly balancer: Balancer;
   readonly options: Options;
 }
@@ -44,117 +44,112 @@ const POLL_MS = 20;
 /**
  * A node that does not respond within this fraction of the client's timeout is reported as down.
  */
-const STATUS_SHARE = 0.5;
+const STATUS_TIMEOUT_FRACTION = 0.5;
 
-export function createAdmin(parts: AdminParts): Admin {
+export function createAdmin(deps: AdminDeps): Admin {
   const watchers = new Set<(topology: Topology) => void>();
   let version = 0;
-  let told = false;
-  const topology = (): Topology => topologyOf(parts, version);
+  let notifyScheduled = false;
+  const topology = (): Topology => buildTopology(deps, version);
   const onChange = (): void => {
     version++;
-    if (told) return;
-    told = true;
-    parts.clock.defer(() => {
-      told = false;
+    if (notifyScheduled) return;
+    notifyScheduled = true;
+    deps.clock.defer(() => {
+      notifyScheduled = false;
       for (const watcher of watchers) watcher(topology());
     });
   };
-  parts.meta.watch(onChange);
-  parts.host.leaders.onChange(onChange);
+  deps.meta.watch(onChange);
+  deps.raftStore.leaders.onChange(onChange);
   // Topology updates also carry the cluster time, so send one as soon as it is known.
-  parts.host.heartbeats.onClockTrusted(onChange);
+  deps.raftStore.heartbeats.onClockTrusted(onChange);
 
   return {
-    status: (timeoutMs) => status(parts, timeoutMs),
+    status: (timeoutMs) => status(deps, timeoutMs),
     topology,
     watchTopology(watcher) {
       watchers.add(watcher);
       watcher(topology());
       return () => watchers.delete(watcher);
     },
-    transferLeader: (shard, toNode, timeoutMs) => transfer(parts, shard, toNode, timeoutMs),
+    transferLeader: (shard, toNode, timeoutMs) => transfer(deps, shard, toNode, timeoutMs),
     probe: (timeoutMs) =>
-      probe(parts, timeoutMs).catch((thrown: unknown) => {
-        throw parts.host.duties.takesAppends ? thrown : noSpace(parts.node, thrown);
+      probe(deps, timeoutMs).catch((thrown: unknown) => {
+        throw deps.raftStore.duties.takesAppends ? thrown : diskFullError(deps.node, thrown);
       }),
-    options: () => parts.options,
-    jobs: new Jobs(parts),
-    balance: (verb, timeoutMs) => parts.balancer.asked(verb, timeoutMs),
+    options: () => deps.options,
+    jobs: new JobService(deps),
+    balance: (verb, timeoutMs) => deps.balancer.handleRequest(verb, timeoutMs),
     async serveNode(node, timeoutMs) {
-      const reply = await parts.metaClient.propose({ op: 'serve-node', node }, timeoutMs);
+      const reply = await deps.metaClient.propose({ op: 'serve-node', node }, timeoutMs);
       if (!reply.ok) throw new RkvError(reply.code, reply.message);
     },
-    removeNode: (node, timeoutMs) => removeNode(parts, node, timeoutMs),
-    localRead: (database, key) => localRead(parts, database, key),
+    removeNode: (node, timeoutMs) => removeNode(deps, node, timeoutMs),
+    localRead: (database, key) => localRead(deps, database, key),
   };
 }
 
-function topologyOf(parts: AdminParts, version: number): Topology {
-  const { metadata } = parts.meta;
+function buildTopology(deps: AdminDeps, version: number): Topology {
+  const { metadata } = deps.meta;
   return {
-    clusterId: parts.clusterId,
-    version: parts.host.heartbeats.majorityAlive ? version : 0,
+    clusterId: deps.clusterId,
+    version: deps.raftStore.heartbeats.majorityAlive ? version : 0,
     nodes: metadata.nodes.map(({ id, addresses }) => ({ id, grpc: addresses.grpc })),
     shards: metadata.shards.map((shard) => ({
       id: shard.id,
       firstBucket: shard.range.first,
       lastBucket: shard.range.last,
       rangeEpoch: shard.rangeEpoch,
-      leader: parts.host.leaders.get(shardId(shard.id)),
+      leader: deps.raftStore.leaders.get(shardId(shard.id)),
     })),
   };
 }
 
 /** Members of the metadata group, from the report with the highest membership epoch. */
 function metaMembers(reports: ReadonlyMap<NodeId, NodeReport>): readonly ShardMember[] {
-  const told = [...reports.values()].flatMap(({ groups }) =>
-    groups.filter((one) => one.group === META_GROUP),
+  const metaReports = [...reports.values()].flatMap(({ groups }) =>
+    groups.filter((report) => report.group === META_GROUP),
   );
-  told.sort((a, b) => b.membersEpoch - a.membersEpoch);
-  return told[0]?.members ?? [];
+  metaReports.sort((a, b) => b.membersEpoch - a.membersEpoch);
+  return metaReports[0]?.members ?? [];
 }
 
-async function status(parts: AdminParts, timeoutMs: number) {
-  const reports = await gatherReports(parts, timeoutMs * STATUS_SHARE);
-  return clusterStatus(parts.clusterId, parts.meta.metadata, metaMembers(reports), reports);
+async function status(deps: AdminDeps, timeoutMs: number) {
+  const reports = await collectReports(deps, timeoutMs * STATUS_TIMEOUT_FRACTION);
+  return clusterStatus(deps.clusterId, deps.meta.metadata, metaMembers(reports), reports);
 }
 
-async function transfer(
-  parts: AdminParts,
-  id: number,
-  to: number,
-  timeoutMs: number,
-): Promise<void> {
-  const shard = findShard(parts.meta.metadata, id);
+async function transfer(deps: AdminDeps, id: number, to: number, timeoutMs: number): Promise<void> {
+  const shard = findShard(deps.meta.metadata, id);
   if (shard === undefined) throw new RkvError('NOT_FOUND', `there is no shard ${id}`);
-  if (!parts.meta.metadata.nodes.some((node) => node.id === to)) {
+  if (!deps.meta.metadata.nodes.some((node) => node.id === to)) {
     throw new RkvError('NOT_FOUND', `there is no node ${to}`);
   }
-  const deadline = parts.clock.monotonic() + timeoutMs;
-  const reply = await parts.metaClient.propose(
+  const deadline = deps.clock.monotonic() + timeoutMs;
+  const reply = await deps.metaClient.propose(
     { op: 'set-preferred-leader', shard: id, preference: { node: to, by: 'operator' } },
     timeoutMs,
   );
   if (!reply.ok) throw new RkvError(reply.code, reply.message, { shard: id });
   const group = shardId(id);
-  while (parts.host.leaders.get(group) !== to) {
-    if (parts.clock.monotonic() >= deadline) {
+  while (deps.raftStore.leaders.get(group) !== to) {
+    if (deps.clock.monotonic() >= deadline) {
       const hint = 'the transfer remains pending and completes once that replica has caught up';
       throw new RkvError('NOT_READY', `node ${to} does not lead shard ${id} yet`, {
         shard: id,
         hint,
       });
     }
-    const leader = parts.host.leaders.get(group);
-    if (leader === parts.node) parts.host.transferLeader(group, nodeId(to));
-    else if (leader !== null) parts.calls.transfer(leader, group, nodeId(to));
-    await sleep(parts.clock, POLL_MS);
+    const leader = deps.raftStore.leaders.get(group);
+    if (leader === deps.node) deps.raftStore.transferLeader(group, nodeId(to));
+    else if (leader !== null) deps.peers.transfer(leader, group, nodeId(to));
+    await sleep(deps.clock, POLL_MS);
   }
 }
 
 /** The TTL cleans up after a probe that times out before deleting its key. */
-const PROBE_OPTIONS = ['PX', '60000'].map((word) => Buffer.from(word));
+const PROBE_OPTIONS = ['PX', '60000'].map((token) => Buffer.from(token));
 
 /** Finds a key that is unique to this probe and hashes into the bucket range. */
 function probeKey(firstBucket: number, lastBucket: number, token: string): Uint8Array {
@@ -166,14 +161,14 @@ function probeKey(firstBucket: number, lastBucket: number, token: string): Uint8
 }
 
 /** Replaces a probe's timeout with its actionable cause. */
-const noSpace = (node: NodeId, cause: unknown): RkvError =>
+const diskFullError = (node: NodeId, cause: unknown): RkvError =>
   new RkvError('FULL', `node ${node} has too little free disk space to accept writes`, { cause });
 
-async function probe(parts: AdminParts, timeoutMs: number) {
-  const { shards } = parts.meta.metadata;
+async function probe(deps: AdminDeps, timeoutMs: number) {
+  const { shards } = deps.meta.metadata;
   const token = randomBytes(6).toString('hex');
-  const deadline = (parts.clock.monotonic() + timeoutMs) as MonoMs;
-  const run = (command: Command) => runCommand(parts, command, deadline);
+  const deadline = (deps.clock.monotonic() + timeoutMs) as MonoMs;
+  const run = (command: Command) => runCommand(deps, command, deadline);
   await Promise.all(
     shards.map(async (shard) => {
       const key = probeKey(shard.range.first, shard.range.last, token);
@@ -190,28 +185,28 @@ async function probe(parts: AdminParts, timeoutMs: number) {
   return { shards: shards.map((shard) => shard.id) };
 }
 
-function runCommand(parts: AdminParts, command: Command, deadline: MonoMs) {
+function runCommand(deps: AdminDeps, command: Command, deadline: MonoMs) {
   return new Promise<Reply>((resolve, reject) => {
-    parts.router.execute(
+    deps.router.execute(
       { command, requestId: null, read: { kind: 'linearizable' }, deadline },
-      (answer) => (answer instanceof RkvError ? reject(answer) : resolve(answer)),
+      (response) => (response instanceof RkvError ? reject(response) : resolve(response)),
     );
   });
 }
 
 async function localRead(
-  parts: AdminParts,
+  deps: AdminDeps,
   database: number,
   key: Uint8Array,
 ): Promise<Uint8Array | null> {
   const bucket = keyBucket(key);
-  const shard = shardAt(parts.meta.metadata, bucket);
-  const replica = parts.host.replicas.get(shardId(shard.id));
+  const shard = shardAt(deps.meta.metadata, bucket);
+  const replica = deps.raftStore.replicas.get(shardId(shard.id));
   if (replica === undefined || replica.machine === null || replica.quarantined) {
     throw new RkvError('NOT_FOUND', `no readable replica of shard ${shard.id} is on this node`);
   }
   const command: Command = { code: commandCode('get'), database, args: [key] };
-  const result = await replica.machine.read(command, parts.host.clusterClock.now(), true);
+  const result = await replica.machine.read(command, deps.raftStore.clusterClock.now(), true);
   if (result.kind !== 'reply') throw new RkvError('MOVED', 'the key has moved to another shard');
   return result.reply.kind === 'item' ? result.reply.value : null;
 }

@@ -4,22 +4,22 @@ import type { NodeId } from '../../common/ids.js';
 import type { Logger } from '../../common/logging/logger.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { Environment } from './environment.js';
-import type { Failure } from './failure.js';
+import type { FailureSignal } from './failure.js';
 import type { DataDir } from './identity.js';
-import type { Entrance } from './join/entrance.js';
+import type { Joiner } from './join/entrance.js';
 import type { NodeOptions } from './types.js';
 
-export interface Assembly {
+export interface NodeContext {
   readonly nodeOptions: NodeOptions;
   readonly logger: Logger;
   readonly self: NodeId;
   readonly dataDir: DataDir;
   readonly clock: Clock;
   readonly environment: Environment;
-  readonly failure: Failure;
-  readonly entrance: Entrance;
+  readonly failure: FailureSignal;
+  readonly joiner: Joiner;
   /** Close functions of the components opened so far, in opening order. */
-  readonly opened: (() => Promise<void>)[];
+  readonly closers: (() => Promise<void>)[];
   /** Null early in startup: the WAL, store and transport are opened first. */
-  host: RaftStore | null;
+  raftStore: RaftStore | null;
 }

@@ -33,11 +33,11 @@ import { META_GROUP, type MonoMs, type NodeId, nodeId, shardId } from '../../com
 import type { Logger } from '../../common/logging/logger.js';
 import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
 import type { Options } from '../../config/options.js';
-import { type GatherParts, gatherReports } from './gather.js';
+import { collectReports, type ReportDeps } from './gather.js';
 import type { MetaClient } from './meta-client.js';
 import type { NodeReport } from './reports.js';
 
-export interface BalancerParts extends GatherParts {
+export interface BalancerDeps extends ReportDeps {
   readonly clock: Clock;
   readonly metaClient: MetaClient;
   readonly options: Pick<Options, 'balanceMs' | keyof BalancePolicy>;
@@ -46,24 +46,24 @@ export interface BalancerParts extends GatherParts {
 
 const TIMEOUT_MS = 2_000;
 /** Rounds run this many times more often while there is work. */
-const HASTE = 5;
-const MAX_LEADERS = 8;
+const BUSY_SPEEDUP = 5;
+const MAX_LEADER_CHANGES_PER_ROUND = 8;
 
 export class Balancer {
-  readonly #parts: BalancerParts;
+  readonly #deps: BalancerDeps;
   /** Moving average per shard, so that a brief spike moves nothing. */
-  readonly #loads = new Map<number, number>();
+  readonly #smoothedLoads = new Map<number, number>();
   /** When each boundary became a merge candidate, so that a brief lull merges nothing. */
   readonly #smallSince = new Map<number, MonoMs>();
   #timer: Timer | null = null;
   #stopped = false;
 
-  constructor(parts: BalancerParts) {
-    this.#parts = parts;
+  constructor(deps: BalancerDeps) {
+    this.#deps = deps;
   }
 
   start(): void {
-    if (this.#parts.options.balanceMs > 0) this.#arm(false);
+    if (this.#deps.options.balanceMs > 0) this.#schedule(false);
   }
 
   stop(): void {
@@ -71,149 +71,156 @@ export class Balancer {
     this.#timer?.cancel();
   }
 
-  #arm(busy: boolean): void {
+  #schedule(busy: boolean): void {
     if (this.#stopped) return;
-    const { clock, options } = this.#parts;
-    const ms = busy ? options.balanceMs / HASTE : options.balanceMs;
+    const { clock, options } = this.#deps;
+    const ms = busy ? options.balanceMs / BUSY_SPEEDUP : options.balanceMs;
     this.#timer = clock.after(ms, () => void this.#round());
   }
 
   async #round(): Promise<void> {
-    const { host, meta, node, logger } = this.#parts;
+    const { raftStore, meta, node, logger } = this.#deps;
     let busy = false;
-    if (host.leaders.get(META_GROUP) !== node || !meta.metadata.balancing) {
-      this.#loads.clear();
+    if (raftStore.leaders.get(META_GROUP) !== node || !meta.metadata.balancing) {
+      this.#smoothedLoads.clear();
       this.#smallSince.clear();
     } else {
       try {
-        const sight = this.#steadied(await this.#look(TIMEOUT_MS));
-        const begun = await this.#begin({ ...sight, stableBoundaries: this.#calm(sight) });
-        busy = begun.length > 0 || this.#jobs().length > 0;
+        const view = this.#smoothLoads(await this.#collectView(TIMEOUT_MS));
+        const started = await this.#startSteps({
+          ...view,
+          stableBoundaries: this.#stableBoundaries(view),
+        });
+        busy = started.length > 0 || this.#activeJobs().length > 0;
       } catch (error) {
         // For example, the metadata group lost its leader. The next round retries.
         logger.debug({ error: String(error) }, 'balancer round failed');
       }
     }
-    this.#arm(busy);
+    this.#schedule(busy);
   }
 
-  async asked(verb: BalanceVerb, timeoutMs: number): Promise<BalanceStatus> {
+  async handleRequest(verb: BalanceVerb, timeoutMs: number): Promise<BalanceStatus> {
     if (verb === 'pause' || verb === 'resume') {
       const on = verb === 'resume';
       await this.#propose({ op: 'set-balancing', on }, timeoutMs);
-      return { paused: !on, steps: [], jobs: this.#jobs(), leaving: [] };
+      return { paused: !on, steps: [], jobs: this.#activeJobs(), leaving: [] };
     }
-    const sight = await this.#look(timeoutMs / 2);
-    const steps = verb === 'plan' ? await this.#plan(sight) : await this.#begin(sight);
-    const paused = !this.#parts.meta.metadata.balancing;
-    return { paused, steps, jobs: this.#jobs(), leaving: this.#leaving(sight) };
+    const view = await this.#collectView(timeoutMs / 2);
+    const steps = verb === 'plan' ? await this.#plan(view) : await this.#startSteps(view);
+    const paused = !this.#deps.meta.metadata.balancing;
+    return { paused, steps, jobs: this.#activeJobs(), leaving: this.#pendingTransfers(view) };
   }
 
-  async #plan(sight: ClusterView): Promise<readonly BalanceStep[]> {
+  async #plan(view: ClusterView): Promise<readonly BalanceStep[]> {
     const plan: BalanceStep[] = [];
-    for (const step of planAll(sight)) {
+    for (const step of planAll(view)) {
       plan.push(step);
       // Yield to client requests.
-      await sleep(this.#parts.clock, 0);
+      await sleep(this.#deps.clock, 0);
     }
     return plan;
   }
 
-  async #look(timeoutMs: number): Promise<ClusterView> {
-    const { meta, options } = this.#parts;
-    const reports = await gatherReports(this.#parts, timeoutMs);
+  async #collectView(timeoutMs: number): Promise<ClusterView> {
+    const { meta, options } = this.#deps;
+    const reports = await collectReports(this.#deps, timeoutMs);
     const { metadata } = meta;
     return {
       metadata,
-      nodes: new Map(metadata.nodes.map(({ id }) => [id, this.#sightOf(nodeId(id), reports)])),
-      shards: shardSights(reports),
+      nodes: new Map(metadata.nodes.map(({ id }) => [id, this.#nodeView(nodeId(id), reports)])),
+      shards: aggregateShardStats(reports),
       policy: options,
       // Operator-requested runs skip the merge delay.
       stableBoundaries: null,
     };
   }
 
-  #sightOf(node: NodeId, reports: ReadonlyMap<NodeId, NodeReport>): NodeView {
+  #nodeView(node: NodeId, reports: ReadonlyMap<NodeId, NodeReport>): NodeView {
     const report = reports.get(node);
-    if (report !== undefined) return { state: 'up', availableBytes: report.roomBytes };
-    const lost = this.#parts.host.heartbeats.isDead(node);
+    if (report !== undefined) return { state: 'up', availableBytes: report.availableBytes };
+    const lost = this.#deps.raftStore.heartbeats.isDead(node);
     return { state: lost ? 'lost' : 'unreachable', availableBytes: null };
   }
 
-  #steadied(sight: ClusterView): ClusterView {
+  #smoothLoads(view: ClusterView): ClusterView {
     const shards = new Map<number, ShardStats>();
-    for (const [id, seen] of sight.shards) {
-      const load = Math.round(((this.#loads.get(id) ?? 0) + seen.load) / 2);
-      this.#loads.set(id, load);
-      shards.set(id, { ...seen, load });
+    for (const [id, stats] of view.shards) {
+      const load = Math.round(((this.#smoothedLoads.get(id) ?? 0) + stats.load) / 2);
+      this.#smoothedLoads.set(id, load);
+      shards.set(id, { ...stats, load });
     }
-    return { ...sight, shards };
+    return { ...view, shards };
   }
 
   /** Boundaries that have been merge candidates in every round for `mergeAfterMs`. */
-  #calm(sight: ClusterView): ReadonlySet<number> {
-    const now = this.#parts.clock.monotonic();
-    const small = new Set(mergeCandidates(sight).map(({ boundary }) => boundary));
-    for (const border of this.#smallSince.keys()) {
-      if (!small.has(border)) this.#smallSince.delete(border);
+  #stableBoundaries(view: ClusterView): ReadonlySet<number> {
+    const now = this.#deps.clock.monotonic();
+    const small = new Set(mergeCandidates(view).map(({ boundary }) => boundary));
+    for (const boundary of this.#smallSince.keys()) {
+      if (!small.has(boundary)) this.#smallSince.delete(boundary);
     }
-    for (const border of small) {
-      if (!this.#smallSince.has(border)) this.#smallSince.set(border, now);
+    for (const boundary of small) {
+      if (!this.#smallSince.has(boundary)) this.#smallSince.set(boundary, now);
     }
-    const { mergeAfterMs } = sight.policy;
-    const calm = [...this.#smallSince].filter(([, since]) => now - since >= mergeAfterMs);
-    return new Set(calm.map(([border]) => border));
+    const { mergeAfterMs } = view.policy;
+    const stable = [...this.#smallSince].filter(([, since]) => now - since >= mergeAfterMs);
+    return new Set(stable.map(([boundary]) => boundary));
   }
 
   /** Starts the next steps that are not blocked by a running job, and returns them. */
-  async #begin(sight: ClusterView): Promise<readonly BalanceStep[]> {
-    const begun: BalanceStep[] = [];
-    const work = async (steps: readonly BalanceStep[]): Promise<void> => {
+  async #startSteps(view: ClusterView): Promise<readonly BalanceStep[]> {
+    const started: BalanceStep[] = [];
+    const proposeSteps = async (steps: readonly BalanceStep[]): Promise<void> => {
       for (const step of steps) {
-        if (await this.#propose(commandOf(sight, step), TIMEOUT_MS)) begun.push(step);
+        if (await this.#propose(toCommand(view, step), TIMEOUT_MS)) started.push(step);
       }
     };
-    if (this.#jobs().length === 0) await work(nextMoves(sight));
-    let now = sight;
-    for (let i = 0; i < MAX_LEADERS; i++) {
-      const steps = nextLeaderTransfers(now);
+    if (this.#activeJobs().length === 0) await proposeSteps(nextMoves(view));
+    let current = view;
+    for (let i = 0; i < MAX_LEADER_CHANGES_PER_ROUND; i++) {
+      const steps = nextLeaderTransfers(current);
       if (steps.length === 0) break;
-      await work(steps);
-      now = simulateSteps(now, steps);
+      await proposeSteps(steps);
+      current = simulateSteps(current, steps);
     }
-    if (begun.length === 0 && this.#jobs().length === 0) await work(nextMerges(now));
-    for (const step of begun) this.#parts.logger.info({ ...step }, 'balancing');
-    return begun;
+    if (started.length === 0 && this.#activeJobs().length === 0)
+      await proposeSteps(nextMerges(current));
+    for (const step of started) this.#deps.logger.info({ ...step }, 'balancing');
+    return started;
   }
 
   /** Returns whether the command changed the metadata. */
   async #propose(command: MetaCommand, timeoutMs: number): Promise<boolean> {
-    const reply = await this.#parts.metaClient.propose(command, timeoutMs);
+    const reply = await this.#deps.metaClient.propose(command, timeoutMs);
     if (reply.ok) return reply.changed;
     // The plan is stale. The next round plans again.
     if (reply.code === 'CONFLICT' || reply.code === 'NOT_FOUND') return false;
     throw new RkvError(reply.code, reply.message);
   }
 
-  #jobs(): readonly number[] {
-    const { jobs } = this.#parts.meta.metadata;
+  #activeJobs(): readonly number[] {
+    const { jobs } = this.#deps.meta.metadata;
     return jobs.filter((job) => isAutomaticJob(job) && !isFinished(job)).map(({ id }) => id);
   }
 
   /** Shards whose leader is about to move to the preferred node. */
-  #leaving({ metadata, nodes }: ClusterView): readonly number[] {
-    const { leaders } = this.#parts.host;
+  #pendingTransfers({ metadata, nodes }: ClusterView): readonly number[] {
+    const { leaders } = this.#deps.raftStore;
     return metadata.shards
       .filter((shard) => {
-        const home = preferredLeaderNode(shard);
-        if (home === null || nodes.get(home)?.state !== 'up') return false;
-        return findNode(metadata, home) !== undefined && leaders.get(shardId(shard.id)) !== home;
+        const preferred = preferredLeaderNode(shard);
+        if (preferred === null || nodes.get(preferred)?.state !== 'up') return false;
+        return (
+          findNode(metadata, preferred) !== undefined &&
+          leaders.get(shardId(shard.id)) !== preferred
+        );
       })
       .map(({ id }) => id);
   }
 }
 
-function commandOf({ metadata }: ClusterView, step: BalanceStep): MetaCommand {
+function toCommand({ metadata }: ClusterView, step: BalanceStep): MetaCommand {
   const { shard: id } = step;
   if (step.do === 'lead') {
     return { op: 'set-preferred-leader', shard: id, preference: { node: step.to, by: 'balancer' } };
@@ -228,24 +235,26 @@ function commandOf({ metadata }: ClusterView, step: BalanceStep): MetaCommand {
     const args = { target: step.into, source: id };
     return { op: 'start-job', request, plan: { kind: 'merge', args } };
   }
-  const places = currentPlacement(shard);
+  const placement = currentPlacement(shard);
   const desired =
     step.do === 'copy'
-      ? [...places, { node: step.to, role: 'learner' as const }]
-      : replaceNode(places, step.from, step.to);
+      ? [...placement, { node: step.to, role: 'learner' as const }]
+      : replaceNode(placement, step.from, step.to);
   return { op: 'start-job', request, plan: { kind: 'rebalance', args: { shard: id, desired } } };
 }
 
 /** Takes size and writes from the leader, and sums reads over all replicas. */
-function shardSights(reports: ReadonlyMap<NodeId, NodeReport>): ReadonlyMap<number, ShardStats> {
+function aggregateShardStats(
+  reports: ReadonlyMap<NodeId, NodeReport>,
+): ReadonlyMap<number, ShardStats> {
   const shards = new Map<number, ShardStats>();
   for (const { groups } of reports.values()) {
-    for (const { group, bytes, halves, leads, readsPerSecond, writesPerSecond } of groups) {
+    for (const { group, bytes, loadSplit, isLeader, readsPerSecond, writesPerSecond } of groups) {
       const known = shards.get(group);
       shards.set(group, {
-        bytes: leads || known === undefined ? bytes : known.bytes,
-        loadSplit: halves ?? known?.loadSplit ?? null,
-        load: (known?.load ?? 0) + readsPerSecond + (leads ? writesPerSecond : 0),
+        bytes: isLeader || known === undefined ? bytes : known.bytes,
+        loadSplit: loadSplit ?? known?.loadSplit ?? null,
+        load: (known?.load ?? 0) + readsPerSecond + (isLeader ? writesPerSecond : 0),
       });
     }
   }

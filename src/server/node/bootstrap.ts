@@ -11,15 +11,15 @@
 import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import type { NodeId } from '../../common/ids.js';
 import type { GroupPlan } from '../../common/shard/bootstrap.js';
-import type { Assembly } from './assembly.js';
-import { createFirstGroups } from './first-groups.js';
+import type { NodeContext } from './assembly.js';
+import { createInitialGroups } from './first-groups.js';
 import type { PeerLink } from './peer-link.js';
 import type { Storage } from './storage.js';
 
 /** Nodes that are started together normally connect within this time. */
-const PATIENCE_MS = 2_000;
+const WAIT_LOG_DELAY_MS = 2_000;
 
-interface Founding {
+interface BootstrapDeps {
   readonly storage: Storage;
   readonly meta: MetadataState;
   readonly link: PeerLink;
@@ -27,17 +27,17 @@ interface Founding {
 }
 
 /** Rejects if another bootstrap node knows this node with a different disk. */
-export async function bootstrapCluster(assembly: Assembly, parts: Founding): Promise<void> {
-  const { self, dataDir, failure } = assembly;
-  const { storage, meta, link, plans } = parts;
-  await meetFounders(assembly, link);
-  await failure.orEnd(createFirstGroups(self, plans, meta, storage.log, storage.state));
+export async function bootstrapCluster(context: NodeContext, deps: BootstrapDeps): Promise<void> {
+  const { self, dataDir, failure } = context;
+  const { storage, meta, link, plans } = deps;
+  await waitForBootstrapNodes(context, link);
+  await failure.race(createInitialGroups(self, plans, meta, storage.log, storage.state));
   // Files are written in order, so the peers' disk IDs are durable once this resolves.
   await dataDir.markBootstrapped();
 }
 
-async function meetFounders(assembly: Assembly, link: PeerLink): Promise<void> {
-  const { nodeOptions, self, clock, logger, failure } = assembly;
+async function waitForBootstrapNodes(context: NodeContext, link: PeerLink): Promise<void> {
+  const { nodeOptions, self, clock, logger, failure } = context;
   const { bootstrap, dialPeers } = nodeOptions;
   const others = new Map<NodeId, string>();
   for (const [id, address] of bootstrap ?? []) {
@@ -45,18 +45,18 @@ async function meetFounders(assembly: Assembly, link: PeerLink): Promise<void> {
   }
   if (others.size === 0) return;
   const missing = () => [...others].filter(([id]) => !link.connected.has(id));
-  const met = new Promise<void>((resolve) => {
-    link.onMet(() => {
+  const allConnected = new Promise<void>((resolve) => {
+    link.onPeerConnected(() => {
       if (missing().length === 0) resolve();
     });
   });
   link.transport.setPeers(others);
-  const timer = clock.after(PATIENCE_MS, () => {
+  const timer = clock.after(WAIT_LOG_DELAY_MS, () => {
     const waitingFor = Object.fromEntries(missing());
     logger.info(
       { waitingFor },
       'waiting for the other bootstrap nodes before creating the cluster',
     );
   });
-  await failure.orEnd(met).finally(() => timer.cancel());
+  await failure.race(allConnected).finally(() => timer.cancel());
 }

@@ -7,29 +7,29 @@ import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import type { Clock, Timer } from '../../common/clock.js';
 import { META_GROUP, type NodeId, nodeId } from '../../common/ids.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
-import type { PeerCalls } from './peer-calls.js';
+import type { PeerClient } from './peer-calls.js';
 
-export interface MetadataFeedParts {
+export interface MetadataPollerDeps {
   readonly clock: Clock;
-  readonly host: RaftStore;
+  readonly raftStore: RaftStore;
   readonly meta: MetadataState;
-  readonly calls: PeerCalls;
+  readonly peers: PeerClient;
 }
 
-const EVERY_MS = 250;
+const POLL_INTERVAL_MS = 250;
 const TIMEOUT_MS = 2_000;
 
-export function startMetadataFeed(parts: MetadataFeedParts): { stop(): void } {
-  const { clock, meta, calls } = parts;
+export function startMetadataPoller(deps: MetadataPollerDeps): { stop(): void } {
+  const { clock, meta, peers } = deps;
   const state: { timer: Timer | null; stopped: boolean } = { timer: null, stopped: false };
-  const round = async (): Promise<void> => {
-    const from = source(parts);
-    const metadata = from === null ? null : await calls.metadata(from, TIMEOUT_MS);
+  const poll = async (): Promise<void> => {
+    const from = pickSource(deps);
+    const metadata = from === null ? null : await peers.metadata(from, TIMEOUT_MS);
     if (state.stopped || meta.hasLocalReplica) return;
     if (metadata !== null) meta.adopt(metadata);
-    state.timer = clock.after(EVERY_MS, () => void round());
+    state.timer = clock.after(POLL_INTERVAL_MS, () => void poll());
   };
-  if (!meta.hasLocalReplica) void round();
+  if (!meta.hasLocalReplica) void poll();
   return {
     stop() {
       state.stopped = true;
@@ -39,9 +39,11 @@ export function startMetadataFeed(parts: MetadataFeedParts): { stop(): void } {
 }
 
 /** Prefers the metadata leader and falls back to any live node. */
-function source({ host, meta }: MetadataFeedParts): NodeId | null {
-  const leader = host.leaders.get(META_GROUP);
-  if (leader !== null && leader !== host.node) return leader;
-  const others = meta.metadata.nodes.map(({ id }) => nodeId(id)).filter((id) => id !== host.node);
-  return others.find((id) => host.heartbeats.isAlive(id)) ?? null;
+function pickSource({ raftStore, meta }: MetadataPollerDeps): NodeId | null {
+  const leader = raftStore.leaders.get(META_GROUP);
+  if (leader !== null && leader !== raftStore.node) return leader;
+  const others = meta.metadata.nodes
+    .map(({ id }) => nodeId(id))
+    .filter((id) => id !== raftStore.node);
+  return others.find((id) => raftStore.heartbeats.isAlive(id)) ?? null;
 }

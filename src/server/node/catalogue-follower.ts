@@ -9,34 +9,34 @@ import { nonQuorumNodes } from '../../cluster/metadata/shard-placement.js';
 import { type NodeId, nodeId } from '../../common/ids.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { Transport } from '../../rpc/transport/transport.js';
-import type { Assembly } from './assembly.js';
+import type { NodeContext } from './assembly.js';
 import { PeerAddresses } from './peer-addresses.js';
-import { leaveForGood } from './removed.js';
-import { wishesOf } from './wishes.js';
+import { failAsRemoved } from './removed.js';
+import { desiredState } from './wishes.js';
 
-export interface FollowerParts {
-  readonly assembly: Assembly;
-  readonly host: RaftStore;
+export interface MetadataWatcherDeps {
+  readonly context: NodeContext;
+  readonly raftStore: RaftStore;
   readonly meta: MetadataState;
   readonly transport: Transport;
 }
 
-export class MetadataFollower {
-  readonly #parts: FollowerParts;
+export class MetadataWatcher {
+  readonly #deps: MetadataWatcherDeps;
   readonly #peerAddresses: PeerAddresses;
   /** The last known disk ID of each node. */
-  readonly #disks = new Map<NodeId, string | null>();
+  readonly #diskIds = new Map<NodeId, string | null>();
   readonly #unwatch: () => void;
 
-  constructor(parts: FollowerParts) {
-    this.#parts = parts;
-    const { clock, nodeOptions, self } = parts.assembly;
+  constructor(deps: MetadataWatcherDeps) {
+    this.#deps = deps;
+    const { clock, nodeOptions, self } = deps.context;
     this.#peerAddresses = new PeerAddresses({
       clock,
       bootstrap: nodeOptions.bootstrap,
-      connected: (node) => node === self || parts.transport.connected(node),
+      connected: (node) => node === self || deps.transport.connected(node),
     });
-    this.#unwatch = parts.meta.watch((metadata) => this.#onMetadata(metadata));
+    this.#unwatch = deps.meta.watch((metadata) => this.#onMetadata(metadata));
   }
 
   stop(): void {
@@ -47,25 +47,25 @@ export class MetadataFollower {
    * Switches unreachable peers to their alternative address when it is time; see `PeerAddresses`.
    */
   maybeRedial(): void {
-    const { metadata } = this.#parts.meta;
-    if (this.#peerAddresses.hasTurned(metadata.nodes)) this.#onMetadata(metadata);
+    const { metadata } = this.#deps.meta;
+    if (this.#peerAddresses.needsRedial(metadata.nodes)) this.#onMetadata(metadata);
   }
 
   #onMetadata(metadata: ClusterMetadata): void {
-    const { assembly, transport, host } = this.#parts;
-    if (metadata.removedNodes.includes(assembly.self)) void leaveForGood(assembly);
-    const { dialPeers } = assembly.nodeOptions;
+    const { context, transport, raftStore } = this.#deps;
+    if (metadata.removedNodes.includes(context.self)) void failAsRemoved(context);
+    const { dialPeers } = context.nodeOptions;
     const peers = new Map<NodeId, string>();
     for (const node of metadata.nodes) {
       const id = nodeId(node.id);
-      if (this.#disks.get(id) !== node.diskId) host.heartbeats.expectNode(id);
-      this.#disks.set(id, node.diskId);
-      const address = dialPeers?.get(id) ?? this.#peerAddresses.of(id, node);
-      if (id !== assembly.self && address !== null) peers.set(id, address);
+      if (this.#diskIds.get(id) !== node.diskId) raftStore.heartbeats.expectNode(id);
+      this.#diskIds.set(id, node.diskId);
+      const address = dialPeers?.get(id) ?? this.#peerAddresses.dialAddress(id, node);
+      if (id !== context.self && address !== null) peers.set(id, address);
     }
     transport.setPeers(peers);
-    const outside = new Set(nonQuorumNodes(metadata).map(nodeId));
-    host.heartbeats.setPeers([...peers.keys()], outside);
-    host.setDesiredState(wishesOf(host, metadata));
+    const nonQuorum = new Set(nonQuorumNodes(metadata).map(nodeId));
+    raftStore.heartbeats.setPeers([...peers.keys()], nonQuorum);
+    raftStore.setDesiredState(desiredState(raftStore, metadata));
   }
 }

@@ -12,43 +12,44 @@ import type { RouteResult } from '../../common/forward.js';
 import { type GroupId, META_GROUP, type MonoMs, type NodeId } from '../../common/ids.js';
 import { LINEARIZABLE } from '../../common/request.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
-import type { PeerCalls } from './peer-calls.js';
+import type { PeerClient } from './peer-calls.js';
 
-export interface ConfirmedParts {
+export interface MetadataReadDeps {
   readonly clock: Clock;
-  readonly host: RaftStore;
+  readonly raftStore: RaftStore;
   readonly meta: MetadataState;
-  readonly calls: PeerCalls;
+  readonly peers: PeerClient;
 }
 
 const RETRY_MS = 50;
 /** A leader that takes longer may have been deposed. */
-const LEADER_MS = 1_000;
+const LEADER_TIMEOUT_MS = 1_000;
 
 /** The result is ignored: a linearizable read only succeeds once earlier writes are applied. */
-const ANY_READ = {
+const BARRIER_READ = {
   command: { code: commandCode('dbsize'), database: 0, args: [] },
   mode: LINEARIZABLE,
 } as const;
 
-const patience = (clock: Clock, deadline: MonoMs): number =>
-  Math.min(LEADER_MS, Math.max(1, deadline - clock.monotonic()));
+const leaderTimeoutMs = (clock: Clock, deadline: MonoMs): number =>
+  Math.min(LEADER_TIMEOUT_MS, Math.max(1, deadline - clock.monotonic()));
 
 /**
  * Returns metadata that includes every command acknowledged before the call.
  *
  * @throws {RkvError} `NO_LEADER` on timeout.
  */
-export async function confirmedMetadata(
-  parts: ConfirmedParts,
+export async function readLatestMetadata(
+  deps: MetadataReadDeps,
   timeoutMs: number,
 ): Promise<ClusterMetadata> {
-  const { clock, host, meta, calls } = parts;
+  const { clock, raftStore, meta, peers } = deps;
   const deadline = (clock.monotonic() + timeoutMs) as MonoMs;
   for (;;) {
-    const node = await whoKnows(parts, META_GROUP, deadline);
-    if (node === host.node) return meta.metadata;
-    const metadata = node === null ? null : await calls.metadata(node, patience(clock, deadline));
+    const node = await findUpToDateNode(deps, META_GROUP, deadline);
+    if (node === raftStore.node) return meta.metadata;
+    const metadata =
+      node === null ? null : await peers.metadata(node, leaderTimeoutMs(clock, deadline));
     if (metadata !== null) return metadata;
     if (clock.monotonic() + RETRY_MS >= deadline) {
       throw new RkvError('NO_LEADER', 'the metadata group has no leader', { shard: META_GROUP });
@@ -61,23 +62,23 @@ export async function confirmedMetadata(
  * Finds a node whose replica of the group has applied everything acknowledged before the call: this
  * node or the leader. Returns null if neither responds.
  */
-export async function whoKnows(
-  { clock, host, calls }: Pick<ConfirmedParts, 'clock' | 'host' | 'calls'>,
+export async function findUpToDateNode(
+  { clock, raftStore, peers }: Pick<MetadataReadDeps, 'clock' | 'host' | 'calls'>,
   group: GroupId,
   deadline: MonoMs,
 ): Promise<NodeId | null> {
-  const here = await new Promise<RouteResult>((done) => {
-    const replica = host.replicas.get(group);
+  const local = await new Promise<RouteResult>((done) => {
+    const replica = raftStore.replicas.get(group);
     if (replica === undefined) done({ kind: 'not-leader' });
-    else replica.read({ ...ANY_READ, deadline, done });
+    else replica.read({ ...BARRIER_READ, deadline, done });
   });
-  if (here.kind === 'reply') return host.node;
+  if (local.kind === 'reply') return raftStore.node;
   // The local replica is missing or does not know its leader yet.
-  const leader = host.leaders.get(group);
-  if (leader === null || leader === host.node) return null;
-  const timeoutMs = patience(clock, deadline);
-  const there = await new Promise<RouteResult>((done) => {
-    calls.forward(leader, { kind: 'read', group, ...ANY_READ }, timeoutMs, done);
+  const leader = raftStore.leaders.get(group);
+  if (leader === null || leader === raftStore.node) return null;
+  const timeoutMs = leaderTimeoutMs(clock, deadline);
+  const remote = await new Promise<RouteResult>((done) => {
+    peers.forward(leader, { kind: 'read', group, ...BARRIER_READ }, timeoutMs, done);
   });
-  return there.kind === 'reply' ? leader : null;
+  return remote.kind === 'reply' ? leader : null;
 }

@@ -23,16 +23,16 @@ import { startGrpcDoor } from '../grpc/door.js';
 import type { GrpcDoor, GrpcDoorOptions } from '../grpc/types.js';
 import { startRespDoor } from '../resp/door.js';
 import type { RespDoor, RespDoorOptions } from '../resp/types.js';
-import { type DataDir, type OpenDataDir, openDataDir } from './identity.js';
-import { mustHavePorts } from './join/doors.js';
-import type { Strangers } from './join/joining.js';
+import { type DataDir, type DataDirOptions, openDataDir } from './identity.js';
+import { checkPortsAvailable } from './join/doors.js';
+import type { PreJoinTransport } from './join/joining.js';
 
 /** Hooks that let the simulator observe or wrap a node's components. */
-export interface Witness {
+export interface NodeObserver {
   /** Receives trace events from a group's Raft core. */
   trace(group: GroupId, event: TraceEvent): void;
   /** Called before the replicas are opened. */
-  host(host: RaftStore): void;
+  raftStore(raftStore: RaftStore): void;
   log(log: Log): Log;
   machine(group: GroupId, machine: StateMachine): StateMachine;
 }
@@ -44,23 +44,23 @@ export interface Environment {
   /** Returns an integer from 0 to `bound` - 1. */
   random(bound: number): number;
   randomBytes(count: number): Buffer;
-  openDataDir(request: OpenDataDir): Promise<DataDir>;
+  openDataDir(request: DataDirOptions): Promise<DataDir>;
   /** The file system used by the WAL. */
   readonly files: LogFs;
-  readonly space: SpaceFs;
+  readonly diskSpace: SpaceFs;
   /** Opens the storage engine of a data directory. */
   openStore(dir: string, options: Options): Promise<OrderedStore>;
   openTransport(options: GrpcTransportOptions): Promise<GrpcTransport>;
   /** Checks that all listen ports are free. Absent if port conflicts are impossible. */
-  mustHavePorts?(options: Options): Promise<void>;
+  checkPortsAvailable?(options: Options): Promise<void>;
   /** Reaches peer ports before this node is a member. */
-  readonly strangers: Strangers;
-  openDoor(options: GrpcDoorOptions): Promise<GrpcDoor>;
+  readonly preJoin: PreJoinTransport;
+  startGrpcServer(options: GrpcDoorOptions): Promise<GrpcDoor>;
   /** Records deleted per store cleanup batch. The default suits a real disk. */
-  readonly cleanUpRows?: number;
+  readonly cleanupBatchRecords?: number;
   /** Absent if the environment does not support Redis clients. */
-  openRedisDoor?(options: RespDoorOptions): Promise<RespDoor>;
-  readonly witness: Witness | null;
+  startRespServer?(options: RespDoorOptions): Promise<RespDoor>;
+  readonly observer: NodeObserver | null;
 }
 
 function openStore(dir: string, options: Options): Promise<OrderedStore> {
@@ -79,12 +79,12 @@ export const systemEnvironment: Environment = {
   randomBytes: (count) => randomBytes(count),
   openDataDir,
   files: nodeLogFs,
-  space: nodeSpaceFs,
+  diskSpace: nodeSpaceFs,
   openStore,
   openTransport: openGrpcTransport,
-  mustHavePorts,
-  strangers: { recordsOf: resolveAddresses, knock: sendPreJoin },
-  openDoor: startGrpcDoor,
-  openRedisDoor: startRespDoor,
-  witness: null,
+  checkPortsAvailable,
+  preJoin: { resolve: resolveAddresses, call: sendPreJoin },
+  startGrpcServer: startGrpcDoor,
+  startRespServer: startRespDoor,
+  observer: null,
 };

@@ -21,10 +21,12 @@ export function toNodeError(thrown: unknown): RkvError {
     return new RkvError('WRONG_IDENTITY', thrown.message, { cause: thrown });
   }
   if (thrown instanceof LogFailure) {
-    return new RkvError(codeOf(thrown.systemCode), thrown.message, { cause: thrown });
+    return new RkvError(storageErrorCode(thrown.systemCode), thrown.message, { cause: thrown });
   }
   if (thrown instanceof StoreOpenFailed || thrown instanceof StoreFailed) {
-    return new RkvError(codeOf(storeErrorCode(thrown)), thrown.message, { cause: thrown });
+    return new RkvError(storageErrorCode(storeErrorCode(thrown)), thrown.message, {
+      cause: thrown,
+    });
   }
   if (thrown instanceof UnknownEntryError) {
     const message = `${thrown.message} was written by a newer rkv; upgrade this node`;
@@ -37,7 +39,7 @@ export function toNodeError(thrown: unknown): RkvError {
  * Running out of disk space or file descriptors loses no acknowledged data, so these get codes that
  * allow a restart.
  */
-function codeOf(systemCode: string): ErrorCode {
+function storageErrorCode(systemCode: string): ErrorCode {
   if (isNoRoom(systemCode)) return 'FULL';
   return isOutOfDescriptors(systemCode) ? 'OVERLOADED' : 'STORAGE_FAILED';
 }

@@ -3,7 +3,7 @@ import type { RkvError } from '../../common/errors.js';
 import { toNodeError } from './errors.js';
 
 /** Captures a node's first fatal error. Later errors are consequences and are ignored. */
-export class Failure {
+export class FailureSignal {
   readonly promise: Promise<RkvError>;
   #resolve: (error: RkvError) => void = () => undefined;
 
@@ -14,9 +14,9 @@ export class Failure {
   }
 
   /** Awaits `work`, but rejects if the node fails first: a failed WAL never runs its callbacks. */
-  orEnd<T>(work: Promise<T>): Promise<T> {
-    const ended = this.promise.then((error) => Promise.reject(error));
-    return Promise.race([work, ended]);
+  race<T>(work: Promise<T>): Promise<T> {
+    const failed = this.promise.then((error) => Promise.reject(error));
+    return Promise.race([work, failed]);
   }
 
   readonly report = (thrown: unknown): void => this.#resolve(toNodeError(thrown));

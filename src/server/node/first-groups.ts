@@ -19,7 +19,7 @@ import { type Descriptor, NOT_MERGING } from '../../common/shard/descriptor.js';
 import { NO_ADDRESSES } from '../../common/status.js';
 import type { NodeState } from '../../storage/store/types.js';
 import type { Log, LogRecord } from '../../storage/wal/log.js';
-import { FIRST_VERSION } from './versions.js';
+import { MIN_CLUSTER_VERSION } from './versions.js';
 
 const DESCRIPTOR_FORMAT = 1;
 
@@ -35,14 +35,14 @@ export function initialMetadata(
   return {
     formatVersion: METADATA_VERSION,
     clusterName,
-    clusterVersion: FIRST_VERSION,
+    clusterVersion: MIN_CLUSTER_VERSION,
     nodes: nodes.map((id) => ({
       id,
       diskId: null,
       addresses: { ...NO_ADDRESSES, peer: peers.get(id) ?? null },
       labels: {},
       release: null,
-      versions: { min: FIRST_VERSION, max: FIRST_VERSION },
+      versions: { min: MIN_CLUSTER_VERSION, max: MIN_CLUSTER_VERSION },
       duty: 'serving',
     })),
     shards: shards.map((plan) => ({
@@ -76,7 +76,7 @@ export function initialMetadata(
   };
 }
 
-function descriptorOf(plan: GroupPlan, node: NodeId, state: NodeState): Descriptor | null {
+function initialDescriptor(plan: GroupPlan, node: NodeId, state: NodeState): Descriptor | null {
   const self = plan.members.find((member) => member.node === node);
   if (self === undefined) return null;
   const known = state.descriptors.get(plan.group);
@@ -102,27 +102,27 @@ function descriptorOf(plan: GroupPlan, node: NodeId, state: NodeState): Descript
 }
 
 /** Durably creates this node's replicas. `meta` may be null if `plans` omits the metadata group. */
-export async function createFirstGroups(
+export async function createInitialGroups(
   node: NodeId,
   plans: readonly GroupPlan[],
   meta: MetadataState | null,
   log: Log,
   state: NodeState,
 ): Promise<void> {
-  const own = plans.filter((plan) => plan.members.some((member) => member.node === node));
-  await writeFloors(node, own, log);
-  for (const plan of own) {
-    const descriptor = descriptorOf(plan, node, state);
+  const localPlans = plans.filter((plan) => plan.members.some((member) => member.node === node));
+  await writeFloors(node, localPlans, log);
+  for (const plan of localPlans) {
+    const descriptor = initialDescriptor(plan, node, state);
     if (descriptor === null) continue;
-    const rows = state.create(descriptor);
-    if (plan.group === META_GROUP) meta?.writeInitial(rows);
+    const shardState = state.create(descriptor);
+    if (plan.group === META_GROUP) meta?.writeInitial(shardState);
   }
   await state.flush();
 }
 
 function writeFloors(node: NodeId, plans: readonly GroupPlan[], log: Log): Promise<void> {
   const index = logIndex(INITIAL_LOG_INDEX);
-  const birth = term(INITIAL_LOG_TERM);
+  const initialTerm = term(INITIAL_LOG_TERM);
   const records: LogRecord[] = [];
   for (const plan of plans) {
     if (log.restored.groups.has(plan.group)) continue;
@@ -130,14 +130,14 @@ function writeFloors(node: NodeId, plans: readonly GroupPlan[], log: Log): Promi
       plan.members.find((member) => member.node === node),
       'local member',
     );
-    const own: { group: GroupId; replica: typeof self.replica } = {
+    const ids: { group: GroupId; replica: typeof self.replica } = {
       group: plan.group,
       replica: self.replica,
     };
-    const state = { term: birth, vote: null, commit: index };
+    const state = { term: initialTerm, vote: null, commit: index };
     records.push(
-      { kind: 'floor', ...own, index, term: birth },
-      { kind: 'hard-state', ...own, state },
+      { kind: 'floor', ...ids, index, term: initialTerm },
+      { kind: 'hard-state', ...ids, state },
     );
   }
   if (records.length === 0) return Promise.resolve();

@@ -9,31 +9,31 @@ import { isNoRoom, systemCodeOf } from '../../storage/wal/errors.js';
 import { BALLAST_NAME, nodeSpaceFs } from '../../storage/wal/space.js';
 
 /** Shares the ballast's prefix, so the data directory check accepts it. */
-const FIRST_ROOM_NAME = `${BALLAST_NAME}.first`;
-const FIRST_ROOM_BYTES = 256 * 1024;
+const RESERVE_FILE = `${BALLAST_NAME}.first`;
+const RESERVE_BYTES = 256 * 1024;
 
 /** Call after taking the lock. On a full disk, reserves as much as fits. */
-export async function holdFirstRoom(dir: string): Promise<void> {
-  const file = join(dir, FIRST_ROOM_NAME);
-  if ((await nodeSpaceFs.sizeOf(file)) === FIRST_ROOM_BYTES) return;
-  await nodeSpaceFs.fill(file, FIRST_ROOM_BYTES).catch((error: unknown) => {
+export async function writeStartupReserve(dir: string): Promise<void> {
+  const file = join(dir, RESERVE_FILE);
+  if ((await nodeSpaceFs.sizeOf(file)) === RESERVE_BYTES) return;
+  await nodeSpaceFs.fill(file, RESERVE_BYTES).catch((error: unknown) => {
     if (!isNoRoom(systemCodeOf(error))) throw error;
   });
 }
 
 /** Runs `start`. If the disk is full, retries after deleting the reserve, and then the ballast. */
-export async function withRoom<T>(
+export async function retryWithReserve<T>(
   dir: string,
-  isOurs: () => Promise<boolean>,
+  isUnlocked: () => Promise<boolean>,
   start: () => Promise<T>,
 ): Promise<T> {
-  for (const name of [FIRST_ROOM_NAME, BALLAST_NAME]) {
+  for (const name of [RESERVE_FILE, BALLAST_NAME]) {
     try {
       return await start();
     } catch (error) {
       if (!isNoRoom(systemCodeOf(error))) throw error;
-      const held = await stat(join(dir, name)).catch(() => null);
-      if (held !== null && (await isOurs())) await rm(join(dir, name), { force: true });
+      const existing = await stat(join(dir, name)).catch(() => null);
+      if (existing !== null && (await isUnlocked())) await rm(join(dir, name), { force: true });
     }
   }
   return start();

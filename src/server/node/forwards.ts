@@ -7,51 +7,51 @@ import type { Clock } from '../../common/clock.js';
 import type { ForwardRequest, RouteResult } from '../../common/forward.js';
 import type { GroupId, NodeId } from '../../common/ids.js';
 import type { LeaderCache } from '../../raftstore/leader-cache.js';
-import { lost, type PeerCalls } from './peer-calls.js';
+import { lostResponse, type PeerClient } from './peer-calls.js';
 
 /** After a transfer, the old leader still responds to the requests that it had committed. */
-const LAST_WORDS_MS = 200;
+const OLD_LEADER_GRACE_MS = 200;
 
-interface Waiting {
+interface PendingForward {
   readonly to: NodeId;
   readonly forward: ForwardRequest;
-  readonly done: (answer: RouteResult) => void;
+  readonly done: (response: RouteResult) => void;
 }
 
-export class Forwards {
+export class Forwarder {
   readonly #clock: Clock;
   readonly #leaders: LeaderCache;
-  readonly #calls: PeerCalls;
-  readonly #waiting = new Map<GroupId, Set<Waiting>>();
+  readonly #peers: PeerClient;
+  readonly #pending = new Map<GroupId, Set<PendingForward>>();
 
-  constructor(clock: Clock, leaders: LeaderCache, calls: PeerCalls) {
+  constructor(clock: Clock, leaders: LeaderCache, peers: PeerClient) {
     this.#clock = clock;
     this.#leaders = leaders;
-    this.#calls = calls;
+    this.#peers = peers;
     leaders.onChange((group) => {
-      if (this.#leaders.get(group) === null || !this.#waiting.get(group)?.size) return;
-      this.#clock.after(LAST_WORDS_MS, () => this.#giveUp(group));
+      if (this.#leaders.get(group) === null || !this.#pending.get(group)?.size) return;
+      this.#clock.after(OLD_LEADER_GRACE_MS, () => this.#abandonStale(group));
     });
   }
 
-  readonly forward: PeerCalls['forward'] = (to, forward, timeoutMs, done) => {
+  readonly forward: PeerClient['forward'] = (to, forward, timeoutMs, done) => {
     const { group } = forward;
-    const waiting = { to, forward, done };
-    const all = this.#waiting.get(group) ?? new Set();
-    this.#waiting.set(group, all.add(waiting));
-    this.#calls.forward(to, forward, timeoutMs, (answer) => {
-      if (all.delete(waiting)) done(answer);
+    const request = { to, forward, done };
+    const pending = this.#pending.get(group) ?? new Set();
+    this.#pending.set(group, pending.add(request));
+    this.#peers.forward(to, forward, timeoutMs, (response) => {
+      if (pending.delete(request)) done(response);
     });
   };
 
-  #giveUp(group: GroupId): void {
+  #abandonStale(group: GroupId): void {
     const leader = this.#leaders.get(group);
-    const all = this.#waiting.get(group);
-    if (leader === null || all === undefined) return;
-    for (const waiting of [...all]) {
-      if (waiting.to === leader) continue;
-      all.delete(waiting);
-      waiting.done(lost(waiting.forward));
+    const pending = this.#pending.get(group);
+    if (leader === null || pending === undefined) return;
+    for (const request of [...pending]) {
+      if (request.to === leader) continue;
+      pending.delete(request);
+      request.done(lostResponse(request.forward));
     }
   }
 }

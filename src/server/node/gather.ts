@@ -4,40 +4,40 @@ import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import type { NodeId } from '../../common/ids.js';
 import { nodeId } from '../../common/ids.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
-import type { PeerCalls } from './peer-calls.js';
+import type { PeerClient } from './peer-calls.js';
 import type { NodeReport } from './reports.js';
 
-export interface GatherParts {
+export interface ReportDeps {
   readonly node: NodeId;
-  readonly host: RaftStore;
+  readonly raftStore: RaftStore;
   readonly meta: MetadataState;
-  readonly calls: PeerCalls;
-  readonly ownReport: () => NodeReport;
+  readonly peers: PeerClient;
+  readonly localReport: () => NodeReport;
 }
 
 /** Returns null if the node is down or does not respond in time. */
-export async function reportOf(
-  { node, host, calls, ownReport }: GatherParts,
+export async function fetchReport(
+  { node, raftStore, peers, localReport }: ReportDeps,
   id: NodeId,
   timeoutMs: number,
 ): Promise<NodeReport | null> {
-  if (id === node) return ownReport();
-  if (!host.heartbeats.isAlive(id)) return null;
-  const report = await calls.status(id, timeoutMs).catch(() => null);
+  if (id === node) return localReport();
+  if (!raftStore.heartbeats.isAlive(id)) return null;
+  const report = await peers.status(id, timeoutMs).catch(() => null);
   return report as NodeReport | null;
 }
 
-export async function gatherReports(
-  parts: GatherParts,
+export async function collectReports(
+  deps: ReportDeps,
   timeoutMs: number,
 ): Promise<ReadonlyMap<NodeId, NodeReport>> {
-  const reports = new Map<NodeId, NodeReport>([[parts.node, parts.ownReport()]]);
-  const others = parts.meta.metadata.nodes
+  const reports = new Map<NodeId, NodeReport>([[deps.node, deps.localReport()]]);
+  const others = deps.meta.metadata.nodes
     .map((node) => nodeId(node.id))
-    .filter((id) => id !== parts.node);
+    .filter((id) => id !== deps.node);
   await Promise.all(
     others.map(async (id) => {
-      const report = await reportOf(parts, id, timeoutMs);
+      const report = await fetchReport(deps, id, timeoutMs);
       if (report !== null) reports.set(id, report);
     }),
   );

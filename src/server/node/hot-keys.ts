@@ -4,13 +4,13 @@ import { fromByteKey } from '../../common/bytes.js';
 import type { LoadSampler } from '../../common/shard/load-sampler.js';
 import type { HotKey, ShardStatus } from '../../common/status.js';
 
-const MOST = 5;
+const MAX_HOT_KEYS = 5;
 /** Shards below this load report no hot keys. */
-const LEAST_LOAD = 20;
+const MIN_REQUESTS_PER_SECOND = 20;
 
-export function hottestOf(heat: LoadSampler, requestsPerSecond: number): readonly HotKey[] {
-  if (requestsPerSecond < LEAST_LOAD) return [];
-  return heat.hottest(MOST).map(({ key, database, part }) => {
+export function localHotKeys(sampler: LoadSampler, requestsPerSecond: number): readonly HotKey[] {
+  if (requestsPerSecond < MIN_REQUESTS_PER_SECOND) return [];
+  return sampler.hottest(MAX_HOT_KEYS).map(({ key, database, part }) => {
     const bytes = fromByteKey(key);
     const rate = { database, requestsPerSecond: Math.round(part * requestsPerSecond) };
     if (isUtf8(bytes)) return { key: bytes.toString('utf8'), ...rate };
@@ -18,15 +18,17 @@ export function hottestOf(heat: LoadSampler, requestsPerSecond: number): readonl
   });
 }
 
-const nameOf = (key: HotKey): string =>
+const hotKeyId = (key: HotKey): string =>
   `${key.database} ${'key' in key ? key.key : `base64 ${key.keyBase64}`}`;
 
-export function hottestOfAll(told: readonly (readonly HotKey[])[]): Pick<ShardStatus, 'hottest'> {
+export function mergeHotKeys(
+  perNode: readonly (readonly HotKey[])[],
+): Pick<ShardStatus, 'hottest'> {
   const keys = new Map<string, HotKey>();
-  for (const key of told.flat()) {
-    const known = keys.get(nameOf(key))?.requestsPerSecond ?? 0;
-    keys.set(nameOf(key), { ...key, requestsPerSecond: known + key.requestsPerSecond });
+  for (const key of perNode.flat()) {
+    const known = keys.get(hotKeyId(key))?.requestsPerSecond ?? 0;
+    keys.set(hotKeyId(key), { ...key, requestsPerSecond: known + key.requestsPerSecond });
   }
   const hottest = [...keys.values()].sort((a, b) => b.requestsPerSecond - a.requestsPerSecond);
-  return hottest.length === 0 ? {} : { hottest: hottest.slice(0, MOST) };
+  return hottest.length === 0 ? {} : { hottest: hottest.slice(0, MAX_HOT_KEYS) };
 }

@@ -6,7 +6,7 @@ import { crc32 } from '../../common/checksum.js';
 import { RkvError } from '../../common/errors.js';
 import { type NodeId, nodeId } from '../../common/ids.js';
 import type { ImmutableOptions } from '../../config/options.js';
-import { FIRST_VERSION, SPOKEN } from './versions.js';
+import { MIN_CLUSTER_VERSION, SUPPORTED_VERSIONS } from './versions.js';
 
 /** Format of the data directory. Unreleased builds wrote 1 and 2, which cannot be migrated. */
 const FORMAT = 1;
@@ -16,7 +16,7 @@ export interface Identity {
    * The highest cluster version that the data may use. Builds without support for it refuse to
    * start.
    */
-  readonly format: number;
+  readonly clusterVersion: number;
   readonly clusterId: string;
   readonly nodeId: NodeId;
   /** Random ID of this directory. A node that returns with a different one has lost its data. */
@@ -29,7 +29,7 @@ export interface Identity {
   readonly boots: readonly string[];
   readonly bootstrapped: boolean;
   /** The options that were fixed when the cluster was created. */
-  readonly hard: ImmutableOptions;
+  readonly immutableOptions: ImmutableOptions;
   /** For a node that joined: the peer addresses at that time, used until it has the metadata. */
   readonly seeds?: readonly string[];
   /**
@@ -43,19 +43,19 @@ export interface Identity {
    * Peers rejected the last boot as a stale copy, so the next start reuses its ID and count.
    * Otherwise repeated restarts would push the divergence out of the boot history that peers check.
    */
-  readonly inVain?: true;
+  readonly bootRejected?: true;
 }
 
 export type FormerReplicas = readonly (readonly [group: number, replica: number])[];
 
 type Fields = Readonly<Record<string, unknown>>;
 
-function seal(fields: Fields): string {
+function encodeWithCrc(fields: Fields): string {
   const crc = crc32(Buffer.from(JSON.stringify(fields)));
   return `${JSON.stringify({ ...fields, crc }, null, 2)}\n`;
 }
 
-function unseal(text: string, path: string): Fields {
+function decodeWithCrc(text: string, path: string): Fields {
   let parsed: unknown;
   try {
     parsed = JSON.parse(text);
@@ -72,7 +72,7 @@ function unseal(text: string, path: string): Fields {
   return fields;
 }
 
-function mustKnowFormat(format: unknown, path: string): void {
+function checkFormat(format: unknown, path: string): void {
   if (format === FORMAT) return;
   throw new RkvError(
     'WRONG_IDENTITY',
@@ -80,57 +80,66 @@ function mustKnowFormat(format: unknown, path: string): void {
   );
 }
 
-function mustSpeak(version: unknown, path: string): number {
-  const isSpoken = typeof version === 'number' && version >= FIRST_VERSION;
-  if (isSpoken && version <= SPOKEN.max) return version;
+function checkClusterVersion(version: unknown, path: string): number {
+  const isSpoken = typeof version === 'number' && version >= MIN_CLUSTER_VERSION;
+  if (isSpoken && version <= SUPPORTED_VERSIONS.max) return version;
   throw new RkvError(
     'WRONG_IDENTITY',
     `${path}: the data are of a cluster at version ${String(version)}, ` +
-      `this rkv speaks versions up to ${SPOKEN.max}`,
+      `this rkv speaks versions up to ${SUPPORTED_VERSIONS.max}`,
     { hint: 'start the newer rkv that has written them' },
   );
 }
 
-export const encodeIdentity = (identity: Identity): string => seal({ ...identity });
+export const encodeIdentity = (identity: Identity): string => encodeWithCrc({ ...identity });
 
 /**
  * @throws {RkvError} `CORRUPT`, or `WRONG_IDENTITY` for an unsupported format or cluster version.
  */
 export function decodeIdentity(text: string, path: string): Identity {
-  const fields = unseal(text, path);
-  const format = mustSpeak(fields.format, path);
-  const { clusterId, diskId, bootCount, bootstrapped, hard, seeds, former } = fields;
-  const { boots, removed, inVain } = fields;
-  const whole =
+  const fields = decodeWithCrc(text, path);
+  const clusterVersion = checkClusterVersion(fields.format, path);
+  const {
+    clusterId,
+    diskId,
+    bootCount,
+    bootstrapped,
+    hard: immutableOptions,
+    seeds,
+    former,
+  } = fields;
+  const { boots, removed, inVain: bootRejected } = fields;
+  const isComplete =
     typeof clusterId === 'string' &&
     typeof diskId === 'string' &&
     typeof bootCount === 'number' &&
     typeof bootstrapped === 'boolean' &&
-    typeof hard === 'object' &&
-    hard !== null;
-  if (!whole) throw new RkvError('CORRUPT', `${path} is corrupt: a required field is missing`);
+    typeof immutableOptions === 'object' &&
+    immutableOptions !== null;
+  if (!isComplete) throw new RkvError('CORRUPT', `${path} is corrupt: a required field is missing`);
   return {
-    format,
+    clusterVersion,
     clusterId,
     nodeId: nodeId(fields.nodeId as number),
     diskId,
     bootCount,
     boots: Array.isArray(boots) ? boots.map(String) : [],
     bootstrapped,
-    hard: hard as ImmutableOptions,
+    immutableOptions: immutableOptions as ImmutableOptions,
     ...(Array.isArray(seeds) ? { seeds: seeds.map(String) } : {}),
     ...(Array.isArray(former) ? { former: former as FormerReplicas } : {}),
     ...(removed === true ? { removed } : {}),
-    ...(inVain === true ? { inVain } : {}),
+    ...(bootRejected === true ? { bootRejected } : {}),
   };
 }
 
 /** Persists the disk ID during a join, so that a retry after a crash gets the same node ID. */
-export const encodeApplicant = (diskId: string): string => seal({ format: FORMAT, diskId });
+export const encodePendingJoin = (diskId: string): string =>
+  encodeWithCrc({ format: FORMAT, diskId });
 
-export function decodeApplicant(text: string, path: string): string {
-  const fields = unseal(text, path);
-  mustKnowFormat(fields.format, path);
+export function decodePendingJoin(text: string, path: string): string {
+  const fields = decodeWithCrc(text, path);
+  checkFormat(fields.format, path);
   return String(fields.diskId);
 }
 
@@ -143,13 +152,13 @@ export interface PeerBoot {
 }
 
 export function encodePeerBoots(boots: ReadonlyMap<NodeId, PeerBoot>): string {
-  const rows = [...boots].map(([id, { count, bootId, diskId }]) => [id, count, bootId, diskId]);
-  return seal({ format: FORMAT, boots: rows });
+  const entries = [...boots].map(([id, { count, bootId, diskId }]) => [id, count, bootId, diskId]);
+  return encodeWithCrc({ format: FORMAT, boots: entries });
 }
 
 export function decodePeerBoots(text: string, path: string): Map<NodeId, PeerBoot> {
-  const fields = unseal(text, path);
-  mustKnowFormat(fields.format, path);
+  const fields = decodeWithCrc(text, path);
+  checkFormat(fields.format, path);
   const boots = fields.boots as readonly (readonly [number, number, string, string])[];
   return new Map(
     boots.map(([id, count, bootId, diskId]) => [nodeId(id), { count, bootId, diskId }]),

@@ -18,29 +18,29 @@ import { DATA_FOLDERS, findData, withoutSystemEntries } from '../../common/volum
 import type { ImmutableOptions } from '../../config/options.js';
 import { isNoRoom, systemCodeOf } from '../../storage/wal/errors.js';
 import { BALLAST_NAME } from '../../storage/wal/space.js';
-import { holdFirstRoom, withRoom } from './first-room.js';
+import { retryWithReserve, writeStartupReserve } from './first-room.js';
 import {
-  decodeApplicant,
   decodeIdentity,
   decodePeerBoots,
-  encodeApplicant,
+  decodePendingJoin,
   encodeIdentity,
   encodePeerBoots,
+  encodePendingJoin,
   type Identity,
   type PeerBoot,
 } from './identity-file.js';
-import { FIRST_VERSION } from './versions.js';
+import { MIN_CLUSTER_VERSION } from './versions.js';
 
 export type { Identity } from './identity-file.js';
 
-export interface OpenDataDir {
+export interface DataDirOptions {
   readonly dir: string;
   readonly nodeId: NodeId;
   /** The expected cluster ID, or null to accept the stored one. */
   readonly clusterId: string | null;
   /** The ID for a new directory when `clusterId` is null. Defaults to a random one. */
   readonly freshClusterId?: string;
-  readonly fingerprint: ImmutableOptions;
+  readonly immutableOptions: ImmutableOptions;
   /**
    * Set for the memory engine. The log does not survive a restart, so the identity that voted must
    * not either: only the lock is written, and every start gets a new disk ID.
@@ -49,11 +49,11 @@ export interface OpenDataDir {
   /**
    * Obtains a new directory's identity from a running cluster. If absent, the node bootstraps one.
    */
-  readonly admit?: (diskId: string) => Promise<Admitted>;
+  readonly join?: (diskId: string) => Promise<AssignedIdentity>;
   readonly logger?: Logger;
 }
 
-export type Admitted = Required<
+export type AssignedIdentity = Required<
   Pick<Identity, 'format' | 'clusterId' | 'nodeId' | 'hard' | 'seeds' | 'former'>
 >;
 
@@ -69,11 +69,11 @@ export interface DataDir {
    *
    * @throws {RkvError} `FULL` if the disk is full.
    */
-  countBoot(): Promise<void>;
+  persistBoot(): Promise<void>;
   /** The peer's latest known boot. Survives restarts of this node. */
   peerBoot(peer: NodeId): PeerBoot | null;
   /** Records that peers rejected this boot as a stale copy. */
-  markInVain(): Promise<void>;
+  markBootRejected(): Promise<void>;
   /** Durably records a peer's boot. */
   recordPeerBoot(peer: NodeId, boot: PeerBoot): Promise<void>;
   /** Records that the initial groups exist, so later starts do not bootstrap again. */
@@ -88,11 +88,11 @@ export interface DataDir {
 
 const IDENTITY_FILE = 'node.json';
 const PEERS_FILE = 'peers.json';
-const APPLICANT_FILE = 'joining.json';
+const PENDING_JOIN_FILE = 'joining.json';
 const LOCK_FILE = 'LOCK';
-const FILES = [IDENTITY_FILE, PEERS_FILE, APPLICANT_FILE, LOCK_FILE, BALLAST_NAME];
+const FILES = [IDENTITY_FILE, PEERS_FILE, PENDING_JOIN_FILE, LOCK_FILE, BALLAST_NAME];
 /** A peer can miss this many restarts and still find the boot that it saw last. */
-const BOOTS_KEPT = 64;
+const MAX_BOOT_HISTORY = 64;
 
 /**
  * Locks the data directory, creating it if necessary, and loads or creates its identity.
@@ -102,27 +102,27 @@ const BOOTS_KEPT = 64;
  *   `CONFLICT` if it is not a data directory; `FULL` if there is no space even after deleting the
  *   ballast.
  */
-export async function openDataDir(request: OpenDataDir): Promise<DataDir> {
+export async function openDataDir(request: DataDirOptions): Promise<DataDir> {
   const { dir } = request;
-  const isOurs = async () => (await lockHolder(join(dir, LOCK_FILE))) === null;
+  const isUnlocked = async () => (await lockHolder(join(dir, LOCK_FILE))) === null;
   try {
-    return await withRoom(dir, isOurs, () => openWithin(request));
+    return await retryWithReserve(dir, isUnlocked, () => lockAndOpen(request));
   } catch (error) {
-    throw named(error, dir);
+    throw mapDiskFull(error, dir);
   }
 }
 
 /** Converts an out-of-space error to `FULL` and passes other errors through. */
-const named = (error: unknown, dir: string): unknown =>
+const mapDiskFull = (error: unknown, dir: string): unknown =>
   isFull(error)
     ? new RkvError('FULL', `no space left to open the data directory ${dir}`, { cause: error })
     : error;
 
 const isFull = (error: unknown): boolean => isNoRoom(systemCodeOf(error));
 
-async function openWithin(request: OpenDataDir): Promise<DataDir> {
+async function lockAndOpen(request: DataDirOptions): Promise<DataDir> {
   const { dir } = request;
-  await takeDirectory(request);
+  await prepareDirectory(request);
   const result = await acquireLock(join(dir, LOCK_FILE));
   if (result.kind === 'in-use') {
     throw new RkvError(
@@ -132,7 +132,7 @@ async function openWithin(request: OpenDataDir): Promise<DataDir> {
   }
   try {
     const { identity, fresh } = await bootIdentity(request);
-    if (!request.ephemeral) await holdFirstRoom(dir);
+    if (!request.ephemeral) await writeStartupReserve(dir);
     const peerBoots = request.ephemeral ? new Map() : await readPeerBoots(dir);
     const release = () => result.lock.release();
     return new OpenedDataDir(request, { identity, fresh, peerBoots, release });
@@ -144,17 +144,17 @@ async function openWithin(request: OpenDataDir): Promise<DataDir> {
 
 /** Reads the stored identity without locking or changing anything. Null if there is none. */
 export async function readIdentity(dir: string): Promise<Identity | null> {
-  const text = await readIfThere(join(dir, IDENTITY_FILE));
+  const text = await readIfExists(join(dir, IDENTITY_FILE));
   return text === null ? null : decodeIdentity(text, join(dir, IDENTITY_FILE));
 }
 
 /** Creates the directory if needed and makes it private. A rejected directory is not modified. */
-async function takeDirectory({ dir, logger }: OpenDataDir): Promise<void> {
+async function prepareDirectory({ dir, logger }: DataDirOptions): Promise<void> {
   try {
     await mkdir(dir, { recursive: true, mode: 0o700 });
-    await mustBeDataDir(dir);
+    await checkIsDataDir(dir);
     const { mode } = await stat(dir);
-    if ((mode & 0o077) === 0 || (await shutOutOthers(dir))) return;
+    if ((mode & 0o077) === 0 || (await restrictPermissions(dir))) return;
     logger?.warn(
       { dir, mode: (mode & 0o777).toString(8) },
       'the data directory is not private, and its mode cannot be changed',
@@ -170,7 +170,7 @@ async function takeDirectory({ dir, logger }: OpenDataDir): Promise<void> {
  * Sets mode 0700. Returns false if this user can use the directory but does not own it, as with
  * Kubernetes `fsGroup` volumes.
  */
-async function shutOutOthers(dir: string): Promise<boolean> {
+async function restrictPermissions(dir: string): Promise<boolean> {
   try {
     await chmod(dir, 0o700);
     return true;
@@ -184,14 +184,15 @@ async function shutOutOthers(dir: string): Promise<boolean> {
   }
 }
 
-const namesIn = async (dir: string): Promise<string[]> => withoutSystemEntries(await readdir(dir));
+const listEntries = async (dir: string): Promise<string[]> =>
+  withoutSystemEntries(await readdir(dir));
 
 /** Keeps a mistyped path, such as a home directory, from becoming a data directory. */
-async function mustBeDataDir(dir: string): Promise<void> {
-  const names = await namesIn(dir);
+async function checkIsDataDir(dir: string): Promise<void> {
+  const names = await listEntries(dir);
   if (names.includes(IDENTITY_FILE)) return;
   const foreign = names.find(
-    (name) => !DATA_FOLDERS.includes(name) && !FILES.some((ours) => name.startsWith(ours)),
+    (name) => !DATA_FOLDERS.includes(name) && !FILES.some((known) => name.startsWith(known)),
   );
   if (foreign === undefined) return;
   throw new RkvError(
@@ -200,61 +201,64 @@ async function mustBeDataDir(dir: string): Promise<void> {
   );
 }
 
-async function bootIdentity(request: OpenDataDir): Promise<{ identity: Identity; fresh: boolean }> {
+async function bootIdentity(
+  request: DataDirOptions,
+): Promise<{ identity: Identity; fresh: boolean }> {
   const { dir } = request;
-  const old = await readIdentity(dir);
+  const stored = await readIdentity(dir);
   if (request.ephemeral) {
-    if (old === null) return { identity: await newIdentity(request, randomUUID()), fresh: true };
+    if (stored === null) return { identity: await newIdentity(request, randomUUID()), fresh: true };
     throw new RkvError(
       'WRONG_IDENTITY',
       `${dir} holds data of the 'level' engine; use that engine or another directory`,
     );
   }
-  if (old !== null) {
-    mustMatch(old, request);
-    const { inVain, ...before } = old;
-    if (inVain === true && old.boots.length > 0) return { identity: before, fresh: false };
-    const boots = [randomUUID(), ...old.boots].slice(0, BOOTS_KEPT);
-    return { identity: { ...before, bootCount: old.bootCount + 1, boots }, fresh: false };
+  if (stored !== null) {
+    checkIdentityMatches(stored, request);
+    const { bootRejected, ...before } = stored;
+    if (bootRejected === true && stored.boots.length > 0) return { identity: before, fresh: false };
+    const boots = [randomUUID(), ...stored.boots].slice(0, MAX_BOOT_HISTORY);
+    return { identity: { ...before, bootCount: stored.bootCount + 1, boots }, fresh: false };
   }
-  mustHoldNoData(dir);
-  const applicant = join(dir, APPLICANT_FILE);
-  const diskId = request.admit === undefined ? randomUUID() : await applicantDisk(applicant);
+  checkHasNoData(dir);
+  const pendingJoinPath = join(dir, PENDING_JOIN_FILE);
+  const diskId =
+    request.join === undefined ? randomUUID() : await loadOrCreateDiskId(pendingJoinPath);
   const identity = await newIdentity(request, diskId);
   for (const folder of DATA_FOLDERS)
     await mkdir(join(dir, folder), { recursive: true, mode: 0o700 });
   await replaceFile(join(dir, IDENTITY_FILE), encodeIdentity(identity));
   await syncDirectory(join(dir, '..'));
-  await rm(applicant, { force: true });
+  await rm(pendingJoinPath, { force: true });
   return { identity, fresh: true };
 }
 
 /** Reuses the disk ID of an interrupted join, or persists a new one before it is sent. */
-async function applicantDisk(path: string): Promise<string> {
-  const text = await readIfThere(path);
-  if (text !== null) return decodeApplicant(text, path);
+async function loadOrCreateDiskId(path: string): Promise<string> {
+  const text = await readIfExists(path);
+  if (text !== null) return decodePendingJoin(text, path);
   const diskId = randomUUID();
-  await replaceFile(path, encodeApplicant(diskId));
+  await replaceFile(path, encodePendingJoin(diskId));
   return diskId;
 }
 
-async function newIdentity(request: OpenDataDir, diskId: string): Promise<Identity> {
+async function newIdentity(request: DataDirOptions, diskId: string): Promise<Identity> {
   const common = { diskId, bootCount: 1, boots: [randomUUID()] };
   // A joining node creates no initial groups. It receives its replicas from the cluster.
-  if (request.admit !== undefined) {
-    return { ...common, ...(await request.admit(diskId)), bootstrapped: true };
+  if (request.join !== undefined) {
+    return { ...common, ...(await request.join(diskId)), bootstrapped: true };
   }
   return {
     ...common,
-    format: FIRST_VERSION,
+    clusterVersion: MIN_CLUSTER_VERSION,
     clusterId: request.clusterId ?? request.freshClusterId ?? randomUUID(),
     nodeId: request.nodeId,
     bootstrapped: false,
-    hard: request.fingerprint,
+    immutableOptions: request.immutableOptions,
   };
 }
 
-function mustHoldNoData(dir: string): void {
+function checkHasNoData(dir: string): void {
   const folder = findData(dir);
   if (folder === null) return;
   throw new RkvError(
@@ -264,31 +268,36 @@ function mustHoldNoData(dir: string): void {
   );
 }
 
-function mustMatch(old: Identity, request: OpenDataDir): void {
-  const { dir, clusterId, nodeId, fingerprint } = request;
-  const refuse = (what: string): never => {
-    throw new RkvError('WRONG_IDENTITY', `the data directory ${dir} belongs to ${what}`);
+function checkIdentityMatches(stored: Identity, request: DataDirOptions): void {
+  const { dir, clusterId, nodeId, immutableOptions } = request;
+  const refuse = (owner: string): never => {
+    throw new RkvError('WRONG_IDENTITY', `the data directory ${dir} belongs to ${owner}`);
   };
-  if (clusterId !== null && clusterId !== old.clusterId) {
-    refuse(`cluster ${old.clusterId}, not to ${clusterId}`);
+  if (clusterId !== null && clusterId !== stored.clusterId) {
+    refuse(`cluster ${stored.clusterId}, not to ${clusterId}`);
   }
-  if (nodeId !== old.nodeId) refuse(`node ${old.nodeId}, not to node ${nodeId}`);
-  if (old.removed === true) {
+  if (nodeId !== stored.nodeId) refuse(`node ${stored.nodeId}, not to node ${nodeId}`);
+  if (stored.removed === true) {
     refuse(`node ${nodeId}, which was removed from its cluster; rejoin with an empty directory`);
   }
-  for (const name of new Set([...Object.keys(old.hard), ...Object.keys(fingerprint)])) {
-    if (old.hard[name] === fingerprint[name]) continue;
-    refuse(`a cluster created with ${name} ${old.hard[name]}, not ${fingerprint[name]}`);
+  for (const name of new Set([
+    ...Object.keys(stored.immutableOptions),
+    ...Object.keys(immutableOptions),
+  ])) {
+    if (stored.immutableOptions[name] === immutableOptions[name]) continue;
+    refuse(
+      `a cluster created with ${name} ${stored.immutableOptions[name]}, not ${immutableOptions[name]}`,
+    );
   }
 }
 
 async function readPeerBoots(dir: string): Promise<Map<NodeId, PeerBoot>> {
   const path = join(dir, PEERS_FILE);
-  const text = await readIfThere(path);
+  const text = await readIfExists(path);
   return text === null ? new Map() : decodePeerBoots(text, path);
 }
 
-function readIfThere(path: string): Promise<string | null> {
+function readIfExists(path: string): Promise<string | null> {
   return readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT' || error.code === 'ENOTDIR') return null;
     throw error;
@@ -307,12 +316,12 @@ class OpenedDataDir implements DataDir {
   readonly fresh: boolean;
   readonly bootId: string;
   readonly release: () => Promise<void>;
-  readonly #request: OpenDataDir;
+  readonly #request: DataDirOptions;
   readonly #peerBoots: Map<NodeId, PeerBoot>;
   /** Serializes file replacements in call order. */
   #writing: Promise<void> = Promise.resolve();
 
-  constructor(request: OpenDataDir, opened: Opened) {
+  constructor(request: DataDirOptions, opened: Opened) {
     this.#request = request;
     this.identity = opened.identity;
     this.fresh = opened.fresh;
@@ -321,15 +330,15 @@ class OpenedDataDir implements DataDir {
     this.#peerBoots = opened.peerBoots;
   }
 
-  async countBoot(): Promise<void> {
+  async persistBoot(): Promise<void> {
     if (this.fresh) return;
-    await this.#change({}).catch((error: unknown) => {
-      throw named(error, this.#request.dir);
+    await this.#updateIdentity({}).catch((error: unknown) => {
+      throw mapDiskFull(error, this.#request.dir);
     });
   }
 
-  markInVain(): Promise<void> {
-    return this.#change({ inVain: true });
+  markBootRejected(): Promise<void> {
+    return this.#updateIdentity({ bootRejected: true });
   }
 
   peerBoot(peer: NodeId): PeerBoot | null {
@@ -344,18 +353,18 @@ class OpenedDataDir implements DataDir {
   }
 
   markBootstrapped(): Promise<void> {
-    return this.#change({ bootstrapped: true });
+    return this.#updateIdentity({ bootstrapped: true });
   }
 
   markVersion(version: number): Promise<void> {
-    return this.#change({ format: version });
+    return this.#updateIdentity({ clusterVersion: version });
   }
 
   markRemoved(): Promise<void> {
-    return this.#change({ removed: true });
+    return this.#updateIdentity({ removed: true });
   }
 
-  #change(changes: Partial<Identity>): Promise<void> {
+  #updateIdentity(changes: Partial<Identity>): Promise<void> {
     this.identity = { ...this.identity, ...changes };
     return this.#replace(IDENTITY_FILE, () => encodeIdentity(this.identity));
   }

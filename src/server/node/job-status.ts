@@ -17,25 +17,25 @@ import type { MonoMs, NodeId } from '../../common/ids.js';
 import type { JobStatus } from '../../common/jobs.js';
 import type { GroupReport, NodeReport } from './reports.js';
 
-export interface Copied {
+export interface CopyProgress {
   readonly done: number;
   readonly total: number;
 }
 
-const NOTHING: Copied = { done: 0, total: 0 };
+const NO_PROGRESS: CopyProgress = { done: 0, total: 0 };
 
 /** Estimates the copied and total bytes for a shard's new replicas. */
-function copiedOf(shard: ShardRecord, leader: GroupReport | undefined): Copied {
-  if (shard.desired === null || leader === undefined) return NOTHING;
+function shardCopyProgress(shard: ShardRecord, leader: GroupReport | undefined): CopyProgress {
+  if (shard.desired === null || leader === undefined) return NO_PROGRESS;
   if (isPlacementCommitted(shard, shard.desired))
     return { done: leader.bytes, total: leader.bytes };
-  const votes = (node: number): boolean =>
+  const hasVoterOn = (node: number): boolean =>
     shard.members.some((member) => member.node === node && member.role === 'voter');
   let done = 0;
   let total = 0;
-  for (const { node } of shard.desired.filter((place) => !votes(place.node))) {
+  for (const { node } of shard.desired.filter((placement) => !hasVoterOn(placement.node))) {
     const replica = leader.members.find((member) => member.node === node)?.replica;
-    const progress = leader.progress.find((one) => one.replica === replica);
+    const progress = leader.progress.find((candidate) => candidate.replica === replica);
     total += leader.bytes;
     if (progress?.state === 'replicate') done += leader.bytes;
     else done += Math.min(leader.bytes, progress?.sentBytes ?? 0);
@@ -43,30 +43,32 @@ function copiedOf(shard: ShardRecord, leader: GroupReport | undefined): Copied {
   return { done, total };
 }
 
-function leaderOf(
+function leaderReport(
   reports: ReadonlyMap<NodeId, NodeReport>,
   shard: number,
 ): GroupReport | undefined {
   return [...reports.values()]
-    .flatMap((report) => report.groups.filter((group) => group.group === shard && group.leads))
+    .flatMap((report) => report.groups.filter((group) => group.group === shard && group.isLeader))
     .sort((a, b) => b.term - a.term)[0];
 }
 
 /** Progress of the shard that a running job is currently copying. */
-export function copiesOf(
+export function jobCopyProgress(
   metadata: ClusterMetadata,
   job: JobRecord,
   reports: ReadonlyMap<NodeId, NodeReport>,
-): Copied {
-  if (job.state !== 'running') return NOTHING;
+): CopyProgress {
+  if (job.state !== 'running') return NO_PROGRESS;
   const shard = job.shards
     .map((id) => findShard(metadata, id))
-    .find((one) => one !== undefined && one.desired !== null);
-  return shard === undefined ? NOTHING : copiedOf(shard, leaderOf(reports, shard.id));
+    .find((candidate) => candidate !== undefined && candidate.desired !== null);
+  return shard === undefined
+    ? NO_PROGRESS
+    : shardCopyProgress(shard, leaderReport(reports, shard.id));
 }
 
 /** Bytes in the shards that a drain or replace job has yet to start copying. */
-export function bytesAhead(
+export function queuedBytes(
   metadata: ClusterMetadata,
   job: JobRecord,
   reports: ReadonlyMap<NodeId, NodeReport>,
@@ -76,50 +78,55 @@ export function bytesAhead(
   const shards = findShards(metadata, job.shards);
   return shards
     .filter(({ desired }) => desired === null)
-    .filter(({ members }) => members.some((one) => one.node === node) === (job.kind === 'drain'))
-    .reduce((sum, { id }) => sum + (leaderOf(reports, id)?.bytes ?? 0), 0);
+    .filter(
+      ({ members }) =>
+        members.some((candidate) => candidate.node === node) === (job.kind === 'drain'),
+    )
+    .reduce((sum, { id }) => sum + (leaderReport(reports, id)?.bytes ?? 0), 0);
 }
 
 /** Describes what blocks a running job, or returns null if nothing does. */
-export function waitsFor(
+export function describeBlocker(
   metadata: ClusterMetadata,
   job: JobRecord,
-  lives: { readonly node: (id: number) => boolean; readonly shard: (id: number) => boolean },
+  isAvailable: { readonly node: (id: number) => boolean; readonly shard: (id: number) => boolean },
 ): string | null {
   if (job.state !== 'running') return null;
   const shards = findShards(metadata, job.shards);
-  const wished = shards.filter((shard) => shard.desired !== null || shard.pendingSplit !== null);
-  const headless = wished.find(({ id }) => !lives.shard(id));
-  if (headless !== undefined) return `waiting for shard ${headless.id}, which has no leader`;
-  const nodes = wished.flatMap(({ desired }) => desired ?? []).map(({ node }) => node);
-  const down = [...nodes, ...missedBy(metadata, job)].find((node) => !lives.node(node));
+  const changing = shards.filter((shard) => shard.desired !== null || shard.pendingSplit !== null);
+  const leaderless = changing.find(({ id }) => !isAvailable.shard(id));
+  if (leaderless !== undefined) return `waiting for shard ${leaderless.id}, which has no leader`;
+  const nodes = changing.flatMap(({ desired }) => desired ?? []).map(({ node }) => node);
+  const down = [...nodes, ...unreachableDrainTargets(metadata, job)].find(
+    (node) => !isAvailable.node(node),
+  );
   return down === undefined ? null : `waiting for node ${down}, which is down`;
 }
 
 /** If a drain has no target for its next replica, the unreachable nodes that might serve as one. */
-function missedBy(metadata: ClusterMetadata, job: JobRecord): readonly number[] {
+function unreachableDrainTargets(metadata: ClusterMetadata, job: JobRecord): readonly number[] {
   if (job.kind !== 'drain') return [];
   const { node } = job.args;
-  const [held] = establishedShardsOn(metadata, node);
-  if (held === undefined || pickTargetNode(metadata, held, node) !== null) return [];
+  const [nextShard] = establishedShardsOn(metadata, node);
+  if (nextShard === undefined || pickTargetNode(metadata, nextShard, node) !== null) return [];
   return metadata.unreachableNodes.filter((id) => id !== node);
 }
 
 export function jobStatus(
   metadata: ClusterMetadata,
   job: JobRecord,
-  copied: Copied,
-  more: Pick<JobStatus, 'etaMs' | 'maxBytesPerSecond'> & { readonly waits: string | null },
+  copied: CopyProgress,
+  details: Pick<JobStatus, 'etaMs' | 'maxBytesPerSecond'> & { readonly blocker: string | null },
 ): JobStatus {
   const { id, kind, state, shards, error } = job;
-  const { etaMs, waits, maxBytesPerSecond } = more;
-  const step = waits === null ? job.step : `${job.step}; ${waits}`;
+  const { etaMs, blocker, maxBytesPerSecond } = details;
+  const step = blocker === null ? job.step : `${job.step}; ${blocker}`;
   return {
     id,
     kind,
     state,
     step,
-    progress: progressOf(metadata, job, copied),
+    progress: progressFraction(metadata, job, copied),
     etaMs,
     bytesDone: copied.done,
     bytesTotal: copied.total,
@@ -129,31 +136,31 @@ export function jobStatus(
   };
 }
 
-function progressOf(metadata: ClusterMetadata, job: JobRecord, copied: Copied): number {
+function progressFraction(metadata: ClusterMetadata, job: JobRecord, copied: CopyProgress): number {
   if (job.state === 'done') return 1;
   if (isFinished(job)) return 0;
   const { done, total } = countSteps(metadata, job);
-  const part = copied.total === 0 ? 0 : copied.done / copied.total;
-  return total === 0 ? 0 : Math.round((Math.min(total, done + part) / total) * 1000) / 1000;
+  const copyFraction = copied.total === 0 ? 0 : copied.done / copied.total;
+  return total === 0 ? 0 : Math.round((Math.min(total, done + copyFraction) / total) * 1000) / 1000;
 }
 
 /** Estimates a job's remaining milliseconds from its copy rate since it was first observed. */
-export class Etas {
-  readonly #first = new Map<number, { readonly at: MonoMs; readonly left: number }>();
+export class EtaEstimator {
+  readonly #firstSamples = new Map<number, { readonly at: MonoMs; readonly remaining: number }>();
 
-  of(job: JobRecord, { done, total }: Copied, now: MonoMs, ahead = 0): number | null {
+  estimate(job: JobRecord, { done, total }: CopyProgress, now: MonoMs, queued = 0): number | null {
     if (isFinished(job) || total === 0) {
-      this.#first.delete(job.id);
+      this.#firstSamples.delete(job.id);
       return null;
     }
-    const first = this.#first.get(job.id);
-    const left = total - done + ahead;
+    const first = this.#firstSamples.get(job.id);
+    const remaining = total - done + queued;
     // This is the first sample, or a copy has restarted.
-    if (first === undefined || left > first.left) {
-      this.#first.set(job.id, { at: now, left });
+    if (first === undefined || remaining > first.remaining) {
+      this.#firstSamples.set(job.id, { at: now, remaining });
       return null;
     }
-    const came = first.left - left;
-    return came === 0 ? null : Math.round((left * (now - first.at)) / came);
+    const copiedSince = first.remaining - remaining;
+    return copiedSince === 0 ? null : Math.round((remaining * (now - first.at)) / copiedSince);
   }
 }

@@ -18,21 +18,27 @@ import type { JobRequest, JobStatus } from '../../common/jobs.js';
 import { SLOTS, SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
 import type { Options } from '../../config/options.js';
 import type { JobsAdmin } from '../ports.js';
-import { confirmedMetadata } from './confirmed.js';
-import { type GatherParts, gatherReports } from './gather.js';
-import { bytesAhead, copiesOf, Etas, jobStatus, waitsFor } from './job-status.js';
+import { readLatestMetadata } from './confirmed.js';
+import { collectReports, type ReportDeps } from './gather.js';
+import {
+  describeBlocker,
+  EtaEstimator,
+  jobCopyProgress,
+  jobStatus,
+  queuedBytes,
+} from './job-status.js';
 import type { MetaClient } from './meta-client.js';
 
-export interface JobParts extends GatherParts {
+export interface JobServiceDeps extends ReportDeps {
   readonly clock: Clock;
   readonly metaClient: MetaClient;
   readonly options: Pick<Options, 'jobBytesPerSecond'>;
 }
 
 /** Progress is reported without the nodes that take longer. */
-const REPORT_MS = 500;
+const REPORT_TIMEOUT_MS = 500;
 /** Shorter than the usual client timeout, so that the client receives the specific error. */
-const CONFIRM_MS = 4_000;
+const METADATA_READ_TIMEOUT_MS = 4_000;
 
 function bucketAt(slot: number): number {
   if (slot % SLOTS_PER_BUCKET === 0 && slot <= SLOTS) return slot / SLOTS_PER_BUCKET;
@@ -40,7 +46,7 @@ function bucketAt(slot: number): number {
   throw new RkvError('USAGE', message);
 }
 
-function planOf(request: JobRequest): JobPlan {
+function toPlan(request: JobRequest): JobPlan {
   switch (request.kind) {
     case 'split': {
       const { shard, at, into } = request;
@@ -67,50 +73,50 @@ function planOf(request: JobRequest): JobPlan {
   }
 }
 
-export class Jobs {
-  readonly #parts: JobParts;
-  readonly #etas = new Etas();
+export class JobService {
+  readonly #deps: JobServiceDeps;
+  readonly #etas = new EtaEstimator();
 
-  constructor(parts: JobParts) {
-    this.#parts = parts;
+  constructor(deps: JobServiceDeps) {
+    this.#deps = deps;
   }
 
-  async start(request: string, asked: JobRequest, timeoutMs: number): Promise<JobStatus> {
-    const plan = planOf(asked);
-    this.#mustAnswer(plan);
+  async start(request: string, jobRequest: JobRequest, timeoutMs: number): Promise<JobStatus> {
+    const plan = toPlan(jobRequest);
+    this.#checkLiveness(plan);
     const id = await this.#propose({ op: 'start-job', request, plan }, timeoutMs);
-    return this.#shown(id, timeoutMs, () => true);
+    return this.#awaitStatus(id, timeoutMs, () => true);
   }
 
   /** Dry run: applies the command to the latest metadata without proposing it. */
-  async preview(asked: JobRequest): Promise<JobStatus> {
-    const plan = planOf(asked);
-    this.#mustAnswer(plan);
-    const now = await confirmedMetadata(this.#parts, CONFIRM_MS);
-    const { metadata, reply } = applyMetaCommand(now, {
+  async preview(jobRequest: JobRequest): Promise<JobStatus> {
+    const plan = toPlan(jobRequest);
+    this.#checkLiveness(plan);
+    const latest = await readLatestMetadata(this.#deps, METADATA_READ_TIMEOUT_MS);
+    const { metadata, reply } = applyMetaCommand(latest, {
       op: 'start-job',
       request: 'preview',
       plan,
     });
     if (!reply.ok) throw new RkvError(reply.code, reply.message);
     const job = must(findJob(metadata, reply.job ?? 0), 'the previewed job');
-    const none = { done: 0, total: 0 };
-    const more = { etaMs: null, waits: null, maxBytesPerSecond: null };
-    return { ...jobStatus(metadata, job, none, more), state: 'queued' };
+    const noProgress = { done: 0, total: 0 };
+    const details = { etaMs: null, waits: null, maxBytesPerSecond: null };
+    return { ...jobStatus(metadata, job, noProgress, details), state: 'queued' };
   }
 
   async cancel(job: number, timeoutMs: number): Promise<JobStatus> {
     const id = await this.#propose({ op: 'cancel-job', job }, timeoutMs);
-    return this.#shown(id, timeoutMs, isFinished);
+    return this.#awaitStatus(id, timeoutMs, isFinished);
   }
 
   async watch(job: number, waitMs: number): Promise<JobStatus> {
-    const { meta } = this.#parts;
-    const known = await this.#knowing(job);
+    const { meta } = this.#deps;
+    const known = await this.#metadataForJob(job);
     const before = findJob(known, job);
     if (before === undefined) throw new RkvError('NOT_FOUND', `there is no job ${job}`);
     if (isFinished(before)) return this.#status(before, known);
-    await this.#until(waitMs, (metadata) => {
+    await this.#waitForMetadata(waitMs, (metadata) => {
       const found = findJob(metadata, job);
       return found !== undefined && isFinished(found);
     });
@@ -119,26 +125,26 @@ export class Jobs {
   }
 
   async list(): Promise<readonly JobStatus[]> {
-    const metadata = await confirmedMetadata(this.#parts, CONFIRM_MS);
+    const metadata = await readLatestMetadata(this.#deps, METADATA_READ_TIMEOUT_MS);
     return Promise.all(metadata.jobs.map((job) => this.#status(job, metadata)));
   }
 
   /**
    * Returns the local metadata if it has the job. Only a linearizable read can prove its absence.
    */
-  async #knowing(job: number): Promise<ClusterMetadata> {
-    const { metadata } = this.#parts.meta;
+  async #metadataForJob(job: number): Promise<ClusterMetadata> {
+    const { metadata } = this.#deps.meta;
     if (findJob(metadata, job) !== undefined) return metadata;
-    return confirmedMetadata(this.#parts, CONFIRM_MS);
+    return readLatestMetadata(this.#deps, METADATA_READ_TIMEOUT_MS);
   }
 
   /**
    * Rejects a move to a node that is down, which would wait forever, and replacing a node that is
    * up.
    */
-  #mustAnswer(plan: JobPlan): void {
-    const { meta, host, node } = this.#parts;
-    if (plan.kind === 'replace' && host.heartbeats.isAlive(nodeId(plan.args.node))) {
+  #checkLiveness(plan: JobPlan): void {
+    const { meta, raftStore, node } = this.#deps;
+    if (plan.kind === 'replace' && raftStore.heartbeats.isAlive(nodeId(plan.args.node))) {
       const { node: id } = plan.args;
       throw new RkvError(
         'CONFLICT',
@@ -150,34 +156,34 @@ export class Jobs {
     }
     const nodes = plan.kind === 'move' ? [plan.args.to] : [];
     if (plan.kind === 'create') nodes.push(...(plan.args.nodes ?? []));
-    const silent = nodes.find(
+    const downNode = nodes.find(
       (id) =>
         id !== node &&
         findNode(meta.metadata, id) !== undefined &&
-        !host.heartbeats.isAlive(nodeId(id)),
+        !raftStore.heartbeats.isAlive(nodeId(id)),
     );
-    if (silent === undefined) return;
-    throw new RkvError('CONFLICT', `node ${silent} is down`, { hint: 'rkv node list' });
+    if (downNode === undefined) return;
+    throw new RkvError('CONFLICT', `node ${downNode} is down`, { hint: 'rkv node list' });
   }
 
   async #propose(command: MetaCommand, timeoutMs: number): Promise<number> {
-    const reply = await this.#parts.metaClient.propose(command, timeoutMs);
+    const reply = await this.#deps.metaClient.propose(command, timeoutMs);
     if (reply.ok && reply.job !== undefined) return reply.job;
     if (reply.ok) throw new Error(`the reply to ${command.op} has no job ID`);
     throw new RkvError(reply.code, reply.message);
   }
 
   /** Waits until the local, possibly lagging, copy of the job satisfies the predicate. */
-  async #shown(
+  async #awaitStatus(
     id: number,
     timeoutMs: number,
-    isSo: (job: JobRecord) => boolean,
+    predicate: (job: JobRecord) => boolean,
   ): Promise<JobStatus> {
-    await this.#until(timeoutMs, (metadata) => {
+    await this.#waitForMetadata(timeoutMs, (metadata) => {
       const job = findJob(metadata, id);
-      return job !== undefined && isSo(job);
+      return job !== undefined && predicate(job);
     });
-    const { metadata } = this.#parts.meta;
+    const { metadata } = this.#deps.meta;
     const job = findJob(metadata, id);
     if (job !== undefined) return this.#status(job, metadata);
     const message = `job ${id} exists, but has not been replicated to this node yet`;
@@ -185,24 +191,24 @@ export class Jobs {
   }
 
   async #status(job: JobRecord, metadata: ClusterMetadata): Promise<JobStatus> {
-    const { clock, host } = this.#parts;
-    const copies = job.state === 'running' && job.kind !== 'split';
-    const reports = copies ? await gatherReports(this.#parts, REPORT_MS) : new Map();
-    const copied = copiesOf(metadata, job, reports);
-    const ahead = bytesAhead(metadata, job, reports);
-    const etaMs = this.#etas.of(job, copied, clock.monotonic(), ahead);
-    const waits = waitsFor(metadata, job, {
-      node: (id) => host.heartbeats.isAlive(nodeId(id)),
-      shard: (id) => host.leaders.get(groupId(id)) !== null,
+    const { clock, raftStore } = this.#deps;
+    const isCopying = job.state === 'running' && job.kind !== 'split';
+    const reports = isCopying ? await collectReports(this.#deps, REPORT_TIMEOUT_MS) : new Map();
+    const copied = jobCopyProgress(metadata, job, reports);
+    const queued = queuedBytes(metadata, job, reports);
+    const etaMs = this.#etas.estimate(job, copied, clock.monotonic(), queued);
+    const blocker = describeBlocker(metadata, job, {
+      node: (id) => raftStore.heartbeats.isAlive(nodeId(id)),
+      shard: (id) => raftStore.leaders.get(groupId(id)) !== null,
     });
-    const maxBytesPerSecond = this.#parts.options.jobBytesPerSecond;
-    return jobStatus(metadata, job, copied, { etaMs, waits, maxBytesPerSecond });
+    const maxBytesPerSecond = this.#deps.options.jobBytesPerSecond;
+    return jobStatus(metadata, job, copied, { etaMs, blocker, maxBytesPerSecond });
   }
 
   /** Resolves when the metadata satisfies the predicate, or after `ms`. */
-  #until(ms: number, isSo: (metadata: ClusterMetadata) => boolean): Promise<void> {
-    const { meta, clock } = this.#parts;
-    if (isSo(meta.metadata)) return Promise.resolve();
+  #waitForMetadata(ms: number, predicate: (metadata: ClusterMetadata) => boolean): Promise<void> {
+    const { meta, clock } = this.#deps;
+    if (predicate(meta.metadata)) return Promise.resolve();
     return new Promise((resolve) => {
       const end = (): void => {
         unwatch();
@@ -211,7 +217,7 @@ export class Jobs {
       };
       const timer = clock.after(ms, end);
       const unwatch = meta.watch((metadata) => {
-        if (isSo(metadata)) end();
+        if (predicate(metadata)) end();
       });
     });
   }

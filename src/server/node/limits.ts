@@ -12,10 +12,10 @@ const ENTRIES_IN_FLIGHT = 2;
 /** Concurrent ReadIndex rounds: one is being confirmed while the next collects reads. */
 const READ_ROUNDS = 2;
 /** Apply yields after this much work, so that one shard cannot starve the others. */
-const RUN_COMMANDS = 256;
-const RUN_MS = 2;
+const APPLY_SLICE_COMMANDS = 256;
+const APPLY_SLICE_MS = 2;
 
-export function hostLimits(options: Options): RaftStoreLimits {
+export function raftStoreLimits(options: Options): RaftStoreLimits {
   return {
     tickMs: options.tickMs,
     heartbeatMs: options.heartbeatMs,
@@ -36,12 +36,12 @@ export function hostLimits(options: Options): RaftStoreLimits {
     maxReadRounds: READ_ROUNDS,
     // One full replication window can await commit while another is being applied.
     maxUnappliedBytes: 2 * options.maxInflightBytes,
-    runCommands: RUN_COMMANDS,
-    runMs: RUN_MS,
+    runCommands: APPLY_SLICE_COMMANDS,
+    runMs: APPLY_SLICE_MS,
   };
 }
 
-export function doorLimits(options: Options): Partial<GrpcDoorLimits> {
+export function grpcServerLimits(options: Options): Partial<GrpcDoorLimits> {
   return {
     messageBytes: options.grpcMessageBytes,
     connections: options.maxConnections,

@@ -10,26 +10,30 @@ import { type Clock, sleep } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import { META_GROUP, type MonoMs, type NodeId } from '../../common/ids.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
-import type { PeerCalls } from './peer-calls.js';
+import type { PeerClient } from './peer-calls.js';
 
 const RETRY_MS = 50;
 
 export class MetaClient {
   readonly #node: NodeId;
   readonly #clock: Clock;
-  readonly #host: RaftStore;
-  readonly #calls: PeerCalls;
+  readonly #raftStore: RaftStore;
+  readonly #peers: PeerClient;
 
-  constructor(node: NodeId, clock: Clock, host: RaftStore, calls: PeerCalls) {
+  constructor(node: NodeId, clock: Clock, raftStore: RaftStore, peers: PeerClient) {
     this.#node = node;
     this.#clock = clock;
-    this.#host = host;
-    this.#calls = calls;
+    this.#raftStore = raftStore;
+    this.#peers = peers;
   }
 
   /** Proposes on this node. The reply is null if it is not, or stops being, the leader. */
-  here(command: Uint8Array, timeoutMs: number, done: (reply: Uint8Array | null) => void): void {
-    const replica = this.#host.replicas.get(META_GROUP);
+  proposeLocally(
+    command: Uint8Array,
+    timeoutMs: number,
+    done: (reply: Uint8Array | null) => void,
+  ): void {
+    const replica = this.#raftStore.replicas.get(META_GROUP);
     if (replica === undefined || !replica.isLeader) {
       done(null);
       return;
@@ -38,7 +42,7 @@ export class MetaClient {
     replica.proposeMeta({
       command,
       deadline,
-      done: (answer) => done(answer.kind === 'reply' ? answer.reply : null),
+      done: (response) => done(response.kind === 'reply' ? response.reply : null),
     });
   }
 
@@ -51,7 +55,7 @@ export class MetaClient {
     const bytes = encodeMetaCommand(command);
     const deadline = this.#clock.monotonic() + timeoutMs;
     for (;;) {
-      const reply = await this.#ask(bytes, timeoutMs);
+      const reply = await this.#sendToLeader(bytes, timeoutMs);
       if (reply !== null) return decodeMetaReply(reply);
       if (this.#clock.monotonic() + RETRY_MS >= deadline) {
         throw new RkvError('NO_LEADER', 'the metadata group has no leader', { shard: META_GROUP });
@@ -60,10 +64,10 @@ export class MetaClient {
     }
   }
 
-  #ask(bytes: Uint8Array, timeoutMs: number): Promise<Uint8Array | null> {
-    const leader = this.#host.leaders.get(META_GROUP);
+  #sendToLeader(bytes: Uint8Array, timeoutMs: number): Promise<Uint8Array | null> {
+    const leader = this.#raftStore.leaders.get(META_GROUP);
     if (leader === null) return Promise.resolve(null);
-    if (leader !== this.#node) return this.#calls.meta(leader, bytes);
-    return new Promise((resolve) => this.here(bytes, timeoutMs, resolve));
+    if (leader !== this.#node) return this.#peers.meta(leader, bytes);
+    return new Promise((resolve) => this.proposeLocally(bytes, timeoutMs, resolve));
   }
 }

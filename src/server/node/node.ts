@@ -18,28 +18,28 @@ import type { Transport } from '../../rpc/transport/transport.js';
 import { createGate } from '../gate.js';
 import type { RespDoor } from '../resp/types.js';
 import { createAdmin } from './admin.js';
-import type { Assembly } from './assembly.js';
+import type { NodeContext } from './assembly.js';
 import { Balancer } from './balancer.js';
 import { bootstrapCluster } from './bootstrap.js';
-import { startMetadataFeed } from './catalogue-feed.js';
+import { startMetadataPoller } from './catalogue-feed.js';
 import { bootstrapClusterId } from './cluster-id.js';
-import { type Environment, systemEnvironment, type Witness } from './environment.js';
+import { type Environment, type NodeObserver, systemEnvironment } from './environment.js';
 import { toNodeError } from './errors.js';
-import { Failure } from './failure.js';
+import { FailureSignal } from './failure.js';
 import { faultyEnvironment } from './faults/environment.js';
-import { Forwards } from './forwards.js';
+import { Forwarder } from './forwards.js';
 import type { Identity } from './identity-file.js';
-import { admit } from './join/admission.js';
-import { Entrance } from './join/entrance.js';
-import { doorLimits, hostLimits } from './limits.js';
+import { handleJoinRequest } from './join/admission.js';
+import { Joiner } from './join/entrance.js';
+import { grpcServerLimits, raftStoreLimits } from './limits.js';
 import { type LocalState, openLocalState } from './local-state.js';
 import { MetaClient } from './meta-client.js';
-import { PeerCalls, serveCall } from './peer-calls.js';
+import { PeerClient, serveCall } from './peer-calls.js';
 import { openPeerLink, type PeerLink } from './peer-link.js';
-import { openRedisDoor, type RedisDoorParts } from './redis-door.js';
+import { type NodeRespDeps, startNodeRespServer } from './redis-door.js';
 import { Registration } from './registration.js';
 import { RELEASE } from './release.js';
-import { type NodeReport, Reporter } from './reports.js';
+import { GroupReporter, type NodeReport } from './reports.js';
 import { createRouting } from './routing.js';
 import { startScrubber } from './scrubber.js';
 import { peerServices } from './services.js';
@@ -47,8 +47,8 @@ import type { Storage } from './storage.js';
 import type { NodeOptions, RunningNode } from './types.js';
 
 /** How long a stopping node waits for its leader transfers. */
-const HAND_OVER_MS = 1_500;
-const HAND_OVER_POLL_MS = 10;
+const LEADER_TRANSFER_TIMEOUT_MS = 1_500;
+const LEADER_TRANSFER_POLL_MS = 10;
 
 /**
  * Starts a node in this process.
@@ -58,13 +58,14 @@ const HAND_OVER_POLL_MS = 10;
 export async function startNode(
   nodeOptions: NodeOptions,
   logger: Logger = silentLogger,
-  machine: Environment = systemEnvironment,
+  baseEnvironment: Environment = systemEnvironment,
 ): Promise<RunningNode> {
   const { options, bootstrap, faults, join } = nodeOptions;
-  const environment = faults === undefined ? machine : faultyEnvironment(machine, faults);
+  const environment =
+    faults === undefined ? baseEnvironment : faultyEnvironment(baseEnvironment, faults);
   validateListenAddresses(options);
   validateAdvertisedAddresses(options);
-  const entrance = new Entrance(nodeOptions, environment, logger);
+  const joiner = new Joiner(nodeOptions, environment, logger);
   const dataDir = await environment.openDataDir({
     dir: options.dataDir,
     nodeId: nodeId(options.nodeId),
@@ -72,13 +73,13 @@ export async function startNode(
     ...(bootstrap === null
       ? {}
       : { freshClusterId: bootstrapClusterId(options.clusterName, bootstrap) }),
-    fingerprint: immutableOptions(options),
+    immutableOptions: immutableOptions(options),
     ephemeral: options.engine === 'memory',
-    ...(join === null ? {} : { admit: (diskId) => entrance.admit(diskId) }),
+    ...(join === null ? {} : { join: (diskId) => joiner.joinAsNewNode(diskId) }),
     logger,
   });
   const { identity } = dataDir;
-  const assembly: Assembly = {
+  const context: NodeContext = {
     // A node that joined inherits the cluster's immutable options.
     nodeOptions: { ...nodeOptions, options: inheritStoredOptions(options, () => false, identity) },
     logger: join?.nodeId === null ? logger.child({ node: identity.nodeId }) : logger,
@@ -86,70 +87,80 @@ export async function startNode(
     dataDir,
     clock: environment.clock,
     environment,
-    failure: new Failure(),
-    entrance,
-    opened: [() => dataDir.release()],
-    host: null,
+    failure: new FailureSignal(),
+    joiner,
+    closers: [() => dataDir.release()],
+    raftStore: null,
   };
   try {
-    if (!dataDir.fresh) await entrance.check(identity);
-    return await assemble(assembly);
+    if (!dataDir.fresh) await joiner.verifyCluster(identity);
+    return await startComponents(context);
   } catch (thrown) {
-    for (const close of assembly.opened.reverse()) await close().catch(() => undefined);
+    for (const close of context.closers.reverse()) await close().catch(() => undefined);
     throw toNodeError(thrown);
   }
 }
 
-async function assemble(assembly: Assembly): Promise<RunningNode> {
-  const { nodeOptions, logger, self, opened, clock, failure, environment } = assembly;
+async function startComponents(context: NodeContext): Promise<RunningNode> {
+  const { nodeOptions, logger, self, closers, clock, failure, environment } = context;
   const { options } = nodeOptions;
-  const local = await openLocalState(assembly);
-  const { storage, meta, unborn } = local;
-  const link = await openPeerLink(assembly, meta);
+  const local = await openLocalState(context);
+  const { storage, meta, bootstrapPlans } = local;
+  const link = await openPeerLink(context, meta);
   const { transport } = link;
-  opened.push(() => transport.close());
-  if (unborn !== null) await bootstrapCluster(assembly, { storage, meta, link, plans: unborn });
-  const calls = new PeerCalls(transport);
-  const host = createHost(assembly, local, transport, calls);
-  assembly.host = host;
-  const metaClient = new MetaClient(self, clock, host, calls);
+  closers.push(() => transport.close());
+  if (bootstrapPlans !== null)
+    await bootstrapCluster(context, { storage, meta, link, plans: bootstrapPlans });
+  const peers = new PeerClient(transport);
+  const raftStore = createRaftStore(context, local, transport, peers);
+  context.raftStore = raftStore;
+  const metaClient = new MetaClient(self, clock, raftStore, peers);
   const { randomBytes } = environment;
-  const forwards = new Forwards(clock, host.leaders, calls);
-  const routing = createRouting({ node: self, clock, host, meta, forwards, randomBytes });
+  const forwarder = new Forwarder(clock, raftStore.leaders, peers);
+  const routing = createRouting({ node: self, clock, raftStore, meta, forwarder, randomBytes });
   const router = createRouter(routing);
-  const registration = new Registration({ assembly, host, meta, metaClient, transport });
-  const report = ownReport(assembly, host, local, registration);
-  answerPeers(assembly, link, { host, meta, metaClient, calls, forwards, report });
-  opened.push(async () => {
+  const registration = new Registration({ context, raftStore, meta, metaClient, transport });
+  const report = localReport(context, raftStore, local, registration);
+  servePeers(context, link, { raftStore, meta, metaClient, peers, forwarder, report });
+  closers.push(async () => {
     registration.stop();
-    host.stop();
+    raftStore.stop();
   });
-  await host.open(unborn !== null);
-  for (const [group, what] of storage.state.corrupt) host.quarantine.add(group, what);
-  const { clusterId } = assembly.dataDir.identity;
-  const parts = { node: self, clusterId, clock, host, meta, metaClient, calls, router };
+  await raftStore.open(bootstrapPlans !== null);
+  for (const [group, reason] of storage.state.corrupt) raftStore.quarantine.add(group, reason);
+  const { clusterId } = context.dataDir.identity;
+  const deps = {
+    node: self,
+    clusterId,
+    clock,
+    host: raftStore,
+    meta,
+    metaClient,
+    calls: peers,
+    router,
+  };
   const gate = createGate();
-  const balancer = new Balancer({ ...parts, ownReport: report, options, logger });
-  const admin = createAdmin({ ...parts, ownReport: report, options, balancer });
-  const door = await environment.openDoor({
+  const balancer = new Balancer({ ...deps, localReport: report, options, logger });
+  const admin = createAdmin({ ...deps, localReport: report, options, balancer });
+  const grpcServer = await environment.startGrpcServer({
     listen: options.listenGrpc,
     router,
     admin,
     gate,
     clock,
     logger,
-    limits: doorLimits(options),
-    now: () => (host.clusterClock.trusted ? host.clusterClock.now() : null),
+    limits: grpcServerLimits(options),
+    now: () => (raftStore.clusterClock.trusted ? raftStore.clusterClock.now() : null),
   });
-  opened.push(() => door.close());
+  closers.push(() => grpcServer.close());
   const { connected } = link;
-  const more = { options, logger, admin, gate, routing, connected };
-  const redis = await openRedis({ ...parts, ...more }, environment);
-  if (redis !== null) opened.push(() => redis.close());
-  local.space.onReady();
-  const background = startBackground(assembly, host, local, calls, balancer);
+  const respDeps = { options, logger, admin, gate, routing, connected };
+  const redis = await startRespIfSupported({ ...deps, ...respDeps }, environment);
+  if (redis !== null) closers.push(() => redis.close());
+  local.diskSpace.onReady();
+  const background = startBackground(context, raftStore, local, peers, balancer);
   registration.start({
-    grpc: options.advertiseGrpc ?? door.address,
+    grpc: options.advertiseGrpc ?? grpcServer.address,
     redis: advertised(options.advertiseRedis, redis?.address),
     http: null,
     peer: options.advertisePeer ?? transport.address,
@@ -160,104 +171,113 @@ async function assemble(assembly: Assembly): Promise<RunningNode> {
     addresses: registration.addresses,
     failed: failure.promise,
     stop: () =>
-      stop(assembly, {
+      stop(context, {
         registration,
         background,
-        host,
+        raftStore,
         storage,
         transport,
-        doors: redis === null ? [door] : [door, redis],
+        servers: redis === null ? [grpcServer] : [grpcServer, redis],
       }),
   };
 }
 
-interface Answering {
-  readonly host: RaftStore;
+interface PeerHandlerDeps {
+  readonly raftStore: RaftStore;
   readonly meta: MetadataState;
   readonly metaClient: MetaClient;
-  readonly calls: PeerCalls;
-  readonly forwards: Forwards;
+  readonly peers: PeerClient;
+  readonly forwarder: Forwarder;
   readonly report: () => NodeReport;
 }
 
 /** Starts handling peer RPCs and join requests. */
-function answerPeers(
-  { clock, dataDir }: Assembly,
+function servePeers(
+  { clock, dataDir }: NodeContext,
   link: PeerLink,
-  { host, meta, metaClient, calls, forwards, report }: Answering,
+  { raftStore, meta, metaClient, peers, forwarder, report }: PeerHandlerDeps,
 ): void {
   const services = peerServices({
-    host,
+    raftStore,
     metaClient,
     status: report,
     metadata: () => meta.metadata,
-    forward: forwards.forward,
+    forward: forwarder.forward,
     now: () => clock.monotonic(),
   });
-  const { clusterId, hard } = dataDir.identity;
-  const knowledge = { clock, node: host.node, host, meta, calls, ownReport: report };
+  const { clusterId, immutableOptions: hard } = dataDir.identity;
+  const readDeps = {
+    clock,
+    node: raftStore.node,
+    host: raftStore,
+    meta,
+    calls: peers,
+    ownReport: report,
+  };
   link.serve(
-    (method, body, answer) => serveCall(services, clock, method, body, answer),
-    (question) => admit({ clusterId, hard, ...knowledge, metaClient }, question),
+    (method, body, respond) => serveCall(services, clock, method, body, respond),
+    (request) =>
+      handleJoinRequest({ clusterId, immutableOptions: hard, ...readDeps, metaClient }, request),
   );
 }
 
 /** The address to advertise for a listener, or null if it is disabled. */
-const advertised = (told: string | null, bound: string | null | undefined): string | null =>
-  bound === null || bound === undefined ? null : (told ?? bound);
+const advertised = (configured: string | null, bound: string | null | undefined): string | null =>
+  bound === null || bound === undefined ? null : (configured ?? bound);
 
-async function openRedis(
-  parts: RedisDoorParts,
+async function startRespIfSupported(
+  deps: NodeRespDeps,
   environment: Environment,
 ): Promise<RespDoor | null> {
-  const open = environment.openRedisDoor;
-  return open === undefined ? null : openRedisDoor(parts, open);
+  const open = environment.startRespServer;
+  return open === undefined ? null : startNodeRespServer(deps, open);
 }
 
-function createHost(
-  { self, dataDir, nodeOptions, clock, logger, failure, environment }: Assembly,
-  { storage, meta, space }: LocalState,
+function createRaftStore(
+  { self, dataDir, nodeOptions, clock, logger, failure, environment }: NodeContext,
+  { storage, meta, diskSpace }: LocalState,
   transport: Transport,
-  peers: PeerCalls,
+  peers: PeerClient,
 ): RaftStore {
-  const { witness } = environment;
-  const host = new RaftStore({
+  const { observer } = environment;
+  const raftStore = new RaftStore({
     node: self,
     clock,
     wal: storage.log,
     store: storage.state,
     transport,
     peers,
-    limits: hostLimits(nodeOptions.options),
-    lostReplicas: formerOf(dataDir.identity),
+    limits: raftStoreLimits(nodeOptions.options),
+    lostReplicas: formerReplicasByGroup(dataDir.identity),
     seed: environment.random(0xffff_ffff),
-    spareBytes: (shrinks) => space.spareBytes(shrinks),
+    spareBytes: (shrinks) => diskSpace.spareBytes(shrinks),
     clusterVersion: () => meta.metadata.clusterVersion,
     openMachine: (group, state) => {
-      const mergeSource = (of: GroupId) => host.replicas.get(of)?.machine ?? undefined;
-      return openMachine({ group, state, meta, witness, mergeSource });
+      const mergeSource = (partnerGroup: GroupId) =>
+        raftStore.replicas.get(partnerGroup)?.machine ?? undefined;
+      return openMachine({ group, state, meta, observer, mergeSource });
     },
-    wrapChildMachine: (group, machine) => witness?.machine(group, machine) ?? machine,
+    wrapChildMachine: (group, machine) => observer?.machine(group, machine) ?? machine,
     logEvent: (line, fields) => logger.info(fields ?? {}, line),
     onFatal: failure.report,
-    ...(witness === null ? {} : { trace: (group, event) => witness.trace(group, event) }),
+    ...(observer === null ? {} : { trace: (group, event) => observer.trace(group, event) }),
   });
-  witness?.host(host);
-  return host;
+  observer?.raftStore(raftStore);
+  return raftStore;
 }
 
-const formerOf = ({ former = [] }: Identity): ReadonlyMap<GroupId, ReplicaId> =>
+const formerReplicasByGroup = ({ former = [] }: Identity): ReadonlyMap<GroupId, ReplicaId> =>
   new Map(former.map(([group, replica]) => [groupId(group), replica as ReplicaId]));
 
 /** Returns a function that builds this node's status report. */
-function ownReport(
-  { self, nodeOptions, clock, environment }: Assembly,
-  host: RaftStore,
-  { storage, space }: LocalState,
+function localReport(
+  { self, nodeOptions, clock, environment }: NodeContext,
+  raftStore: RaftStore,
+  { storage, diskSpace }: LocalState,
   registration: Registration,
 ): () => NodeReport {
   const { options, labels, faults } = nodeOptions;
-  const reporter = new Reporter(host, clock);
+  const reporter = new GroupReporter(raftStore, clock);
   const started = clock.monotonic();
   const { tornTail } = storage.log.restored;
   return () => ({
@@ -271,70 +291,70 @@ function ownReport(
       engine: options.engine,
       sync: options.engine !== 'memory',
       ...(tornTail === null ? {} : { tornTail }),
-      ...space.shortage(),
+      ...diskSpace.shortage(),
       ...(faults === undefined ? {} : { faults: faults.faults }),
     },
     groups: reporter.groups(),
-    roomBytes: space.roomBytes(),
+    availableBytes: diskSpace.availableBytes(),
   });
 }
 
 /** Starts the metadata poller, scrubber and balancer. `stop` also stops the disk space monitor. */
 function startBackground(
-  { nodeOptions: { options }, clock, logger }: Assembly,
-  host: RaftStore,
-  { storage: { state }, space, meta }: LocalState,
-  calls: PeerCalls,
+  { nodeOptions: { options }, clock, logger }: NodeContext,
+  raftStore: RaftStore,
+  { storage: { state }, diskSpace, meta }: LocalState,
+  peers: PeerClient,
   balancer: Balancer,
 ): { stop(): void } {
   const bytesPerSecond = options.scrubBytesPerSecond;
-  const feed = startMetadataFeed({ clock, host, meta, calls });
-  const scrubber = startScrubber({ state, host, clock, logger, bytesPerSecond });
+  const poller = startMetadataPoller({ clock, raftStore, meta, peers });
+  const scrubber = startScrubber({ state, raftStore, clock, logger, bytesPerSecond });
   balancer.start();
   return {
     stop() {
       balancer.stop();
       scrubber.stop();
-      feed.stop();
-      space.stop();
+      poller.stop();
+      diskSpace.stop();
     },
   };
 }
 
-interface Stopping {
+interface ShutdownDeps {
   readonly registration: Registration;
   readonly background: { stop(): void };
-  readonly host: RaftStore;
+  readonly raftStore: RaftStore;
   readonly storage: Storage;
   readonly transport: { close(): Promise<void> };
-  readonly doors: readonly { close(): Promise<void> }[];
+  readonly servers: readonly { close(): Promise<void> }[];
 }
 
 /** Graceful shutdown: transfer leadership, finish client requests, then close the WAL and store. */
-async function stop({ clock, dataDir }: Assembly, parts: Stopping): Promise<void> {
-  const { host } = parts;
-  parts.registration.stop();
-  parts.background.stop();
-  host.drainLeaders();
-  const until = clock.monotonic() + HAND_OVER_MS;
-  while (host.hasLeadersToDrain && clock.monotonic() < until) {
-    await sleep(clock, HAND_OVER_POLL_MS);
+async function stop({ clock, dataDir }: NodeContext, deps: ShutdownDeps): Promise<void> {
+  const { raftStore } = deps;
+  deps.registration.stop();
+  deps.background.stop();
+  raftStore.drainLeaders();
+  const deadline = clock.monotonic() + LEADER_TRANSFER_TIMEOUT_MS;
+  while (raftStore.hasLeadersToDrain && clock.monotonic() < deadline) {
+    await sleep(clock, LEADER_TRANSFER_POLL_MS);
   }
-  await Promise.all(parts.doors.map((door) => door.close()));
-  host.stop();
-  await parts.transport.close();
-  await parts.storage.close();
+  await Promise.all(deps.servers.map((server) => server.close()));
+  raftStore.stop();
+  await deps.transport.close();
+  await deps.storage.close();
   await dataDir.release();
 }
 
-interface MachineParts extends Required<Pick<StateMachineOptions, 'state' | 'partner'>> {
+interface MachineDeps extends Required<Pick<StateMachineOptions, 'state' | 'partner'>> {
   readonly group: GroupId;
   readonly meta: MetadataState;
-  readonly witness: Witness | null;
+  readonly observer: NodeObserver | null;
 }
 
-async function openMachine(parts: MachineParts): Promise<StateMachine> {
-  const { group, state, meta, witness, mergeSource } = parts;
+async function openMachine(deps: MachineDeps): Promise<StateMachine> {
+  const { group, state, meta, observer, mergeSource } = deps;
   if (group === META_GROUP) await meta.restore(state);
   const runner = {
     meta: {
@@ -346,5 +366,5 @@ async function openMachine(parts: MachineParts): Promise<StateMachine> {
     mergeSource,
     ...(group === META_GROUP ? runner : {}),
   });
-  return witness?.machine(group, machine) ?? machine;
+  return observer?.machine(group, machine) ?? machine;
 }

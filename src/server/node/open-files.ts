@@ -10,9 +10,9 @@ import type { Options } from '../../config/options.js';
  * For the WAL, store, peers, pending handshakes and Node.js. LevelDB also uses up to a fifth of the
  * limit for table files.
  */
-const OWN_FILES = 100;
+const RESERVED_FILES = 100;
 /** The gRPC and RESP servers each have their own connection limit. */
-const DOORS = 2;
+const CLIENT_SERVERS = 2;
 
 /** The soft limit (which Node.js raises at startup), or null if it cannot be determined. */
 async function openFileLimit(): Promise<number | null> {
@@ -22,14 +22,17 @@ async function openFileLimit(): Promise<number | null> {
 }
 
 /** Lowers `maxConnections` to fit the open file limit, with a warning. */
-export async function withinOpenFiles(
+export async function capConnectionsToFileLimit(
   options: Options,
   logger: Logger,
   limit = openFileLimit(),
 ): Promise<Options> {
   const openFiles = await limit;
   if (openFiles === null) return options;
-  const maxConnections = Math.max(1, Math.floor((openFiles * 0.75 - OWN_FILES) / DOORS));
+  const maxConnections = Math.max(
+    1,
+    Math.floor((openFiles * 0.75 - RESERVED_FILES) / CLIENT_SERVERS),
+  );
   if (maxConnections >= options.maxConnections) return options;
   logger.warn(
     { openFiles, maxConnections },

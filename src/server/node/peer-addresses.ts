@@ -9,9 +9,9 @@ import type { Clock } from '../../common/clock.js';
 import type { NodeId } from '../../common/ids.js';
 
 /** Long enough for a dial and a handshake. */
-const TURN_MS = 3_000;
+const ROTATION_INTERVAL_MS = 3_000;
 
-export interface PeerAddressesParts {
+export interface PeerAddressesDeps {
   readonly clock: Pick<Clock, 'monotonic'>;
   /** The `--bootstrap` list, if given. */
   readonly bootstrap: ReadonlyMap<NodeId, string> | null;
@@ -19,35 +19,35 @@ export interface PeerAddressesParts {
 }
 
 export class PeerAddresses {
-  readonly #parts: PeerAddressesParts;
+  readonly #deps: PeerAddressesDeps;
   readonly #startedAt: number;
-  #told = 0;
+  #lastRotation = 0;
 
-  constructor(parts: PeerAddressesParts) {
-    this.#parts = parts;
-    this.#startedAt = parts.clock.monotonic();
+  constructor(deps: PeerAddressesDeps) {
+    this.#deps = deps;
+    this.#startedAt = deps.clock.monotonic();
   }
 
   /** Returns null if the node has not registered an address. */
-  of(node: NodeId, { addresses: { peer } }: Pick<NodeRecord, 'addresses'>): string | null {
-    const listed = this.#parts.bootstrap?.get(node);
-    if (peer === null || listed === undefined || this.#parts.connected(node)) return peer;
-    return this.#turn % 2 === 0 ? peer : listed;
+  dialAddress(node: NodeId, { addresses: { peer } }: Pick<NodeRecord, 'addresses'>): string | null {
+    const listed = this.#deps.bootstrap?.get(node);
+    if (peer === null || listed === undefined || this.#deps.connected(node)) return peer;
+    return this.#rotation % 2 === 0 ? peer : listed;
   }
 
   /** Whether any peer's dial address has rotated since the last call. */
-  hasTurned(nodes: readonly Pick<NodeRecord, 'id' | 'addresses'>[]): boolean {
-    const turn = this.#turn;
-    if (turn === this.#told) return false;
-    this.#told = turn;
-    const { bootstrap, connected } = this.#parts;
+  needsRedial(nodes: readonly Pick<NodeRecord, 'id' | 'addresses'>[]): boolean {
+    const rotation = this.#rotation;
+    if (rotation === this.#lastRotation) return false;
+    this.#lastRotation = rotation;
+    const { bootstrap, connected } = this.#deps;
     return nodes.some(({ id, addresses }) => {
       const listed = bootstrap?.get(id as NodeId);
       return listed !== undefined && listed !== addresses.peer && !connected(id as NodeId);
     });
   }
 
-  get #turn(): number {
-    return Math.floor((this.#parts.clock.monotonic() - this.#startedAt) / TURN_MS);
+  get #rotation(): number {
+    return Math.floor((this.#deps.clock.monotonic() - this.#startedAt) / ROTATION_INTERVAL_MS);
   }
 }

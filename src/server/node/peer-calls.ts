@@ -32,42 +32,42 @@ import type { Respond, Transport } from '../../rpc/transport/transport.js';
 export const METHOD = {
   forward: 1,
   digest: 2,
-  fence: 3,
+  quarantine: 3,
   snapshot: 4,
   status: 5,
   meta: 6,
   transfer: 7,
-  gone: 8,
-  askGone: 9,
+  replicaRemoved: 8,
+  queryRemoved: 9,
   metadata: 10,
-  askApplied: 11,
+  queryApplied: 11,
 } as const;
 
-const ERRAND_TIMEOUT_MS = 5_000;
+const CONTROL_TIMEOUT_MS = 5_000;
 
 const toJson = (value: unknown): Uint8Array => Buffer.from(JSON.stringify(value));
 const fromJson = (bytes: Uint8Array): unknown => JSON.parse(Buffer.from(bytes).toString('utf8'));
-const NOTHING = new Uint8Array(0);
+const EMPTY = new Uint8Array(0);
 
-const toNames = (replicas: readonly ReplicaRef[]): Uint8Array =>
+const encodeReplicas = (replicas: readonly ReplicaRef[]): Uint8Array =>
   toJson(replicas.map(({ group, replica }) => [group, replica]));
-const nameOf = ([group, replica]: readonly [number, number]): ReplicaRef => ({
+const toReplicaRef = ([group, replica]: readonly [number, number]): ReplicaRef => ({
   group: groupId(group),
   replica: replicaId(replica),
 });
-const namesOf = (bytes: Uint8Array): ReplicaRef[] =>
-  (fromJson(bytes) as (readonly [number, number])[]).map(nameOf);
+const decodeReplicas = (bytes: Uint8Array): ReplicaRef[] =>
+  (fromJson(bytes) as (readonly [number, number])[]).map(toReplicaRef);
 
 /** Handlers for incoming peer RPCs. */
 export interface PeerServices {
-  forward(forward: ForwardRequest, deadline: MonoMs, done: (answer: RouteResult) => void): void;
+  forward(forward: ForwardRequest, deadline: MonoMs, done: (response: RouteResult) => void): void;
   digest(report: DigestReport): void;
-  fence(group: number, replica: number, reason: string): void;
+  quarantine(group: number, replica: number, reason: string): void;
   snapshot(group: number, replica: number): void;
   /** Notifies this node that one of its replicas has been removed from its group. */
-  gone(replica: ReplicaRef): void;
+  replicaRemoved(replica: ReplicaRef): void;
   /** Returns those of the replicas that have been removed from their groups. */
-  whoIsGone(replicas: readonly ReplicaRef[]): readonly ReplicaRef[];
+  filterRemoved(replicas: readonly ReplicaRef[]): readonly ReplicaRef[];
   /** Returns the applied position of each of the groups that this node hosts. */
   applied(groups: readonly GroupId[]): readonly AppliedGroup[];
   /** Transfers leadership of a group led by this node, if the target is ready. */
@@ -82,84 +82,88 @@ export interface PeerServices {
 /** Fallback responses for when the real one is too large or the send queue is full. */
 const APPLIED = encodeForwardResponse({ kind: 'reply', reply: { kind: 'applied' } });
 const TOO_LARGE = encodeForwardResponse({ kind: 'refused', code: 'REPLY_TOO_LARGE' });
-const NO_ROOM = encodeForwardResponse({ kind: 'refused', code: 'OVERLOADED' });
+const OVERLOADED = encodeForwardResponse({ kind: 'refused', code: 'OVERLOADED' });
 
 /** Responses up to this size are always sent, since the number of calls in flight is bounded. */
-const SHORT_BYTES = 256;
+const SMALL_RESPONSE_BYTES = 256;
 
 /** Checks the reply's size before encoding it: a small command can request gigabytes. */
-function answerForward(kind: ForwardRequest['kind'], result: RouteResult, answer: Respond): void {
+function respondToForward(
+  kind: ForwardRequest['kind'],
+  result: RouteResult,
+  respond: Respond,
+): void {
   const isWrite = kind === 'write';
-  if (result.kind !== 'reply') answer(encodeForwardResponse(result));
+  if (result.kind !== 'reply') respond(encodeForwardResponse(result));
   else if (replyBytes(result.reply, ITEM_OVERHEAD_BYTES) > MAX_FORWARDED_REPLY_BYTES) {
-    answer(isWrite ? APPLIED : TOO_LARGE);
+    respond(isWrite ? APPLIED : TOO_LARGE);
   } else {
     const body = encodeForwardResponse(result);
-    if (body.length <= SHORT_BYTES) answer(body, body);
-    else answer(body, isWrite ? APPLIED : NO_ROOM);
+    if (body.length <= SMALL_RESPONSE_BYTES) respond(body, body);
+    else respond(body, isWrite ? APPLIED : OVERLOADED);
   }
 }
 
 /**
  * Fully decodes a call and returns the function that executes it, or null for an unknown method.
  */
-function taskOf(
+function decodeCall(
   services: PeerServices,
   clock: Clock,
   method: number,
   body: Uint8Array,
-): ((answer: Respond) => void) | null {
-  const errand = (run: () => void) => (answer: Respond) => {
+): ((respond: Respond) => void) | null {
+  const withEmptyResponse = (run: () => void) => (respond: Respond) => {
     run();
-    answer(NOTHING);
+    respond(EMPTY);
   };
   switch (method) {
     case METHOD.forward: {
       const { forward, timeoutMs } = decodeForward(body);
       const deadline = (clock.monotonic() + timeoutMs) as MonoMs;
-      return (answer) =>
+      return (respond) =>
         services.forward(forward, deadline, (result) =>
-          answerForward(forward.kind, result, answer),
+          respondToForward(forward.kind, result, respond),
         );
     }
     case METHOD.digest: {
       const [group, replica, index, digest] = fromJson(body) as [number, number, number, string];
-      const report = { ...nameOf([group, replica]), index: logIndex(index), digest };
-      return errand(() => services.digest(report));
+      const report = { ...toReplicaRef([group, replica]), index: logIndex(index), digest };
+      return withEmptyResponse(() => services.digest(report));
     }
-    case METHOD.fence: {
+    case METHOD.quarantine: {
       const [group, replica, reason] = fromJson(body) as [number, number, string];
-      return errand(() => services.fence(group, replica, reason));
+      return withEmptyResponse(() => services.quarantine(group, replica, reason));
     }
     case METHOD.snapshot: {
       const [group, replica] = fromJson(body) as [number, number];
-      return errand(() => services.snapshot(group, replica));
+      return withEmptyResponse(() => services.snapshot(group, replica));
     }
-    case METHOD.gone: {
-      const names = namesOf(body);
-      return errand(() => {
-        for (const name of names) services.gone(name);
+    case METHOD.replicaRemoved: {
+      const replicas = decodeReplicas(body);
+      return withEmptyResponse(() => {
+        for (const replica of replicas) services.replicaRemoved(replica);
       });
     }
-    case METHOD.askGone: {
-      const names = namesOf(body);
-      return (answer) => answer(toNames(services.whoIsGone(names)));
+    case METHOD.queryRemoved: {
+      const replicas = decodeReplicas(body);
+      return (respond) => respond(encodeReplicas(services.filterRemoved(replicas)));
     }
-    case METHOD.askApplied: {
+    case METHOD.queryApplied: {
       const groups = (fromJson(body) as number[]).map(groupId);
-      return (answer) => answer(toJson(services.applied(groups)));
+      return (respond) => respond(toJson(services.applied(groups)));
     }
     case METHOD.transfer: {
       const [group, to] = fromJson(body) as [number, number];
-      return errand(() => services.transfer(group, to));
+      return withEmptyResponse(() => services.transfer(group, to));
     }
     case METHOD.status:
-      return (answer) => answer(toJson(services.status()));
+      return (respond) => respond(toJson(services.status()));
     case METHOD.metadata:
-      return (answer) => answer(encodeMetadata(services.metadata()));
+      return (respond) => respond(encodeMetadata(services.metadata()));
     case METHOD.meta:
-      return (answer) =>
-        services.meta(body, ERRAND_TIMEOUT_MS, (reply) => answer(reply ?? NOTHING));
+      return (respond) =>
+        services.meta(body, CONTROL_TIMEOUT_MS, (reply) => respond(reply ?? EMPTY));
     default:
       return null;
   }
@@ -174,26 +178,26 @@ export function serveCall(
   clock: Clock,
   method: number,
   body: Uint8Array,
-  answer: Respond,
+  respond: Respond,
 ): void {
-  let task: ReturnType<typeof taskOf>;
+  let task: ReturnType<typeof decodeCall>;
   try {
-    task = taskOf(services, clock, method, body);
+    task = decodeCall(services, clock, method, body);
   } catch {
     return;
   }
-  task?.(answer);
+  task?.(respond);
 }
 
 const UNREACHABLE: RouteResult = { kind: 'unreachable' };
 const DROPPED: RouteResult = { kind: 'dropped' };
 
 /** The outcome of a forwarded request that was sent but got no response. */
-export const lost = ({ kind }: ForwardRequest): RouteResult =>
+export const lostResponse = ({ kind }: ForwardRequest): RouteResult =>
   kind === 'read' ? UNREACHABLE : DROPPED;
 
 /** Returns null if the response is undecodable, which leaves the request's outcome unknown. */
-function answerOf(body: Uint8Array): RouteResult | null {
+function tryDecodeResponse(body: Uint8Array): RouteResult | null {
   try {
     return decodeForwardResponse(body);
   } catch (error) {
@@ -203,7 +207,7 @@ function answerOf(body: Uint8Array): RouteResult | null {
 }
 
 /** Sends RPCs to peers. */
-export class PeerCalls implements PeerRpc {
+export class PeerClient implements PeerRpc {
   readonly #transport: Transport;
   /** Number of client commands forwarded since this node started. */
   forwarded = 0;
@@ -216,74 +220,79 @@ export class PeerCalls implements PeerRpc {
     to: NodeId,
     forward: ForwardRequest,
     timeoutMs: number,
-    done: (answer: RouteResult) => void,
+    done: (response: RouteResult) => void,
   ): void {
     this.forwarded++;
     const body = encodeForward(forward, timeoutMs);
-    this.#transport.request(to, METHOD.forward, body, timeoutMs, (failure, answer) => {
-      const given = failure === null ? answerOf(answer) : null;
-      done(given ?? (failure?.outcome === 'not-sent' ? UNREACHABLE : lost(forward)));
+    this.#transport.request(to, METHOD.forward, body, timeoutMs, (failure, response) => {
+      const decoded = failure === null ? tryDecodeResponse(response) : null;
+      done(decoded ?? (failure?.outcome === 'not-sent' ? UNREACHABLE : lostResponse(forward)));
     });
   }
 
   /** Proposes a metadata command. Null means retry: the node is unreachable or not the leader. */
   async meta(to: NodeId, command: Uint8Array): Promise<Uint8Array | null> {
     const reply = await this.#transport
-      .call(to, METHOD.meta, command, ERRAND_TIMEOUT_MS)
-      .catch(() => NOTHING);
+      .call(to, METHOD.meta, command, CONTROL_TIMEOUT_MS)
+      .catch(() => EMPTY);
     return reply.length === 0 ? null : reply;
   }
 
   /** Returns null if there is no response or its format is unsupported. */
   metadata(to: NodeId, timeoutMs: number): Promise<ClusterMetadata | null> {
     return this.#transport
-      .call(to, METHOD.metadata, NOTHING, timeoutMs)
+      .call(to, METHOD.metadata, EMPTY, timeoutMs)
       .then(decodeMetadata)
       .catch(() => null);
   }
 
   async status(to: NodeId, timeoutMs: number): Promise<unknown> {
-    return fromJson(await this.#transport.call(to, METHOD.status, NOTHING, timeoutMs));
+    return fromJson(await this.#transport.call(to, METHOD.status, EMPTY, timeoutMs));
   }
 
   reportDigest: PeerRpc['reportDigest'] = (to, { group, replica, index, digest }) =>
-    this.#errand(to, METHOD.digest, [group, replica, index, digest]);
+    this.#withEmptyResponse(to, METHOD.digest, [group, replica, index, digest]);
 
   quarantine: PeerRpc['quarantine'] = (to, group, replica, reason) =>
-    this.#errand(to, METHOD.fence, [group, replica, reason]);
+    this.#withEmptyResponse(to, METHOD.quarantine, [group, replica, reason]);
 
   requestSnapshot: PeerRpc['requestSnapshot'] = (to, group, replica) =>
-    this.#errand(to, METHOD.snapshot, [group, replica]);
+    this.#withEmptyResponse(to, METHOD.snapshot, [group, replica]);
 
   notifyRemoved: PeerRpc['notifyRemoved'] = (to, replica) =>
-    this.#send(to, METHOD.gone, toNames([replica]));
+    this.#send(to, METHOD.replicaRemoved, encodeReplicas([replica]));
 
-  queryRemoved: PeerRpc['queryRemoved'] = (to, replicas, onGone) =>
-    this.#ask(to, METHOD.askGone, toNames(replicas), (answer) => {
-      for (const name of namesOf(answer)) onGone(name);
+  queryRemoved: PeerRpc['queryRemoved'] = (to, replicas, onRemoved) =>
+    this.#call(to, METHOD.queryRemoved, encodeReplicas(replicas), (response) => {
+      for (const replica of decodeReplicas(response)) onRemoved(replica);
     });
 
   queryApplied: PeerRpc['queryApplied'] = (to, groups, onApplied) =>
-    this.#ask(to, METHOD.askApplied, toJson(groups), (answer) => {
-      for (const { group, index, term } of fromJson(answer) as AppliedGroup[]) {
+    this.#call(to, METHOD.queryApplied, toJson(groups), (response) => {
+      for (const { group, index, term } of fromJson(response) as AppliedGroup[]) {
         onApplied({ group: groupId(group), index: logIndex(index), term: termOf(term) });
       }
     });
 
   transfer(leader: NodeId, group: GroupId, to: NodeId): void {
-    this.#errand(leader, METHOD.transfer, [group, to]);
+    this.#withEmptyResponse(leader, METHOD.transfer, [group, to]);
   }
 
-  #errand(to: NodeId, method: number, body: readonly unknown[]): void {
+  #withEmptyResponse(to: NodeId, method: number, body: readonly unknown[]): void {
     this.#send(to, method, toJson(body));
   }
 
   #send(to: NodeId, method: number, body: Uint8Array): void {
-    this.#ask(to, method, body, () => undefined);
+    this.#call(to, method, body, () => undefined);
   }
 
   /** Best effort: the senders of control messages retry on their own timers. */
-  #ask(to: NodeId, method: number, body: Uint8Array, onAnswer: (body: Uint8Array) => void): void {
-    this.#transport.call(to, method, body, ERRAND_TIMEOUT_MS).then(onAnswer, () => undefined);
+  #call(
+    to: NodeId,
+    method: number,
+    body: Uint8Array,
+    onResponse: (body: Uint8Array) => void,
+  ): void {
+    this.#transport.call(to, method, body, CONTROL_TIMEOUT_MS).then(onResponse, () => undefined);
   }
 }

@@ -10,21 +10,21 @@ import { type EpochMs, META_GROUP, type NodeId } from '../../common/ids.js';
 import { createPrng } from '../../common/prng.js';
 import type { GrpcTransport } from '../../rpc/transport/grpc-transport.js';
 import type { TransportHandler } from '../../rpc/transport/transport.js';
-import type { Assembly } from './assembly.js';
+import type { NodeContext } from './assembly.js';
 import { transportLimits } from './limits.js';
-import { PeerRefusals } from './peer-refusals.js';
-import { PeerRules } from './peer-rules.js';
-import { leaveForGood } from './removed.js';
-import { SPOKEN } from './versions.js';
+import { PeerRejections } from './peer-refusals.js';
+import { PeerValidator } from './peer-rules.js';
+import { failAsRemoved } from './removed.js';
+import { SUPPORTED_VERSIONS } from './versions.js';
 
-type Serve = (method: number, body: Uint8Array, answer: (body: Uint8Array) => void) => void;
-type Admit = (question: unknown) => Promise<unknown>;
+type CallHandler = (method: number, body: Uint8Array, respond: (body: Uint8Array) => void) => void;
+type JoinHandler = (request: unknown) => Promise<unknown>;
 
 /** Handlers that are installed after the transport has opened. */
-interface Late {
-  serve: Serve | null;
-  admit: Admit | null;
-  met: (() => void) | null;
+interface LateBoundHandlers {
+  onCall: CallHandler | null;
+  onJoin: JoinHandler | null;
+  onConnected: (() => void) | null;
 }
 
 export interface PeerLink {
@@ -32,19 +32,19 @@ export interface PeerLink {
   /** Peers connected in both directions, with the local wall-clock time of connection. */
   readonly connected: ReadonlyMap<NodeId, EpochMs>;
   /** Sets the listener that is called whenever a peer connects. */
-  onMet(tell: () => void): void;
+  onPeerConnected(listener: () => void): void;
   /** Starts handling peer RPCs and join requests. */
-  serve(calls: Serve, strangers: Admit): void;
+  serve(onCall: CallHandler, onJoin: JoinHandler): void;
 }
 
-export async function openPeerLink(assembly: Assembly, meta: MetadataState): Promise<PeerLink> {
-  const { nodeOptions, self, dataDir, clock, logger, environment } = assembly;
+export async function openPeerLink(context: NodeContext, meta: MetadataState): Promise<PeerLink> {
+  const { nodeOptions, self, dataDir, clock, logger, environment } = context;
   const { options } = nodeOptions;
   const { clusterId, diskId, bootCount, boots } = dataDir.identity;
-  const late: Late = { serve: null, admit: null, met: null };
+  const handlers: LateBoundHandlers = { onCall: null, onJoin: null, onConnected: null };
   const connected = new Map<NodeId, EpochMs>();
-  const applied = () => assembly.host?.replicas.get(META_GROUP)?.applied ?? null;
-  const rules = new PeerRules({ self, meta, dataDir, applied });
+  const applied = () => context.raftStore?.replicas.get(META_GROUP)?.applied ?? null;
+  const validator = new PeerValidator({ self, meta, dataDir, applied });
   const transport = await environment.openTransport({
     self,
     listen: options.listenPeer,
@@ -56,14 +56,14 @@ export async function openPeerLink(assembly: Assembly, meta: MetadataState): Pro
       bootId: dataDir.bootId,
       bootCount,
       earlierBoots: boots.slice(1),
-      versions: SPOKEN,
+      versions: SUPPORTED_VERSIONS,
       get metadataAt() {
-        return rules.metadataAt;
+        return validator.metadataAt;
       },
     },
-    checkPeer: rules.check,
-    handler: handlerOf(assembly, { meta, late, connected, rules }),
-    onPreJoin: (question) => late.admit?.(question) ?? null,
+    checkPeer: validator.check,
+    handler: createHandler(context, { meta, handlers, connected, validator }),
+    onPreJoin: (request) => handlers.onJoin?.(request) ?? null,
     limits: transportLimits(options),
     clock,
     random: createPrng(environment.random(0xffff_ffff)),
@@ -72,68 +72,68 @@ export async function openPeerLink(assembly: Assembly, meta: MetadataState): Pro
   return {
     transport,
     connected,
-    onMet(tell) {
-      late.met = tell;
+    onPeerConnected(listener) {
+      handlers.onConnected = listener;
     },
-    serve(calls, strangers) {
-      late.serve = calls;
-      late.admit = strangers;
+    serve(onCall, onJoin) {
+      handlers.onCall = onCall;
+      handlers.onJoin = onJoin;
     },
   };
 }
 
-interface HandlerParts {
+interface HandlerDeps {
   readonly meta: MetadataState;
-  readonly late: Readonly<Late>;
+  readonly handlers: Readonly<LateBoundHandlers>;
   readonly connected: Map<NodeId, EpochMs>;
-  readonly rules: PeerRules;
+  readonly validator: PeerValidator;
 }
 
-function handlerOf(
-  assembly: Assembly,
-  { meta, late, connected, rules }: HandlerParts,
+function createHandler(
+  context: NodeContext,
+  { meta, handlers, connected, validator }: HandlerDeps,
 ): TransportHandler {
-  const refusals = new PeerRefusals({
-    nodes: () => meta.metadata.nodes.length,
-    bootstrapped: () => assembly.dataDir.identity.bootstrapped,
+  const rejections = new PeerRejections({
+    nodeCount: () => meta.metadata.nodes.length,
+    bootstrapped: () => context.dataDir.identity.bootstrapped,
   });
   return {
-    onMessages: (from, messages) => assembly.host?.onMessages(from, messages),
-    onHeartbeat: (from, beat) => assembly.host?.onHeartbeat(from, beat),
+    onMessages: (from, messages) => context.raftStore?.onMessages(from, messages),
+    onHeartbeat: (from, beat) => context.raftStore?.onHeartbeat(from, beat),
     onPeerUp(peer, process) {
-      rules.onPeerUp(peer, process);
-      refusals.onPeerUp(peer);
-      connected.set(peer, assembly.clock.wall() as EpochMs);
-      late.met?.();
-      assembly.host?.onPeerUp(peer);
+      validator.onPeerUp(peer, process);
+      rejections.onPeerUp(peer);
+      connected.set(peer, context.clock.wall() as EpochMs);
+      handlers.onConnected?.();
+      context.raftStore?.onPeerUp(peer);
     },
     onPeerDown(peer) {
       connected.delete(peer);
-      assembly.host?.onPeerDown(peer);
+      context.raftStore?.onPeerDown(peer);
     },
-    onDropped: (peer, group) => assembly.host?.onDropped(peer, group),
-    onCall: (_from, method, body, answer) => late.serve?.(method, body, answer),
+    onDropped: (peer, group) => context.raftStore?.onDropped(peer, group),
+    onCall: (_from, method, body, respond) => handlers.onCall?.(method, body, respond),
     onSnapshot(from, header) {
-      if (assembly.host === null) throw new Error('the node is starting');
-      return assembly.host.onSnapshot(from, header);
+      if (context.raftStore === null) throw new Error('the node is starting');
+      return context.raftStore.onSnapshot(from, header);
     },
     onRefused(peer, reason, mutual) {
       // One peer is enough: its metadata reflects a committed removal.
-      if (reason === 'removed-node') void leaveForGood(assembly);
-      const why = refusals.judge(peer, reason, mutual);
-      if (why !== null) void leaveRefused(assembly, reason, why);
+      if (reason === 'removed-node') void failAsRemoved(context);
+      const explanation = rejections.onRejected(peer, reason, mutual);
+      if (explanation !== null) void failAsRejected(context, reason, explanation);
     },
   };
 }
 
-async function leaveRefused(
-  { self, dataDir, failure }: Assembly,
+async function failAsRejected(
+  { self, dataDir, failure }: NodeContext,
   reason: string,
-  why: string,
+  explanation: string,
 ): Promise<void> {
-  if (reason === 'old-boot') await dataDir.markInVain().catch(() => undefined);
+  if (reason === 'old-boot') await dataDir.markBootRejected().catch(() => undefined);
   failure.report(
-    new RkvError('WRONG_IDENTITY', `the other nodes rejected node ${self}: ${why}`, {
+    new RkvError('WRONG_IDENTITY', `the other nodes rejected node ${self}: ${explanation}`, {
       hint: `start it with its original data directory; if that is lost: rkv node replace ${self}`,
     }),
   );

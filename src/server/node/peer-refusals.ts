@@ -5,28 +5,28 @@
 import type { NodeId } from '../../common/ids.js';
 
 /** Rejection reasons that a retry cannot fix, with their explanations. */
-const FINAL: Readonly<Record<string, string>> = {
+const PERMANENT_REASONS: Readonly<Record<string, string>> = {
   'wrong-disk': 'it is registered with a different disk, so its data was lost or replaced',
   'old-boot': 'this data directory is an old copy',
 };
 
-export interface PeerRefusalsParts {
+export interface PeerRejectionsDeps {
   /** The cluster size according to this node's metadata. */
-  readonly nodes: () => number;
+  readonly nodeCount: () => number;
   /** Whether this node has finished bootstrapping or joining. */
   readonly bootstrapped: () => boolean;
 }
 
-export class PeerRefusals {
-  readonly #parts: PeerRefusalsParts;
-  readonly #refusers = new Set<NodeId>();
+export class PeerRejections {
+  readonly #deps: PeerRejectionsDeps;
+  readonly #rejectedBy = new Set<NodeId>();
 
-  constructor(parts: PeerRefusalsParts) {
-    this.#parts = parts;
+  constructor(deps: PeerRejectionsDeps) {
+    this.#deps = deps;
   }
 
   onPeerUp(peer: NodeId): void {
-    this.#refusers.delete(peer);
+    this.#rejectedBy.delete(peer);
   }
 
   /**
@@ -40,12 +40,12 @@ export class PeerRefusals {
    * @param mutual - This node considers the peer stale too. One of the two has a diverged history
    *   (a copy that was started elsewhere), and the majority decides which.
    */
-  judge(peer: NodeId, reason: string, mutual: boolean): string | null {
-    const why = FINAL[reason];
-    if (why === undefined) return null;
-    this.#refusers.add(peer);
-    const isKnown = reason === 'old-boot' && !mutual;
-    if (isKnown || !this.#parts.bootstrapped()) return why;
-    return this.#refusers.size * 2 > this.#parts.nodes() ? why : null;
+  onRejected(peer: NodeId, reason: string, mutual: boolean): string | null {
+    const explanation = PERMANENT_REASONS[reason];
+    if (explanation === undefined) return null;
+    this.#rejectedBy.add(peer);
+    const isProvenStale = reason === 'old-boot' && !mutual;
+    if (isProvenStale || !this.#deps.bootstrapped()) return explanation;
+    return this.#rejectedBy.size * 2 > this.#deps.nodeCount() ? explanation : null;
   }
 }

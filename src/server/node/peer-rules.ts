@@ -16,7 +16,7 @@ import type { PeerHello, RefusalReason } from '../../rpc/transport/types.js';
 import type { DataDir } from './identity.js';
 import type { PeerBoot } from './identity-file.js';
 
-export interface PeerRulesParts {
+export interface PeerValidatorDeps {
   readonly self: NodeId;
   readonly meta: MetadataState;
   readonly dataDir: DataDir;
@@ -24,29 +24,29 @@ export interface PeerRulesParts {
   readonly applied: () => LogIndex | null;
 }
 
-export class PeerRules {
-  readonly #parts: PeerRulesParts;
+export class PeerValidator {
+  readonly #deps: PeerValidatorDeps;
 
-  constructor(parts: PeerRulesParts) {
-    this.#parts = parts;
+  constructor(deps: PeerValidatorDeps) {
+    this.#deps = deps;
   }
 
   /** The metadata index sent in the handshake, or 0 if the metadata does not list this disk. */
   get metadataAt(): number {
-    const { self, meta, dataDir, applied } = this.#parts;
-    const own = findNode(meta.metadata, self);
-    const isMember = own?.diskId === dataDir.identity.diskId && own.lifecycle !== 'lost';
+    const { self, meta, dataDir, applied } = this.#deps;
+    const record = findNode(meta.metadata, self);
+    const isMember = record?.diskId === dataDir.identity.diskId && record.lifecycle !== 'lost';
     return isMember ? (applied() ?? 0) : 0;
   }
 
   readonly check = (hello: PeerHello): RefusalReason | null => {
-    const { meta, dataDir, applied } = this.#parts;
+    const { meta, dataDir, applied } = this.#deps;
     // Node IDs are never reused, so a removal holds even if the local metadata is stale.
     if (meta.metadata.removedNodes.includes(hello.node)) return 'removed-node';
-    const isNews = hello.metadataAt > (applied() ?? Number.POSITIVE_INFINITY);
-    const refusal = isNews ? null : this.#refusalByMetadata(hello);
-    if (refusal !== null) return refusal;
-    return isOldCopy(hello, dataDir.peerBoot(hello.node)) ? 'old-boot' : null;
+    const hasNewerMetadata = hello.metadataAt > (applied() ?? Number.POSITIVE_INFINITY);
+    const rejection = hasNewerMetadata ? null : this.#checkAgainstMetadata(hello);
+    if (rejection !== null) return rejection;
+    return isStaleCopy(hello, dataDir.peerBoot(hello.node)) ? 'old-boot' : null;
   };
 
   /**
@@ -55,17 +55,17 @@ export class PeerRules {
    */
   onPeerUp(peer: NodeId, { bootId, bootCount: count, diskId }: PeerProcess): void {
     // Not awaited: a crash before the write completes only forgets this boot.
-    this.#parts.dataDir.recordPeerBoot(peer, { count, bootId, diskId }).catch(() => undefined);
+    this.#deps.dataDir.recordPeerBoot(peer, { count, bootId, diskId }).catch(() => undefined);
   }
 
-  #refusalByMetadata({ node, diskId }: PeerHello): RefusalReason | null {
-    const known = findNode(this.#parts.meta.metadata, node);
+  #checkAgainstMetadata({ node, diskId }: PeerHello): RefusalReason | null {
+    const known = findNode(this.#deps.meta.metadata, node);
     if (known === undefined) return 'unknown-node';
     if (known.lifecycle === 'lost') {
       // A new disk may have just been admitted, so give it the retryable reason.
       return known.diskId === diskId ? 'wrong-disk' : 'unknown-node';
     }
-    const disk = known.diskId ?? this.#diskAtBirth(node) ?? diskId;
+    const disk = known.diskId ?? this.#diskIdAtBootstrap(node) ?? diskId;
     return disk === diskId ? null : 'wrong-disk';
   }
 
@@ -73,8 +73,8 @@ export class PeerRules {
    * Until a peer registers, its disk is the one seen at bootstrap. Before bootstrap nothing has
    * been promised, so a peer may restart with an empty directory.
    */
-  #diskAtBirth(node: NodeId): string | null {
-    const { dataDir } = this.#parts;
+  #diskIdAtBootstrap(node: NodeId): string | null {
+    const { dataDir } = this.#deps;
     return dataDir.identity.bootstrapped ? (dataDir.peerBoot(node)?.diskId ?? null) : null;
   }
 }
@@ -85,8 +85,8 @@ export class PeerRules {
  * Boots are persisted before peers see them, so a crash never causes a false positive. Beyond the
  * length of the history, only the counts are compared.
  */
-function isOldCopy(hello: PeerHello, last: PeerBoot | null): boolean {
+function isStaleCopy(hello: PeerHello, last: PeerBoot | null): boolean {
   if (last === null || last.diskId !== hello.diskId || last.bootId === hello.bootId) return false;
-  const since = hello.bootCount - last.count;
-  return since <= 0 || (hello.earlierBoots[since - 1] ?? last.bootId) !== last.bootId;
+  const bootsSince = hello.bootCount - last.count;
+  return bootsSince <= 0 || (hello.earlierBoots[bootsSince - 1] ?? last.bootId) !== last.bootId;
 }

@@ -6,11 +6,11 @@ import { sleep, systemClock } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { Logger } from '../../common/logging/logger.js';
 import type { Options } from '../../config/options.js';
-import { mustHavePorts } from './join/doors.js';
+import { checkPortsAvailable } from './join/doors.js';
 
-const PAUSE_MS = 100;
+const RETRY_INTERVAL_MS = 100;
 
-export interface PortWait {
+export interface PortWaitOptions {
   readonly options: Options;
   /** Maximum time to wait. 0 disables waiting. */
   readonly waitMs: number;
@@ -18,21 +18,24 @@ export interface PortWait {
 }
 
 /** Calls `start`, retrying on `PORT_TAKEN` until the wait is over. `start` must be repeatable. */
-export async function startWithPorts<T>(start: () => Promise<T>, wait: PortWait): Promise<T> {
+export async function startWhenPortsFree<T>(
+  start: () => Promise<T>,
+  wait: PortWaitOptions,
+): Promise<T> {
   const { options, waitMs, logger } = wait;
   if (waitMs === 0) return start();
-  const until = systemClock.monotonic() + waitMs;
+  const deadline = systemClock.monotonic() + waitMs;
   for (let tries = 0; ; tries++) {
     try {
       // Fail before the expensive WAL replay. `start` reports a port that is taken after this
       // check.
-      await mustHavePorts(options);
+      await checkPortsAvailable(options);
       return await start();
     } catch (thrown) {
       const isTaken = thrown instanceof RkvError && thrown.code === 'PORT_TAKEN';
-      if (!isTaken || systemClock.monotonic() >= until) throw thrown;
+      if (!isTaken || systemClock.monotonic() >= deadline) throw thrown;
       if (tries === 0) logger.warn({ error: thrown.message, waitMs }, 'waiting for a port');
     }
-    await sleep(systemClock, PAUSE_MS);
+    await sleep(systemClock, RETRY_INTERVAL_MS);
   }
 }

@@ -10,11 +10,11 @@ import type { ChildReport } from '../../config/launcher-ipc.js';
 import type { RunningNode } from './types.js';
 
 /** Abandoning a slow shutdown is safe, because every acknowledged write is in the WAL. */
-const STOP_LIMIT_MS = 8000;
+const STOP_TIMEOUT_MS = 8000;
 /** Shorter, because no launcher is left to wait for the node. */
-const ORPHAN_STOP_LIMIT_MS = 3000;
+const ORPHAN_STOP_TIMEOUT_MS = 3000;
 /** A re-executed child gets Ctrl-C twice: from the terminal and forwarded by its parent. */
-const SAME_SIGNAL_MS = 1000;
+const DUPLICATE_SIGNAL_MS = 1000;
 const LOG_FLUSH_MS = 300;
 
 /**
@@ -24,7 +24,7 @@ const LOG_FLUSH_MS = 300;
  */
 const HEAP_GROWTH = '--heap-growing-percent=300';
 
-type End =
+type ExitReason =
   | { readonly kind: 'signal'; readonly signal: 'SIGTERM' | 'SIGINT' | 'SIGHUP' }
   | { readonly kind: 'orphaned' }
   | { readonly kind: 'failed'; readonly error: RkvError };
@@ -40,52 +40,56 @@ export async function runNodeProcess(start: () => Promise<RunningNode>, log: Log
   // WAL and store files are accessible to the owner only.
   process.umask(0o077);
   setFlagsFromString(HEAP_GROWTH);
-  const end = watchForEnd();
+  const exitReason = waitForExitReason();
   let node: RunningNode;
   let starting = true;
   // Once the node is up, `shutDown` handles the exit instead.
-  const cutShort = end.then((how) =>
-    starting ? leaveWhileStarting(how) : new Promise<never>(() => undefined),
+  const interrupted = exitReason.then((reason) =>
+    starting ? exitDuringStartup(reason) : new Promise<never>(() => undefined),
   );
   try {
-    node = await Promise.race([start(), cutShort]);
+    node = await Promise.race([start(), interrupted]);
     starting = false;
   } catch (thrown) {
-    await report({ kind: 'failed', ...describe(toRkvError(thrown)) });
+    await reportToLauncher({ kind: 'failed', ...describe(toRkvError(thrown)) });
     throw thrown;
   }
   log.logger.info(
-    { ...shown(node), pid: process.pid, try: `rkv status --endpoints ${node.addresses.grpc}` },
+    {
+      ...enabledAddresses(node),
+      pid: process.pid,
+      try: `rkv status --endpoints ${node.addresses.grpc}`,
+    },
     `node ${node.nodeId} is up`,
   );
-  await report({ kind: 'ready', nodeId: node.nodeId, addresses: node.addresses });
-  const failed = node.failed.then((error): End => ({ kind: 'failed', error }));
-  const code = await finish(node, await Promise.race([end, failed]), log);
+  await reportToLauncher({ kind: 'ready', nodeId: node.nodeId, addresses: node.addresses });
+  const failed = node.failed.then((error): ExitReason => ({ kind: 'failed', error }));
+  const code = await shutDown(node, await Promise.race([exitReason, failed]), log);
   await log.sink.flush(LOG_FLUSH_MS);
   return code;
 }
 
 /** Exiting during startup is equivalent to a crash, which is safe. */
-function leaveWhileStarting(end: End): never {
-  process.exit(end.kind === 'signal' ? exitCodeOf(end.signal) : 0);
+function exitDuringStartup(exitReason: ExitReason): never {
+  process.exit(exitReason.kind === 'signal' ? signalExitCode(exitReason.signal) : 0);
 }
 
-async function finish(node: RunningNode, end: End, log: Log): Promise<number> {
-  switch (end.kind) {
+async function shutDown(node: RunningNode, exitReason: ExitReason, log: Log): Promise<number> {
+  switch (exitReason.kind) {
     case 'failed': {
-      const { code, message } = end.error;
-      log.logger.error({ code, exitCode: end.error.exitCode }, message);
-      await report({ kind: 'failed', ...describe(end.error) });
-      return end.error.exitCode;
+      const { code, message } = exitReason.error;
+      log.logger.error({ code, exitCode: exitReason.error.exitCode }, message);
+      await reportToLauncher({ kind: 'failed', ...describe(exitReason.error) });
+      return exitReason.error.exitCode;
     }
     case 'orphaned':
       log.logger.warn({}, 'the launcher has exited; stopping');
-      await stopWithin(node, ORPHAN_STOP_LIMIT_MS, log);
+      await stopWithin(node, ORPHAN_STOP_TIMEOUT_MS, log);
       return 0;
     case 'signal':
-      log.logger.info({ signal: end.signal }, 'stopping');
-      await stopWithin(node, STOP_LIMIT_MS, log);
-      return exitCodeOf(end.signal);
+      log.logger.info({ signal: exitReason.signal }, 'stopping');
+      await stopWithin(node, STOP_TIMEOUT_MS, log);
+      return signalExitCode(exitReason.signal);
   }
 }
 
@@ -103,20 +107,20 @@ async function stopWithin(node: RunningNode, limitMs: number, log: Log): Promise
   }
 }
 
-const exitCodeOf = (signal: 'SIGTERM' | 'SIGINT' | 'SIGHUP'): number =>
+const signalExitCode = (signal: 'SIGTERM' | 'SIGINT' | 'SIGHUP'): number =>
   signal === 'SIGTERM' ? 0 : 128 + constants.signals[signal];
 
 /** Resolves on the first signal or launcher disconnect. A later second signal exits immediately. */
-function watchForEnd(): Promise<End> {
+function waitForExitReason(): Promise<ExitReason> {
   return new Promise((resolve) => {
-    let first: number | null = null;
+    let firstSignalAt: number | null = null;
     for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) {
       process.on(signal, () => {
         const now = performance.now();
-        if (first !== null && now - first > SAME_SIGNAL_MS) {
+        if (firstSignalAt !== null && now - firstSignalAt > DUPLICATE_SIGNAL_MS) {
           process.exit(128 + constants.signals[signal]);
         }
-        first ??= now;
+        firstSignalAt ??= now;
         resolve({ kind: 'signal', signal });
       });
     }
@@ -131,13 +135,13 @@ const describe = (error: RkvError): { code: RkvError['code']; message: string } 
   message: error.message,
 });
 
-function shown(node: RunningNode): Record<string, string> {
+function enabledAddresses(node: RunningNode): Record<string, string> {
   const open = Object.entries(node.addresses).filter(([, address]) => address !== null);
   return Object.fromEntries(open) as Record<string, string>;
 }
 
 /** Does nothing if there is no launcher or its channel has closed. */
-function report(message: ChildReport): Promise<void> {
+function reportToLauncher(message: ChildReport): Promise<void> {
   if (process.send === undefined || !process.connected) return Promise.resolve();
   return new Promise((resolve) => {
     process.send?.(message, undefined, undefined, () => resolve());

@@ -12,18 +12,18 @@ import type { RaftStore } from '../../raftstore/raft-store.js';
 import { type Gate, MAX_USER_DATABASE } from '../gate.js';
 import type { Admin } from '../ports.js';
 import type { DoorLogger, DoorNode, RespDoor, RespDoorOptions, RespLimits } from '../resp/types.js';
-import type { PeerCalls } from './peer-calls.js';
+import type { PeerClient } from './peer-calls.js';
 import { RELEASE } from './release.js';
 
-export interface RedisDoorParts {
+export interface NodeRespDeps {
   readonly node: NodeId;
   readonly clusterId: string;
   readonly options: Options;
   readonly clock: Clock;
   readonly logger: DoorLogger;
-  readonly host: RaftStore;
+  readonly raftStore: RaftStore;
   readonly meta: MetadataState;
-  readonly calls: PeerCalls;
+  readonly peers: PeerClient;
   readonly router: Router;
   readonly routing: RouterDeps;
   readonly admin: Admin;
@@ -34,7 +34,7 @@ export interface RedisDoorParts {
 
 const DATABASES = Array.from({ length: MAX_USER_DATABASE + 1 }, (_, database) => database);
 
-function redisLimits(options: Options): Partial<RespLimits> {
+function respLimits(options: Options): Partial<RespLimits> {
   return {
     connections: options.maxConnections,
     inFlight: options.redisPipelineRequests,
@@ -46,8 +46,8 @@ function redisLimits(options: Options): Partial<RespLimits> {
   };
 }
 
-function doorNode(parts: RedisDoorParts): DoorNode {
-  const { node, clusterId, clock, host, meta, calls, admin, routing, connected } = parts;
+function createNodeView(deps: NodeRespDeps): DoorNode {
+  const { node, clusterId, clock, raftStore, meta, peers, admin, routing, connected } = deps;
   return {
     nodeId: node,
     clusterId,
@@ -58,7 +58,7 @@ function doorNode(parts: RedisDoorParts): DoorNode {
         firstSlot: range.first * SLOTS_PER_BUCKET,
         lastSlot: (range.last + 1) * SLOTS_PER_BUCKET - 1,
         rangeEpoch,
-        leader: host.leaders.get(shardId(id)),
+        leader: raftStore.leaders.get(shardId(id)),
         nodes: members.filter(({ role }) => role === 'voter').map((member) => member.node),
       })),
     nodes: () =>
@@ -67,17 +67,17 @@ function doorNode(parts: RedisDoorParts): DoorNode {
         redis: addresses.redis,
         redisCluster: addresses.redisCluster,
         host: addresses.peer === null ? null : splitAddress(addresses.peer).host,
-        alive: id === node || host.heartbeats.isAlive(nodeId(id)),
+        alive: id === node || raftStore.heartbeats.isAlive(nodeId(id)),
         connectedAt: connected.get(nodeId(id)) ?? null,
       })),
     leaderOf(bucket) {
-      const place = routing.route(bucket);
-      return place === null ? null : routing.leader(place.group);
+      const route = routing.route(bucket);
+      return route === null ? null : routing.leader(route.group);
     },
     holds: (bucket) => routing.route(bucket)?.nodes.includes(node) ?? false,
     status: (timeoutMs) => admin.status(timeoutMs),
     own: () => ({
-      shards: [...host.replicas.values()]
+      shards: [...raftStore.replicas.values()]
         .filter((replica) => replica.group !== META_GROUP && replica.machine !== null)
         .map((replica) => ({
           id: replica.group,
@@ -90,18 +90,18 @@ function doorNode(parts: RedisDoorParts): DoorNode {
           ),
           members: replica.descriptor.members.length,
         })),
-      forwarded: calls.forwarded,
+      forwarded: peers.forwarded,
     }),
-    now: () => (host.clusterClock.trusted ? host.clusterClock.now() : clock.wall()),
+    now: () => (raftStore.clusterClock.trusted ? raftStore.clusterClock.now() : clock.wall()),
   };
 }
 
 /** Returns null if both Redis listeners are disabled. */
-export async function openRedisDoor(
-  parts: RedisDoorParts,
+export async function startNodeRespServer(
+  deps: NodeRespDeps,
   open: (options: RespDoorOptions) => Promise<RespDoor>,
 ): Promise<RespDoor | null> {
-  const { options, router, gate, clock, logger } = parts;
+  const { options, router, gate, clock, logger } = deps;
   const { listenRedis, listenRedisCluster } = options;
   if (listenRedis === OFF && listenRedisCluster === OFF) return null;
   return open({
@@ -111,8 +111,8 @@ export async function openRedisDoor(
     gate,
     clock,
     logger,
-    node: doorNode(parts),
+    node: createNodeView(deps),
     debugCommand: options.enableDebugCommand,
-    limits: redisLimits(options),
+    limits: respLimits(options),
   });
 }

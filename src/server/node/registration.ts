@@ -10,34 +10,34 @@ import type { Timer } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import { META_GROUP, nodeId } from '../../common/ids.js';
 import { type Addresses, NO_ADDRESSES } from '../../common/status.js';
-import { type FollowerParts, MetadataFollower } from './catalogue-follower.js';
+import { MetadataWatcher, type MetadataWatcherDeps } from './catalogue-follower.js';
 import { RELEASE } from './release.js';
-import { REPORT_TIMEOUT_MS, type ShardReportParts, ShardReports } from './shard-reports.js';
-import { SPOKEN } from './versions.js';
+import { REPORT_TIMEOUT_MS, ShardReporter, type ShardReporterDeps } from './shard-reports.js';
+import { SUPPORTED_VERSIONS } from './versions.js';
 
-const EVERY_MS = 1_000;
+const INTERVAL_MS = 1_000;
 /** Longer than a restart takes. Unreachable nodes get no new replicas. */
-const SILENT_MS = 10_000;
+const UNREACHABLE_AFTER_MS = 10_000;
 /** Retry quickly until registered, because clients cannot discover the node before that. */
-const FIRST_MS = 50;
+const UNREGISTERED_INTERVAL_MS = 50;
 
-export type RegistrationParts = FollowerParts & ShardReportParts;
+export type RegistrationDeps = MetadataWatcherDeps & ShardReporterDeps;
 
 export class Registration {
-  readonly #parts: RegistrationParts;
-  readonly #follower: MetadataFollower;
-  readonly #reports: ShardReports;
+  readonly #deps: RegistrationDeps;
+  readonly #watcher: MetadataWatcher;
+  readonly #shardReporter: ShardReporter;
   #addresses = NO_ADDRESSES;
   /** The cluster version recorded in the data directory. */
-  #version: number;
+  #persistedVersion: number;
   #timer: Timer | null = null;
   #stopped = false;
 
-  constructor(parts: RegistrationParts) {
-    this.#parts = parts;
-    this.#follower = new MetadataFollower(parts);
-    this.#reports = new ShardReports(parts);
-    this.#version = parts.assembly.dataDir.identity.format;
+  constructor(deps: RegistrationDeps) {
+    this.#deps = deps;
+    this.#watcher = new MetadataWatcher(deps);
+    this.#shardReporter = new ShardReporter(deps);
+    this.#persistedVersion = deps.context.dataDir.identity.clusterVersion;
   }
 
   get addresses(): Addresses {
@@ -52,35 +52,35 @@ export class Registration {
   stop(): void {
     this.#stopped = true;
     this.#timer?.cancel();
-    this.#follower.stop();
-    this.#reports.stop();
+    this.#watcher.stop();
+    this.#shardReporter.stop();
   }
 
-  #facts(): NodeInfo {
-    const { self, dataDir, nodeOptions } = this.#parts.assembly;
+  #nodeInfo(): NodeInfo {
+    const { self, dataDir, nodeOptions } = this.#deps.context;
     return {
       id: self,
       diskId: dataDir.identity.diskId,
       addresses: this.#addresses,
       labels: nodeOptions.labels,
       release: RELEASE,
-      versions: { min: this.#version, max: SPOKEN.max },
-      ...(this.#parts.host.duties.spaceLow ? { nearlyFull: true } : {}),
+      versions: { min: this.#persistedVersion, max: SUPPORTED_VERSIONS.max },
+      ...(this.#deps.raftStore.duties.spaceLow ? { nearlyFull: true } : {}),
     };
   }
 
   async #round(): Promise<void> {
-    this.#follower.maybeRedial();
+    this.#watcher.maybeRedial();
     await this.#markVersion();
     const registered = await this.#register();
-    if (registered) await this.#reports.report();
-    if (this.#parts.host.replicas.get(META_GROUP)?.isLeader === true) {
-      await this.#reportSilent();
+    if (registered) await this.#shardReporter.report();
+    if (this.#deps.raftStore.replicas.get(META_GROUP)?.isLeader === true) {
+      await this.#reportUnreachable();
       await this.#raiseVersion();
     }
     if (this.#stopped) return;
-    this.#timer = this.#parts.assembly.clock.after(
-      registered ? EVERY_MS : FIRST_MS,
+    this.#timer = this.#deps.context.clock.after(
+      registered ? INTERVAL_MS : UNREGISTERED_INTERVAL_MS,
       () => void this.#round(),
     );
   }
@@ -90,12 +90,12 @@ export class Registration {
    * have done so. Failures are retried each round, so a full disk only delays the upgrade.
    */
   async #markVersion(): Promise<void> {
-    const { assembly, meta } = this.#parts;
-    const version = Math.min(commonVersion(meta.metadata), SPOKEN.max);
-    if (version <= this.#version) return;
-    await assembly.dataDir.markVersion(version).then(
+    const { context, meta } = this.#deps;
+    const version = Math.min(commonVersion(meta.metadata), SUPPORTED_VERSIONS.max);
+    if (version <= this.#persistedVersion) return;
+    await context.dataDir.markVersion(version).then(
       () => {
-        this.#version = version;
+        this.#persistedVersion = version;
       },
       () => undefined,
     );
@@ -103,25 +103,25 @@ export class Registration {
 
   /** Returns whether this node's record is up to date. */
   async #register(): Promise<boolean> {
-    const { assembly, meta, metaClient } = this.#parts;
-    const facts = this.#facts();
-    if (isRegistered(findNode(meta.metadata, assembly.self), facts)) return true;
-    const command = { op: 'register-node', node: facts } as const;
+    const { context, meta, metaClient } = this.#deps;
+    const info = this.#nodeInfo();
+    if (isRegistered(findNode(meta.metadata, context.self), info)) return true;
+    const command = { op: 'register-node', node: info } as const;
     const reply = await metaClient.propose(command, REPORT_TIMEOUT_MS).catch(() => null);
     if (reply === null) return false;
     if (!reply.ok) {
-      assembly.failure.report(new RkvError(reply.code, reply.message));
+      context.failure.report(new RkvError(reply.code, reply.message));
       return false;
     }
     return true;
   }
 
-  async #reportSilent(): Promise<void> {
-    const { host, meta, metaClient } = this.#parts;
+  async #reportUnreachable(): Promise<void> {
+    const { raftStore, meta, metaClient } = this.#deps;
     const { nodes: all, unreachableNodes } = meta.metadata;
     const nodes = all
       .map(({ id }) => id)
-      .filter((id) => host.heartbeats.silentMs(nodeId(id)) > SILENT_MS);
+      .filter((id) => raftStore.heartbeats.silentMs(nodeId(id)) > UNREACHABLE_AFTER_MS);
     if (nodes.join() === unreachableNodes.join()) return;
     await metaClient
       .propose({ op: 'report-unreachable', nodes }, REPORT_TIMEOUT_MS)
@@ -133,7 +133,7 @@ export class Registration {
    * read.
    */
   async #raiseVersion(): Promise<void> {
-    const { meta, metaClient } = this.#parts;
+    const { meta, metaClient } = this.#deps;
     const version = nextVersion(meta.metadata);
     if (version === null) return;
     await metaClient.propose({ op: 'raise-version', version }, REPORT_TIMEOUT_MS).catch(() => null);

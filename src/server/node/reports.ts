@@ -24,7 +24,7 @@ import {
 } from '../../common/status.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { Replica } from '../../raftstore/replica/replica.js';
-import { hottestOf, hottestOfAll } from './hot-keys.js';
+import { localHotKeys, mergeHotKeys } from './hot-keys.js';
 
 export interface ProgressReport {
   readonly replica: number;
@@ -38,11 +38,11 @@ export interface ProgressReport {
 export interface GroupReport {
   readonly group: number;
   readonly replica: number;
-  readonly leads: boolean;
+  readonly isLeader: boolean;
   readonly term: number;
   readonly commit: number;
   readonly applied: number;
-  readonly fenced: boolean;
+  readonly quarantined: boolean;
   readonly keys: number;
   readonly bytes: number;
   readonly readsPerSecond: number;
@@ -50,7 +50,7 @@ export interface GroupReport {
   /**
    * The bucket boundary that best halves the load, and the lighter half's fraction. Leaders only.
    */
-  readonly halves: { readonly at: number; readonly part: number } | null;
+  readonly loadSplit: { readonly at: number; readonly part: number } | null;
   /** Based on the requests that this node served. */
   readonly hottest: readonly HotKey[];
   readonly members: readonly ShardMember[];
@@ -64,7 +64,7 @@ export interface NodeReport {
   readonly node: Omit<NodeStatus, 'leaders' | 'replicas' | 'state'>;
   readonly groups: readonly GroupReport[];
   /** Remaining disk capacity, or null for the memory engine. */
-  readonly roomBytes: number | null;
+  readonly availableBytes: number | null;
 }
 
 interface Sample {
@@ -74,7 +74,7 @@ interface Sample {
 }
 
 /** Computes requests per second from counter samples taken at least a second apart. */
-class Rates {
+class RequestRates {
   readonly #clock: Clock;
   /** Keyed by object, so a shard that returns to this node starts from zero. */
   readonly #samples = new WeakMap<Replica, [Sample, Sample]>();
@@ -83,7 +83,7 @@ class Rates {
     this.#clock = clock;
   }
 
-  of(replica: Replica): { readonly reads: number; readonly writes: number } {
+  sample(replica: Replica): { readonly reads: number; readonly writes: number } {
     const now: Sample = { at: this.#clock.monotonic(), ...replica.traffic };
     const known = this.#samples.get(replica);
     if (known === undefined) {
@@ -102,17 +102,17 @@ class Rates {
   }
 }
 
-export class Reporter {
-  readonly #host: RaftStore;
-  readonly #rates: Rates;
+export class GroupReporter {
+  readonly #raftStore: RaftStore;
+  readonly #rates: RequestRates;
 
-  constructor(host: RaftStore, clock: Clock) {
-    this.#host = host;
-    this.#rates = new Rates(clock);
+  constructor(raftStore: RaftStore, clock: Clock) {
+    this.#raftStore = raftStore;
+    this.#rates = new RequestRates(clock);
   }
 
   groups(): GroupReport[] {
-    return [...this.#host.replicas.values()]
+    return [...this.#raftStore.replicas.values()]
       .filter((replica) => replica.machine !== null)
       .map((replica) => this.#group(replica));
   }
@@ -121,21 +121,21 @@ export class Reporter {
     const view = replica.view();
     const { descriptor } = replica;
     const counts = replica.machine?.state.counts() ?? { keys: 0, bytes: 0 };
-    const rates = this.#rates.of(replica);
+    const rates = this.#rates.sample(replica);
     return {
       group: replica.group,
       replica: replica.self,
-      leads: replica.isLeader,
+      isLeader: replica.isLeader,
       term: view.term,
       commit: view.commit,
       applied: replica.applied,
-      fenced: replica.quarantined && !replica.awaitingInitialSnapshot,
+      quarantined: replica.quarantined && !replica.awaitingInitialSnapshot,
       keys: counts.keys,
       bytes: counts.bytes,
       readsPerSecond: rates.reads,
       writesPerSecond: rates.writes,
-      halves: replica.isLeader ? replica.loadSampler.bestSplitPoint(descriptor.range) : null,
-      hottest: hottestOf(replica.loadSampler, rates.reads + rates.writes),
+      loadSplit: replica.isLeader ? replica.loadSampler.bestSplitPoint(descriptor.range) : null,
+      hottest: localHotKeys(replica.loadSampler, rates.reads + rates.writes),
       rangeEpoch: descriptor.rangeEpoch,
       membersEpoch: descriptor.membersEpoch,
       members: descriptor.members.map((member) => ({
@@ -147,20 +147,20 @@ export class Reporter {
         replica: member,
         state,
         match,
-        digest: this.#host.duties.digests.latest(replica.group, member),
-        sentBytes: this.#host.snapshotBytesSent(replica.group, member),
+        digest: this.#raftStore.duties.digests.latest(replica.group, member),
+        sentBytes: this.#raftStore.snapshotBytesSent(replica.group, member),
       })),
     };
   }
 }
 
-const slotsOf = (first: number, last: number): readonly [number, number] => [
+const slotRange = (first: number, last: number): readonly [number, number] => [
   first * SLOTS_PER_BUCKET,
   (last + 1) * SLOTS_PER_BUCKET - 1,
 ];
 
 /** The change in progress. The shard keeps serving during all of them except `frozen`. */
-function workOn(
+function shardActivity(
   metadata: ClusterMetadata,
   { id, pendingSplit, desired, mergeState }: ShardRecord,
 ): ShardStateName {
@@ -175,54 +175,54 @@ function groupStatus(
   id: number,
   slots: readonly [number, number],
   members: readonly ShardMember[],
-  work: ShardStateName,
+  activity: ShardStateName,
   reports: ReadonlyMap<number, NodeReport>,
 ): ShardStatus {
-  const own = new Map<number, GroupReport>();
+  const byNode = new Map<number, GroupReport>();
   for (const [node, report] of reports) {
-    const group = report.groups.find((one) => one.group === id);
-    if (group !== undefined) own.set(node, group);
+    const group = report.groups.find((candidate) => candidate.group === id);
+    if (group !== undefined) byNode.set(node, group);
   }
-  const leading = [...own].filter(([, group]) => group.leads);
+  const leading = [...byNode].filter(([, group]) => group.isLeader);
   leading.sort(([, a], [, b]) => b.term - a.term);
   const [leaderNode, leader] = leading[0] ?? [null, null];
-  const best = leader ?? [...own.values()].sort((a, b) => b.applied - a.applied)[0] ?? null;
+  const best = leader ?? [...byNode.values()].sort((a, b) => b.applied - a.applied)[0] ?? null;
   return {
     id,
     slots,
     rangeEpoch: best?.rangeEpoch ?? 0,
     membersEpoch: best?.membersEpoch ?? 0,
-    state: leader === null ? 'no-leader' : work,
+    state: leader === null ? 'no-leader' : activity,
     leader: leaderNode,
     term: best?.term ?? 0,
     commit: best?.commit ?? 0,
     applied: best?.applied ?? 0,
     keys: best?.keys ?? 0,
     bytes: best?.bytes ?? 0,
-    readsPerSecond: [...own.values()].reduce((sum, group) => sum + group.readsPerSecond, 0),
+    readsPerSecond: [...byNode.values()].reduce((sum, group) => sum + group.readsPerSecond, 0),
     writesPerSecond: leader?.writesPerSecond ?? 0,
-    members: members.map((member) => memberStatus(member, leader, own.get(member.node))),
-    ...hottestOfAll([...own.values()].map(({ hottest }) => hottest)),
+    members: members.map((member) => memberStatus(member, leader, byNode.get(member.node))),
+    ...mergeHotKeys([...byNode.values()].map(({ hottest }) => hottest)),
   };
 }
 
 function memberStatus(
   member: ShardMember,
   leader: GroupReport | null,
-  own: GroupReport | undefined,
+  report: GroupReport | undefined,
 ): MemberStatus {
-  const progress = leader?.progress.find((one) => one.replica === member.replica);
-  const applied = own?.applied ?? 0;
+  const progress = leader?.progress.find((candidate) => candidate.replica === member.replica);
+  const applied = report?.applied ?? 0;
   return {
     node: member.node,
     replica: member.replica,
     role: member.role,
-    state: own === undefined ? 'down' : (progress?.state ?? 'probe'),
+    state: report === undefined ? 'down' : (progress?.state ?? 'probe'),
     match: progress?.match ?? 0,
     applied,
     lag: Math.max(0, (leader?.commit ?? applied) - applied),
     digest: progress?.digest ?? null,
-    ...(own?.fenced ? { fenced: true } : {}),
+    ...(report?.quarantined ? { fenced: true } : {}),
   };
 }
 
@@ -248,21 +248,23 @@ function nodeStatus(
   return {
     ...report.node,
     state: known?.lifecycle === 'draining' ? 'draining' : 'up',
-    leaders: report.groups.filter((group) => group.leads).length,
+    leaders: report.groups.filter((group) => group.isLeader).length,
     replicas: report.groups.length,
   };
 }
 
-function healthOf(
+function clusterHealth(
   groups: readonly ShardStatus[],
   nodes: readonly NodeStatus[],
 ): ClusterStatus['cluster']['health'] {
   if (groups.some((group) => group.state === 'no-leader')) return 'unavailable';
-  const whole = groups.every((group) =>
+  const replicasHealthy = groups.every((group) =>
     group.members.every((member) => member.state === 'replicate' && member.fenced !== true),
   );
-  const sound = nodes.every((node) => node.state !== 'down' && node.nearlyFull === undefined);
-  return whole && sound ? 'ok' : 'degraded';
+  const nodesHealthy = nodes.every(
+    (node) => node.state !== 'down' && node.nearlyFull === undefined,
+  );
+  return replicasHealthy && nodesHealthy ? 'ok' : 'degraded';
 }
 
 export function clusterStatus(
@@ -273,8 +275,8 @@ export function clusterStatus(
 ): ClusterStatus {
   const meta = groupStatus(META_GROUP, [0, 0], metaMembers, 'serving', reports);
   const shards = metadata.shards.map((shard) => {
-    const slots = slotsOf(shard.range.first, shard.range.last);
-    return groupStatus(shard.id, slots, shard.members, workOn(metadata, shard), reports);
+    const slots = slotRange(shard.range.first, shard.range.last);
+    return groupStatus(shard.id, slots, shard.members, shardActivity(metadata, shard), reports);
   });
   const nodes = metadata.nodes.map((node) =>
     nodeStatus(node.id, metadata, reports.get(node.id as NodeId)),
@@ -284,7 +286,7 @@ export function clusterStatus(
       name: metadata.clusterName,
       id: clusterId,
       version: metadata.clusterVersion,
-      health: healthOf([meta, ...shards], nodes),
+      health: clusterHealth([meta, ...shards], nodes),
       nextNode: nextFreeNodeId(metadata) ?? metadata.nextNode,
     },
     meta,

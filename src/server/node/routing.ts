@@ -9,42 +9,42 @@ import { epoch, nodeId, shardId } from '../../common/ids.js';
 import { BUCKETS } from '../../common/shard/slot.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { Replica } from '../../raftstore/replica/replica.js';
-import type { Forwards } from './forwards.js';
-import { factsOf } from './shard-facts.js';
+import type { Forwarder } from './forwards.js';
+import { toShardReport } from './shard-facts.js';
 
-export interface RoutingParts {
+export interface RoutingDeps {
   readonly node: NodeId;
   readonly clock: Clock;
-  readonly host: RaftStore;
+  readonly raftStore: RaftStore;
   readonly meta: MetadataState;
-  readonly forwards: Forwards;
+  readonly forwarder: Forwarder;
   readonly randomBytes: (count: number) => Buffer;
 }
 
-interface Table {
-  readonly places: readonly (ShardRoute | null)[];
+interface RoutingTable {
+  readonly routes: readonly (ShardRoute | null)[];
   readonly firstBuckets: readonly number[];
 }
 
 /** For each bucket, the highest range epoch wins. Ties go to the first shard. */
-function tableOf(shards: readonly ShardReport[]): Table {
-  const places: (ShardRoute | null)[] = new Array(BUCKETS).fill(null);
+function buildTable(shards: readonly ShardReport[]): RoutingTable {
+  const routes: (ShardRoute | null)[] = new Array(BUCKETS).fill(null);
   for (const { id, range, rangeEpoch, members } of shards) {
     const voters = members.filter((member) => member.role === 'voter');
-    const place: ShardRoute = {
+    const route: ShardRoute = {
       group: shardId(id),
       rangeEpoch: epoch(rangeEpoch),
       nodes: voters.map((member) => nodeId(member.node)),
     };
     for (let bucket = range.first; bucket <= range.last; bucket++) {
-      if (rangeEpoch > (places[bucket]?.rangeEpoch ?? 0)) places[bucket] = place;
+      if (rangeEpoch > (routes[bucket]?.rangeEpoch ?? 0)) routes[bucket] = route;
     }
   }
   const firstBuckets: number[] = [];
-  for (const [bucket, place] of places.entries()) {
-    if (place?.group !== places[bucket - 1]?.group) firstBuckets.push(bucket);
+  for (const [bucket, route] of routes.entries()) {
+    if (route?.group !== routes[bucket - 1]?.group) firstBuckets.push(bucket);
   }
-  return { places, firstBuckets };
+  return { routes, firstBuckets };
 }
 
 /** Adapts a replica to the router's interface. */
@@ -62,58 +62,61 @@ const localShard = (replica: Replica, { duties }: RaftStore): LocalShard => ({
   read: (pending) => replica.read(pending),
 });
 
-export function createRouting(parts: RoutingParts): RouterDeps {
-  const { clock, host, meta, forwards } = parts;
-  let table: Table = { places: [], firstBuckets: [] };
+export function createRouting(deps: RoutingDeps): RouterDeps {
+  const { clock, raftStore, meta, forwarder } = deps;
+  let table: RoutingTable = { routes: [], firstBuckets: [] };
   const listeners: (() => void)[] = [];
-  const tell = (): void => {
+  const notify = (): void => {
     for (const listener of listeners) listener();
   };
   // Locally applied splits and merges take effect before the metadata reflects them.
-  let news: readonly ShardReport[] = [];
+  let localChanges: readonly ShardReport[] = [];
   const rebuild = ({ shards, merged }: ClusterMetadata): void => {
-    const known = (id: number): number => shards.find((one) => one.id === id)?.rangeEpoch ?? 0;
-    const isOver = (id: number): boolean => merged.some(({ shard }) => shard === id);
-    news = news.filter(({ id, rangeEpoch }) => rangeEpoch > known(id) && !isOver(id));
-    table = tableOf([...shards, ...news]);
-    tell();
+    const knownEpoch = (id: number): number =>
+      shards.find((shard) => shard.id === id)?.rangeEpoch ?? 0;
+    const isMerged = (id: number): boolean => merged.some(({ shard }) => shard === id);
+    localChanges = localChanges.filter(
+      ({ id, rangeEpoch }) => rangeEpoch > knownEpoch(id) && !isMerged(id),
+    );
+    table = buildTable([...shards, ...localChanges]);
+    notify();
   };
   meta.watch(rebuild);
-  host.splits.onSplit(({ parent, child }) => {
-    news = [...news, factsOf(parent), factsOf(child)];
+  raftStore.splits.onSplit(({ parent, child }) => {
+    localChanges = [...localChanges, toShardReport(parent), toShardReport(child)];
     rebuild(meta.metadata);
   });
-  host.mergeApplier.onMerge(({ target }) => {
-    news = [...news, factsOf(target)];
+  raftStore.mergeApplier.onMerge(({ target }) => {
+    localChanges = [...localChanges, toShardReport(target)];
     rebuild(meta.metadata);
   });
-  host.leaders.onChange(tell);
+  raftStore.leaders.onChange(notify);
   const locals = new WeakMap<Replica, LocalShard>();
   const local = (group: GroupId): LocalShard | null => {
-    const replica = host.replicas.get(group);
+    const replica = raftStore.replicas.get(group);
     if (replica === undefined) return null;
     let shard = locals.get(replica);
     if (shard === undefined) {
-      shard = localShard(replica, host);
+      shard = localShard(replica, raftStore);
       locals.set(replica, shard);
     }
     return shard;
   };
   return {
-    node: parts.node,
+    node: deps.node,
     monotonic: () => clock.monotonic(),
-    clusterNow: () => host.clusterClock.now(),
+    clusterNow: () => raftStore.clusterClock.now(),
     after: (ms, run) => void clock.after(ms, run),
     defer: (run) => clock.defer(run),
     // Request IDs contain a timestamp, so requests wait until the cluster time is known.
-    route: (bucket) => (host.clusterClock.trusted ? (table.places[bucket] ?? null) : null),
+    route: (bucket) => (raftStore.clusterClock.trusted ? (table.routes[bucket] ?? null) : null),
     firstBuckets: () => table.firstBuckets,
-    leader: (group) => host.leaders.get(group),
-    alive: (node) => host.heartbeats.isAlive(node),
-    isIsolated: () => !host.heartbeats.majorityAlive,
+    leader: (group) => raftStore.leaders.get(group),
+    alive: (node) => raftStore.heartbeats.isAlive(node),
+    isIsolated: () => !raftStore.heartbeats.majorityAlive,
     local,
-    forward: forwards.forward,
+    forward: forwarder.forward,
     onChange: (listener) => void listeners.push(listener),
-    newSession: () => parts.randomBytes(16).toString('latin1'),
+    newSession: () => deps.randomBytes(16).toString('latin1'),
   };
 }

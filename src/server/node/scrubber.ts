@@ -8,27 +8,27 @@ import type { Logger } from '../../common/logging/logger.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { OpenedNodeState } from '../../storage/store/node-state.js';
 
-export interface ScrubberParts {
+export interface ScrubberDeps {
   readonly state: OpenedNodeState;
-  readonly host: RaftStore;
+  readonly raftStore: RaftStore;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly bytesPerSecond: number;
 }
 
-const FIRST_AFTER_MS = 2_000;
-const REST_MS = 60 * 60 * 1000;
+const INITIAL_DELAY_MS = 2_000;
+const INTERVAL_MS = 60 * 60 * 1000;
 
-export function startScrubber(parts: ScrubberParts): { stop(): void } {
+export function startScrubber(deps: ScrubberDeps): { stop(): void } {
   let stopped = false;
-  let timer = parts.clock.after(FIRST_AFTER_MS, () => void round());
+  let timer = deps.clock.after(INITIAL_DELAY_MS, () => void round());
   const round = async (): Promise<void> => {
-    for (const replica of [...parts.host.replicas.values()]) {
+    for (const replica of [...deps.raftStore.replicas.values()]) {
       if (stopped) return;
       if (replica.quarantined || replica.machine === null) continue;
-      await scrub(parts, replica.group, () => stopped);
+      await scrub(deps, replica.group, () => stopped);
     }
-    if (!stopped) timer = parts.clock.after(REST_MS, () => void round());
+    if (!stopped) timer = deps.clock.after(INTERVAL_MS, () => void round());
   };
   return {
     stop() {
@@ -39,8 +39,8 @@ export function startScrubber(parts: ScrubberParts): { stop(): void } {
 }
 
 /** The store reports mismatches through its `onCorrupt` hook, which quarantines the replica. */
-async function scrub(parts: ScrubberParts, group: GroupId, stopped: () => boolean): Promise<void> {
-  const { state, logger, bytesPerSecond } = parts;
+async function scrub(deps: ScrubberDeps, group: GroupId, stopped: () => boolean): Promise<void> {
+  const { state, logger, bytesPerSecond } = deps;
   try {
     const result = await state.scrub(group, { bytesPerSecond, stopped });
     logger.debug(

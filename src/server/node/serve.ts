@@ -16,11 +16,11 @@ import type { OptionValue } from '../../config/option-spec.js';
 import { immutableOptions, inheritStoredOptions, type Options } from '../../config/options.js';
 import type { OptionName } from '../../config/specs/index.js';
 import { requireLoopback, validateConstraints } from '../../config/validate.js';
-import { FaultBoard } from './faults/board.js';
-import { takeOrders } from './faults/orders.js';
+import { FaultInjector } from './faults/board.js';
+import { handleLauncherRequests } from './faults/orders.js';
 import { type Identity, readIdentity } from './identity.js';
-import { withinOpenFiles } from './open-files.js';
-import { startWithPorts } from './port-wait.js';
+import { capConnectionsToFileLimit } from './open-files.js';
+import { startWhenPortsFree } from './port-wait.js';
 import { runNodeProcess } from './process.js';
 import type { JoinOptions, NodeOptions } from './types.js';
 
@@ -56,14 +56,14 @@ export async function serve(request: ServeRequest): Promise<number> {
   warn(log.logger);
   if (nodeOptions.faults !== undefined) {
     log.logger.warn({}, 'disk and clock fault injection is enabled on this node');
-    takeOrders(nodeOptions.faults, nodeOptions.dialPeers ?? new Map());
+    handleLauncherRequests(nodeOptions.faults, nodeOptions.dialPeers ?? new Map());
   }
   return runNodeProcess(async () => {
     const { startNode } = await import('./node.js');
-    const fitting = await withinOpenFiles(options, log.logger);
-    const start = () => startNode({ ...nodeOptions, options: fitting }, log.logger);
+    const cappedOptions = await capConnectionsToFileLimit(options, log.logger);
+    const start = () => startNode({ ...nodeOptions, options: cappedOptions }, log.logger);
     const waitMs = request.portTimeoutMs ?? 0;
-    return startWithPorts(start, { options: fitting, waitMs, logger: log.logger });
+    return startWhenPortsFree(start, { options: cappedOptions, waitMs, logger: log.logger });
   }, log);
 }
 
@@ -81,59 +81,59 @@ export async function resolveServe(request: ServeRequest): Promise<ResolvedServe
     flags: request.flags,
   });
   const recorded = await readIdentity(loaded.options.dataDir);
-  const named = (name: OptionName): boolean => loaded.origins[name] !== 'default';
+  const isExplicit = (name: OptionName): boolean => loaded.origins[name] !== 'default';
   const options =
-    recorded === null ? loaded.options : inheritStoredOptions(loaded.options, named, recorded);
+    recorded === null ? loaded.options : inheritStoredOptions(loaded.options, isExplicit, recorded);
   validateConstraints(options);
   const nodeOptions = {
     options,
-    join: joinAsked(request, loaded, recorded),
-    ...membership(request, loaded),
-    ...faultsAsked(request, options),
+    join: resolveJoin(request, loaded, recorded),
+    ...resolveMembership(request, loaded),
+    ...resolveFaults(request, options),
   };
-  mustBeFounder(nodeOptions);
+  checkBootstrapOptions(nodeOptions);
   const ignored = recorded !== null && nodeOptions.bootstrap !== null;
-  return { nodeOptions, warn: (logger) => warnings(logger, loaded, ignored) };
+  return { nodeOptions, warn: (logger) => logWarnings(logger, loaded, ignored) };
 }
 
 const JOIN_TIMEOUT_MS = 30_000;
 
-function joinAsked(
+function resolveJoin(
   request: ServeRequest,
   { extras, origins, options }: LoadedOptions,
   recorded: Identity | null,
 ): JoinOptions | null {
   const listed = extras.get('join');
-  const words = request.join ?? (request.env.RKV_JOIN || undefined);
+  const joinList = request.join ?? (request.env.RKV_JOIN || undefined);
   const fromFile = listed === undefined ? null : joinFromYaml(listed, request.file ?? '');
-  const addresses = words === undefined ? fromFile : parseJoin(words);
+  const addresses = joinList === undefined ? fromFile : parseJoin(joinList);
   if (addresses === null) return null;
-  const named = (name: string): boolean =>
+  const isExplicit = (name: string): boolean =>
     Object.hasOwn(origins, name) && origins[name as OptionName] !== 'default';
-  const id = named('nodeId') ? options.nodeId : (recorded?.nodeId ?? null);
+  const id = isExplicit('nodeId') ? options.nodeId : (recorded?.nodeId ?? null);
   return {
     addresses,
     timeoutMs: request.joinTimeoutMs ?? JOIN_TIMEOUT_MS,
     nodeId: id === null ? null : nodeId(id),
-    hard: Object.fromEntries(
-      Object.entries(immutableOptions(options)).filter(([name]) => named(name)),
+    immutableOptions: Object.fromEntries(
+      Object.entries(immutableOptions(options)).filter(([name]) => isExplicit(name)),
     ),
   };
 }
 
-function membership(
+function resolveMembership(
   request: ServeRequest,
   loaded: LoadedOptions,
 ): Pick<NodeOptions, 'bootstrap' | 'labels'> {
   const file = request.file ?? '';
   const listed = loaded.extras.get('bootstrap');
-  const labelled = loaded.extras.get('labels');
-  const founders = request.bootstrap ?? request.env.RKV_BOOTSTRAP;
+  const fileLabels = loaded.extras.get('labels');
+  const bootstrapList = request.bootstrap ?? request.env.RKV_BOOTSTRAP;
   const fromFile = listed === undefined ? null : bootstrapFromYaml(listed, file);
   return {
-    bootstrap: founders ? parseBootstrap(founders) : fromFile,
+    bootstrap: bootstrapList ? parseBootstrap(bootstrapList) : fromFile,
     labels: {
-      ...(labelled === undefined ? {} : labelsFromYaml(labelled, file)),
+      ...(fileLabels === undefined ? {} : labelsFromYaml(fileLabels, file)),
       ...parseLabels(request.labels),
     },
   };
@@ -142,22 +142,22 @@ function membership(
 /**
  * @throws {RkvError} `USAGE` if fault injection is enabled on a node that listens beyond loopback.
  */
-function faultsAsked(
+function resolveFaults(
   { injectFaults, dialPeers }: ServeRequest,
   options: Options,
 ): Pick<NodeOptions, 'faults' | 'dialPeers'> {
   if (injectFaults === true) requireLoopback(options, '--inject-faults');
   return {
-    ...(injectFaults === true ? { faults: new FaultBoard() } : {}),
-    ...(dialPeers === undefined ? {} : { dialPeers: waysTo(dialPeers) }),
+    ...(injectFaults === true ? { faults: new FaultInjector() } : {}),
+    ...(dialPeers === undefined ? {} : { dialPeers: parseDialPeers(dialPeers) }),
   };
 }
 
 /** The list is empty for a single-node cluster. */
-const waysTo = (peers: string): Map<NodeId, string> =>
+const parseDialPeers = (peers: string): Map<NodeId, string> =>
   peers === '' ? new Map() : parseBootstrap(peers, '--dial-peers');
 
-function mustBeFounder({ options, bootstrap, join }: NodeOptions): void {
+function checkBootstrapOptions({ options, bootstrap, join }: NodeOptions): void {
   if (bootstrap !== null && join !== null) {
     throw new RkvError(
       'USAGE',
@@ -173,9 +173,9 @@ function mustBeFounder({ options, bootstrap, join }: NodeOptions): void {
   );
 }
 
-function warnings(logger: Logger, loaded: LoadedOptions, bootstrapIgnored: boolean): void {
+function logWarnings(logger: Logger, loaded: LoadedOptions, bootstrapIgnored: boolean): void {
   const { options, origins } = loaded;
-  const named = (name: keyof Options): boolean => origins[name] !== 'default';
+  const isExplicit = (name: keyof Options): boolean => origins[name] !== 'default';
   if (bootstrapIgnored) {
     logger.info(
       {},
@@ -183,24 +183,24 @@ function warnings(logger: Logger, loaded: LoadedOptions, bootstrapIgnored: boole
         'cluster',
     );
   }
-  if (named('listenHttp')) {
+  if (isExplicit('listenHttp')) {
     logger.warn(
       { option: 'listenHttp' },
       'the HTTP server is not available in this version of rkv',
     );
   }
   const pool = process.env.UV_THREADPOOL_SIZE;
-  if (named('threadPoolSize') && pool !== String(options.threadPoolSize)) {
+  if (isExplicit('threadPoolSize') && pool !== String(options.threadPoolSize)) {
     logger.warn(
       { threadPoolSize: options.threadPoolSize, actual: pool ?? '4' },
       'set UV_THREADPOOL_SIZE in the environment: a running process cannot change it',
     );
   }
-  const young = `--max-semi-space-size=${options.semiSpaceMb}`;
-  if (named('semiSpaceMb') && !process.execArgv.includes(young)) {
+  const semiSpaceFlag = `--max-semi-space-size=${options.semiSpaceMb}`;
+  if (isExplicit('semiSpaceMb') && !process.execArgv.includes(semiSpaceFlag)) {
     logger.warn(
       { option: 'semiSpaceMb' },
-      `pass ${young} to Node.js: only the launcher applies this option automatically`,
+      `pass ${semiSpaceFlag} to Node.js: only the launcher applies this option automatically`,
     );
   }
   if (options.engine === 'memory') {

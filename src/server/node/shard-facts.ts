@@ -3,7 +3,7 @@ import type { ShardReport } from '../../cluster/metadata/cluster-metadata.js';
 import type { Descriptor } from '../../common/shard/descriptor.js';
 
 /** Converts a local replica's descriptor to the form stored in the cluster metadata. */
-export const factsOf = (descriptor: Descriptor): ShardReport => ({
+export const toShardReport = (descriptor: Descriptor): ShardReport => ({
   id: descriptor.shard,
   range: descriptor.range,
   rangeEpoch: descriptor.rangeEpoch,

@@ -12,23 +12,23 @@ import type { DecisionRequest } from '../../raftstore/merge-proposer.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { SplitEvent } from '../../raftstore/split-manager.js';
 import type { MetaClient } from './meta-client.js';
-import { factsOf } from './shard-facts.js';
+import { toShardReport } from './shard-facts.js';
 
 export const REPORT_TIMEOUT_MS = 2_000;
 
-export interface ShardReportParts {
-  readonly host: RaftStore;
+export interface ShardReporterDeps {
+  readonly raftStore: RaftStore;
   readonly meta: MetadataState;
   readonly metaClient: MetaClient;
 }
 
-export class ShardReports {
-  readonly #parts: ShardReportParts;
+export class ShardReporter {
+  readonly #deps: ShardReporterDeps;
   #stopped = false;
 
-  constructor(parts: ShardReportParts) {
-    this.#parts = parts;
-    const { lifecycle, splits, merges, mergeApplier } = parts.host;
+  constructor(deps: ShardReporterDeps) {
+    this.#deps = deps;
+    const { lifecycle, splits, merges, mergeApplier } = deps.raftStore;
     lifecycle.onMembershipChange((shard) => void this.#onPlaced(shard));
     splits.onSplit((split) => void this.#onSplit(split));
     mergeApplier.onMerge(({ target, isLeader }) => {
@@ -44,13 +44,13 @@ export class ShardReports {
 
   /** Reports every shard whose metadata record is out of date. */
   async report(): Promise<void> {
-    const { host, meta } = this.#parts;
-    for (const [group, replica] of host.replicas) {
+    const { raftStore, meta } = this.#deps;
+    for (const [group, replica] of raftStore.replicas) {
       if (group === META_GROUP || !replica.isLeader || replica.machine === null) continue;
       // Skip shards that have been merged away.
-      const isOver = meta.metadata.merged.some(({ shard }) => shard === group);
-      const facts = factsOf(replica.descriptor);
-      if (isOver || reflectsReport(findShard(meta.metadata, group), facts)) continue;
+      const isMerged = meta.metadata.merged.some(({ shard }) => shard === group);
+      const report = toShardReport(replica.descriptor);
+      if (isMerged || reflectsReport(findShard(meta.metadata, group), report)) continue;
       await this.#reportShard(replica.descriptor);
     }
   }
@@ -59,14 +59,14 @@ export class ShardReports {
     const { attempt } = request;
     const command =
       request.kind === 'commit'
-        ? ({ op: 'commit-merge', attempt, source: factsOf(request.source) } as const)
+        ? ({ op: 'commit-merge', attempt, source: toShardReport(request.source) } as const)
         : ({ op: 'abort-merge', attempt, why: request.reason } as const);
-    await this.#parts.metaClient.propose(command, REPORT_TIMEOUT_MS).catch(() => null);
+    await this.#deps.metaClient.propose(command, REPORT_TIMEOUT_MS).catch(() => null);
   }
 
   async #reportShard(descriptor: Descriptor): Promise<void> {
-    const command = { op: 'report-shard', shard: factsOf(descriptor) } as const;
-    await this.#parts.metaClient.propose(command, REPORT_TIMEOUT_MS).catch(() => null);
+    const command = { op: 'report-shard', shard: toShardReport(descriptor) } as const;
+    await this.#deps.metaClient.propose(command, REPORT_TIMEOUT_MS).catch(() => null);
   }
 
   /** Report immediately, because the job waits for the metadata to show the change. */

@@ -5,13 +5,13 @@
  */
 import type { NodeStatus } from '../../common/status.js';
 import { watchSpace } from '../../storage/wal/space.js';
-import type { Assembly } from './assembly.js';
+import type { NodeContext } from './assembly.js';
 
-export interface NodeSpace {
+export interface NodeDiskSpace {
   /** Call when startup is complete. Restores the ballast. */
   onReady(): void;
   /** Free bytes above the reserve, or null for the memory engine. */
-  roomBytes(): number | null;
+  availableBytes(): number | null;
   /**
    * Bytes that can be written before space is critical. Work that `shrinks` the data may use more.
    */
@@ -21,47 +21,47 @@ export interface NodeSpace {
   stop(): void;
 }
 
-const NO_DISK: NodeSpace = {
+const NO_DISK: NodeDiskSpace = {
   onReady: () => undefined,
-  roomBytes: () => null,
+  availableBytes: () => null,
   spareBytes: async () => Number.POSITIVE_INFINITY,
   shortage: () => ({}),
   stop: () => undefined,
 };
 
-export async function watchNodeSpace(assembly: Assembly): Promise<NodeSpace> {
-  const { options } = assembly.nodeOptions;
-  const { clock, logger, environment } = assembly;
+export async function monitorNodeDiskSpace(context: NodeContext): Promise<NodeDiskSpace> {
+  const { options } = context.nodeOptions;
+  const { clock, logger, environment } = context;
   if (options.engine === 'memory') return NO_DISK;
-  const space = await watchSpace({
+  const diskSpace = await watchSpace({
     dir: options.dataDir,
     reserveBytes: options.diskReserveBytes,
     ballastBytes: options.ballastBytes,
     clock,
-    disk: environment.space,
+    disk: environment.diskSpace,
     logger: (line) => logger.warn({ part: 'space' }, line),
     onChange(level) {
       logger.warn({ level, reserve: options.diskReserveBytes }, 'disk space level changed');
-      assembly.host?.duties.setSpace(level);
+      context.raftStore?.duties.setSpace(level);
     },
   });
-  if (space.level !== 'ok') await space.dropBallast();
+  if (diskSpace.level !== 'ok') await diskSpace.dropBallast();
   return {
     onReady() {
-      assembly.host?.duties.setSpace(space.level);
+      context.raftStore?.duties.setSpace(diskSpace.level);
       // If there is no space now, later checks retry.
-      space.holdBallast().catch((error: unknown) => {
+      diskSpace.holdBallast().catch((error: unknown) => {
         logger.warn({ part: 'space', error: String(error) }, 'could not write the ballast file');
       });
     },
-    roomBytes: () => Math.max(0, space.freeBytes - options.diskReserveBytes),
-    spareBytes: (shrinks) => space.spareBytes(shrinks),
+    availableBytes: () => Math.max(0, diskSpace.freeBytes - options.diskReserveBytes),
+    spareBytes: (shrinks) => diskSpace.spareBytes(shrinks),
     shortage() {
-      const { level, freeBytes } = space;
+      const { level, freeBytes } = diskSpace;
       return level === 'ok'
         ? {}
         : { nearlyFull: { freeBytes, reserveBytes: options.diskReserveBytes } };
     },
-    stop: () => space.stop(),
+    stop: () => diskSpace.stop(),
   };
 }

@@ -19,7 +19,7 @@ import type { Environment } from './environment.js';
 /** The largest range that `crypto.randomInt` supports. */
 const MAX_SEED = 2 ** 48 - 1;
 
-export interface StorageRequest {
+export interface StorageOptions {
   readonly dir: string;
   readonly clusterId: string;
   readonly nodeId: NodeId;
@@ -31,7 +31,7 @@ export interface StorageRequest {
   /**
    * Bootstrap is incomplete, so a WAL without a store means an interrupted start, not data loss.
    */
-  readonly newborn: boolean;
+  readonly isBootstrapping: boolean;
   readonly onFatal: (error: unknown) => void;
 }
 
@@ -46,7 +46,7 @@ export interface Storage {
  *
  * @throws `IN_USE` if another process has the store, or a WAL or store error (see `toNodeError`).
  */
-export async function openStorage(request: StorageRequest): Promise<Storage> {
+export async function openStorage(request: StorageOptions): Promise<Storage> {
   // Open the store first. Opening the WAL can truncate it, and only the store's kernel lock
   // excludes processes in other containers.
   const store = await openStore(request);
@@ -54,17 +54,17 @@ export async function openStorage(request: StorageRequest): Promise<Storage> {
   let state: OpenedNodeState | null = null;
   try {
     const opened = await openLog(request);
-    log = request.environment.witness?.log(opened) ?? opened;
+    log = request.environment.observer?.log(opened) ?? opened;
     state = await openState(store, request);
-    await compare(log, state, request);
+    await reconcileWalAndStore(log, state, request);
   } catch (thrown) {
     await closeAll(log, state, store).catch(() => undefined);
     throw thrown;
   }
   // Delete data that no descriptor references, incrementally in the background.
   state.sweep().catch(request.onFatal);
-  const parts = { log, state };
-  return { ...parts, close: () => closeAll(parts.log, parts.state, store) };
+  const components = { log, state };
+  return { ...components, close: () => closeAll(components.log, components.state, store) };
 }
 
 interface Closable {
@@ -72,17 +72,18 @@ interface Closable {
 }
 
 /** Closes all components in order, even if some fail. Rejects with the first error. */
-async function closeAll(...parts: readonly (Closable | null)[]): Promise<void> {
+async function closeAll(...components: readonly (Closable | null)[]): Promise<void> {
   const failures: unknown[] = [];
-  for (const part of parts) await part?.close().catch((error) => void failures.push(error));
+  for (const component of components)
+    await component?.close().catch((error) => void failures.push(error));
   if (failures.length > 0) throw failures[0];
 }
 
-async function openStore(request: StorageRequest): Promise<OrderedStore> {
+async function openStore(request: StorageOptions): Promise<OrderedStore> {
   const { dir, options, environment } = request;
   try {
     return await environment.openStore(dir, options).catch(async (error: unknown) => {
-      if (!isNoRoom(storeErrorCode(error)) || !(await deleteSpare(request))) throw error;
+      if (!isNoRoom(storeErrorCode(error)) || !(await deleteSpareSegment(request))) throw error;
       return environment.openStore(dir, options);
     });
   } catch (thrown) {
@@ -96,7 +97,10 @@ async function openStore(request: StorageRequest): Promise<OrderedStore> {
  * Deletes the WAL's preallocated, empty segment and returns whether there was one. No other process
  * is using it, since the store had acquired its lock before it ran out of space.
  */
-async function deleteSpare({ dir, environment: { files } }: StorageRequest): Promise<boolean> {
+async function deleteSpareSegment({
+  dir,
+  environment: { files },
+}: StorageOptions): Promise<boolean> {
   const deleted = files.unlink(join(dir, 'wal', SPARE_NAME));
   return deleted.then(
     () => true,
@@ -104,7 +108,7 @@ async function deleteSpare({ dir, environment: { files } }: StorageRequest): Pro
   );
 }
 
-async function openState(store: OrderedStore, request: StorageRequest): Promise<OpenedNodeState> {
+async function openState(store: OrderedStore, request: StorageOptions): Promise<OpenedNodeState> {
   const { options, clock, hooks, environment } = request;
   const state = await openNodeState({
     store,
@@ -115,17 +119,19 @@ async function openState(store: OrderedStore, request: StorageRequest): Promise<
     saturateBytes: options.saturateBytes,
     headerCacheBytes: options.headerCacheBytes,
     hashSeed: environment.random(MAX_SEED),
-    ...(environment.cleanUpRows === undefined ? {} : { gcSliceRecords: environment.cleanUpRows }),
+    ...(environment.cleanupBatchRecords === undefined
+      ? {}
+      : { gcSliceRecords: environment.cleanupBatchRecords }),
   });
   if (!state.lostBatch) return state;
   await state.close();
-  const lost = state.damage ?? 'the store has lost a synced batch';
-  throw new RkvError('CORRUPT', `${lost}, so the node cannot start from this data`, {
+  const damage = state.damage ?? 'the store has lost a synced batch';
+  throw new RkvError('CORRUPT', `${damage}, so the node cannot start from this data`, {
     hint: `if other nodes have its shards: rkv node replace ${request.nodeId}`,
   });
 }
 
-function openLog(request: StorageRequest): Promise<Log> {
+function openLog(request: StorageOptions): Promise<Log> {
   const { dir, clusterId, nodeId, options, clock, logger, onFatal, environment } = request;
   if (options.engine === 'memory') return Promise.resolve(openMemoryLog({ clock }));
   return openFileLog({
@@ -148,27 +154,31 @@ function openLog(request: StorageRequest): Promise<Log> {
  * Completes interrupted removals and snapshot installs, then checks that the store is not ahead of
  * the WAL. If it is, the WAL has lost acknowledged entries.
  */
-async function compare(log: Log, state: NodeState, request: StorageRequest): Promise<void> {
+async function reconcileWalAndStore(
+  log: Log,
+  state: NodeState,
+  request: StorageOptions,
+): Promise<void> {
   // A crash during replica removal can leave data behind its tombstone.
-  for (const [group, buried] of log.restored.tombstones) {
+  for (const [group, removedReplica] of log.restored.tombstones) {
     const replica = state.descriptors.get(group)?.replica;
-    if (replica !== undefined && replica <= buried) state.drop(group);
+    if (replica !== undefined && replica <= removedReplica) state.drop(group);
   }
-  for (const [group, held] of log.restored.groups) {
-    const { snapshot } = held;
+  for (const [group, restored] of log.restored.groups) {
+    const { snapshot } = restored;
     if (snapshot === null) continue;
     await state.install(group, state.decodeDescriptor(snapshot.descriptor));
     const done = {
       kind: 'installed',
       group,
-      replica: held.replica,
+      replica: restored.replica,
       index: snapshot.index,
     } as const;
     log.write([done], false, () => undefined);
   }
   // An uninitialized replica has no records, but one whose log starts above index 0 must have some.
-  const begun = [...log.restored.groups.values()].some(({ floor }) => floor.index > 0);
-  if (!request.newborn && state.descriptors.size === 0 && begun) {
+  const hasInitializedLog = [...log.restored.groups.values()].some(({ floor }) => floor.index > 0);
+  if (!request.isBootstrapping && state.descriptors.size === 0 && hasInitializedLog) {
     const db = join(request.dir, 'db');
     throw new RkvError(
       'CORRUPT',
@@ -177,15 +187,17 @@ async function compare(log: Log, state: NodeState, request: StorageRequest): Pro
     );
   }
   for (const [group, descriptor] of state.descriptors) {
-    const held = log.restored.groups.get(group);
-    const end = held === undefined ? 0 : (held.entries.at(-1)?.index ?? held.floor.index);
+    const restored = log.restored.groups.get(group);
+    const end =
+      restored === undefined ? 0 : (restored.entries.at(-1)?.index ?? restored.floor.index);
     // An interrupted bootstrap recreates the missing logs.
-    if (held === undefined && request.newborn) continue;
-    if (descriptor.applied.index > end) throw logLost(group, end, descriptor.applied.index);
+    if (restored === undefined && request.isBootstrapping) continue;
+    if (descriptor.applied.index > end)
+      throw truncatedLogError(group, end, descriptor.applied.index);
   }
 }
 
-const logLost = (group: GroupId, end: number, applied: number): RkvError =>
+const truncatedLogError = (group: GroupId, end: number, applied: number): RkvError =>
   new RkvError(
     'CORRUPT',
     `the log of group ${group} ends at index ${end}, but the store has applied ${applied}: ` +

@@ -4,7 +4,7 @@ import type { RkvError } from '../../common/errors.js';
 import type { NodeId } from '../../common/ids.js';
 import type { Addresses } from '../../common/status.js';
 import type { ImmutableOptions, Options } from '../../config/options.js';
-import type { FaultBoard } from './faults/board.js';
+import type { FaultInjector } from './faults/board.js';
 
 export interface NodeOptions {
   /** The resolved value of every option. */
@@ -20,7 +20,7 @@ export interface NodeOptions {
    */
   readonly dialPeers?: Map<NodeId, string>;
   /** Injects disk and clock faults. If absent, no wrappers are installed. */
-  readonly faults?: FaultBoard;
+  readonly faults?: FaultInjector;
 }
 
 export interface JoinOptions {
@@ -30,7 +30,7 @@ export interface JoinOptions {
   /** Null lets the cluster assign the ID. */
   readonly nodeId: NodeId | null;
   /** Immutable options that were set explicitly. They must match the cluster's. */
-  readonly hard: ImmutableOptions;
+  readonly immutableOptions: ImmutableOptions;
 }
 
 /**

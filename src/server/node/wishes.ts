@@ -13,15 +13,17 @@ import type { DesiredMerge, DesiredState } from '../../raftstore/desired-state.j
 import type { Placement } from '../../raftstore/membership-planner.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 
-export const wishesOf = (host: RaftStore, metadata: ClusterMetadata): DesiredState => ({
+export const desiredState = (raftStore: RaftStore, metadata: ClusterMetadata): DesiredState => ({
   leader(group) {
-    const wish = findShard(metadata, group)?.preferredLeader ?? null;
-    return wish === null ? null : nodeId(wish.node);
+    const preference = findShard(metadata, group)?.preferredLeader ?? null;
+    return preference === null ? null : nodeId(preference.node);
   },
   members(group) {
-    const wanted =
-      group === META_GROUP ? ofMeta(host, metadata) : findShard(metadata, group)?.desired;
-    return wanted?.map(({ node, role }): Placement => ({ node: nodeId(node), role })) ?? null;
+    const desired =
+      group === META_GROUP
+        ? desiredMetaGroupPlacement(raftStore, metadata)
+        : findShard(metadata, group)?.desired;
+    return desired?.map(({ node, role }): Placement => ({ node: nodeId(node), role })) ?? null;
   },
   split(group) {
     const cut = findShard(metadata, group)?.pendingSplit ?? null;
@@ -29,7 +31,7 @@ export const wishesOf = (host: RaftStore, metadata: ClusterMetadata): DesiredSta
   },
   merge(group) {
     const merge = findMerge(metadata, group);
-    return merge === undefined ? null : mergeWishOf(metadata, merge, group);
+    return merge === undefined ? null : desiredMergeStep(metadata, merge, group);
   },
   merged(group) {
     const merged = metadata.merged.find(({ shard }) => shard === group);
@@ -43,30 +45,34 @@ export const wishesOf = (host: RaftStore, metadata: ClusterMetadata): DesiredSta
   },
 });
 
-function ofMeta(host: RaftStore, { nodes }: ClusterMetadata) {
-  const members = host.replicas.get(META_GROUP)?.descriptor.members ?? [];
+function desiredMetaGroupPlacement(raftStore: RaftStore, { nodes }: ClusterMetadata) {
+  const members = raftStore.replicas.get(META_GROUP)?.descriptor.members ?? [];
   const voters = new Set<number>();
   for (const { node, role } of members) if (role === 'voter') voters.add(node);
   return metaGroupPlacement(nodes, {
     votes: (node) => voters.has(node),
-    alive: (node) => host.heartbeats.isAlive(nodeId(node)),
-    lost: (node) => host.heartbeats.isDead(nodeId(node)),
+    alive: (node) => raftStore.heartbeats.isAlive(nodeId(node)),
+    lost: (node) => raftStore.heartbeats.isDead(nodeId(node)),
   });
 }
 
 /** The next step of a merge attempt for one of its two shards. */
-function mergeWishOf(metadata: ClusterMetadata, merge: MergeRecord, group: GroupId): DesiredMerge {
+function desiredMergeStep(
+  metadata: ClusterMetadata,
+  merge: MergeRecord,
+  group: GroupId,
+): DesiredMerge {
   const { attempt, tries: abortedAttempts, target, source, phase, frozen } = merge;
   const isTarget = group === target;
-  const wish = { attempt, partner: shardId(isTarget ? source : target) };
-  if (phase === 'abort') return { ...wish, phase: 'release' };
+  const common = { attempt, partner: shardId(isTarget ? source : target) };
+  if (phase === 'abort') return { ...common, phase: 'release' };
   if (phase === 'commit') {
     return isTarget && frozen !== null
-      ? { ...wish, phase: 'take-over', request: createCommitMergeRequest(frozen) }
-      : { ...wish, phase: 'wait' };
+      ? { ...common, phase: 'take-over', request: createCommitMergeRequest(frozen) }
+      : { ...common, phase: 'wait' };
   }
-  if (isTarget) return { ...wish, phase: 'hold', abortedAttempts };
+  if (isTarget) return { ...common, phase: 'hold', abortedAttempts };
   const { mergeState } = findShard(metadata, target) ?? { mergeState: null };
   const held = mergeState?.kind === 'held' && mergeState.attempt === attempt;
-  return { ...wish, phase: held ? 'freeze' : 'wait' };
+  return { ...common, phase: held ? 'freeze' : 'wait' };
 }

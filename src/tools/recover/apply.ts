@@ -13,9 +13,9 @@ import { epoch, type GroupId, META_GROUP, nodeId, replicaId } from '../../common
 import type { GroupPlan } from '../../common/shard/bootstrap.js';
 import { NOT_MERGING } from '../../common/shard/descriptor.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
-import { createFirstGroups } from '../../server/node/first-groups.js';
+import { createInitialGroups } from '../../server/node/first-groups.js';
 import { encodeIdentity } from '../../server/node/identity-file.js';
-import { factsOf } from '../../server/node/shard-facts.js';
+import { toShardReport } from '../../server/node/shard-facts.js';
 import type { LogRecord } from '../../storage/wal/log.js';
 import {
   type Assessment,
@@ -100,7 +100,7 @@ async function rewriteDataDir(
   const isMetadataNode = assessment.meta.copy.node === self;
   await withStorage(dir, async ({ log, state }) => {
     if (isMetadataNode)
-      await createFirstGroups(self, emptyShardPlans(assessment), null, log, state);
+      await createInitialGroups(self, emptyShardPlans(assessment), null, log, state);
     const records = replicas.flatMap((copy) => recoveryRecords(copy, assessment));
     if (records.length > 0) {
       await new Promise<void>((resolve) => log.write(records, true, resolve));
@@ -142,9 +142,9 @@ function recoveryEntry(assessment: Assessment, { descriptor }: SurvivingReplica)
     if (outcome.kind === 'part') return [];
     if (isSurviving(outcome)) {
       if (outcome.kind === 'whole')
-        return [{ ...factsOf(outcome.copy.descriptor), range: outcome.range }];
+        return [{ ...toShardReport(outcome.copy.descriptor), range: outcome.range }];
       const { descriptor: parent, children } = forceSingleMember(outcome);
-      return [parent, ...children].map(factsOf);
+      return [parent, ...children].map(toShardReport);
     }
     const { range, rangeEpoch = 1, members } = plans.get(outcome.shard) as GroupPlan;
     const voters = members.map(({ replica, node }) => ({ replica, node, role: 'voter' as const }));

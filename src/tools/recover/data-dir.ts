@@ -62,7 +62,7 @@ export async function withStorage<T>(
   failure.catch(() => undefined);
   try {
     const storage = await openStorage({
-      newborn: false,
+      isBootstrapping: false,
       dir: resolve(dir),
       clusterId: identity.clusterId,
       nodeId: identity.nodeId,

@@ -13,8 +13,8 @@ import type { RaftStore } from '../../raftstore/raft-store.js';
 import { openGrpcTransport } from '../../rpc/transport/grpc-transport.js';
 import {
   type Environment,
+  type NodeObserver,
   systemEnvironment,
-  type Witness,
 } from '../../server/node/environment.js';
 import type { Identity } from '../../server/node/identity.js';
 import { startNode } from '../../server/node/node.js';
@@ -36,9 +36,9 @@ export interface ReplayRequest {
 export async function replayLogs(request: ReplayRequest): Promise<void> {
   const { dir, identity } = request.survivor;
   const captured: { host: RaftStore | null } = { host: null };
-  const witness: Witness = {
+  const witness: NodeObserver = {
     trace: () => undefined,
-    host(host) {
+    raftStore(host) {
       captured.host = host;
     },
     log: (log) => withForcedCommit(log, request.hasQuorum),
@@ -61,26 +61,26 @@ export async function replayLogs(request: ReplayRequest): Promise<void> {
 
 /** An environment with no connectivity to peers or clients. */
 function isolatedEnvironment(
-  witness: Witness,
+  observer: NodeObserver,
   identity: Identity,
   metadata: ClusterMetadata,
 ): Environment {
-  const { openRedisDoor: _, ...base } = systemEnvironment;
-  const { clusterId, nodeId: node, hard } = identity;
+  const { startRespServer: _, ...base } = systemEnvironment;
+  const { clusterId, nodeId: node, immutableOptions } = identity;
   const { clusterName } = metadata;
-  const member = { clusterId, clusterName, node, hard, metadata, former: 0 };
+  const member = { clusterId, clusterName, node, hard: immutableOptions, metadata, former: 0 };
   return {
     ...base,
-    witness,
+    observer,
     async openTransport(options) {
       const transport = await openGrpcTransport({ ...options, checkPeer: () => 'unknown-node' });
       return Object.assign(transport, { setPeers: () => undefined });
     },
-    openDoor: async () => ({ address: '127.0.0.1:0', close: async () => undefined }),
+    startGrpcServer: async () => ({ address: '127.0.0.1:0', close: async () => undefined }),
     // A node without a metadata replica receives the best surviving metadata.
-    strangers: {
-      recordsOf: async (address) => [address],
-      knock: async () => ({ kind: 'member', member }),
+    preJoin: {
+      resolve: async (address) => [address],
+      call: async () => ({ kind: 'member', member }),
     },
   };
 }

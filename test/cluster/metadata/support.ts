@@ -10,19 +10,22 @@ import { applyMetaCommand, type MetaCommand } from '../../../src/cluster/metadat
 import { nodeId } from '../../../src/common/ids.js';
 import { initialGroups } from '../../../src/common/shard/bootstrap.js';
 import { initialMetadata } from '../../../src/server/node/first-groups.js';
-import { SPOKEN } from '../../../src/server/node/versions.js';
+import { SUPPORTED_VERSIONS } from '../../../src/server/node/versions.js';
 
 export function newMetadata(nodes = 3, shards = 4, factor = 3): ClusterMetadata {
   const ids = Array.from({ length: nodes }, (_, i) => nodeId(i + 1));
   const peers = new Map(ids.map((id) => [id, `127.0.0.1:70${id}3`]));
   const plans = initialGroups(ids, shards, factor);
-  return { ...initialMetadata('test', peers, plans, factor), clusterVersion: SPOKEN.max };
+  return {
+    ...initialMetadata('test', peers, plans, factor),
+    clusterVersion: SUPPORTED_VERSIONS.max,
+  };
 }
 
 export const nodeFacts = (
   id: number,
   disk: string,
-  max = SPOKEN.max,
+  max = SUPPORTED_VERSIONS.max,
   min = 1,
 ): NodeInfo & { diskId: string } => ({
   id,

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { RkvError } from '../../../src/common/errors.js';
 import { LeaderCache } from '../../../src/raftstore/leader-cache.js';
-import { type AdminParts, createAdmin } from '../../../src/server/node/admin.js';
+import { type AdminDeps, createAdmin } from '../../../src/server/node/admin.js';
 import { newMetadata } from '../../cluster/metadata/support.js';
 import { manualClock } from '../../support/manual-clock.js';
 
@@ -14,7 +14,7 @@ it('a node that is cut off says so by version 0, and counts on afterwards', () =
     clock,
     host: { leaders: new LeaderCache(), beats },
     meta: { metadata: { nodes: [], shards: [] }, watch: (changed: () => void) => changed() },
-  } as unknown as AdminParts);
+  } as unknown as AdminDeps);
   const before = admin.topology().version;
   expect(before).toBeGreaterThan(0);
   beats.hearsMajority = false;
@@ -39,6 +39,6 @@ it.each([
     },
     meta: { metadata: newMetadata(), watch: () => undefined },
     router: { execute },
-  } as unknown as AdminParts);
+  } as unknown as AdminDeps);
   await expect(admin.probe(1000)).rejects.toMatchObject({ code });
 });

@@ -1,8 +1,8 @@
 /** When a node may be taken out of the cluster for good. */
 import { describe, expect, it } from 'vitest';
 import { META_GROUP, type MonoMs } from '../../../src/common/ids.js';
-import { type DepartureParts, removeNode } from '../../../src/server/node/departure.js';
-import type { PeerCalls } from '../../../src/server/node/peer-calls.js';
+import { type RemoveNodeDeps, removeNode } from '../../../src/server/node/departure.js';
+import type { PeerClient } from '../../../src/server/node/peer-calls.js';
 
 type Duty = 'serving' | 'draining';
 
@@ -47,7 +47,7 @@ function cluster(
     },
     meta: { metadata: metadataWith(shown) },
     calls: {
-      forward: (...[, , , done]: Parameters<PeerCalls['forward']>) =>
+      forward: (...[, , , done]: Parameters<PeerClient['forward']>) =>
         done({ kind: 'reply', reply: { kind: 'integer', value: 0n } }),
       metadata: async () => metadataWith(duty),
       // What node 2 knows of shard 5, look after look.
@@ -62,7 +62,7 @@ function cluster(
         return { ok: true, changed: true };
       },
     },
-  } as unknown as DepartureParts;
+  } as unknown as RemoveNodeDeps;
   return { parts, proposed };
 }
 

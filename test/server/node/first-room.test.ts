@@ -2,13 +2,13 @@ import { mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { holdFirstRoom, withRoom } from '../../../src/server/node/first-room.js';
+import { retryWithReserve, writeStartupReserve } from '../../../src/server/node/first-room.js';
 
 let dir = '';
 beforeEach(async () => {
   dir = await mkdtemp(join(tmpdir(), 'rkv-first-room-'));
   await writeFile(join(dir, 'ballast'), 'x');
-  await holdFirstRoom(dir);
+  await writeStartupReserve(dir);
 });
 afterEach(() => rm(dir, { recursive: true, force: true }));
 
@@ -25,18 +25,21 @@ const startWith =
   };
 
 it('a start without room gets a little, and the ballast only when that is not enough', async () => {
-  expect(await withRoom(dir, ours, startWith('1', '2'))).toEqual(['ballast', 'ballast.first']);
-  expect(await withRoom(dir, ours, startWith('1'))).toEqual(['ballast']);
-  await holdFirstRoom(dir);
+  expect(await retryWithReserve(dir, ours, startWith('1', '2'))).toEqual([
+    'ballast',
+    'ballast.first',
+  ]);
+  expect(await retryWithReserve(dir, ours, startWith('1'))).toEqual(['ballast']);
+  await writeStartupReserve(dir);
   expect((await stat(join(dir, 'ballast.first'))).size).toBe(256 * 1024);
-  expect(await withRoom(dir, ours, startWith())).toEqual([]);
-  await expect(withRoom(dir, ours, () => Promise.reject(full))).rejects.toBe(full);
+  expect(await retryWithReserve(dir, ours, startWith())).toEqual([]);
+  await expect(retryWithReserve(dir, ours, () => Promise.reject(full))).rejects.toBe(full);
 });
 
 it('takes nothing from a process that runs, nor for another error', async () => {
   const theirs = async () => false;
-  await expect(withRoom(dir, theirs, startWith())).rejects.toBe(full);
+  await expect(retryWithReserve(dir, theirs, startWith())).rejects.toBe(full);
   const other = new Error('other');
-  await expect(withRoom(dir, ours, () => Promise.reject(other))).rejects.toBe(other);
+  await expect(retryWithReserve(dir, ours, () => Promise.reject(other))).rejects.toBe(other);
   expect(await readdir(dir)).toEqual(['ballast', 'ballast.first']);
 });

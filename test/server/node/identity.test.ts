@@ -19,8 +19,12 @@ import { nodeId } from '../../../src/common/ids.js';
 import { identifyProcess } from '../../../src/common/lockfile.js';
 import { silentLogger } from '../../../src/common/logging/logger.js';
 import { defaultOptions, immutableOptions } from '../../../src/config/options.js';
-import { type OpenDataDir, openDataDir, readIdentity } from '../../../src/server/node/identity.js';
-import { FIRST_VERSION, SPOKEN } from '../../../src/server/node/versions.js';
+import {
+  type DataDirOptions,
+  openDataDir,
+  readIdentity,
+} from '../../../src/server/node/identity.js';
+import { MIN_CLUSTER_VERSION, SUPPORTED_VERSIONS } from '../../../src/server/node/versions.js';
 
 let root: string;
 let dir: string;
@@ -34,16 +38,16 @@ afterEach(async () => {
   await rm(root, { recursive: true });
 });
 
-const request = (changes: Partial<OpenDataDir> = {}): OpenDataDir => ({
+const request = (changes: Partial<DataDirOptions> = {}): DataDirOptions => ({
   dir,
   nodeId: nodeId(1),
   clusterId: 'c1',
-  fingerprint: immutableOptions(defaultOptions()),
+  immutableOptions: immutableOptions(defaultOptions()),
   ...changes,
 });
 
 /** Opens and closes: leaves a directory that has an identity. */
-async function born(changes: Partial<OpenDataDir> = {}): Promise<void> {
+async function born(changes: Partial<DataDirOptions> = {}): Promise<void> {
   await (await openDataDir(request(changes))).release();
 }
 
@@ -76,7 +80,7 @@ describe('a data directory', () => {
     expect(second.bootId).not.toBe(first.bootId);
     // Whoever turns out not to have the store was no boot.
     expect(await readIdentity(dir)).toEqual(first.identity);
-    await second.countBoot();
+    await second.persistBoot();
     expect(await readIdentity(dir)).toEqual(second.identity);
     await second.release();
     for (const name of ['.', 'wal', 'db', 'incoming']) {
@@ -89,7 +93,7 @@ describe('a data directory', () => {
     const ids: string[] = [];
     for (let boot = 1; boot <= 70; boot++) {
       const open = await openDataDir(request());
-      await open.countBoot();
+      await open.persistBoot();
       ids.unshift(open.bootId);
       await open.release();
     }
@@ -102,12 +106,12 @@ describe('a data directory', () => {
   it('goes on with a boot that its peers took for that of an old copy', async () => {
     await born();
     const refused = await openDataDir(request());
-    await refused.countBoot();
-    await refused.markInVain();
+    await refused.persistBoot();
+    await refused.markBootRejected();
     await refused.release();
     const again = await openDataDir(request());
     expect(again.bootId).toBe(refused.bootId);
-    await again.countBoot();
+    await again.persistBoot();
     await again.release();
     const later = await openDataDir(request());
     expect(later.identity.boots.slice(1)).toEqual(refused.identity.boots);
@@ -174,12 +178,12 @@ describe('refusals', () => {
     await open.release();
   });
 
-  it.each<[string, Partial<OpenDataDir>, string]>([
+  it.each<[string, Partial<DataDirOptions>, string]>([
     ['another cluster', { clusterId: 'c2' }, 'cluster c1, not to c2'],
     ['another node', { nodeId: nodeId(2) }, 'node 1, not to node 2'],
     [
       'another hard option',
-      { fingerprint: immutableOptions(defaultOptions({ shards: 8 })) },
+      { immutableOptions: immutableOptions(defaultOptions({ shards: 8 })) },
       'a cluster born with shards 4, not 8',
     ],
   ])('%s, leaving lock and boot count alone', async (_, changes, words) => {
@@ -194,18 +198,18 @@ describe('refusals', () => {
 
   it('data of a cluster version that this build does not speak', async () => {
     const open = await openDataDir(request());
-    expect(open.identity.format).toBe(FIRST_VERSION);
-    await open.markVersion(SPOKEN.max);
+    expect(open.identity.clusterVersion).toBe(MIN_CLUSTER_VERSION);
+    await open.markVersion(SUPPORTED_VERSIONS.max);
     await open.release();
     await born();
-    expect((await readIdentity(dir))?.format).toBe(SPOKEN.max);
+    expect((await readIdentity(dir))?.clusterVersion).toBe(SUPPORTED_VERSIONS.max);
     const newer = await openDataDir(request());
-    await newer.markVersion(SPOKEN.max + 1);
+    await newer.markVersion(SUPPORTED_VERSIONS.max + 1);
     await newer.release();
     const error = openDataDir(request());
     await expect(error).rejects.toMatchObject({ code: 'WRONG_IDENTITY', exitCode: 7 });
     await expect(error).rejects.toThrow(
-      `cluster at version ${SPOKEN.max + 1}, this rkv speaks versions up to ${SPOKEN.max}`,
+      `cluster at version ${SUPPORTED_VERSIONS.max + 1}, this rkv speaks versions up to ${SUPPORTED_VERSIONS.max}`,
     );
   });
 
@@ -316,7 +320,7 @@ describe('crashes', () => {
 describe('a directory that joins', () => {
   const former = [[2, 7]] as const;
   const admitted = {
-    format: SPOKEN.max,
+    format: SUPPORTED_VERSIONS.max,
     clusterId: 'c9',
     nodeId: nodeId(4),
     hard: {},
@@ -331,9 +335,9 @@ describe('a directory that joins', () => {
       if (disks.length === 1) throw new Error('died here');
       return admitted;
     };
-    await expect(openDataDir(request({ admit }))).rejects.toThrow('died here');
+    await expect(openDataDir(request({ join: admit }))).rejects.toThrow('died here');
     expect(await readIdentity(dir)).toBeNull();
-    const open = await openDataDir(request({ admit }));
+    const open = await openDataDir(request({ join: admit }));
     expect(disks[1]).toBe(disks[0]);
     expect(open.identity).toMatchObject({ ...admitted, diskId: disks[0], bootstrapped: true });
     await open.release();

@@ -3,11 +3,11 @@ import type { JobPlan, JobRecord } from '../../../src/cluster/jobs/job.js';
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
 import type { MonoMs, NodeId } from '../../../src/common/ids.js';
 import {
-  bytesAhead,
-  copiesOf,
-  Etas,
+  describeBlocker,
+  EtaEstimator,
+  jobCopyProgress,
   jobStatus,
-  waitsFor,
+  queuedBytes,
 } from '../../../src/server/node/job-status.js';
 import type { GroupReport, NodeReport } from '../../../src/server/node/reports.js';
 import { newMetadata, nodeFacts, taken } from '../../cluster/metadata/support.js';
@@ -41,12 +41,12 @@ describe('the progress of a job', () => {
 
   it('counts the bytes on their way to a new replica, never more than there are', () => {
     const copied = (...args: Parameters<typeof reports>) =>
-      copiesOf(metadata, job, reports(...args));
+      jobCopyProgress(metadata, job, reports(...args));
     expect(copied('snapshot', 0)).toEqual({ done: 0, total: 1000 });
     expect(copied('snapshot', 400)).toEqual({ done: 400, total: 1000 });
     expect(copied('snapshot', 1200)).toEqual({ done: 1000, total: 1000 });
     expect(copied('replicate', 0)).toEqual({ done: 1000, total: 1000 });
-    expect(copiesOf(metadata, job, new Map())).toEqual({ done: 0, total: 0 });
+    expect(jobCopyProgress(metadata, job, new Map())).toEqual({ done: 0, total: 0 });
   });
 
   it('is a share of the steps and of the copy under way', () => {
@@ -79,7 +79,7 @@ describe('the progress of a job', () => {
 
   it('says who keeps it from going on', () => {
     const waits = (down: number | null, headless = 0) =>
-      waitsFor(metadata, job, { node: (id) => id !== down, shard: (id) => id !== headless });
+      describeBlocker(metadata, job, { node: (id) => id !== down, shard: (id) => id !== headless });
     expect([waits(null), waits(1), waits(4), waits(4, 2)]).toEqual([
       null,
       null,
@@ -96,13 +96,14 @@ describe('the progress of a job', () => {
     const { metadata, job } = started({ kind: 'drain', args: { node: 2 } });
     const now = taken(metadata, { op: 'report-silent', nodes: [4] });
     const down = { node: (id: number) => id !== 4, shard: () => true };
-    expect(waitsFor(now, job, down)).toBe('waits for node 4, which is down');
-    expect(waitsFor(now, job, { ...down, node: () => true })).toBeNull();
+    expect(describeBlocker(now, job, down)).toBe('waits for node 4, which is down');
+    expect(describeBlocker(now, job, { ...down, node: () => true })).toBeNull();
   });
 
   it('tells the time left once bytes have come, and begins anew with the copy', () => {
-    const etas = new Etas();
-    const at = (ms: number, done: number) => etas.of(job, { done, total: 1000 }, ms as MonoMs);
+    const etas = new EtaEstimator();
+    const at = (ms: number, done: number) =>
+      etas.estimate(job, { done, total: 1000 }, ms as MonoMs);
     expect(at(0, 100)).toBeNull();
     expect(at(1000, 100)).toBeNull();
     expect(at(2000, 300)).toBe(7000);
@@ -114,13 +115,13 @@ describe('the progress of a job', () => {
     const { metadata, job } = started({ kind: 'drain', args: { node: 2 } });
     const groups = [1, 2, 3, 4].map((group) => ({ group, leads: true, term: 3, bytes: 1000 }));
     const all = new Map([[2 as NodeId, { groups } as unknown as NodeReport]]);
-    const ahead = bytesAhead(metadata, job, all);
+    const ahead = queuedBytes(metadata, job, all);
     expect(ahead).toBe(3000);
-    const etas = new Etas();
-    expect(etas.of(job, { done: 0, total: 1000 }, 0 as MonoMs, ahead)).toBeNull();
-    expect(etas.of(job, { done: 500, total: 1000 }, 1000 as MonoMs, ahead)).toBe(7000);
+    const etas = new EtaEstimator();
+    expect(etas.estimate(job, { done: 0, total: 1000 }, 0 as MonoMs, ahead)).toBeNull();
+    expect(etas.estimate(job, { done: 500, total: 1000 }, 1000 as MonoMs, ahead)).toBe(7000);
     // The next one goes on at the same pace.
-    expect(etas.of(job, { done: 0, total: 1000 }, 2000 as MonoMs, 2000)).toBe(6000);
-    expect(bytesAhead(metadata, { ...job, kind: 'replace' } as JobRecord, all)).toBe(0);
+    expect(etas.estimate(job, { done: 0, total: 1000 }, 2000 as MonoMs, 2000)).toBe(6000);
+    expect(queuedBytes(metadata, { ...job, kind: 'replace' } as JobRecord, all)).toBe(0);
   });
 });

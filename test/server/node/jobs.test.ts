@@ -4,7 +4,7 @@ import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-meta
 import { MetadataState } from '../../../src/cluster/metadata/metadata-state.js';
 import { META_GROUP, type MonoMs } from '../../../src/common/ids.js';
 import type { PendingRead } from '../../../src/raftstore/replica/types.js';
-import { type JobParts, Jobs } from '../../../src/server/node/jobs.js';
+import { JobService, type JobServiceDeps } from '../../../src/server/node/jobs.js';
 import { newMetadata, taken } from '../../cluster/metadata/support.js';
 
 const before = newMetadata();
@@ -64,8 +64,8 @@ function nodeBehind(
         return newest;
       },
     },
-  } as unknown as JobParts;
-  return { jobs: new Jobs(parts), asked };
+  } as unknown as JobServiceDeps;
+  return { jobs: new JobService(parts), asked };
 }
 
 describe('a node that is behind', () => {

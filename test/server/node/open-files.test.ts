@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { silentLogger } from '../../../src/common/logging/logger.js';
 import { defaultOptions } from '../../../src/config/options.js';
-import { withinOpenFiles } from '../../../src/server/node/open-files.js';
+import { capConnectionsToFileLimit } from '../../../src/server/node/open-files.js';
 
 it.each([
   [null, 10_000],
@@ -12,7 +12,7 @@ it.each([
 ])('of %s open files %s may be clients of each door', async (limit, connections) => {
   const lines: string[] = [];
   const logger = { ...silentLogger, warn: (_: object, line: string) => void lines.push(line) };
-  const options = await withinOpenFiles(defaultOptions(), logger, Promise.resolve(limit));
+  const options = await capConnectionsToFileLimit(defaultOptions(), logger, Promise.resolve(limit));
   expect(options.maxConnections).toBe(connections);
   expect(lines).toHaveLength(connections === 10_000 ? 0 : 1);
 });

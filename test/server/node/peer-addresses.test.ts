@@ -19,23 +19,23 @@ function setup(listed: string | null) {
 it('who is not reached is looked for at both addresses, in turns', () => {
   const { clock, seen, where } = setup('new:1');
   const nodes = [{ id: 2, ...at('old:1') }];
-  expect([where.of(two, at('old:1')), where.hasTurned(nodes)]).toEqual(['old:1', false]);
+  expect([where.dialAddress(two, at('old:1')), where.needsRedial(nodes)]).toEqual(['old:1', false]);
   clock.advance(3_000);
-  expect([where.of(two, at('old:1')), where.hasTurned(nodes)]).toEqual(['new:1', true]);
-  expect(where.hasTurned(nodes)).toBe(false);
+  expect([where.dialAddress(two, at('old:1')), where.needsRedial(nodes)]).toEqual(['new:1', true]);
+  expect(where.needsRedial(nodes)).toBe(false);
   clock.advance(3_000);
-  expect([where.of(two, at('old:1')), where.hasTurned(nodes)]).toEqual(['old:1', true]);
+  expect([where.dialAddress(two, at('old:1')), where.needsRedial(nodes)]).toEqual(['old:1', true]);
   clock.advance(3_000);
   seen.up = true;
-  expect([where.of(two, at('old:1')), where.hasTurned(nodes)]).toEqual(['old:1', false]);
+  expect([where.dialAddress(two, at('old:1')), where.needsRedial(nodes)]).toEqual(['old:1', false]);
 });
 
 it('without another address the catalogue alone is asked', () => {
   for (const listed of [null, 'old:1']) {
     const { clock, where } = setup(listed);
     clock.advance(3_000);
-    expect(where.of(two, at('old:1'))).toBe('old:1');
-    expect(where.hasTurned([{ id: 2, ...at('old:1') }])).toBe(false);
-    expect(where.of(two, at(null))).toBeNull();
+    expect(where.dialAddress(two, at('old:1'))).toBe('old:1');
+    expect(where.needsRedial([{ id: 2, ...at('old:1') }])).toBe(false);
+    expect(where.dialAddress(two, at(null))).toBeNull();
   }
 });

@@ -14,7 +14,7 @@ import {
 import type { CallFailure, Transport } from '../../../src/rpc/transport/transport.js';
 import {
   METHOD,
-  PeerCalls,
+  PeerClient,
   type PeerServices,
   serveCall,
 } from '../../../src/server/node/peer-calls.js';
@@ -38,7 +38,7 @@ function answerTo(
   const request: Transport['request'] = (_to, _method, _bytes, _timeoutMs, done) =>
     done(failure, body);
   const given: RouteResult[] = [];
-  const calls = new PeerCalls({ request } as unknown as Transport);
+  const calls = new PeerClient({ request } as unknown as Transport);
   calls.forward(nodeId(2), forward, 1000, (answer) => void given.push(answer));
   expect(given).toHaveLength(1);
   return given[0];

@@ -8,7 +8,7 @@ import { type LogIndex, logIndex, nodeId } from '../../../src/common/ids.js';
 import type { PeerHello } from '../../../src/rpc/transport/types.js';
 import type { DataDir } from '../../../src/server/node/identity.js';
 import type { PeerBoot } from '../../../src/server/node/identity-file.js';
-import { PeerRules } from '../../../src/server/node/peer-rules.js';
+import { PeerValidator } from '../../../src/server/node/peer-rules.js';
 
 function rules(
   boots = new Map<number, PeerBoot>(),
@@ -25,7 +25,7 @@ function rules(
     recordPeerBoot: async (peer: number, boot: PeerBoot) => void boots.set(peer, boot),
   } as unknown as DataDir;
   const parts = { self: nodeId(2), meta: new MetadataState(metadata), dataDir };
-  const peerRules = new PeerRules({ ...parts, applied: () => applied });
+  const peerRules = new PeerValidator({ ...parts, applied: () => applied });
   /** Who is not refused is reached, too. */
   const check = (hello: PeerHello) => {
     const refusal = peerRules.check(hello);

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { RkvError } from '../../../src/common/errors.js';
 import { silentLogger } from '../../../src/common/logging/logger.js';
 import { defaultOptions } from '../../../src/config/options.js';
-import { startWithPorts } from '../../../src/server/node/port-wait.js';
+import { startWhenPortsFree } from '../../../src/server/node/port-wait.js';
 
 let other: Server;
 let port: number;
@@ -27,7 +27,7 @@ function comeBack(door: (typeof doors)[number], waitMs: number, failures: unknow
     if (failures.length > 0) throw failures.shift();
     return 'up';
   };
-  const outcome = startWithPorts(start, { options, waitMs, logger: { ...silentLogger, warn } });
+  const outcome = startWhenPortsFree(start, { options, waitMs, logger: { ...silentLogger, warn } });
   return { seen, outcome };
 }
 

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import type { Clock } from '../../../src/common/clock.js';
 import type { RaftStore } from '../../../src/raftstore/raft-store.js';
-import { clusterStatus, Reporter } from '../../../src/server/node/reports.js';
+import { clusterStatus, GroupReporter } from '../../../src/server/node/reports.js';
 import { newMetadata } from '../../cluster/metadata/support.js';
 
 /** A replica of shard 4 that has served so many reads. */
@@ -23,7 +23,7 @@ it('a shard that comes back to a node is counted anew', () => {
   let now = 0;
   const replicas = new Map([[4, replicaWith(0)]]);
   const host = { replicas } as unknown as RaftStore;
-  const reporter = new Reporter(host, { monotonic: () => now } as unknown as Clock);
+  const reporter = new GroupReporter(host, { monotonic: () => now } as unknown as Clock);
   const rate = () => reporter.groups()[0]?.readsPerSecond;
   expect(rate()).toBe(0);
   now += 5_000;

@@ -32,7 +32,7 @@ async function born(id: number, shards: number): Promise<void> {
     dir: join(dir, 'data'),
     nodeId: nodeId(id),
     clusterId: 'c',
-    fingerprint: immutableOptions(defaultOptions({ shards })),
+    immutableOptions: immutableOptions(defaultOptions({ shards })),
   });
   await opened.release();
 }

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { nodeId, replicaId } from '../../../src/common/ids.js';
 import type { Member } from '../../../src/common/shard/descriptor.js';
-import { factsOf } from '../../../src/server/node/shard-facts.js';
+import { toShardReport } from '../../../src/server/node/shard-facts.js';
 import { descriptorWith } from '../../support/descriptor.js';
 
 it('in the midst of a joint change a shard has as many voters as behind it', () => {
@@ -11,6 +11,6 @@ it('in the midst of a joint change a shard has as many voters as behind it', () 
   const members = [leaves, stays, stays, comes].map((half, i): Member => {
     return { replica: replicaId(i + 1), node: nodeId(i + 1), ...half };
   });
-  const { members: told } = factsOf({ ...descriptorWith(), members });
+  const { members: told } = toShardReport({ ...descriptorWith(), members });
   expect(told.map(({ role }) => role)).toEqual(['learner', 'voter', 'voter', 'voter']);
 });

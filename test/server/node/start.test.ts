@@ -10,10 +10,10 @@ import { NO_FAULTS } from '../../../src/config/launcher-ipc.js';
 import { defaultOptions, type Options } from '../../../src/config/options.js';
 import {
   type Environment,
+  type NodeObserver,
   systemEnvironment,
-  type Witness,
 } from '../../../src/server/node/environment.js';
-import { FaultBoard } from '../../../src/server/node/faults/board.js';
+import { FaultInjector } from '../../../src/server/node/faults/board.js';
 import { startNode } from '../../../src/server/node/node.js';
 
 let dir: string;
@@ -24,7 +24,7 @@ afterEach(() => rm(dir, { recursive: true }));
 
 interface Start {
   readonly options?: Partial<Options>;
-  readonly faults?: FaultBoard;
+  readonly faults?: FaultInjector;
   readonly machine?: Partial<Environment>;
 }
 
@@ -100,17 +100,17 @@ describe('a start that fails', () => {
   });
 
   it('for a disk that fails under the first groups does not wait for them', async () => {
-    const faults = new FaultBoard();
-    const witness: Witness = {
+    const faults = new FaultInjector();
+    const observer: NodeObserver = {
       trace: () => undefined,
-      host: () => undefined,
+      raftStore: () => undefined,
       machine: (_, machine) => machine,
       log(log) {
         faults.set({ ...NO_FAULTS, disk: { kind: 'error' } });
         return log;
       },
     };
-    const error = await failToStart({ faults, machine: { witness } });
+    const error = await failToStart({ faults, machine: { observer } });
     expect(error).toMatchObject({ code: 'STORAGE_FAILED', exitCode: 8 });
     await (await start()).stop();
   });

@@ -1,8 +1,8 @@
 /** The identity of a simulated data directory; it outlives the processes that open it. */
 import type { NodeId } from '../../../src/common/ids.js';
-import type { DataDir, Identity, OpenDataDir } from '../../../src/server/node/identity.js';
+import type { DataDir, DataDirOptions, Identity } from '../../../src/server/node/identity.js';
 import type { PeerBoot } from '../../../src/server/node/identity-file.js';
-import { FIRST_VERSION } from '../../../src/server/node/versions.js';
+import { MIN_CLUSTER_VERSION } from '../../../src/server/node/versions.js';
 import type { Process } from '../world/process.js';
 import type { Disk } from './disk.js';
 
@@ -31,20 +31,20 @@ export class SimDataDir {
     }
   }
 
-  async open(request: OpenDataDir, process: Process): Promise<DataDir> {
+  async open(request: DataDirOptions, process: Process): Promise<DataDir> {
     const before = this.#identity;
     const diskId = `disk-${request.nodeId}${this.#mark}`;
     const born = {
-      format: FIRST_VERSION,
+      format: MIN_CLUSTER_VERSION,
       clusterId: request.clusterId ?? request.freshClusterId ?? 'sim',
       nodeId: request.nodeId,
       bootstrapped: false,
-      hard: request.fingerprint,
+      hard: request.immutableOptions,
     };
-    const joined = before === null ? await request.admit?.(diskId) : undefined;
-    const isNew = before?.inVain !== true;
+    const joined = before === null ? await request.join?.(diskId) : undefined;
+    const isNew = before?.bootRejected !== true;
     // What it was is over: this start goes on with the boot, or has one of its own.
-    const { inVain: _, ...kept } = before ?? {};
+    const { bootRejected: _, ...kept } = before ?? {};
     const bootCount = (before?.bootCount ?? 0) + (isNew ? 1 : 0);
     const bootId = `boot-${request.nodeId}${this.#mark}-${bootCount}`;
     const identity: Identity = {
@@ -72,7 +72,7 @@ export class SimDataDir {
       },
       fresh: before === null,
       bootId,
-      countBoot: async () => {
+      persistBoot: async () => {
         if (before !== null) await change({});
       },
       peerBoot: (peer) => peers.get(peer) ?? null,
@@ -82,9 +82,9 @@ export class SimDataDir {
         this.#peers = new Map(peers);
       },
       markBootstrapped: () => change({ bootstrapped: true }),
-      markVersion: (format) => change({ format }),
+      markVersion: (clusterVersion) => change({ clusterVersion }),
       markRemoved: () => change({ removed: true }),
-      markInVain: () => change({ inVain: true }),
+      markBootRejected: () => change({ bootRejected: true }),
       release: async () => undefined,
     };
   }

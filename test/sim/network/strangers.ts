@@ -2,16 +2,16 @@
 
 import { RkvError } from '../../../src/common/errors.js';
 import { type NodeId, nodeId } from '../../../src/common/ids.js';
-import type { Strangers } from '../../../src/server/node/join/joining.js';
+import type { PreJoinTransport } from '../../../src/server/node/join/joining.js';
 import type { Process } from '../world/process.js';
 import type { Network } from './network.js';
 
 const copy = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
 
-export function strangers(network: Network, process: Process, self: NodeId): Strangers {
+export function strangers(network: Network, process: Process, self: NodeId): PreJoinTransport {
   return {
-    recordsOf: async (address) => [address],
-    knock: (address, question, timeoutMs) =>
+    resolve: async (address) => [address],
+    call: (address, question, timeoutMs) =>
       new Promise((resolve, reject) => {
         const node = nodeId(Number(/^sim-(\d+):1$/.exec(address)?.[1]));
         const fail = (): void => reject(new RkvError('UNREACHABLE', `${address}: no answer`));

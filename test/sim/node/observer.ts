@@ -6,7 +6,7 @@ import { type GroupId, type NodeId, replicaId } from '../../../src/common/ids.js
 import type { AppliedEntry, CommittedEntry, StateMachine } from '../../../src/kv/types.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
 import type { RaftStore } from '../../../src/raftstore/raft-store.js';
-import type { Witness } from '../../../src/server/node/environment.js';
+import type { NodeObserver } from '../../../src/server/node/environment.js';
 import type { Log, LogRecord } from '../../../src/storage/wal/log.js';
 import type { Coverage } from '../coverage.js';
 import type { Timeline } from '../world/timeline.js';
@@ -88,13 +88,13 @@ export class Observer {
     if (text === 'balancing') this.#parts.coverage.hit(`balancer: ${String(fields.do)}`);
   }
 
-  witness(node: NodeId, running: Running): Witness {
+  witness(node: NodeId, running: Running): NodeObserver {
     const { process } = running;
     return {
       trace: (group, event) => {
         if (process.alive) this.#onTrace(node, group, event);
       },
-      host: (host) => {
+      raftStore: (host) => {
         running.host = host;
         this.#parts.onHost(host);
       },

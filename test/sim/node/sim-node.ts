@@ -205,7 +205,7 @@ export class SimNode {
     const { founders } = this.parts;
     this.wipe(groups);
     const addresses = [...founders].flatMap(([id, address]) => (id === this.id ? [] : [address]));
-    this.#joins = { addresses, timeoutMs: JOIN_MS, nodeId: this.id, hard: {} };
+    this.#joins = { addresses, timeoutMs: JOIN_MS, nodeId: this.id, immutableOptions: {} };
     this.mayEndBy.add('WRONG_IDENTITY').add('NOT_READY');
     this.retired = null;
   }
@@ -254,21 +254,21 @@ export class SimNode {
       randomBytes: (count) => chance.bytes(count),
       openDataDir: (request) => this.#dataDir.open(request, process),
       files,
-      space: files,
+      diskSpace: files,
       // A process that died in the same event must not hold the lock of the next.
       openStore: async () => (process.alive ? this.#openStore() : new Promise(() => undefined)),
-      cleanUpRows: this.parts.cleanUpRows,
+      cleanupBatchRecords: this.parts.cleanUpRows,
       openTransport: async (options) => {
         const transport = new SimTransport(this.parts.network, process, options);
         running.transport = transport;
         return transport;
       },
-      strangers: strangers(this.parts.network, process, this.id),
-      openDoor: async (options) => {
+      preJoin: strangers(this.parts.network, process, this.id),
+      startGrpcServer: async (options) => {
         running.door = options;
         return { address: `sim-${this.id}:2`, close: async () => undefined };
       },
-      witness: this.parts.observer.witness(this.id, running),
+      observer: this.parts.observer.witness(this.id, running),
     };
   }
 

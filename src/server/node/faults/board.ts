@@ -7,14 +7,14 @@ import type { DiskFault, FaultHits, NodeFaults } from '../../../config/launcher-
 import { NO_FAULTS } from '../../../config/launcher-ipc.js';
 
 /** Whether a write or sync proceeds or fails. */
-export type Verdict = 'go' | 'fail';
+export type DiskOutcome = 'go' | 'fail';
 
-export class FaultBoard {
+export class FaultInjector {
   #faults = NO_FAULTS;
   #diskHits = 0;
   #clockHits = 0;
   /** Operations that hang until the disk fault changes. */
-  #held: (() => void)[] = [];
+  #blocked: (() => void)[] = [];
 
   get faults(): NodeFaults {
     return this.#faults;
@@ -27,9 +27,9 @@ export class FaultBoard {
 
   set(faults: NodeFaults): void {
     this.#faults = faults;
-    const held = this.#held;
-    this.#held = [];
-    for (const go of held) go();
+    const blocked = this.#blocked;
+    this.#blocked = [];
+    for (const resume of blocked) resume();
   }
 
   /** Milliseconds to add to the wall clock. */
@@ -43,20 +43,20 @@ export class FaultBoard {
    * Calls `run` once, when the write or sync may proceed or must fail. Synchronous if there is no
    * fault.
    */
-  beforeDisk(run: (verdict: Verdict) => void): void {
+  beforeDiskWrite(run: (outcome: DiskOutcome) => void): void {
     const { disk } = this.#faults;
     if (disk.kind === 'none') run('go');
-    else this.#meet(disk, run);
+    else this.#inject(disk, run);
   }
 
-  #meet(disk: Exclude<DiskFault, { kind: 'none' }>, run: (verdict: Verdict) => void): void {
+  #inject(disk: Exclude<DiskFault, { kind: 'none' }>, run: (outcome: DiskOutcome) => void): void {
     this.#diskHits += 1;
     switch (disk.kind) {
       case 'slow':
         setTimeout(run, disk.delayMs, 'go');
         break;
       case 'hang':
-        this.#held.push(() => this.beforeDisk(run));
+        this.#blocked.push(() => this.beforeDiskWrite(run));
         break;
       case 'error':
         run('fail');

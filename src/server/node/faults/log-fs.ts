@@ -3,33 +3,35 @@
  * meets it: reads of a hanging disk would mostly come from the page cache.
  */
 import type { LogFs } from '../../../storage/wal/fs.js';
-import type { FaultBoard } from './board.js';
+import type { FaultInjector } from './board.js';
 
 /** The error that the operating system reports for a failing disk. */
-export function diskError(doing: string): NodeJS.ErrnoException {
-  const error: NodeJS.ErrnoException = new Error(`EIO: injected i/o error, ${doing}`);
+export function diskError(syscall: string): NodeJS.ErrnoException {
+  const error: NodeJS.ErrnoException = new Error(`EIO: injected i/o error, ${syscall}`);
   error.code = 'EIO';
-  error.syscall = doing;
+  error.syscall = syscall;
   return error;
 }
 
 /** Injects faults into WAL writes and syncs. Reads are exempt: most would hit the page cache. */
-export function faultyLogFs(files: LogFs, board: FaultBoard): LogFs {
-  const guarded = <T>(doing: string, run: () => Promise<T>): Promise<T> =>
+export function faultyLogFs(files: LogFs, injector: FaultInjector): LogFs {
+  const guarded = <T>(syscall: string, run: () => Promise<T>): Promise<T> =>
     new Promise<void>((resolve, reject) => {
-      board.beforeDisk((verdict) => (verdict === 'go' ? resolve() : reject(diskError(doing))));
+      injector.beforeDiskWrite((outcome) =>
+        outcome === 'go' ? resolve() : reject(diskError(syscall)),
+      );
     }).then(run);
   return {
     ...files,
     write(fd, buffer, at, length, position, done) {
-      board.beforeDisk((verdict) => {
-        if (verdict === 'go') files.write(fd, buffer, at, length, position, done);
+      injector.beforeDiskWrite((outcome) => {
+        if (outcome === 'go') files.write(fd, buffer, at, length, position, done);
         else process.nextTick(done, diskError('write'), 0);
       });
     },
     datasync(fd, done) {
-      board.beforeDisk((verdict) => {
-        if (verdict === 'go') files.datasync(fd, done);
+      injector.beforeDiskWrite((outcome) => {
+        if (outcome === 'go') files.datasync(fd, done);
         else process.nextTick(done, diskError('fdatasync'));
       });
     },

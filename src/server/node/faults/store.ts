@@ -4,19 +4,19 @@
  */
 import { StoreFailed } from '../../../storage/engine/errors.js';
 import type { OrderedStore, StoreBatch } from '../../../storage/engine/ordered-store.js';
-import type { FaultBoard, Verdict } from './board.js';
+import type { DiskOutcome, FaultInjector } from './board.js';
 import { diskError } from './log-fs.js';
 
 /** Injects faults into storage engine writes. Reads are exempt, as for the WAL. */
-export function faultyStore(store: OrderedStore, board: FaultBoard): OrderedStore {
+export function faultyStore(store: OrderedStore, injector: FaultInjector): OrderedStore {
   return {
     getSync: (key) => store.getSync(key),
     getMany: (keys) => store.getMany(keys),
-    batch: () => faultyBatch(store.batch(), board),
+    batch: () => faultyBatch(store.batch(), injector),
     iterate: (range) => store.iterate(range),
     snapshot: () => store.snapshot(),
     async settle() {
-      await meetDisk(board);
+      await injectDiskFault(injector);
       await store.settle();
     },
     size: (range) => store.size(range),
@@ -25,21 +25,21 @@ export function faultyStore(store: OrderedStore, board: FaultBoard): OrderedStor
   };
 }
 
-async function meetDisk(board: FaultBoard): Promise<void> {
-  const verdict = await new Promise<Verdict>((resolve) => board.beforeDisk(resolve));
-  if (verdict === 'fail') throw new StoreFailed('write', diskError('write'));
+async function injectDiskFault(injector: FaultInjector): Promise<void> {
+  const outcome = await new Promise<DiskOutcome>((resolve) => injector.beforeDiskWrite(resolve));
+  if (outcome === 'fail') throw new StoreFailed('write', diskError('write'));
 }
 
-function faultyBatch(batch: StoreBatch, board: FaultBoard): StoreBatch {
+function faultyBatch(batch: StoreBatch, injector: FaultInjector): StoreBatch {
   return {
     put: (key, value) => batch.put(key, value),
     del: (key) => batch.del(key),
     get length() {
       return batch.length;
     },
-    async write(how) {
-      await meetDisk(board);
-      await batch.write(how);
+    async write(options) {
+      await injectDiskFault(injector);
+      await batch.write(options);
     },
     abandon: () => batch.abandon(),
   };

@@ -19,28 +19,28 @@ import type { Options } from '../../../config/options.js';
  *
  * @throws {RkvError} `PORT_TAKEN`, or `USAGE` for an address that is not local.
  */
-export async function mustHavePorts(options: Options): Promise<void> {
-  const doors = [
+export async function checkPortsAvailable(options: Options): Promise<void> {
+  const listeners = [
     ['peers', options.listenPeer],
     ['gRPC', options.listenGrpc],
     ['Redis', options.listenRedis],
     ['Redis cluster', options.listenRedisCluster],
   ] as const;
-  const held: Server[] = [];
+  const servers: Server[] = [];
   try {
     // Hold all ports at once, to detect two listeners configured with the same one.
-    for (const [door, address] of doors) {
-      if (address !== OFF) held.push(await hold(address, door));
+    for (const [name, address] of listeners) {
+      if (address !== OFF) servers.push(await listen(address, name));
     }
   } finally {
-    await Promise.all(held.map((server) => new Promise((resolve) => server.close(resolve))));
+    await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
   }
 }
 
-function hold(address: string, door: string): Promise<Server> {
+function listen(address: string, name: string): Promise<Server> {
   const server = createServer((socket) => socket.destroy());
   return new Promise((resolve, reject) => {
-    server.once('error', (error) => reject(listenError(address, door, error)));
+    server.once('error', (error) => reject(listenError(address, name, error)));
     server.listen(splitAddress(address), () => resolve(server));
   });
 }

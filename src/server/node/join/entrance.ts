@@ -8,28 +8,28 @@ import type { NodeId } from '../../../common/ids.js';
 import { META_GROUP, nodeId } from '../../../common/ids.js';
 import type { Logger } from '../../../common/logging/logger.js';
 import type { Environment } from '../environment.js';
-import type { Admitted, Identity } from '../identity.js';
+import type { AssignedIdentity, Identity } from '../identity.js';
 import { RELEASE } from '../release.js';
 import type { NodeOptions } from '../types.js';
-import { SPOKEN } from '../versions.js';
-import { join, mustBeOfCluster, type Search } from './joining.js';
+import { SUPPORTED_VERSIONS } from '../versions.js';
+import { type JoinContext, join, verifyClusterId } from './joining.js';
 import type { Membership } from './words.js';
 
 /** Used when a node that joined earlier restarts without `--join`. */
 const DEFAULT_TIMEOUT_MS = 30_000;
 
-interface Applicant {
+interface JoinIdentity {
   readonly diskId: string;
   readonly id: NodeId | null;
   readonly clusterId: string | null;
   readonly fresh: boolean;
 }
 
-export class Entrance {
+export class Joiner {
   readonly #nodeOptions: NodeOptions;
   readonly #environment: Environment;
   readonly #logger: Logger;
-  #member: Membership | null = null;
+  #fetchMembership: Membership | null = null;
 
   constructor(nodeOptions: NodeOptions, environment: Environment, logger: Logger) {
     this.#nodeOptions = nodeOptions;
@@ -38,48 +38,69 @@ export class Entrance {
   }
 
   /** Registers an empty data directory as a new member. */
-  async admit(diskId: string): Promise<Admitted> {
-    const { options, join: wish } = this.#nodeOptions;
-    const id = wish?.nodeId ?? null;
-    await this.#environment.mustHavePorts?.(options);
-    const member = await this.#ask([], { diskId, id, clusterId: options.clusterId, fresh: true });
-    const { clusterId, node, hard, metadata } = member;
+  async joinAsNewNode(diskId: string): Promise<AssignedIdentity> {
+    const { options, join: joinOptions } = this.#nodeOptions;
+    const id = joinOptions?.nodeId ?? null;
+    await this.#environment.checkPortsAvailable?.(options);
+    const fetchMembership = await this.#requestJoin([], {
+      diskId,
+      id,
+      clusterId: options.clusterId,
+      fresh: true,
+    });
+    const { clusterId, node, immutableOptions, metadata } = fetchMembership;
     const seeds = metadata.nodes.flatMap(({ id, addresses }) =>
       id === node || addresses.peer === null ? [] : [addresses.peer],
     );
-    this.#member = member;
-    const former = [[META_GROUP, member.former] as const, ...formerReplicas(metadata, node)];
-    const format = commonVersion(metadata);
-    return { format, clusterId, nodeId: nodeId(node), hard, seeds, former };
+    this.#fetchMembership = fetchMembership;
+    const former = [
+      [META_GROUP, fetchMembership.former] as const,
+      ...formerReplicas(metadata, node),
+    ];
+    const clusterVersion = commonVersion(metadata);
+    return { clusterVersion, clusterId, nodeId: nodeId(node), immutableOptions, seeds, former };
   }
 
   /** Fetches the metadata for a member that has no replica of the metadata group yet. */
-  async member({ diskId, nodeId: id, clusterId, seeds }: Identity): Promise<Membership> {
-    this.#member ??= await this.#ask(seeds ?? [], { diskId, id, clusterId, fresh: false });
-    return this.#member;
+  async fetchMembership({ diskId, nodeId: id, clusterId, seeds }: Identity): Promise<Membership> {
+    this.#fetchMembership ??= await this.#requestJoin(seeds ?? [], {
+      diskId,
+      id,
+      clusterId,
+      fresh: false,
+    });
+    return this.#fetchMembership;
   }
 
   /** @throws {RkvError} `WRONG_IDENTITY` if `--join` points to a different cluster. */
-  async check({ clusterId }: Identity): Promise<void> {
-    if (this.#nodeOptions.join !== null) await mustBeOfCluster(this.#search([]), clusterId);
+  async verifyCluster({ clusterId }: Identity): Promise<void> {
+    if (this.#nodeOptions.join !== null) await verifyClusterId(this.#joinContext([]), clusterId);
   }
 
-  #ask(seeds: readonly string[], { diskId, ...who }: Applicant): Promise<Membership> {
-    const { labels, join: wish } = this.#nodeOptions;
-    const node = { diskId, labels, release: RELEASE, versions: SPOKEN };
-    return join(this.#search(seeds), { ask: 'join', ...who, hard: wish?.hard ?? {}, node });
+  #requestJoin(
+    seeds: readonly string[],
+    { diskId, ...identity }: JoinIdentity,
+  ): Promise<Membership> {
+    const { labels, join: joinOptions } = this.#nodeOptions;
+    const node = { diskId, labels, release: RELEASE, versions: SUPPORTED_VERSIONS };
+    return join(this.#joinContext(seeds), {
+      ask: 'join',
+      ...identity,
+      immutableOptions: joinOptions?.immutableOptions ?? {},
+      node,
+    });
   }
 
-  #search(seeds: readonly string[]): Search {
-    const { strangers, clock, random } = this.#environment;
-    const { join: wish } = this.#nodeOptions;
+  #joinContext(seeds: readonly string[]): JoinContext {
+    const { preJoin, clock, random } = this.#environment;
+    const { join: joinOptions } = this.#nodeOptions;
     return {
-      strangers,
+      preJoin,
       clock,
       random,
       logger: this.#logger,
-      addresses: [...new Set([...(wish?.addresses ?? []), ...seeds])],
-      timeoutMs: wish?.timeoutMs ?? DEFAULT_TIMEOUT_MS,
+      addresses: [...new Set([...(joinOptions?.addresses ?? []), ...seeds])],
+      timeoutMs: joinOptions?.timeoutMs ?? DEFAULT_TIMEOUT_MS,
     };
   }
 }

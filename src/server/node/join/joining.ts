@@ -6,18 +6,23 @@
 import { type Clock, sleep } from '../../../common/clock.js';
 import { ERRORS, RkvError, toRkvError } from '../../../common/errors.js';
 import type { Logger } from '../../../common/logging/logger.js';
-import { type JoinAnswer, type JoinQuestion, type Membership, parseAnswer } from './words.js';
+import {
+  type JoinRequest,
+  type JoinResponse,
+  type Membership,
+  parseJoinResponse,
+} from './words.js';
 
 /** Network access for a node that has no identity yet. */
-export interface Strangers {
+export interface PreJoinTransport {
   /** Resolves `host:port` to addresses. Returns none if the lookup fails or times out. */
-  recordsOf(address: string, timeoutMs: number): Promise<readonly string[]>;
+  resolve(address: string, timeoutMs: number): Promise<readonly string[]>;
   /** Sends one pre-join RPC to a peer port. */
-  knock(address: string, question: unknown, timeoutMs: number): Promise<unknown>;
+  call(address: string, request: unknown, timeoutMs: number): Promise<unknown>;
 }
 
-export interface Search {
-  readonly strangers: Strangers;
+export interface JoinContext {
+  readonly preJoin: PreJoinTransport;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly random: (bound: number) => number;
@@ -26,33 +31,36 @@ export interface Search {
   readonly timeoutMs: number;
 }
 
-const KNOCK_MS = 3_000;
-const FIRST_WAIT_MS = 100;
-const MAX_WAIT_MS = 3_000;
+const CALL_TIMEOUT_MS = 3_000;
+const INITIAL_BACKOFF_MS = 100;
+const MAX_BACKOFF_MS = 3_000;
 /** The check only guards against misconfiguration, so it must not delay startup for long. */
-const CHECK_MS = 1_000;
+const CLUSTER_CHECK_TIMEOUT_MS = 1_000;
 
 /** @throws {RkvError} The cluster's non-retryable rejection, or `NOT_READY` on timeout. */
-export async function join(search: Search, question: JoinQuestion): Promise<Membership> {
-  const { clock, logger, timeoutMs } = search;
+export async function join(context: JoinContext, request: JoinRequest): Promise<Membership> {
+  const { clock, logger, timeoutMs } = context;
   const deadline = clock.monotonic() + timeoutMs;
-  for (let wait = FIRST_WAIT_MS; ; wait = Math.min(2 * wait, MAX_WAIT_MS)) {
+  for (let backoffMs = INITIAL_BACKOFF_MS; ; backoffMs = Math.min(2 * backoffMs, MAX_BACKOFF_MS)) {
     const reasons: string[] = [];
-    for await (const { record, answer } of asked(search, question, deadline)) {
-      if (typeof answer === 'string') reasons.push(answer);
-      else if (answer.kind === 'member') return answer.member;
-      else if (answer.kind === 'refused' && !ERRORS[answer.code].retryable) {
-        throw new RkvError(answer.code, `${record} rejected the join request: ${answer.message}`);
-      } else if (answer.kind === 'refused') reasons.push(`${record}: ${answer.message}`);
+    for await (const { endpoint, response } of callSeeds(context, request, deadline)) {
+      if (typeof response === 'string') reasons.push(response);
+      else if (response.kind === 'member') return response.member;
+      else if (response.kind === 'refused' && !ERRORS[response.code].retryable) {
+        throw new RkvError(
+          response.code,
+          `${endpoint} rejected the join request: ${response.message}`,
+        );
+      } else if (response.kind === 'refused') reasons.push(`${endpoint}: ${response.message}`);
     }
-    const pause = wait / 2 + search.random(wait);
-    if (clock.monotonic() + pause >= deadline) throw nobody(timeoutMs, reasons);
+    const pause = backoffMs / 2 + context.random(backoffMs);
+    if (clock.monotonic() + pause >= deadline) throw joinTimeoutError(timeoutMs, reasons);
     logger.info({ reasons }, 'could not join the cluster yet; retrying');
     await sleep(clock, pause);
   }
 }
 
-const nobody = (timeoutMs: number, reasons: readonly string[]): RkvError =>
+const joinTimeoutError = (timeoutMs: number, reasons: readonly string[]): RkvError =>
   new RkvError(
     'NOT_READY',
     `could not join a cluster within ${timeoutMs} ms: ${reasons.join('; ')}`,
@@ -67,40 +75,40 @@ const nobody = (timeoutMs: number, reasons: readonly string[]): RkvError =>
  *
  * @throws {RkvError} `WRONG_IDENTITY` if every seed that responds is in a different cluster.
  */
-export async function mustBeOfCluster(search: Search, clusterId: string): Promise<void> {
-  const deadline = search.clock.monotonic() + CHECK_MS;
-  let other: string | null = null;
-  for await (const { record, answer } of asked(search, { ask: 'cluster' }, deadline)) {
-    if (typeof answer === 'string' || answer.kind !== 'cluster') continue;
-    const { cluster } = answer;
+export async function verifyClusterId(context: JoinContext, clusterId: string): Promise<void> {
+  const deadline = context.clock.monotonic() + CLUSTER_CHECK_TIMEOUT_MS;
+  let mismatch: string | null = null;
+  for await (const { endpoint, response } of callSeeds(context, { ask: 'cluster' }, deadline)) {
+    if (typeof response === 'string' || response.kind !== 'cluster') continue;
+    const { cluster } = response;
     if (cluster.clusterId === clusterId) return;
-    other ??= `${record} belongs to cluster ${cluster.clusterId} ('${cluster.clusterName}')`;
+    mismatch ??= `${endpoint} belongs to cluster ${cluster.clusterId} ('${cluster.clusterName}')`;
   }
-  if (other === null) return;
-  const message = `the data directory belongs to cluster ${clusterId}, but ${other}`;
+  if (mismatch === null) return;
+  const message = `the data directory belongs to cluster ${clusterId}, but ${mismatch}`;
   throw new RkvError('WRONG_IDENTITY', message, {
     hint: 'join with a new data directory, or leave out --join',
   });
 }
 
 /** Calls each resolved address once, in order. A string response describes a failure. */
-async function* asked(
-  { strangers, addresses, clock }: Search,
-  question: JoinQuestion,
+async function* callSeeds(
+  { preJoin, addresses, clock }: JoinContext,
+  request: JoinRequest,
   deadline: number,
-): AsyncGenerator<{ readonly record: string; readonly answer: JoinAnswer | string }> {
-  const left = (): number => Math.min(KNOCK_MS, deadline - clock.monotonic());
+): AsyncGenerator<{ readonly endpoint: string; readonly response: JoinResponse | string }> {
+  const remainingMs = (): number => Math.min(CALL_TIMEOUT_MS, deadline - clock.monotonic());
   for (const address of addresses) {
-    if (left() <= 0) return;
-    const records = await strangers.recordsOf(address, left());
-    if (records.length === 0) yield { record: address, answer: `${address}: no such host` };
-    for (const record of records) {
-      if (left() <= 0) return;
-      const answer = await strangers.knock(record, question, left()).then(
-        (given) => parseAnswer(given) ?? `${record} does not use the rkv join protocol`,
+    if (remainingMs() <= 0) return;
+    const endpoints = await preJoin.resolve(address, remainingMs());
+    if (endpoints.length === 0) yield { endpoint: address, response: `${address}: no such host` };
+    for (const endpoint of endpoints) {
+      if (remainingMs() <= 0) return;
+      const response = await preJoin.call(endpoint, request, remainingMs()).then(
+        (body) => parseJoinResponse(body) ?? `${endpoint} does not use the rkv join protocol`,
         (thrown: unknown) => toRkvError(thrown).message,
       );
-      yield { record, answer };
+      yield { endpoint, response };
     }
   }
 }

@@ -7,8 +7,8 @@
 import type { ClusterMetadata } from '../../../cluster/metadata/cluster-metadata.js';
 import { hasEpochsAtLeast } from '../../../cluster/metadata/shards.js';
 import { type GroupId, groupId, type MonoMs } from '../../../common/ids.js';
-import { type ConfirmedParts, whoKnows } from '../confirmed.js';
-import { type GatherParts, gatherReports } from '../gather.js';
+import { findUpToDateNode, type MetadataReadDeps } from '../confirmed.js';
+import { collectReports, type ReportDeps } from '../gather.js';
 
 /**
  * Finds a shard that is ahead of the metadata or cannot be reached, or returns null.
@@ -16,22 +16,22 @@ import { type GatherParts, gatherReports } from '../gather.js';
  * Such a shard may have added a replica on the lost disk without reporting it. If the node rejoined
  * now, it would be addressed as that replica without having its log or vote.
  */
-export async function untoldShard(
-  parts: ConfirmedParts & GatherParts,
+export async function findUnreportedShard(
+  deps: MetadataReadDeps & ReportDeps,
   { shards }: ClusterMetadata,
   timeoutMs: number,
 ): Promise<GroupId | null> {
-  const deadline = (parts.clock.monotonic() + timeoutMs) as MonoMs;
-  const knowing = await Promise.all(
-    shards.map((shard) => whoKnows(parts, groupId(shard.id), deadline)),
+  const deadline = (deps.clock.monotonic() + timeoutMs) as MonoMs;
+  const upToDateNodes = await Promise.all(
+    shards.map((shard) => findUpToDateNode(deps, groupId(shard.id), deadline)),
   );
   // Reports collected after the barrier reads include everything acknowledged before them.
-  const reports = await gatherReports(parts, timeoutMs);
-  const untold = shards.find((shard, i) => {
-    const node = knowing[i] ?? null;
+  const reports = await collectReports(deps, timeoutMs);
+  const unreported = shards.find((shard, i) => {
+    const node = upToDateNodes[i] ?? null;
     const groups = node === null ? [] : (reports.get(node)?.groups ?? []);
-    const now = groups.find(({ group }) => group === shard.id);
-    return now === undefined || !hasEpochsAtLeast(shard, now);
+    const report = groups.find(({ group }) => group === shard.id);
+    return report === undefined || !hasEpochsAtLeast(shard, report);
   });
-  return untold === undefined ? null : groupId(untold.id);
+  return unreported === undefined ? null : groupId(unreported.id);
 }

@@ -4,7 +4,7 @@ import type { ClusterMetadata, NodeInfo } from '../../../cluster/metadata/cluste
 import { type ErrorCode, isErrorCode } from '../../../common/errors.js';
 import type { ImmutableOptions } from '../../../config/options.js';
 
-export type JoinQuestion =
+export type JoinRequest =
   /** Requests the cluster's ID and name. */
   | { readonly ask: 'cluster' }
   /** Requests membership. An existing member gets its ID again, with the current metadata. */
@@ -15,7 +15,7 @@ export type JoinQuestion =
       /** Null allocates the next free node ID. */
       readonly id: number | null;
       /** Immutable options that were set explicitly. They must match the cluster's. */
-      readonly hard: ImmutableOptions;
+      readonly immutableOptions: ImmutableOptions;
       /** The data directory is empty, so the node needs to learn its former replica IDs. */
       readonly fresh: boolean;
       readonly node: Pick<NodeInfo, 'labels' | 'release' | 'versions'> & {
@@ -23,57 +23,70 @@ export type JoinQuestion =
       };
     };
 
-export interface ClusterName {
+export interface ClusterIdentity {
   readonly clusterId: string;
   readonly clusterName: string;
 }
 
 /** Everything that a new member needs to start. */
-export interface Membership extends ClusterName {
+export interface Membership extends ClusterIdentity {
   readonly node: number;
   /** Options that are identical on all nodes and never change. */
-  readonly hard: ImmutableOptions;
+  readonly immutableOptions: ImmutableOptions;
   readonly metadata: ClusterMetadata;
   /** The highest metadata group replica ID that the node could have had on an earlier disk. */
   readonly former: number;
 }
 
-export type JoinAnswer =
-  | { readonly kind: 'cluster'; readonly cluster: ClusterName }
+export type JoinResponse =
+  | { readonly kind: 'cluster'; readonly cluster: ClusterIdentity }
   | { readonly kind: 'member'; readonly member: Membership }
   | { readonly kind: 'refused'; readonly code: ErrorCode; readonly message: string };
 
-const MAX_TEXT = 256;
+const MAX_TEXT_LENGTH = 256;
 
 const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 const isText = (value: unknown): value is string =>
-  typeof value === 'string' && value !== '' && value.length <= MAX_TEXT;
-const isCount = (value: unknown): value is number =>
+  typeof value === 'string' && value !== '' && value.length <= MAX_TEXT_LENGTH;
+const isPositiveInteger = (value: unknown): value is number =>
   Number.isSafeInteger(value) && (value as number) > 0;
 
 /** Returns null if the request is malformed. */
-export function parseQuestion(value: unknown): JoinQuestion | null {
+export function parseJoinRequest(value: unknown): JoinRequest | null {
   if (!isRecord(value)) return null;
   if (value.ask === 'cluster') return { ask: 'cluster' };
-  const { ask, clusterId, id, hard, fresh, node } = value;
-  if (ask !== 'join' || !isRecord(hard) || !isRecord(node) || !isRecord(node.versions)) return null;
+  const { ask, clusterId, id, hard: immutableOptions, fresh, node } = value;
+  if (ask !== 'join' || !isRecord(immutableOptions) || !isRecord(node) || !isRecord(node.versions))
+    return null;
   if (clusterId !== null && !isText(clusterId)) return null;
-  if (id !== null && !(isCount(id) && id <= 65_535)) return null;
+  if (id !== null && !(isPositiveInteger(id) && id <= 65_535)) return null;
   const { diskId, release, labels, versions } = node;
   const { min, max } = versions;
-  const wordsFit = isText(diskId) && isText(release) && isRecord(labels);
-  if (!wordsFit || !Object.values(labels).every(isText) || !isCount(min) || !isCount(max)) {
+  const hasValidFields = isText(diskId) && isText(release) && isRecord(labels);
+  if (
+    !hasValidFields ||
+    !Object.values(labels).every(isText) ||
+    !isPositiveInteger(min) ||
+    !isPositiveInteger(max)
+  ) {
     return null;
   }
-  const facts = { diskId, release, labels: labels as Record<string, string> };
-  const whole = { ...facts, versions: { min, max } };
+  const fields = { diskId, release, labels: labels as Record<string, string> };
+  const nodeInfo = { ...fields, versions: { min, max } };
   const isFresh = fresh === true;
-  return { ask, clusterId, id, hard: hard as ImmutableOptions, fresh: isFresh, node: whole };
+  return {
+    ask,
+    clusterId,
+    id,
+    immutableOptions: immutableOptions as ImmutableOptions,
+    fresh: isFresh,
+    node: nodeInfo,
+  };
 }
 
 /** Returns null if the response is malformed. The metadata is only checked superficially. */
-export function parseAnswer(value: unknown): JoinAnswer | null {
+export function parseJoinResponse(value: unknown): JoinResponse | null {
   if (!isRecord(value)) return null;
   if (value.kind === 'refused') {
     const { code, message } = value;
@@ -84,15 +97,15 @@ export function parseAnswer(value: unknown): JoinAnswer | null {
   if (!isRecord(body) || !isText(body.clusterId) || typeof body.clusterName !== 'string') {
     return null;
   }
-  const { clusterId, clusterName, node, hard, metadata, former } = body;
+  const { clusterId, clusterName, node, hard: immutableOptions, metadata, former } = body;
   if (value.kind === 'cluster') return { kind: 'cluster', cluster: { clusterId, clusterName } };
-  if (!isCount(node) || !isRecord(hard) || !isRecord(metadata)) return null;
+  if (!isPositiveInteger(node) || !isRecord(immutableOptions) || !isRecord(metadata)) return null;
   if (!Array.isArray(metadata.nodes) || !Array.isArray(metadata.shards)) return null;
   if (!Number.isSafeInteger(former)) return null;
-  const known = {
-    hard: hard as ImmutableOptions,
+  const fields = {
+    hard: immutableOptions as ImmutableOptions,
     metadata: metadata as unknown as ClusterMetadata,
     former: former as number,
   };
-  return { kind: 'member', member: { clusterId, clusterName, node, ...known } };
+  return { kind: 'member', member: { clusterId, clusterName, node, ...fields } };
 }

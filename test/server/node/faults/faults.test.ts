@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type DiskFault, NO_FAULTS } from '../../../../src/config/launcher-ipc.js';
 import { systemEnvironment } from '../../../../src/server/node/environment.js';
-import { FaultBoard } from '../../../../src/server/node/faults/board.js';
+import { FaultInjector } from '../../../../src/server/node/faults/board.js';
 import { shiftedClock } from '../../../../src/server/node/faults/clock.js';
 import { faultyEnvironment } from '../../../../src/server/node/faults/environment.js';
 import { faultyLogFs } from '../../../../src/server/node/faults/log-fs.js';
@@ -18,10 +18,10 @@ import { nodeLogFs } from '../../../../src/storage/wal/fs.js';
 import { manualClock } from '../../../support/manual-clock.js';
 
 let dir: string;
-let board: FaultBoard;
+let board: FaultInjector;
 beforeEach(async () => {
   dir = await mkdtemp(join(tmpdir(), 'rkv-faults-'));
-  board = new FaultBoard();
+  board = new FaultInjector();
 });
 afterEach(() => rm(dir, { recursive: true, force: true }));
 
@@ -132,7 +132,7 @@ describe('serve', () => {
 
   it('takes faults when it is told to, and then only', async () => {
     expect((await asked({}, false)).nodeOptions.faults).toBeUndefined();
-    expect((await asked({}, true)).nodeOptions.faults).toBeInstanceOf(FaultBoard);
+    expect((await asked({}, true)).nodeOptions.faults).toBeInstanceOf(FaultInjector);
   });
 
   it('refuses faults on a door that others can reach', async () => {

@@ -40,7 +40,7 @@ async function start(
   const node = await startNode({
     options,
     bootstrap: null,
-    join: wish && { addresses: [], timeoutMs: 10_000, nodeId: null, hard: {}, ...wish },
+    join: wish && { addresses: [], timeoutMs: 10_000, nodeId: null, immutableOptions: {}, ...wish },
     labels: {},
   });
   running.push(node);
@@ -101,7 +101,7 @@ describe('joining a running cluster', () => {
     await expect(taken).rejects.toMatchObject({ code: 'WRONG_IDENTITY', exitCode: 7 });
     const elsewhere = start('two', { addresses }, { clusterId: 'another' });
     await expect(elsewhere).rejects.toMatchObject({ code: 'WRONG_IDENTITY', exitCode: 7 });
-    const options = start('two', { addresses, hard: { leaseReads: true } });
+    const options = start('two', { addresses, immutableOptions: { leaseReads: true } });
     await expect(options).rejects.toThrow('was born with leaseReads false, not true');
     expect(await readIdentity(join(root, 'two'))).toBeNull();
     expect((await start('two', { addresses })).nodeId).toBe(2);

@@ -4,31 +4,35 @@ import type { Clock } from '../../../../src/common/clock.js';
 import { RkvError } from '../../../../src/common/errors.js';
 import type { MonoMs } from '../../../../src/common/ids.js';
 import { silentLogger } from '../../../../src/common/logging/logger.js';
-import { join, mustBeOfCluster, type Search } from '../../../../src/server/node/join/joining.js';
-import type { JoinAnswer, JoinQuestion } from '../../../../src/server/node/join/words.js';
+import {
+  type JoinContext,
+  join,
+  verifyClusterId,
+} from '../../../../src/server/node/join/joining.js';
+import type { JoinRequest, JoinResponse } from '../../../../src/server/node/join/words.js';
 
-const QUESTION: JoinQuestion = {
+const QUESTION: JoinRequest = {
   ask: 'join',
   clusterId: null,
   id: null,
-  hard: {},
+  immutableOptions: {},
   fresh: true,
   node: { diskId: 'd', labels: {}, release: '1', versions: { min: 1, max: 1 } },
 };
 
-const member = (clusterId: string): JoinAnswer => ({
+const member = (clusterId: string): JoinResponse => ({
   kind: 'member',
   member: {
     clusterId,
     clusterName: 'x',
     node: 4,
-    hard: {},
+    immutableOptions: {},
     metadata: { nodes: [], shards: [] } as never,
     former: 0,
   },
 });
 
-const cluster = (clusterId: string): JoinAnswer => ({
+const cluster = (clusterId: string): JoinResponse => ({
   kind: 'cluster',
   cluster: { clusterId, clusterName: 'x' },
 });
@@ -54,10 +58,10 @@ function search(
   doors: (record: string, knocks: number) => unknown,
 ) {
   const asked: string[] = [];
-  const settings: Search = {
-    strangers: {
-      recordsOf: async (address) => records[address] ?? [],
-      async knock(record) {
+  const settings: JoinContext = {
+    preJoin: {
+      resolve: async (address) => records[address] ?? [],
+      async call(record) {
         asked.push(record);
         const answer = doors(record, asked.length);
         if (answer === undefined) throw new RkvError('UNREACHABLE', `${record} is not there`);
@@ -127,8 +131,8 @@ describe('a name server that does not answer', () => {
       settings.clock.after(timeoutMs, () => undefined);
       return [];
     };
-    const dead = { ...settings, strangers: { ...settings.strangers, recordsOf } };
-    await mustBeOfCluster(dead, 'mine');
+    const dead = { ...settings, strangers: { ...settings.preJoin, recordsOf } };
+    await verifyClusterId(dead, 'mine');
     expect(waits).toEqual([1_000]);
     await expect(join(dead, QUESTION)).rejects.toMatchObject({ code: 'NOT_READY' });
     expect(settings.clock.monotonic()).toBeLessThanOrEqual(1_000 + 10_000);
@@ -142,7 +146,7 @@ describe('a directory that belongs to a cluster', () => {
     ['those who answer are of another one', [undefined, cluster('other')], false],
   ])('when %s', async (_, answers, passes) => {
     const { settings } = search({ 'a:1': ['a:1'], 'b:1': ['b:1'] }, (_, n) => answers[n - 1]);
-    const check = mustBeOfCluster(settings, 'mine');
+    const check = verifyClusterId(settings, 'mine');
     if (passes) await check;
     else await expect(check).rejects.toMatchObject({ code: 'WRONG_IDENTITY', exitCode: 7 });
   });

@@ -1,14 +1,14 @@
 /** What comes in at the peer door from strangers is checked before anything is made of it. */
 import { describe, expect, it } from 'vitest';
-import { parseAnswer, parseQuestion } from '../../../../src/server/node/join/words.js';
+import { parseJoinRequest, parseJoinResponse } from '../../../../src/server/node/join/words.js';
 
 const node = { diskId: 'd', release: '1', labels: { zone: 'a' }, versions: { min: 1, max: 2 } };
 const question = { ask: 'join', clusterId: null, id: 4, hard: { shards: 4 }, fresh: true, node };
 
 describe('questions', () => {
   it('are taken as they were sent, without what does not belong there', () => {
-    expect(parseQuestion({ ...question, more: 1 })).toEqual(question);
-    expect(parseQuestion({ ask: 'cluster', id: 'x' })).toEqual({ ask: 'cluster' });
+    expect(parseJoinRequest({ ...question, more: 1 })).toEqual(question);
+    expect(parseJoinRequest({ ask: 'cluster', id: 'x' })).toEqual({ ask: 'cluster' });
   });
 
   it.each([
@@ -29,7 +29,7 @@ describe('questions', () => {
     { ...question, node: { ...node, labels: { zone: 1 } } },
     { ...question, node: { ...node, versions: { min: 1 } } },
   ])('%j is none', (value) => {
-    expect(parseQuestion(value)).toBeNull();
+    expect(parseJoinRequest(value)).toBeNull();
   });
 });
 
@@ -48,7 +48,7 @@ describe('answers', () => {
     const refused = { kind: 'refused', code: 'CONFLICT', message: 'no' };
     const cluster = { kind: 'cluster', cluster: { clusterId: 'c', clusterName: 'x' } };
     for (const answer of [refused, cluster, { kind: 'member', member }]) {
-      expect(parseAnswer(answer)).toEqual(answer);
+      expect(parseJoinResponse(answer)).toEqual(answer);
     }
   });
 
@@ -62,6 +62,6 @@ describe('answers', () => {
     { kind: 'member', member: { ...member, hard: null } },
     { kind: 'member', member: { ...member, former: '3' } },
   ])('%j is none', (value) => {
-    expect(parseAnswer(value)).toBeNull();
+    expect(parseJoinResponse(value)).toBeNull();
   });
 });
