@@ -126,7 +126,7 @@ export const REGRESSIONS = [
     name: 'a new disk is let in before every shard has told where it lives',
     edits: [
       {
-        file: 'src/server/node/join/admission.ts',
+        file: 'src/cluster/membership/join-handler.ts',
         find: 'const untold = id === null ? null : await untoldOf(parts, id);',
         replace: 'const untold = null;',
       },

@@ -3,6 +3,11 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { openDataDir } from '../../src/cluster/membership/data-dir.js';
+import {
+  createInitialGroups,
+  initialMetadata,
+} from '../../src/cluster/membership/initial-groups.js';
 import { encodeMetaCommand } from '../../src/cluster/metadata/codec.js';
 import type { MetaCommand } from '../../src/cluster/metadata/commands.js';
 import { MetadataState } from '../../src/cluster/metadata/metadata-state.js';
@@ -10,8 +15,6 @@ import { type EpochMs, META_GROUP, nodeId, replicaId } from '../../src/common/id
 import { initialGroups } from '../../src/common/shard/bootstrap.js';
 import { defaultOptions, immutableOptions } from '../../src/config/options.js';
 import type { EntryPayload } from '../../src/rpc/codec/entry/types.js';
-import { createInitialGroups, initialMetadata } from '../../src/server/node/first-groups.js';
-import { openDataDir } from '../../src/server/node/identity.js';
 import { applyPlan } from '../../src/tools/recover/apply-plan.js';
 import { withStorage } from '../../src/tools/recover/data-dir.js';
 import { toWalRecords } from '../../src/tools/recover/force.js';

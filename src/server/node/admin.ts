@@ -1,9 +1,16 @@
 /** Implements the admin API: status, topology, leader transfers, jobs and health probes. */
 import { randomBytes } from 'node:crypto';
+import type { Balancer } from '../../cluster/balancer/balancer.js';
+import { JobService } from '../../cluster/jobs/job-service.js';
+import { removeNode } from '../../cluster/membership/remove-node.js';
 import type { ClusterMetadata, ShardMember } from '../../cluster/metadata/cluster-metadata.js';
 import { findShard } from '../../cluster/metadata/cluster-metadata.js';
+import type { MetaClient } from '../../cluster/metadata/meta-client.js';
 import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
+import type { PeerClient } from '../../cluster/peers/peer-rpc.js';
 import type { Router } from '../../cluster/router/types.js';
+import { collectReports } from '../../cluster/status/collect-reports.js';
+import { clusterStatus, type NodeReport } from '../../cluster/status/reports.js';
 import { must } from '../../common/assert.js';
 import { type Clock, sleep } from '../../common/clock.js';
 import { commandCode } from '../../common/commands/table.js';
@@ -18,13 +25,6 @@ import type { Topology } from '../../common/status.js';
 import type { Options } from '../../config/options.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { Admin } from '../ports.js';
-import type { Balancer } from './balancer.js';
-import { removeNode } from './departure.js';
-import { collectReports } from './gather.js';
-import { JobService } from './jobs.js';
-import type { MetaClient } from './meta-client.js';
-import type { PeerClient } from './peer-calls.js';
-import { clusterStatus, type NodeReport } from './reports.js';
 
 export interface AdminDeps {
   readonly node: NodeId;

@@ -8,11 +8,11 @@
  * because a node that disconnects may return with a different disk.
  */
 
+import { createInitialGroups } from '../../cluster/membership/initial-groups.js';
 import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import type { NodeId } from '../../common/ids.js';
 import type { GroupPlan } from '../../common/shard/bootstrap.js';
-import type { NodeContext } from './assembly.js';
-import { createInitialGroups } from './first-groups.js';
+import type { NodeContext } from './context.js';
 import type { PeerLink } from './peer-link.js';
 import type { Storage } from './storage.js';
 

@@ -4,6 +4,12 @@
  */
 import { randomBytes, randomInt } from 'node:crypto';
 import { join } from 'node:path';
+import {
+  type DataDir,
+  type DataDirOptions,
+  openDataDir,
+} from '../../cluster/membership/data-dir.js';
+import type { PreJoinTransport } from '../../cluster/membership/join-client.js';
 import { type Clock, systemClock } from '../../common/clock.js';
 import type { GroupId } from '../../common/ids.js';
 import type { Options } from '../../config/options.js';
@@ -23,9 +29,7 @@ import { startGrpcDoor } from '../grpc/door.js';
 import type { GrpcDoor, GrpcDoorOptions } from '../grpc/types.js';
 import { startRespDoor } from '../resp/door.js';
 import type { RespDoor, RespDoorOptions } from '../resp/types.js';
-import { type DataDir, type DataDirOptions, openDataDir } from './identity.js';
-import { checkPortsAvailable } from './join/doors.js';
-import type { PreJoinTransport } from './join/joining.js';
+import { checkPortsAvailable } from './listen-ports.js';
 
 /** Hooks that let the simulator observe or wrap a node's components. */
 export interface NodeObserver {

@@ -2,12 +2,12 @@
  * Opens a node's on-disk state before it connects to peers: the WAL, store and cluster metadata.
  */
 
+import { initialMetadata } from '../../cluster/membership/initial-groups.js';
 import { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import { META_GROUP } from '../../common/ids.js';
 import { type GroupPlan, initialGroups } from '../../common/shard/bootstrap.js';
-import type { NodeContext } from './assembly.js';
-import { initialMetadata } from './first-groups.js';
-import { monitorNodeDiskSpace, type NodeDiskSpace } from './space.js';
+import type { NodeContext } from './context.js';
+import { monitorNodeDiskSpace, type NodeDiskSpace } from './disk-space.js';
 import { openStorage, type Storage } from './storage.js';
 
 export interface LocalState {

@@ -3,8 +3,19 @@
  * Components are opened in dependency order and closed in reverse.
  */
 
+import { Balancer } from '../../cluster/balancer/balancer.js';
+import type { Identity } from '../../cluster/membership/identity-file.js';
+import { bootstrapClusterId } from '../../cluster/membership/initial-groups.js';
+import { handleJoinRequest } from '../../cluster/membership/join-handler.js';
+import { MetaClient } from '../../cluster/metadata/meta-client.js';
+import { startMetadataPoller } from '../../cluster/metadata/metadata-poller.js';
 import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
+import { PeerClient, serveCall } from '../../cluster/peers/peer-rpc.js';
+import { peerServices } from '../../cluster/peers/peer-services.js';
+import { Forwarder } from '../../cluster/router/forwarder.js';
 import { createRouter } from '../../cluster/router/router.js';
+import { createRouting } from '../../cluster/router/routing-table.js';
+import { GroupReporter, type NodeReport } from '../../cluster/status/reports.js';
 import { sleep } from '../../common/clock.js';
 import type { GroupId, ReplicaId } from '../../common/ids.js';
 import { groupId, META_GROUP, nodeId } from '../../common/ids.js';
@@ -18,31 +29,19 @@ import type { Transport } from '../../rpc/transport/transport.js';
 import { createGate } from '../gate.js';
 import type { RespDoor } from '../resp/types.js';
 import { createAdmin } from './admin.js';
-import type { NodeContext } from './assembly.js';
-import { Balancer } from './balancer.js';
 import { bootstrapCluster } from './bootstrap.js';
-import { startMetadataPoller } from './catalogue-feed.js';
-import { bootstrapClusterId } from './cluster-id.js';
+import type { NodeContext } from './context.js';
 import { type Environment, type NodeObserver, systemEnvironment } from './environment.js';
-import { toNodeError } from './errors.js';
-import { FailureSignal } from './failure.js';
+import { FailureSignal, toNodeError } from './errors.js';
 import { faultyEnvironment } from './faults/environment.js';
-import { Forwarder } from './forwards.js';
-import type { Identity } from './identity-file.js';
-import { handleJoinRequest } from './join/admission.js';
-import { Joiner } from './join/entrance.js';
+import { Joiner } from './joiner.js';
 import { grpcServerLimits, raftStoreLimits } from './limits.js';
 import { type LocalState, openLocalState } from './local-state.js';
-import { MetaClient } from './meta-client.js';
-import { PeerClient, serveCall } from './peer-calls.js';
 import { openPeerLink, type PeerLink } from './peer-link.js';
-import { type NodeRespDeps, startNodeRespServer } from './redis-door.js';
 import { Registration } from './registration.js';
 import { RELEASE } from './release.js';
-import { GroupReporter, type NodeReport } from './reports.js';
-import { createRouting } from './routing.js';
+import { type NodeRespDeps, startNodeRespServer } from './resp-server.js';
 import { startScrubber } from './scrubber.js';
-import { peerServices } from './services.js';
 import type { Storage } from './storage.js';
 import type { NodeOptions, RunningNode } from './types.js';
 

@@ -4,16 +4,20 @@
  * raises the cluster version.
  */
 
+import { SUPPORTED_VERSIONS } from '../../cluster/membership/versions.js';
 import { findNode, type NodeInfo } from '../../cluster/metadata/cluster-metadata.js';
 import { commonVersion, isRegistered, nextVersion } from '../../cluster/metadata/nodes.js';
+import {
+  REPORT_TIMEOUT_MS,
+  ShardReporter,
+  type ShardReporterDeps,
+} from '../../cluster/metadata/shard-reporter.js';
 import type { Timer } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import { META_GROUP, nodeId } from '../../common/ids.js';
 import { type Addresses, NO_ADDRESSES } from '../../common/status.js';
-import { MetadataWatcher, type MetadataWatcherDeps } from './catalogue-follower.js';
+import { MetadataWatcher, type MetadataWatcherDeps } from './metadata-watcher.js';
 import { RELEASE } from './release.js';
-import { REPORT_TIMEOUT_MS, ShardReporter, type ShardReporterDeps } from './shard-reports.js';
-import { SUPPORTED_VERSIONS } from './versions.js';
 
 const INTERVAL_MS = 1_000;
 /** Longer than a restart takes. Unreachable nodes get no new replicas. */

@@ -1,5 +1,6 @@
 /** Implements `rkv serve`: resolves options from flags, environment and file, then runs a node. */
 
+import { type Identity, readIdentity } from '../../cluster/membership/data-dir.js';
 import { RkvError } from '../../common/errors.js';
 import { type NodeId, nodeId } from '../../common/ids.js';
 import { createLog, type Logger } from '../../common/logging/logger.js';
@@ -16,11 +17,10 @@ import type { OptionValue } from '../../config/option-spec.js';
 import { immutableOptions, inheritStoredOptions, type Options } from '../../config/options.js';
 import type { OptionName } from '../../config/specs/index.js';
 import { requireLoopback, validateConstraints } from '../../config/validate.js';
-import { FaultInjector } from './faults/board.js';
-import { handleLauncherRequests } from './faults/orders.js';
-import { type Identity, readIdentity } from './identity.js';
+import { FaultInjector } from './faults/fault-injector.js';
+import { handleLauncherRequests } from './faults/launcher-requests.js';
+import { startWhenPortsFree } from './listen-ports.js';
 import { capConnectionsToFileLimit } from './open-files.js';
-import { startWhenPortsFree } from './port-wait.js';
 import { runNodeProcess } from './process.js';
 import type { JoinOptions, NodeOptions } from './types.js';
 

@@ -5,17 +5,17 @@
  * skipped.
  */
 import { join } from 'node:path';
+import { encodeIdentity } from '../../cluster/membership/identity-file.js';
+import { createInitialGroups } from '../../cluster/membership/initial-groups.js';
 import type { ClusterMetadata, ShardReport } from '../../cluster/metadata/cluster-metadata.js';
 import { encodeMetaCommand } from '../../cluster/metadata/codec.js';
+import { toShardReport } from '../../cluster/metadata/shard-reporter.js';
 import { replaceFile } from '../../common/atomic-file.js';
 import { RkvError } from '../../common/errors.js';
 import { epoch, type GroupId, META_GROUP, nodeId, replicaId } from '../../common/ids.js';
 import type { GroupPlan } from '../../common/shard/bootstrap.js';
 import { NOT_MERGING } from '../../common/shard/descriptor.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
-import { createInitialGroups } from '../../server/node/first-groups.js';
-import { encodeIdentity } from '../../server/node/identity-file.js';
-import { toShardReport } from '../../server/node/shard-facts.js';
 import type { LogRecord } from '../../storage/wal/log.js';
 import {
   type Assessment,

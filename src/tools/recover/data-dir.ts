@@ -1,14 +1,14 @@
 /** Opens the WAL and store of a stopped node, as node startup does. */
 import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { type Identity, readIdentity } from '../../cluster/membership/data-dir.js';
+import { decodePeerBoots, type PeerBoot } from '../../cluster/membership/identity-file.js';
 import { RkvError } from '../../common/errors.js';
 import { acquireLock } from '../../common/lockfile.js';
 import { silentLogger } from '../../common/logging/logger.js';
 import { defaultOptions, inheritStoredOptions, type Options } from '../../config/options.js';
 import { systemEnvironment } from '../../server/node/environment.js';
 import { toNodeError } from '../../server/node/errors.js';
-import { type Identity, readIdentity } from '../../server/node/identity.js';
-import { decodePeerBoots, type PeerBoot } from '../../server/node/identity-file.js';
 import { openStorage, type Storage } from '../../server/node/storage.js';
 
 /** Node options for recovery: listeners are disabled or bound to ephemeral loopback ports. */

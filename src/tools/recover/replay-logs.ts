@@ -4,6 +4,7 @@
  * quorum remains to decide.
  */
 
+import type { Identity } from '../../cluster/membership/data-dir.js';
 import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
 import { sleep } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
@@ -16,7 +17,6 @@ import {
   type NodeObserver,
   systemEnvironment,
 } from '../../server/node/environment.js';
-import type { Identity } from '../../server/node/identity.js';
 import { startNode } from '../../server/node/node.js';
 import type { Log, RestoredGroup } from '../../storage/wal/log.js';
 import { offlineOptions } from './data-dir.js';

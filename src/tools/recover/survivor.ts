@@ -1,9 +1,9 @@
 /** Reads the replicas and their log positions from a surviving data directory. */
 
+import type { Identity, PeerBoot } from '../../cluster/membership/identity-file.js';
 import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
 import { logIndex, META_GROUP } from '../../common/ids.js';
 import type { BucketRange, Descriptor } from '../../common/shard/descriptor.js';
-import type { Identity, PeerBoot } from '../../server/node/identity-file.js';
 import type { RestoredGroup } from '../../storage/wal/log.js';
 import { readPeerBoots, withStorage } from './data-dir.js';
 import { replayMetadata } from './replay-metadata.js';

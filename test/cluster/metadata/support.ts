@@ -1,5 +1,7 @@
 /** A young cluster's catalogue, and commands applied to it. */
 import { expect } from 'vitest';
+import { initialMetadata } from '../../../src/cluster/membership/initial-groups.js';
+import { SUPPORTED_VERSIONS } from '../../../src/cluster/membership/versions.js';
 import type {
   ClusterMetadata,
   NodeInfo,
@@ -9,8 +11,6 @@ import { findShard } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { applyMetaCommand, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { nodeId } from '../../../src/common/ids.js';
 import { initialGroups } from '../../../src/common/shard/bootstrap.js';
-import { initialMetadata } from '../../../src/server/node/first-groups.js';
-import { SUPPORTED_VERSIONS } from '../../../src/server/node/versions.js';
 
 export function newMetadata(nodes = 3, shards = 4, factor = 3): ClusterMetadata {
   const ids = Array.from({ length: nodes }, (_, i) => nodeId(i + 1));

@@ -1,8 +1,8 @@
 /** When a node may be taken out of the cluster for good. */
 import { describe, expect, it } from 'vitest';
+import { type RemoveNodeDeps, removeNode } from '../../../src/cluster/membership/remove-node.js';
+import type { PeerClient } from '../../../src/cluster/peers/peer-rpc.js';
 import { META_GROUP, type MonoMs } from '../../../src/common/ids.js';
-import { type RemoveNodeDeps, removeNode } from '../../../src/server/node/departure.js';
-import type { PeerClient } from '../../../src/server/node/peer-calls.js';
 
 type Duty = 'serving' | 'draining';
 

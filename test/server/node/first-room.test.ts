@@ -2,7 +2,10 @@ import { mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { retryWithReserve, writeStartupReserve } from '../../../src/server/node/first-room.js';
+import {
+  retryWithReserve,
+  writeStartupReserve,
+} from '../../../src/cluster/membership/startup-reserve.js';
 
 let dir = '';
 beforeEach(async () => {

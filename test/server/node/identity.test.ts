@@ -15,16 +15,19 @@ import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { nodeId } from '../../../src/common/ids.js';
-import { identifyProcess } from '../../../src/common/lockfile.js';
-import { silentLogger } from '../../../src/common/logging/logger.js';
-import { defaultOptions, immutableOptions } from '../../../src/config/options.js';
 import {
   type DataDirOptions,
   openDataDir,
   readIdentity,
-} from '../../../src/server/node/identity.js';
-import { MIN_CLUSTER_VERSION, SUPPORTED_VERSIONS } from '../../../src/server/node/versions.js';
+} from '../../../src/cluster/membership/data-dir.js';
+import {
+  MIN_CLUSTER_VERSION,
+  SUPPORTED_VERSIONS,
+} from '../../../src/cluster/membership/versions.js';
+import { nodeId } from '../../../src/common/ids.js';
+import { identifyProcess } from '../../../src/common/lockfile.js';
+import { silentLogger } from '../../../src/common/logging/logger.js';
+import { defaultOptions, immutableOptions } from '../../../src/config/options.js';
 
 let root: string;
 let dir: string;

@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest';
 import type { JobPlan, JobRecord } from '../../../src/cluster/jobs/job.js';
-import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
-import type { MonoMs, NodeId } from '../../../src/common/ids.js';
 import {
   describeBlocker,
   EtaEstimator,
   jobCopyProgress,
   jobStatus,
   queuedBytes,
-} from '../../../src/server/node/job-status.js';
-import type { GroupReport, NodeReport } from '../../../src/server/node/reports.js';
+} from '../../../src/cluster/jobs/job-status.js';
+import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
+import type { GroupReport, NodeReport } from '../../../src/cluster/status/reports.js';
+import type { MonoMs, NodeId } from '../../../src/common/ids.js';
 import { newMetadata, nodeFacts, taken } from '../../cluster/metadata/support.js';
 
 const { id: _, ...newcomer } = nodeFacts(0, 'disk-new');

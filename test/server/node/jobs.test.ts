@@ -1,10 +1,10 @@
 /** Who asks for a job hears of all that was acknowledged, however far behind the asked node is. */
 import { describe, expect, it } from 'vitest';
+import { JobService, type JobServiceDeps } from '../../../src/cluster/jobs/job-service.js';
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { MetadataState } from '../../../src/cluster/metadata/metadata-state.js';
 import { META_GROUP, type MonoMs } from '../../../src/common/ids.js';
 import type { PendingRead } from '../../../src/raftstore/replica/types.js';
-import { JobService, type JobServiceDeps } from '../../../src/server/node/jobs.js';
 import { newMetadata, taken } from '../../cluster/metadata/support.js';
 
 const before = newMetadata();

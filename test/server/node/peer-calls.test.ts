@@ -1,4 +1,10 @@
 import { describe, expect, it } from 'vitest';
+import {
+  METHOD,
+  PeerClient,
+  type PeerServices,
+  serveCall,
+} from '../../../src/cluster/peers/peer-rpc.js';
 import type { Clock } from '../../../src/common/clock.js';
 import { commandCode } from '../../../src/common/commands/table.js';
 import type { ForwardRequest, RouteResult } from '../../../src/common/forward.js';
@@ -12,12 +18,6 @@ import {
   encodeForwardResponse,
 } from '../../../src/rpc/codec/forward-codec.js';
 import type { CallFailure, Transport } from '../../../src/rpc/transport/transport.js';
-import {
-  METHOD,
-  PeerClient,
-  type PeerServices,
-  serveCall,
-} from '../../../src/server/node/peer-calls.js';
 
 const command = { code: commandCode('get'), database: 0, args: [Buffer.from('k')] };
 const stamp = { session: 's'.repeat(16), sequence: 1, mark: 1, firstAttempt: 1 as EpochMs };

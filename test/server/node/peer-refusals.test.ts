@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { PeerRejections } from '../../../src/cluster/membership/peer-rejections.js';
 import { nodeId } from '../../../src/common/ids.js';
-import { PeerRejections } from '../../../src/server/node/peer-refusals.js';
 
 const refusals = (bootstrapped = true, nodes = 3) =>
   new PeerRejections({ nodeCount: () => nodes, bootstrapped: () => bootstrapped });

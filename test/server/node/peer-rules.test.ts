@@ -1,4 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import type { DataDir } from '../../../src/cluster/membership/data-dir.js';
+import type { PeerBoot } from '../../../src/cluster/membership/identity-file.js';
+import { PeerValidator } from '../../../src/cluster/membership/peer-validator.js';
 import type {
   ClusterMetadata,
   NodeLifecycle,
@@ -6,9 +9,6 @@ import type {
 import { MetadataState } from '../../../src/cluster/metadata/metadata-state.js';
 import { type LogIndex, logIndex, nodeId } from '../../../src/common/ids.js';
 import type { PeerHello } from '../../../src/rpc/transport/types.js';
-import type { DataDir } from '../../../src/server/node/identity.js';
-import type { PeerBoot } from '../../../src/server/node/identity-file.js';
-import { PeerValidator } from '../../../src/server/node/peer-rules.js';
 
 function rules(
   boots = new Map<number, PeerBoot>(),

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { RkvError } from '../../../src/common/errors.js';
 import { silentLogger } from '../../../src/common/logging/logger.js';
 import { defaultOptions } from '../../../src/config/options.js';
-import { startWhenPortsFree } from '../../../src/server/node/port-wait.js';
+import { startWhenPortsFree } from '../../../src/server/node/listen-ports.js';
 
 let other: Server;
 let port: number;

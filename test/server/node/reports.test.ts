@@ -1,8 +1,8 @@
 /** What a node says of its shards, and all of them of the cluster. */
 import { expect, it } from 'vitest';
+import { clusterStatus, GroupReporter } from '../../../src/cluster/status/reports.js';
 import type { Clock } from '../../../src/common/clock.js';
 import type { RaftStore } from '../../../src/raftstore/raft-store.js';
-import { clusterStatus, GroupReporter } from '../../../src/server/node/reports.js';
 import { newMetadata } from '../../cluster/metadata/support.js';
 
 /** A replica of shard 4 that has served so many reads. */

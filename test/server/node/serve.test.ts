@@ -3,11 +3,11 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { openDataDir } from '../../../src/cluster/membership/data-dir.js';
+import { bootstrapClusterId } from '../../../src/cluster/membership/initial-groups.js';
 import { nodeId } from '../../../src/common/ids.js';
 import { silentLogger } from '../../../src/common/logging/logger.js';
 import { defaultOptions, immutableOptions } from '../../../src/config/options.js';
-import { bootstrapClusterId } from '../../../src/server/node/cluster-id.js';
-import { openDataDir } from '../../../src/server/node/identity.js';
 import { resolveServe, type ServeRequest } from '../../../src/server/node/serve.js';
 
 let dir: string;

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
+import { toShardReport } from '../../../src/cluster/metadata/shard-reporter.js';
 import { nodeId, replicaId } from '../../../src/common/ids.js';
 import type { Member } from '../../../src/common/shard/descriptor.js';
-import { toShardReport } from '../../../src/server/node/shard-facts.js';
 import { descriptorWith } from '../../support/descriptor.js';
 
 it('in the midst of a joint change a shard has as many voters as behind it', () => {

@@ -1,8 +1,13 @@
 /** The identity of a simulated data directory; it outlives the processes that open it. */
+
+import type {
+  DataDir,
+  DataDirOptions,
+  Identity,
+} from '../../../src/cluster/membership/data-dir.js';
+import type { PeerBoot } from '../../../src/cluster/membership/identity-file.js';
+import { MIN_CLUSTER_VERSION } from '../../../src/cluster/membership/versions.js';
 import type { NodeId } from '../../../src/common/ids.js';
-import type { DataDir, DataDirOptions, Identity } from '../../../src/server/node/identity.js';
-import type { PeerBoot } from '../../../src/server/node/identity-file.js';
-import { MIN_CLUSTER_VERSION } from '../../../src/server/node/versions.js';
 import type { Process } from '../world/process.js';
 import type { Disk } from './disk.js';
 

@@ -1,8 +1,8 @@
 /** Questions at the peer doors of simulated nodes by one that is no peer yet (join/joining.ts). */
 
+import type { PreJoinTransport } from '../../../src/cluster/membership/join-client.js';
 import { RkvError } from '../../../src/common/errors.js';
 import { type NodeId, nodeId } from '../../../src/common/ids.js';
-import type { PreJoinTransport } from '../../../src/server/node/join/joining.js';
 import type { Process } from '../world/process.js';
 import type { Network } from './network.js';
 

@@ -7,11 +7,13 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type DiskFault, NO_FAULTS } from '../../../../src/config/launcher-ipc.js';
 import { systemEnvironment } from '../../../../src/server/node/environment.js';
-import { FaultInjector } from '../../../../src/server/node/faults/board.js';
-import { shiftedClock } from '../../../../src/server/node/faults/clock.js';
-import { faultyEnvironment } from '../../../../src/server/node/faults/environment.js';
-import { faultyLogFs } from '../../../../src/server/node/faults/log-fs.js';
-import { faultyStore } from '../../../../src/server/node/faults/store.js';
+import {
+  faultyEnvironment,
+  faultyLogFs,
+  faultyStore,
+  shiftedClock,
+} from '../../../../src/server/node/faults/environment.js';
+import { FaultInjector } from '../../../../src/server/node/faults/fault-injector.js';
 import { resolveServe } from '../../../../src/server/node/serve.js';
 import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
 import { nodeLogFs } from '../../../../src/storage/wal/fs.js';

@@ -1,15 +1,18 @@
 /** Whom a new node asks, how often, and what it makes of the answers. */
 import { describe, expect, it } from 'vitest';
-import type { Clock } from '../../../../src/common/clock.js';
-import { RkvError } from '../../../../src/common/errors.js';
-import type { MonoMs } from '../../../../src/common/ids.js';
-import { silentLogger } from '../../../../src/common/logging/logger.js';
 import {
   type JoinContext,
   join,
   verifyClusterId,
-} from '../../../../src/server/node/join/joining.js';
-import type { JoinRequest, JoinResponse } from '../../../../src/server/node/join/words.js';
+} from '../../../../src/cluster/membership/join-client.js';
+import type {
+  JoinRequest,
+  JoinResponse,
+} from '../../../../src/cluster/membership/join-protocol.js';
+import type { Clock } from '../../../../src/common/clock.js';
+import { RkvError } from '../../../../src/common/errors.js';
+import type { MonoMs } from '../../../../src/common/ids.js';
+import { silentLogger } from '../../../../src/common/logging/logger.js';
 
 const QUESTION: JoinRequest = {
   ask: 'join',

@@ -1,6 +1,9 @@
 /** What comes in at the peer door from strangers is checked before anything is made of it. */
 import { describe, expect, it } from 'vitest';
-import { parseJoinRequest, parseJoinResponse } from '../../../../src/server/node/join/words.js';
+import {
+  parseJoinRequest,
+  parseJoinResponse,
+} from '../../../../src/cluster/membership/join-protocol.js';
 
 const node = { diskId: 'd', release: '1', labels: { zone: 'a' }, versions: { min: 1, max: 2 } };
 const question = { ask: 'join', clusterId: null, id: 4, hard: { shards: 4 }, fresh: true, node };

@@ -1,0 +1,256 @@
+/**
+ * The balancer loop. The metadata leader periodically collects statistics, runs the planner and
+ * starts the next steps: leader transfers, and one replica change at a time as an ordinary job. It
+ * keeps no essential state, so a new leader simply continues.
+ */
+
+import { must } from '../../common/assert.js';
+import type { BalanceStatus, BalanceStep, BalanceVerb } from '../../common/balance.js';
+import { type Clock, sleep, type Timer } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
+import { META_GROUP, type MonoMs, type NodeId, nodeId, shardId } from '../../common/ids.js';
+import type { Logger } from '../../common/logging/logger.js';
+import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
+import type { Options } from '../../config/options.js';
+import { isFinished } from '../jobs/job.js';
+import { findNode, findShard } from '../metadata/cluster-metadata.js';
+import type { MetaCommand } from '../metadata/commands.js';
+import type { MetaClient } from '../metadata/meta-client.js';
+import { currentPlacement, replaceNode } from '../metadata/shard-placement.js';
+import { collectReports, type ReportDeps } from '../status/collect-reports.js';
+import type { NodeReport } from '../status/reports.js';
+import {
+  type BalancePolicy,
+  balancerRequestId,
+  type ClusterView,
+  isAutomaticJob,
+  type NodeView,
+  type ShardStats,
+} from './cluster-view.js';
+import { preferredLeaderNode } from './leaders.js';
+import { mergeCandidates } from './merges.js';
+import { nextLeaderTransfers, nextMerges, nextMoves, planAll, simulateSteps } from './plan.js';
+
+export interface BalancerDeps extends ReportDeps {
+  readonly clock: Clock;
+  readonly metaClient: MetaClient;
+  readonly options: Pick<Options, 'balanceMs' | keyof BalancePolicy>;
+  readonly logger: Logger;
+}
+
+const TIMEOUT_MS = 2_000;
+/** Rounds run this many times more often while there is work. */
+const BUSY_SPEEDUP = 5;
+const MAX_LEADER_CHANGES_PER_ROUND = 8;
+
+export class Balancer {
+  readonly #deps: BalancerDeps;
+  /** Moving average per shard, so that a brief spike moves nothing. */
+  readonly #smoothedLoads = new Map<number, number>();
+  /** When each boundary became a merge candidate, so that a brief lull merges nothing. */
+  readonly #smallSince = new Map<number, MonoMs>();
+  #timer: Timer | null = null;
+  #stopped = false;
+
+  constructor(deps: BalancerDeps) {
+    this.#deps = deps;
+  }
+
+  start(): void {
+    if (this.#deps.options.balanceMs > 0) this.#schedule(false);
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    this.#timer?.cancel();
+  }
+
+  #schedule(busy: boolean): void {
+    if (this.#stopped) return;
+    const { clock, options } = this.#deps;
+    const ms = busy ? options.balanceMs / BUSY_SPEEDUP : options.balanceMs;
+    this.#timer = clock.after(ms, () => void this.#round());
+  }
+
+  async #round(): Promise<void> {
+    const { raftStore, meta, node, logger } = this.#deps;
+    let busy = false;
+    if (raftStore.leaders.get(META_GROUP) !== node || !meta.metadata.balancing) {
+      this.#smoothedLoads.clear();
+      this.#smallSince.clear();
+    } else {
+      try {
+        const view = this.#smoothLoads(await this.#collectView(TIMEOUT_MS));
+        const started = await this.#startSteps({
+          ...view,
+          stableBoundaries: this.#stableBoundaries(view),
+        });
+        busy = started.length > 0 || this.#activeJobs().length > 0;
+      } catch (error) {
+        // For example, the metadata group lost its leader. The next round retries.
+        logger.debug({ error: String(error) }, 'balancer round failed');
+      }
+    }
+    this.#schedule(busy);
+  }
+
+  async handleRequest(verb: BalanceVerb, timeoutMs: number): Promise<BalanceStatus> {
+    if (verb === 'pause' || verb === 'resume') {
+      const on = verb === 'resume';
+      await this.#propose({ op: 'set-balancing', on }, timeoutMs);
+      return { paused: !on, steps: [], jobs: this.#activeJobs(), leaving: [] };
+    }
+    const view = await this.#collectView(timeoutMs / 2);
+    const steps = verb === 'plan' ? await this.#plan(view) : await this.#startSteps(view);
+    const paused = !this.#deps.meta.metadata.balancing;
+    return { paused, steps, jobs: this.#activeJobs(), leaving: this.#pendingTransfers(view) };
+  }
+
+  async #plan(view: ClusterView): Promise<readonly BalanceStep[]> {
+    const plan: BalanceStep[] = [];
+    for (const step of planAll(view)) {
+      plan.push(step);
+      // Yield to client requests.
+      await sleep(this.#deps.clock, 0);
+    }
+    return plan;
+  }
+
+  async #collectView(timeoutMs: number): Promise<ClusterView> {
+    const { meta, options } = this.#deps;
+    const reports = await collectReports(this.#deps, timeoutMs);
+    const { metadata } = meta;
+    return {
+      metadata,
+      nodes: new Map(metadata.nodes.map(({ id }) => [id, this.#nodeView(nodeId(id), reports)])),
+      shards: aggregateShardStats(reports),
+      policy: options,
+      // Operator-requested runs skip the merge delay.
+      stableBoundaries: null,
+    };
+  }
+
+  #nodeView(node: NodeId, reports: ReadonlyMap<NodeId, NodeReport>): NodeView {
+    const report = reports.get(node);
+    if (report !== undefined) return { state: 'up', availableBytes: report.availableBytes };
+    const lost = this.#deps.raftStore.heartbeats.isDead(node);
+    return { state: lost ? 'lost' : 'unreachable', availableBytes: null };
+  }
+
+  #smoothLoads(view: ClusterView): ClusterView {
+    const shards = new Map<number, ShardStats>();
+    for (const [id, stats] of view.shards) {
+      const load = Math.round(((this.#smoothedLoads.get(id) ?? 0) + stats.load) / 2);
+      this.#smoothedLoads.set(id, load);
+      shards.set(id, { ...stats, load });
+    }
+    return { ...view, shards };
+  }
+
+  /** Boundaries that have been merge candidates in every round for `mergeAfterMs`. */
+  #stableBoundaries(view: ClusterView): ReadonlySet<number> {
+    const now = this.#deps.clock.monotonic();
+    const small = new Set(mergeCandidates(view).map(({ boundary }) => boundary));
+    for (const boundary of this.#smallSince.keys()) {
+      if (!small.has(boundary)) this.#smallSince.delete(boundary);
+    }
+    for (const boundary of small) {
+      if (!this.#smallSince.has(boundary)) this.#smallSince.set(boundary, now);
+    }
+    const { mergeAfterMs } = view.policy;
+    const stable = [...this.#smallSince].filter(([, since]) => now - since >= mergeAfterMs);
+    return new Set(stable.map(([boundary]) => boundary));
+  }
+
+  /** Starts the next steps that are not blocked by a running job, and returns them. */
+  async #startSteps(view: ClusterView): Promise<readonly BalanceStep[]> {
+    const started: BalanceStep[] = [];
+    const proposeSteps = async (steps: readonly BalanceStep[]): Promise<void> => {
+      for (const step of steps) {
+        if (await this.#propose(toCommand(view, step), TIMEOUT_MS)) started.push(step);
+      }
+    };
+    if (this.#activeJobs().length === 0) await proposeSteps(nextMoves(view));
+    let current = view;
+    for (let i = 0; i < MAX_LEADER_CHANGES_PER_ROUND; i++) {
+      const steps = nextLeaderTransfers(current);
+      if (steps.length === 0) break;
+      await proposeSteps(steps);
+      current = simulateSteps(current, steps);
+    }
+    if (started.length === 0 && this.#activeJobs().length === 0)
+      await proposeSteps(nextMerges(current));
+    for (const step of started) this.#deps.logger.info({ ...step }, 'balancing');
+    return started;
+  }
+
+  /** Returns whether the command changed the metadata. */
+  async #propose(command: MetaCommand, timeoutMs: number): Promise<boolean> {
+    const reply = await this.#deps.metaClient.propose(command, timeoutMs);
+    if (reply.ok) return reply.changed;
+    // The plan is stale. The next round plans again.
+    if (reply.code === 'CONFLICT' || reply.code === 'NOT_FOUND') return false;
+    throw new RkvError(reply.code, reply.message);
+  }
+
+  #activeJobs(): readonly number[] {
+    const { jobs } = this.#deps.meta.metadata;
+    return jobs.filter((job) => isAutomaticJob(job) && !isFinished(job)).map(({ id }) => id);
+  }
+
+  /** Shards whose leader is about to move to the preferred node. */
+  #pendingTransfers({ metadata, nodes }: ClusterView): readonly number[] {
+    const { leaders } = this.#deps.raftStore;
+    return metadata.shards
+      .filter((shard) => {
+        const preferred = preferredLeaderNode(shard);
+        if (preferred === null || nodes.get(preferred)?.state !== 'up') return false;
+        return (
+          findNode(metadata, preferred) !== undefined &&
+          leaders.get(shardId(shard.id)) !== preferred
+        );
+      })
+      .map(({ id }) => id);
+  }
+}
+
+function toCommand({ metadata }: ClusterView, step: BalanceStep): MetaCommand {
+  const { shard: id } = step;
+  if (step.do === 'lead') {
+    return { op: 'set-preferred-leader', shard: id, preference: { node: step.to, by: 'balancer' } };
+  }
+  const shard = must(findShard(metadata, id), 'shard of a step');
+  const request = balancerRequestId(metadata, shard);
+  if (step.do === 'split') {
+    const args = { shard: id, at: step.at / SLOTS_PER_BUCKET, into: 2 };
+    return { op: 'start-job', request, plan: { kind: 'split', args } };
+  }
+  if (step.do === 'merge') {
+    const args = { target: step.into, source: id };
+    return { op: 'start-job', request, plan: { kind: 'merge', args } };
+  }
+  const placement = currentPlacement(shard);
+  const desired =
+    step.do === 'copy'
+      ? [...placement, { node: step.to, role: 'learner' as const }]
+      : replaceNode(placement, step.from, step.to);
+  return { op: 'start-job', request, plan: { kind: 'rebalance', args: { shard: id, desired } } };
+}
+
+/** Takes size and writes from the leader, and sums reads over all replicas. */
+function aggregateShardStats(
+  reports: ReadonlyMap<NodeId, NodeReport>,
+): ReadonlyMap<number, ShardStats> {
+  const shards = new Map<number, ShardStats>();
+  for (const { groups } of reports.values()) {
+    for (const { group, bytes, loadSplit, isLeader, readsPerSecond, writesPerSecond } of groups) {
+      const known = shards.get(group);
+      shards.set(group, {
+        bytes: isLeader || known === undefined ? bytes : known.bytes,
+        loadSplit: loadSplit ?? known?.loadSplit ?? null,
+        load: (known?.load ?? 0) + readsPerSecond + (isLeader ? writesPerSecond : 0),
+      });
+    }
+  }
+  return shards;
+}

@@ -1,0 +1,220 @@
+/**
+ * The admin API for jobs. It converts slots to buckets, proposes to the metadata group, and watches
+ * the local copy of the metadata, falling back to a linearizable read when that copy lags.
+ */
+
+import { must } from '../../common/assert.js';
+import type { Clock } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
+import { groupId, nodeId } from '../../common/ids.js';
+import type { JobRequest, JobStatus } from '../../common/jobs.js';
+import { SLOTS, SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
+import type { Options } from '../../config/options.js';
+import type { JobsAdmin } from '../../server/ports.js';
+import { type ClusterMetadata, findJob, findNode } from '../metadata/cluster-metadata.js';
+import { applyMetaCommand, type MetaCommand } from '../metadata/commands.js';
+import { readLatestMetadata } from '../metadata/linearizable-read.js';
+import type { MetaClient } from '../metadata/meta-client.js';
+import { collectReports, type ReportDeps } from '../status/collect-reports.js';
+import { isFinished, type JobPlan, type JobRecord } from './job.js';
+import {
+  describeBlocker,
+  EtaEstimator,
+  jobCopyProgress,
+  jobStatus,
+  queuedBytes,
+} from './job-status.js';
+
+export interface JobServiceDeps extends ReportDeps {
+  readonly clock: Clock;
+  readonly metaClient: MetaClient;
+  readonly options: Pick<Options, 'jobBytesPerSecond'>;
+}
+
+/** Progress is reported without the nodes that take longer. */
+const REPORT_TIMEOUT_MS = 500;
+/** Shorter than the usual client timeout, so that the client receives the specific error. */
+const METADATA_READ_TIMEOUT_MS = 4_000;
+
+function bucketAt(slot: number): number {
+  if (slot % SLOTS_PER_BUCKET === 0 && slot <= SLOTS) return slot / SLOTS_PER_BUCKET;
+  const message = `slot ${slot} is not a valid boundary: shards start at multiples of ${SLOTS_PER_BUCKET}`;
+  throw new RkvError('USAGE', message);
+}
+
+function toPlan(request: JobRequest): JobPlan {
+  switch (request.kind) {
+    case 'split': {
+      const { shard, at, into } = request;
+      return { kind: 'split', args: { shard, at: at === null ? null : bucketAt(at), into } };
+    }
+    case 'create': {
+      const [from, to] = request.slots;
+      const first = bucketAt(from);
+      const last = bucketAt(to + 1) - 1;
+      if (last < first) throw new RkvError('USAGE', `slot range ${from}-${to} is empty`);
+      return { kind: 'create', args: { first, last, nodes: request.nodes } };
+    }
+    case 'move': {
+      const { shard, from, to } = request;
+      return { kind: 'move', args: { shard, from, to } };
+    }
+    case 'merge': {
+      const { target, source } = request;
+      return { kind: 'merge', args: { target, source } };
+    }
+    case 'drain':
+    case 'replace':
+      return { kind: request.kind, args: { node: request.node } };
+  }
+}
+
+export class JobService {
+  readonly #deps: JobServiceDeps;
+  readonly #etas = new EtaEstimator();
+
+  constructor(deps: JobServiceDeps) {
+    this.#deps = deps;
+  }
+
+  async start(request: string, jobRequest: JobRequest, timeoutMs: number): Promise<JobStatus> {
+    const plan = toPlan(jobRequest);
+    this.#checkLiveness(plan);
+    const id = await this.#propose({ op: 'start-job', request, plan }, timeoutMs);
+    return this.#awaitStatus(id, timeoutMs, () => true);
+  }
+
+  /** Dry run: applies the command to the latest metadata without proposing it. */
+  async preview(jobRequest: JobRequest): Promise<JobStatus> {
+    const plan = toPlan(jobRequest);
+    this.#checkLiveness(plan);
+    const latest = await readLatestMetadata(this.#deps, METADATA_READ_TIMEOUT_MS);
+    const { metadata, reply } = applyMetaCommand(latest, {
+      op: 'start-job',
+      request: 'preview',
+      plan,
+    });
+    if (!reply.ok) throw new RkvError(reply.code, reply.message);
+    const job = must(findJob(metadata, reply.job ?? 0), 'the previewed job');
+    const noProgress = { done: 0, total: 0 };
+    const details = { etaMs: null, waits: null, maxBytesPerSecond: null };
+    return { ...jobStatus(metadata, job, noProgress, details), state: 'queued' };
+  }
+
+  async cancel(job: number, timeoutMs: number): Promise<JobStatus> {
+    const id = await this.#propose({ op: 'cancel-job', job }, timeoutMs);
+    return this.#awaitStatus(id, timeoutMs, isFinished);
+  }
+
+  async watch(job: number, waitMs: number): Promise<JobStatus> {
+    const { meta } = this.#deps;
+    const known = await this.#metadataForJob(job);
+    const before = findJob(known, job);
+    if (before === undefined) throw new RkvError('NOT_FOUND', `there is no job ${job}`);
+    if (isFinished(before)) return this.#status(before, known);
+    await this.#waitForMetadata(waitMs, (metadata) => {
+      const found = findJob(metadata, job);
+      return found !== undefined && isFinished(found);
+    });
+    const found = findJob(meta.metadata, job);
+    return found === undefined ? this.#status(before, known) : this.#status(found, meta.metadata);
+  }
+
+  async list(): Promise<readonly JobStatus[]> {
+    const metadata = await readLatestMetadata(this.#deps, METADATA_READ_TIMEOUT_MS);
+    return Promise.all(metadata.jobs.map((job) => this.#status(job, metadata)));
+  }
+
+  /**
+   * Returns the local metadata if it has the job. Only a linearizable read can prove its absence.
+   */
+  async #metadataForJob(job: number): Promise<ClusterMetadata> {
+    const { metadata } = this.#deps.meta;
+    if (findJob(metadata, job) !== undefined) return metadata;
+    return readLatestMetadata(this.#deps, METADATA_READ_TIMEOUT_MS);
+  }
+
+  /**
+   * Rejects a move to a node that is down, which would wait forever, and replacing a node that is
+   * up.
+   */
+  #checkLiveness(plan: JobPlan): void {
+    const { meta, raftStore, node } = this.#deps;
+    if (plan.kind === 'replace' && raftStore.heartbeats.isAlive(nodeId(plan.args.node))) {
+      const { node: id } = plan.args;
+      throw new RkvError(
+        'CONFLICT',
+        `node ${id} is up; only a node that has lost its disk can be replaced`,
+        {
+          hint: `stop it first, or move its replicas away: rkv node drain ${id}`,
+        },
+      );
+    }
+    const nodes = plan.kind === 'move' ? [plan.args.to] : [];
+    if (plan.kind === 'create') nodes.push(...(plan.args.nodes ?? []));
+    const downNode = nodes.find(
+      (id) =>
+        id !== node &&
+        findNode(meta.metadata, id) !== undefined &&
+        !raftStore.heartbeats.isAlive(nodeId(id)),
+    );
+    if (downNode === undefined) return;
+    throw new RkvError('CONFLICT', `node ${downNode} is down`, { hint: 'rkv node list' });
+  }
+
+  async #propose(command: MetaCommand, timeoutMs: number): Promise<number> {
+    const reply = await this.#deps.metaClient.propose(command, timeoutMs);
+    if (reply.ok && reply.job !== undefined) return reply.job;
+    if (reply.ok) throw new Error(`the reply to ${command.op} has no job ID`);
+    throw new RkvError(reply.code, reply.message);
+  }
+
+  /** Waits until the local, possibly lagging, copy of the job satisfies the predicate. */
+  async #awaitStatus(
+    id: number,
+    timeoutMs: number,
+    predicate: (job: JobRecord) => boolean,
+  ): Promise<JobStatus> {
+    await this.#waitForMetadata(timeoutMs, (metadata) => {
+      const job = findJob(metadata, id);
+      return job !== undefined && predicate(job);
+    });
+    const { metadata } = this.#deps.meta;
+    const job = findJob(metadata, id);
+    if (job !== undefined) return this.#status(job, metadata);
+    const message = `job ${id} exists, but has not been replicated to this node yet`;
+    throw new RkvError('NOT_READY', message, { hint: `rkv job watch ${id}` });
+  }
+
+  async #status(job: JobRecord, metadata: ClusterMetadata): Promise<JobStatus> {
+    const { clock, raftStore } = this.#deps;
+    const isCopying = job.state === 'running' && job.kind !== 'split';
+    const reports = isCopying ? await collectReports(this.#deps, REPORT_TIMEOUT_MS) : new Map();
+    const copied = jobCopyProgress(metadata, job, reports);
+    const queued = queuedBytes(metadata, job, reports);
+    const etaMs = this.#etas.estimate(job, copied, clock.monotonic(), queued);
+    const blocker = describeBlocker(metadata, job, {
+      node: (id) => raftStore.heartbeats.isAlive(nodeId(id)),
+      shard: (id) => raftStore.leaders.get(groupId(id)) !== null,
+    });
+    const maxBytesPerSecond = this.#deps.options.jobBytesPerSecond;
+    return jobStatus(metadata, job, copied, { etaMs, blocker, maxBytesPerSecond });
+  }
+
+  /** Resolves when the metadata satisfies the predicate, or after `ms`. */
+  #waitForMetadata(ms: number, predicate: (metadata: ClusterMetadata) => boolean): Promise<void> {
+    const { meta, clock } = this.#deps;
+    if (predicate(meta.metadata)) return Promise.resolve();
+    return new Promise((resolve) => {
+      const end = (): void => {
+        unwatch();
+        timer.cancel();
+        resolve();
+      };
+      const timer = clock.after(ms, end);
+      const unwatch = meta.watch((metadata) => {
+        if (predicate(metadata)) end();
+      });
+    });
+  }
+}

@@ -1,0 +1,380 @@
+/**
+ * Opens and locks a data directory and manages its identity: cluster, node, disk, boot count and
+ * immutable options. This happens before the WAL and store are opened.
+ *
+ * node.json is durable before anything is written to wal/ or db/. A directory with data but no
+ * node.json is therefore damaged, and is rejected instead of being treated as new.
+ */
+import { randomUUID } from 'node:crypto';
+import { access, chmod, constants, mkdir, readdir, readFile, rm, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { must } from '../../common/assert.js';
+import { replaceFile, syncDirectory } from '../../common/atomic-file.js';
+import { RkvError } from '../../common/errors.js';
+import type { NodeId } from '../../common/ids.js';
+import { acquireLock, lockHolder } from '../../common/lockfile.js';
+import type { Logger } from '../../common/logging/logger.js';
+import { DATA_FOLDERS, findData, withoutSystemEntries } from '../../common/volume.js';
+import type { ImmutableOptions } from '../../config/options.js';
+import { isNoRoom, systemCodeOf } from '../../storage/wal/errors.js';
+import { BALLAST_NAME } from '../../storage/wal/space.js';
+import {
+  decodeIdentity,
+  decodePeerBoots,
+  decodePendingJoin,
+  encodeIdentity,
+  encodePeerBoots,
+  encodePendingJoin,
+  type Identity,
+  type PeerBoot,
+} from './identity-file.js';
+import { retryWithReserve, writeStartupReserve } from './startup-reserve.js';
+import { MIN_CLUSTER_VERSION } from './versions.js';
+
+export type { Identity } from './identity-file.js';
+
+export interface DataDirOptions {
+  readonly dir: string;
+  readonly nodeId: NodeId;
+  /** The expected cluster ID, or null to accept the stored one. */
+  readonly clusterId: string | null;
+  /** The ID for a new directory when `clusterId` is null. Defaults to a random one. */
+  readonly freshClusterId?: string;
+  readonly immutableOptions: ImmutableOptions;
+  /**
+   * Set for the memory engine. The log does not survive a restart, so the identity that voted must
+   * not either: only the lock is written, and every start gets a new disk ID.
+   */
+  readonly ephemeral?: boolean;
+  /**
+   * Obtains a new directory's identity from a running cluster. If absent, the node bootstraps one.
+   */
+  readonly join?: (diskId: string) => Promise<AssignedIdentity>;
+  readonly logger?: Logger;
+}
+
+export type AssignedIdentity = Required<
+  Pick<Identity, 'format' | 'clusterId' | 'nodeId' | 'hard' | 'seeds' | 'former'>
+>;
+
+export interface DataDir {
+  readonly identity: Identity;
+  /** The directory had no identity before this start. */
+  readonly fresh: boolean;
+  /** Random ID of this start. Distinguishes two boots with the same count. */
+  readonly bootId: string;
+  /**
+   * Persists this boot. Call it before contacting any peer, but after opening the store: the LOCK
+   * file cannot detect a process in another container, while the store's lock can.
+   *
+   * @throws {RkvError} `FULL` if the disk is full.
+   */
+  persistBoot(): Promise<void>;
+  /** The peer's latest known boot. Survives restarts of this node. */
+  peerBoot(peer: NodeId): PeerBoot | null;
+  /** Records that peers rejected this boot as a stale copy. */
+  markBootRejected(): Promise<void>;
+  /** Durably records a peer's boot. */
+  recordPeerBoot(peer: NodeId, boot: PeerBoot): Promise<void>;
+  /** Records that the initial groups exist, so later starts do not bootstrap again. */
+  markBootstrapped(): Promise<void>;
+  /** Records that the data may now use this cluster version, which locks out older builds. */
+  markVersion(version: number): Promise<void>;
+  /** Records that the cluster has removed this node, so later starts fail. */
+  markRemoved(): Promise<void>;
+  /** Releases the lock. Call after closing the WAL and the store. */
+  release(): Promise<void>;
+}
+
+const IDENTITY_FILE = 'node.json';
+const PEERS_FILE = 'peers.json';
+const PENDING_JOIN_FILE = 'joining.json';
+const LOCK_FILE = 'LOCK';
+const FILES = [IDENTITY_FILE, PEERS_FILE, PENDING_JOIN_FILE, LOCK_FILE, BALLAST_NAME];
+/** A peer can miss this many restarts and still find the boot that it saw last. */
+const MAX_BOOT_HISTORY = 64;
+
+/**
+ * Locks the data directory, creating it if necessary, and loads or creates its identity.
+ *
+ * @throws {RkvError} `IN_USE` if another process has it; `WRONG_IDENTITY` for a different cluster,
+ *   node, format or immutable option; `CORRUPT` if the identity is unreadable or missing;
+ *   `CONFLICT` if it is not a data directory; `FULL` if there is no space even after deleting the
+ *   ballast.
+ */
+export async function openDataDir(request: DataDirOptions): Promise<DataDir> {
+  const { dir } = request;
+  const isUnlocked = async () => (await lockHolder(join(dir, LOCK_FILE))) === null;
+  try {
+    return await retryWithReserve(dir, isUnlocked, () => lockAndOpen(request));
+  } catch (error) {
+    throw mapDiskFull(error, dir);
+  }
+}
+
+/** Converts an out-of-space error to `FULL` and passes other errors through. */
+const mapDiskFull = (error: unknown, dir: string): unknown =>
+  isFull(error)
+    ? new RkvError('FULL', `no space left to open the data directory ${dir}`, { cause: error })
+    : error;
+
+const isFull = (error: unknown): boolean => isNoRoom(systemCodeOf(error));
+
+async function lockAndOpen(request: DataDirOptions): Promise<DataDir> {
+  const { dir } = request;
+  await prepareDirectory(request);
+  const result = await acquireLock(join(dir, LOCK_FILE));
+  if (result.kind === 'in-use') {
+    throw new RkvError(
+      'IN_USE',
+      `the data directory ${dir} is in use by process ${result.holder.pid}`,
+    );
+  }
+  try {
+    const { identity, fresh } = await bootIdentity(request);
+    if (!request.ephemeral) await writeStartupReserve(dir);
+    const peerBoots = request.ephemeral ? new Map() : await readPeerBoots(dir);
+    const release = () => result.lock.release();
+    return new OpenedDataDir(request, { identity, fresh, peerBoots, release });
+  } catch (error) {
+    await result.lock.release();
+    throw error;
+  }
+}
+
+/** Reads the stored identity without locking or changing anything. Null if there is none. */
+export async function readIdentity(dir: string): Promise<Identity | null> {
+  const text = await readIfExists(join(dir, IDENTITY_FILE));
+  return text === null ? null : decodeIdentity(text, join(dir, IDENTITY_FILE));
+}
+
+/** Creates the directory if needed and makes it private. A rejected directory is not modified. */
+async function prepareDirectory({ dir, logger }: DataDirOptions): Promise<void> {
+  try {
+    await mkdir(dir, { recursive: true, mode: 0o700 });
+    await checkIsDataDir(dir);
+    const { mode } = await stat(dir);
+    if ((mode & 0o077) === 0 || (await restrictPermissions(dir))) return;
+    logger?.warn(
+      { dir, mode: (mode & 0o777).toString(8) },
+      'the data directory is not private, and its mode cannot be changed',
+    );
+  } catch (error) {
+    if (error instanceof RkvError) throw error;
+    const { code, message } = error as NodeJS.ErrnoException;
+    throw new RkvError('CONFLICT', `cannot use ${dir} as data directory: ${code ?? message}`);
+  }
+}
+
+/**
+ * Sets mode 0700. Returns false if this user can use the directory but does not own it, as with
+ * Kubernetes `fsGroup` volumes.
+ */
+async function restrictPermissions(dir: string): Promise<boolean> {
+  try {
+    await chmod(dir, 0o700);
+    return true;
+  } catch (error) {
+    if (systemCodeOf(error) !== 'EPERM') throw error;
+    const { R_OK, W_OK, X_OK } = constants;
+    await access(dir, R_OK | W_OK | X_OK).catch(() => {
+      throw error;
+    });
+    return false;
+  }
+}
+
+const listEntries = async (dir: string): Promise<string[]> =>
+  withoutSystemEntries(await readdir(dir));
+
+/** Keeps a mistyped path, such as a home directory, from becoming a data directory. */
+async function checkIsDataDir(dir: string): Promise<void> {
+  const names = await listEntries(dir);
+  if (names.includes(IDENTITY_FILE)) return;
+  const foreign = names.find(
+    (name) => !DATA_FOLDERS.includes(name) && !FILES.some((known) => name.startsWith(known)),
+  );
+  if (foreign === undefined) return;
+  throw new RkvError(
+    'CONFLICT',
+    `${dir} is not an rkv data directory: it contains '${foreign}'; use an empty directory`,
+  );
+}
+
+async function bootIdentity(
+  request: DataDirOptions,
+): Promise<{ identity: Identity; fresh: boolean }> {
+  const { dir } = request;
+  const stored = await readIdentity(dir);
+  if (request.ephemeral) {
+    if (stored === null) return { identity: await newIdentity(request, randomUUID()), fresh: true };
+    throw new RkvError(
+      'WRONG_IDENTITY',
+      `${dir} holds data of the 'level' engine; use that engine or another directory`,
+    );
+  }
+  if (stored !== null) {
+    checkIdentityMatches(stored, request);
+    const { bootRejected, ...before } = stored;
+    if (bootRejected === true && stored.boots.length > 0) return { identity: before, fresh: false };
+    const boots = [randomUUID(), ...stored.boots].slice(0, MAX_BOOT_HISTORY);
+    return { identity: { ...before, bootCount: stored.bootCount + 1, boots }, fresh: false };
+  }
+  checkHasNoData(dir);
+  const pendingJoinPath = join(dir, PENDING_JOIN_FILE);
+  const diskId =
+    request.join === undefined ? randomUUID() : await loadOrCreateDiskId(pendingJoinPath);
+  const identity = await newIdentity(request, diskId);
+  for (const folder of DATA_FOLDERS)
+    await mkdir(join(dir, folder), { recursive: true, mode: 0o700 });
+  await replaceFile(join(dir, IDENTITY_FILE), encodeIdentity(identity));
+  await syncDirectory(join(dir, '..'));
+  await rm(pendingJoinPath, { force: true });
+  return { identity, fresh: true };
+}
+
+/** Reuses the disk ID of an interrupted join, or persists a new one before it is sent. */
+async function loadOrCreateDiskId(path: string): Promise<string> {
+  const text = await readIfExists(path);
+  if (text !== null) return decodePendingJoin(text, path);
+  const diskId = randomUUID();
+  await replaceFile(path, encodePendingJoin(diskId));
+  return diskId;
+}
+
+async function newIdentity(request: DataDirOptions, diskId: string): Promise<Identity> {
+  const common = { diskId, bootCount: 1, boots: [randomUUID()] };
+  // A joining node creates no initial groups. It receives its replicas from the cluster.
+  if (request.join !== undefined) {
+    return { ...common, ...(await request.join(diskId)), bootstrapped: true };
+  }
+  return {
+    ...common,
+    clusterVersion: MIN_CLUSTER_VERSION,
+    clusterId: request.clusterId ?? request.freshClusterId ?? randomUUID(),
+    nodeId: request.nodeId,
+    bootstrapped: false,
+    immutableOptions: request.immutableOptions,
+  };
+}
+
+function checkHasNoData(dir: string): void {
+  const folder = findData(dir);
+  if (folder === null) return;
+  throw new RkvError(
+    'CORRUPT',
+    `${dir} holds data in ${folder}/ but has lost ${IDENTITY_FILE}, so its identity is ` +
+      'unknown; replace the node with `rkv node replace`',
+  );
+}
+
+function checkIdentityMatches(stored: Identity, request: DataDirOptions): void {
+  const { dir, clusterId, nodeId, immutableOptions } = request;
+  const refuse = (owner: string): never => {
+    throw new RkvError('WRONG_IDENTITY', `the data directory ${dir} belongs to ${owner}`);
+  };
+  if (clusterId !== null && clusterId !== stored.clusterId) {
+    refuse(`cluster ${stored.clusterId}, not to ${clusterId}`);
+  }
+  if (nodeId !== stored.nodeId) refuse(`node ${stored.nodeId}, not to node ${nodeId}`);
+  if (stored.removed === true) {
+    refuse(`node ${nodeId}, which was removed from its cluster; rejoin with an empty directory`);
+  }
+  for (const name of new Set([
+    ...Object.keys(stored.immutableOptions),
+    ...Object.keys(immutableOptions),
+  ])) {
+    if (stored.immutableOptions[name] === immutableOptions[name]) continue;
+    refuse(
+      `a cluster created with ${name} ${stored.immutableOptions[name]}, not ${immutableOptions[name]}`,
+    );
+  }
+}
+
+async function readPeerBoots(dir: string): Promise<Map<NodeId, PeerBoot>> {
+  const path = join(dir, PEERS_FILE);
+  const text = await readIfExists(path);
+  return text === null ? new Map() : decodePeerBoots(text, path);
+}
+
+function readIfExists(path: string): Promise<string | null> {
+  return readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
+    if (error.code === 'ENOENT' || error.code === 'ENOTDIR') return null;
+    throw error;
+  });
+}
+
+interface Opened {
+  readonly identity: Identity;
+  readonly fresh: boolean;
+  readonly peerBoots: Map<NodeId, PeerBoot>;
+  readonly release: () => Promise<void>;
+}
+
+class OpenedDataDir implements DataDir {
+  identity: Identity;
+  readonly fresh: boolean;
+  readonly bootId: string;
+  readonly release: () => Promise<void>;
+  readonly #request: DataDirOptions;
+  readonly #peerBoots: Map<NodeId, PeerBoot>;
+  /** Serializes file replacements in call order. */
+  #writing: Promise<void> = Promise.resolve();
+
+  constructor(request: DataDirOptions, opened: Opened) {
+    this.#request = request;
+    this.identity = opened.identity;
+    this.fresh = opened.fresh;
+    this.bootId = must(opened.identity.boots[0], 'the ID of this boot');
+    this.release = () => this.#writing.catch(() => undefined).then(opened.release);
+    this.#peerBoots = opened.peerBoots;
+  }
+
+  async persistBoot(): Promise<void> {
+    if (this.fresh) return;
+    await this.#updateIdentity({}).catch((error: unknown) => {
+      throw mapDiskFull(error, this.#request.dir);
+    });
+  }
+
+  markBootRejected(): Promise<void> {
+    return this.#updateIdentity({ bootRejected: true });
+  }
+
+  peerBoot(peer: NodeId): PeerBoot | null {
+    return this.#peerBoots.get(peer) ?? null;
+  }
+
+  recordPeerBoot(peer: NodeId, boot: PeerBoot): Promise<void> {
+    const known = this.#peerBoots.get(peer);
+    if (known?.count === boot.count && known.bootId === boot.bootId) return this.#writing;
+    this.#peerBoots.set(peer, boot);
+    return this.#replace(PEERS_FILE, () => encodePeerBoots(this.#peerBoots));
+  }
+
+  markBootstrapped(): Promise<void> {
+    return this.#updateIdentity({ bootstrapped: true });
+  }
+
+  markVersion(version: number): Promise<void> {
+    return this.#updateIdentity({ clusterVersion: version });
+  }
+
+  markRemoved(): Promise<void> {
+    return this.#updateIdentity({ removed: true });
+  }
+
+  #updateIdentity(changes: Partial<Identity>): Promise<void> {
+    this.identity = { ...this.identity, ...changes };
+    return this.#replace(IDENTITY_FILE, () => encodeIdentity(this.identity));
+  }
+
+  #replace(name: string, text: () => string): Promise<void> {
+    if (this.#request.ephemeral) return Promise.resolve();
+    // A failed write rejects its own promise and must not block later writes.
+    this.#writing = this.#writing
+      .catch(() => undefined)
+      .then(() => replaceFile(join(this.#request.dir, name), text()));
+    return this.#writing;
+  }
+}

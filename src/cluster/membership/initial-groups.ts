@@ -1,0 +1,165 @@
+/**
+ * Creates this node's share of a new cluster: each group gets a start position (floor) in the WAL,
+ * then a descriptor in the store. Every step can be repeated after a crash, because nothing is
+ * voted on or acknowledged before `markBootstrapped`.
+ */
+
+import { createHash } from 'node:crypto';
+import { must } from '../../common/assert.js';
+import type { EpochMs, GroupId, NodeId } from '../../common/ids.js';
+import { logIndex, META_GROUP, replicaId, storagePrefix, term } from '../../common/ids.js';
+import {
+  FIRST_EPOCH,
+  type GroupPlan,
+  INITIAL_LOG_INDEX,
+  INITIAL_LOG_TERM,
+} from '../../common/shard/bootstrap.js';
+import { type Descriptor, NOT_MERGING } from '../../common/shard/descriptor.js';
+import { NO_ADDRESSES } from '../../common/status.js';
+import type { NodeState } from '../../storage/store/types.js';
+import type { Log, LogRecord } from '../../storage/wal/log.js';
+import { type ClusterMetadata, METADATA_VERSION } from '../metadata/cluster-metadata.js';
+import type { MetadataState } from '../metadata/metadata-state.js';
+import { MIN_CLUSTER_VERSION } from './versions.js';
+
+const DESCRIPTOR_FORMAT = 1;
+
+/** The metadata of a new cluster. Every bootstrap node computes the same value. */
+export function initialMetadata(
+  clusterName: string,
+  peers: ReadonlyMap<NodeId, string>,
+  plans: readonly GroupPlan[],
+  replicationFactor: number,
+): ClusterMetadata {
+  const nodes = [...peers.keys()].sort((a, b) => a - b);
+  const shards = plans.filter((plan) => plan.group !== META_GROUP);
+  return {
+    formatVersion: METADATA_VERSION,
+    clusterName,
+    clusterVersion: MIN_CLUSTER_VERSION,
+    nodes: nodes.map((id) => ({
+      id,
+      diskId: null,
+      addresses: { ...NO_ADDRESSES, peer: peers.get(id) ?? null },
+      labels: {},
+      release: null,
+      versions: { min: MIN_CLUSTER_VERSION, max: MIN_CLUSTER_VERSION },
+      duty: 'serving',
+    })),
+    shards: shards.map((plan) => ({
+      id: plan.group,
+      range: plan.range,
+      rangeEpoch: FIRST_EPOCH,
+      membersEpoch: FIRST_EPOCH,
+      members: plan.members.map(({ replica, node, role }) => ({
+        replica,
+        node,
+        role: must(role, 'initial role'),
+      })),
+      nextReplica: plan.members.length + 1,
+      pact: NOT_MERGING,
+      leaderWish: null,
+      wanted: null,
+      cut: null,
+    })),
+    nextShard: shards.length + 1,
+    nextNode: Math.max(...nodes) + 1,
+    removedNodes: [],
+    unreachableNodes: [],
+    replicationFactor,
+    jobs: [],
+    nextJob: 1,
+    balancing: true,
+    autoBoundaries: [],
+    merges: [],
+    nextAttempt: 1,
+    merged: [],
+  };
+}
+
+function initialDescriptor(plan: GroupPlan, node: NodeId, state: NodeState): Descriptor | null {
+  const self = plan.members.find((member) => member.node === node);
+  if (self === undefined) return null;
+  const known = state.descriptors.get(plan.group);
+  if (known !== undefined) return null;
+  return {
+    formatVersion: DESCRIPTOR_FORMAT,
+    shard: plan.group,
+    replica: self.replica,
+    nextReplica: replicaId(plan.members.length + 1),
+    range: plan.range,
+    pieces: [{ range: plan.range, space: storagePrefix(state.allocatePrefix()) }],
+    rangeEpoch: plan.rangeEpoch ?? FIRST_EPOCH,
+    membersEpoch: FIRST_EPOCH,
+    members: plan.members,
+    autoLeave: false,
+    applied: { index: logIndex(INITIAL_LOG_INDEX), term: term(INITIAL_LOG_TERM) },
+    revision: 0 as Descriptor['revision'],
+    clusterTime: 0 as EpochMs,
+    sessionHorizon: 0 as EpochMs,
+    state: 'live',
+    pact: NOT_MERGING,
+  };
+}
+
+/** Durably creates this node's replicas. `meta` may be null if `plans` omits the metadata group. */
+export async function createInitialGroups(
+  node: NodeId,
+  plans: readonly GroupPlan[],
+  meta: MetadataState | null,
+  log: Log,
+  state: NodeState,
+): Promise<void> {
+  const localPlans = plans.filter((plan) => plan.members.some((member) => member.node === node));
+  await writeFloors(node, localPlans, log);
+  for (const plan of localPlans) {
+    const descriptor = initialDescriptor(plan, node, state);
+    if (descriptor === null) continue;
+    const shardState = state.create(descriptor);
+    if (plan.group === META_GROUP) meta?.writeInitial(shardState);
+  }
+  await state.flush();
+}
+
+function writeFloors(node: NodeId, plans: readonly GroupPlan[], log: Log): Promise<void> {
+  const index = logIndex(INITIAL_LOG_INDEX);
+  const initialTerm = term(INITIAL_LOG_TERM);
+  const records: LogRecord[] = [];
+  for (const plan of plans) {
+    if (log.restored.groups.has(plan.group)) continue;
+    const self = must(
+      plan.members.find((member) => member.node === node),
+      'local member',
+    );
+    const ids: { group: GroupId; replica: typeof self.replica } = {
+      group: plan.group,
+      replica: self.replica,
+    };
+    const state = { term: initialTerm, vote: null, commit: index };
+    records.push(
+      { kind: 'floor', ...ids, index, term: initialTerm },
+      { kind: 'hard-state', ...ids, state },
+    );
+  }
+  if (records.length === 0) return Promise.resolve();
+  return new Promise((resolve) => log.write(records, true, resolve));
+}
+
+/**
+ * Derives the cluster ID for `--bootstrap` without `--cluster-id`, so that all bootstrap nodes
+ * agree on it without communicating. It is a version 8 UUID (RFC 9562) hashed from the name and
+ * node list.
+ */
+export function bootstrapClusterId(
+  clusterName: string,
+  bootstrap: ReadonlyMap<NodeId, string>,
+): string {
+  const list = [...bootstrap].sort(([a], [b]) => a - b);
+  const digest = createHash('sha256')
+    .update(JSON.stringify([clusterName, list]))
+    .digest();
+  digest[6] = ((digest[6] ?? 0) & 0x0f) | 0x80;
+  digest[8] = ((digest[8] ?? 0) & 0x3f) | 0x80;
+  const hex = digest.toString('hex', 0, 16);
+  return hex.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, '$1-$2-$3-$4-$5');
+}

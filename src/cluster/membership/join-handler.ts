@@ -1,0 +1,165 @@
+/**
+ * The cluster's side of a join. Any member accepts the request on its peer port and proposes it to
+ * the metadata group. Joining is idempotent, because a disk keeps its assigned node ID.
+ */
+
+import { type Clock, sleep } from '../../common/clock.js';
+import { toRkvError } from '../../common/errors.js';
+import { type GroupId, groupId, META_GROUP, type MonoMs } from '../../common/ids.js';
+import { NO_ADDRESSES } from '../../common/status.js';
+import type { ImmutableOptions } from '../../config/options.js';
+import type { ClusterMetadata } from '../metadata/cluster-metadata.js';
+import { findNode } from '../metadata/cluster-metadata.js';
+import {
+  findUpToDateNode,
+  type MetadataReadDeps,
+  readLatestMetadata,
+} from '../metadata/linearizable-read.js';
+import type { MetaClient } from '../metadata/meta-client.js';
+import type { MetadataState } from '../metadata/metadata-state.js';
+import { hasEpochsAtLeast } from '../metadata/shards.js';
+import type { ReportDeps } from '../status/collect-reports.js';
+import { collectReports } from '../status/collect-reports.js';
+import { type JoinRequest, type JoinResponse, parseJoinRequest } from './join-protocol.js';
+
+export interface JoinHandlerDeps extends MetadataReadDeps, ReportDeps {
+  readonly clusterId: string;
+  readonly immutableOptions: ImmutableOptions;
+  readonly metaClient: MetaClient;
+}
+
+const PROPOSE_TIMEOUT_MS = 2_000;
+const LOCAL_APPLY_TIMEOUT_MS = 1_000;
+const POLL_MS = 10;
+
+/** Handles a pre-join RPC from a node that is not a peer yet. */
+export async function handleJoinRequest(
+  deps: JoinHandlerDeps,
+  body: unknown,
+): Promise<JoinResponse> {
+  const request = parseJoinRequest(body);
+  if (request === null) {
+    return {
+      kind: 'refused',
+      code: 'CONFLICT',
+      message: 'unsupported join request; check that both nodes run compatible rkv versions',
+    };
+  }
+  const { clusterId, immutableOptions, meta } = deps;
+  const { clusterName } = meta.metadata;
+  if (request.ask === 'cluster') return { kind: 'cluster', cluster: { clusterId, clusterName } };
+  if (request.clusterId !== null && request.clusterId !== clusterId) {
+    const message = `this is cluster ${clusterId} ('${clusterName}'), not ${request.clusterId}`;
+    return { kind: 'refused', code: 'WRONG_IDENTITY', message };
+  }
+  const mismatch = Object.keys(request.immutableOptions).find(
+    (name) => request.immutableOptions[name] !== immutableOptions[name],
+  );
+  if (mismatch !== undefined) {
+    const message = `the cluster was created with ${mismatch} ${immutableOptions[mismatch]}, not ${request.immutableOptions[mismatch]}`;
+    return { kind: 'refused', code: 'WRONG_IDENTITY', message };
+  }
+  try {
+    return await propose(deps, request);
+  } catch (thrown) {
+    const { code, message } = toRkvError(thrown);
+    return { kind: 'refused', code, message };
+  }
+}
+
+const notReady = (message: string): JoinResponse => ({
+  kind: 'refused',
+  code: 'NOT_READY',
+  message,
+});
+
+async function propose(
+  deps: JoinHandlerDeps,
+  { id, fresh, node }: Extract<JoinRequest, { readonly ask: 'join' }>,
+): Promise<JoinResponse> {
+  const { clock, raftStore, meta, metaClient } = deps;
+  // A restarting member needs no proposal. After a full restart there may be no quorum without it.
+  const known = meta.metadata.nodes.find(({ diskId }) => diskId === node.diskId);
+  const isMember =
+    known !== undefined && known.lifecycle !== 'lost' && (id === null || id === known.id);
+  if (isMember) return membershipResponse(deps, known.id, fresh);
+  // A bootstrap node listening on port 0 must register its real port before the new node can dial
+  // it.
+  if (findNode(meta.metadata, raftStore.node)?.addresses.peer?.endsWith(':0') === true) {
+    return notReady('this node has not registered its address yet');
+  }
+  const unreported = id === null ? null : await findShardBlockingRejoin(deps, id);
+  if (unreported !== null)
+    return notReady(`shard ${unreported} has not reported its current members yet`);
+  const info = { ...node, addresses: NO_ADDRESSES };
+  const reply = await metaClient.propose({ op: 'join-node', id, node: info }, PROPOSE_TIMEOUT_MS);
+  if (!reply.ok) return { kind: 'refused', code: reply.code, message: reply.message };
+  const assignedId = reply.node ?? 0;
+  // The metadata in the response must include the join itself.
+  return (await waitForLocalApply(meta, clock, assignedId, node.diskId))
+    ? membershipResponse(deps, assignedId, fresh)
+    : notReady(`node ${assignedId} has joined, but this node has not applied the change yet`);
+}
+
+/** For a node whose disk is lost: finds a shard that may have had an unreported replica on it. */
+async function findShardBlockingRejoin(deps: JoinHandlerDeps, id: number): Promise<number | null> {
+  const metadata = await readLatestMetadata(deps, PROPOSE_TIMEOUT_MS);
+  return findNode(metadata, id)?.lifecycle === 'lost'
+    ? findUnreportedShard(deps, metadata, PROPOSE_TIMEOUT_MS)
+    : null;
+}
+
+function membershipResponse(deps: JoinHandlerDeps, node: number, fresh: boolean): JoinResponse {
+  const { clusterId, immutableOptions, raftStore, meta } = deps;
+  const { metadata } = meta;
+  const descriptor = raftStore.replicas.get(META_GROUP)?.descriptor;
+  if (fresh && (descriptor === undefined || descriptor.members.length === 0)) {
+    return notReady('this node has no replica of the metadata group yet');
+  }
+  const currentReplica = descriptor?.members.find((member) => member.node === node)?.replica;
+  const former = (currentReplica ?? descriptor?.nextReplica ?? 1) - 1;
+  const { clusterName } = metadata;
+  return {
+    kind: 'member',
+    member: { clusterId, clusterName, node, immutableOptions, metadata, former },
+  };
+}
+
+/** The leader applies the join first. Returns whether this node has applied it in time. */
+async function waitForLocalApply(
+  meta: MetadataState,
+  clock: Clock,
+  id: number,
+  diskId: string,
+): Promise<boolean> {
+  const deadline = clock.monotonic() + LOCAL_APPLY_TIMEOUT_MS;
+  const isApplied = (): boolean => findNode(meta.metadata, id)?.diskId === diskId;
+  while (!isApplied() && clock.monotonic() < deadline) await sleep(clock, POLL_MS);
+  return isApplied();
+}
+
+/**
+ * Finds a shard that is ahead of the metadata or cannot be reached, or returns null.
+ *
+ * Such a shard may have added a replica on the lost disk without reporting it. If the node rejoined
+ * now, it would be addressed as that replica without having its log or vote.
+ */
+export async function findUnreportedShard(
+  deps: MetadataReadDeps & ReportDeps,
+  { shards }: ClusterMetadata,
+  timeoutMs: number,
+): Promise<GroupId | null> {
+  const deadline = (deps.clock.monotonic() + timeoutMs) as MonoMs;
+  const upToDateNodes = await Promise.all(
+    shards.map((shard) => findUpToDateNode(deps, groupId(shard.id), deadline)),
+  );
+  // Reports collected after the barrier reads include everything acknowledged before them.
+  const reports = await collectReports(deps, timeoutMs);
+  const unreported = shards.find((shard, i) => {
+    const node = upToDateNodes[i] ?? null;
+    const groups = node === null ? [] : (reports.get(node)?.groups ?? []);
+    const report = groups.find(({ group }) => group === shard.id);
+    return report === undefined || !hasEpochsAtLeast(shard, report);
+  });
+  return unreported === undefined ? null : groupId(unreported.id);
+}

@@ -1,0 +1,111 @@
+/** Messages of the join protocol. They are rare, so they use JSON, which each side validates. */
+
+import { type ErrorCode, isErrorCode } from '../../common/errors.js';
+import type { ImmutableOptions } from '../../config/options.js';
+import type { ClusterMetadata, NodeInfo } from '../metadata/cluster-metadata.js';
+
+export type JoinRequest =
+  /** Requests the cluster's ID and name. */
+  | { readonly ask: 'cluster' }
+  /** Requests membership. An existing member gets its ID again, with the current metadata. */
+  | {
+      readonly ask: 'join';
+      /** Null accepts any cluster. */
+      readonly clusterId: string | null;
+      /** Null allocates the next free node ID. */
+      readonly id: number | null;
+      /** Immutable options that were set explicitly. They must match the cluster's. */
+      readonly immutableOptions: ImmutableOptions;
+      /** The data directory is empty, so the node needs to learn its former replica IDs. */
+      readonly fresh: boolean;
+      readonly node: Pick<NodeInfo, 'labels' | 'release' | 'versions'> & {
+        readonly diskId: string;
+      };
+    };
+
+export interface ClusterIdentity {
+  readonly clusterId: string;
+  readonly clusterName: string;
+}
+
+/** Everything that a new member needs to start. */
+export interface Membership extends ClusterIdentity {
+  readonly node: number;
+  /** Options that are identical on all nodes and never change. */
+  readonly immutableOptions: ImmutableOptions;
+  readonly metadata: ClusterMetadata;
+  /** The highest metadata group replica ID that the node could have had on an earlier disk. */
+  readonly former: number;
+}
+
+export type JoinResponse =
+  | { readonly kind: 'cluster'; readonly cluster: ClusterIdentity }
+  | { readonly kind: 'member'; readonly member: Membership }
+  | { readonly kind: 'refused'; readonly code: ErrorCode; readonly message: string };
+
+const MAX_TEXT_LENGTH = 256;
+
+const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);
+const isText = (value: unknown): value is string =>
+  typeof value === 'string' && value !== '' && value.length <= MAX_TEXT_LENGTH;
+const isPositiveInteger = (value: unknown): value is number =>
+  Number.isSafeInteger(value) && (value as number) > 0;
+
+/** Returns null if the request is malformed. */
+export function parseJoinRequest(value: unknown): JoinRequest | null {
+  if (!isRecord(value)) return null;
+  if (value.ask === 'cluster') return { ask: 'cluster' };
+  const { ask, clusterId, id, hard: immutableOptions, fresh, node } = value;
+  if (ask !== 'join' || !isRecord(immutableOptions) || !isRecord(node) || !isRecord(node.versions))
+    return null;
+  if (clusterId !== null && !isText(clusterId)) return null;
+  if (id !== null && !(isPositiveInteger(id) && id <= 65_535)) return null;
+  const { diskId, release, labels, versions } = node;
+  const { min, max } = versions;
+  const hasValidFields = isText(diskId) && isText(release) && isRecord(labels);
+  if (
+    !hasValidFields ||
+    !Object.values(labels).every(isText) ||
+    !isPositiveInteger(min) ||
+    !isPositiveInteger(max)
+  ) {
+    return null;
+  }
+  const fields = { diskId, release, labels: labels as Record<string, string> };
+  const nodeInfo = { ...fields, versions: { min, max } };
+  const isFresh = fresh === true;
+  return {
+    ask,
+    clusterId,
+    id,
+    immutableOptions: immutableOptions as ImmutableOptions,
+    fresh: isFresh,
+    node: nodeInfo,
+  };
+}
+
+/** Returns null if the response is malformed. The metadata is only checked superficially. */
+export function parseJoinResponse(value: unknown): JoinResponse | null {
+  if (!isRecord(value)) return null;
+  if (value.kind === 'refused') {
+    const { code, message } = value;
+    if (!isText(code) || !isErrorCode(code) || typeof message !== 'string') return null;
+    return { kind: 'refused', code, message };
+  }
+  const body = value.kind === 'member' ? value.member : value.cluster;
+  if (!isRecord(body) || !isText(body.clusterId) || typeof body.clusterName !== 'string') {
+    return null;
+  }
+  const { clusterId, clusterName, node, hard: immutableOptions, metadata, former } = body;
+  if (value.kind === 'cluster') return { kind: 'cluster', cluster: { clusterId, clusterName } };
+  if (!isPositiveInteger(node) || !isRecord(immutableOptions) || !isRecord(metadata)) return null;
+  if (!Array.isArray(metadata.nodes) || !Array.isArray(metadata.shards)) return null;
+  if (!Number.isSafeInteger(former)) return null;
+  const fields = {
+    hard: immutableOptions as ImmutableOptions,
+    metadata: metadata as unknown as ClusterMetadata,
+    former: former as number,
+  };
+  return { kind: 'member', member: { clusterId, clusterName, node, ...fields } };
+}

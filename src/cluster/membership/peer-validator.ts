@@ -1,0 +1,92 @@
+/**
+ * Decides which peers to accept: members with their registered disk, whose boot history includes
+ * the last boot seen. The handshake has already checked the cluster ID, node ID and versions.
+ *
+ * A node that was down during a join does not know the new member. If that member now leads the
+ * metadata group, no other node can deliver the update. A peer with newer metadata is therefore
+ * trusted about its own membership. An empty or copied directory cannot have newer metadata that
+ * lists its disk.
+ */
+
+import type { LogIndex, NodeId } from '../../common/ids.js';
+import type { PeerProcess } from '../../rpc/transport/transport.js';
+import type { PeerHello, RefusalReason } from '../../rpc/transport/types.js';
+import { findNode } from '../metadata/cluster-metadata.js';
+import type { MetadataState } from '../metadata/metadata-state.js';
+import type { DataDir } from './data-dir.js';
+import type { PeerBoot } from './identity-file.js';
+
+export interface PeerValidatorDeps {
+  readonly self: NodeId;
+  readonly meta: MetadataState;
+  readonly dataDir: DataDir;
+  /** Applied index of the local metadata replica, or null if there is none. */
+  readonly applied: () => LogIndex | null;
+}
+
+export class PeerValidator {
+  readonly #deps: PeerValidatorDeps;
+
+  constructor(deps: PeerValidatorDeps) {
+    this.#deps = deps;
+  }
+
+  /** The metadata index sent in the handshake, or 0 if the metadata does not list this disk. */
+  get metadataAt(): number {
+    const { self, meta, dataDir, applied } = this.#deps;
+    const record = findNode(meta.metadata, self);
+    const isMember = record?.diskId === dataDir.identity.diskId && record.lifecycle !== 'lost';
+    return isMember ? (applied() ?? 0) : 0;
+  }
+
+  readonly check = (hello: PeerHello): RefusalReason | null => {
+    const { meta, dataDir, applied } = this.#deps;
+    // Node IDs are never reused, so a removal holds even if the local metadata is stale.
+    if (meta.metadata.removedNodes.includes(hello.node)) return 'removed-node';
+    const hasNewerMetadata = hello.metadataAt > (applied() ?? Number.POSITIVE_INFINITY);
+    const rejection = hasNewerMetadata ? null : this.#checkAgainstMetadata(hello);
+    if (rejection !== null) return rejection;
+    return isStaleCopy(hello, dataDir.peerBoot(hello.node)) ? 'old-boot' : null;
+  };
+
+  /**
+   * Records a boot only after reaching the peer at its known address. An inbound handshake could
+   * come from a copy, and recording that boot would make the real node look stale.
+   */
+  onPeerUp(peer: NodeId, { bootId, bootCount: count, diskId }: PeerProcess): void {
+    // Not awaited: a crash before the write completes only forgets this boot.
+    this.#deps.dataDir.recordPeerBoot(peer, { count, bootId, diskId }).catch(() => undefined);
+  }
+
+  #checkAgainstMetadata({ node, diskId }: PeerHello): RefusalReason | null {
+    const known = findNode(this.#deps.meta.metadata, node);
+    if (known === undefined) return 'unknown-node';
+    if (known.lifecycle === 'lost') {
+      // A new disk may have just been admitted, so give it the retryable reason.
+      return known.diskId === diskId ? 'wrong-disk' : 'unknown-node';
+    }
+    const disk = known.diskId ?? this.#diskIdAtBootstrap(node) ?? diskId;
+    return disk === diskId ? null : 'wrong-disk';
+  }
+
+  /**
+   * Until a peer registers, its disk is the one seen at bootstrap. Before bootstrap nothing has
+   * been promised, so a peer may restart with an empty directory.
+   */
+  #diskIdAtBootstrap(node: NodeId): string | null {
+    const { dataDir } = this.#deps;
+    return dataDir.identity.bootstrapped ? (dataDir.peerBoot(node)?.diskId ?? null) : null;
+  }
+}
+
+/**
+ * Whether the peer runs from a copy made before its last known boot, in which case its history
+ * lacks that boot. The count alone proves nothing, since every start of the copy increments it.
+ * Boots are persisted before peers see them, so a crash never causes a false positive. Beyond the
+ * length of the history, only the counts are compared.
+ */
+function isStaleCopy(hello: PeerHello, last: PeerBoot | null): boolean {
+  if (last === null || last.diskId !== hello.diskId || last.bootId === hello.bootId) return false;
+  const bootsSince = hello.bootCount - last.count;
+  return bootsSince <= 0 || (hello.earlierBoots[bootsSince - 1] ?? last.bootId) !== last.bootId;
+}

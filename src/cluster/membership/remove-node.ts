@@ -1,0 +1,90 @@
+/**
+ * The last step of decommissioning a node. A drain job has moved its shards away; this waits until
+ * it is no longer a voter of the metadata group and then removes it.
+ */
+
+import { sleep } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
+import { META_GROUP, nodeId } from '../../common/ids.js';
+import { findNode, findShard } from '../metadata/cluster-metadata.js';
+import { type MetadataReadDeps, readLatestMetadata } from '../metadata/linearizable-read.js';
+import type { MetaClient } from '../metadata/meta-client.js';
+import { fetchReport, type ReportDeps } from '../status/collect-reports.js';
+
+export interface RemoveNodeDeps extends MetadataReadDeps, ReportDeps {
+  readonly metaClient: MetaClient;
+}
+
+const POLL_MS = 50;
+
+/**
+ * Finds a shard that has moved to the node but is not yet shown there in the metadata. With a
+ * replication factor of 1, that replica is the only copy. An unresponsive node is assumed to have
+ * none.
+ */
+async function findUnreportedShard(deps: RemoveNodeDeps, id: number, timeoutMs: number) {
+  const found = (await fetchReport(deps, nodeId(id), timeoutMs))?.groups.find(
+    ({ group, members, membersEpoch }) => {
+      const known = findShard(deps.meta.metadata, group);
+      return known && membersEpoch > known.membersEpoch && members.some(({ node }) => node === id);
+    },
+  );
+  return found?.group;
+}
+
+/** Resolves once the node is no longer a member. Idempotent. */
+export async function removeNode(
+  deps: RemoveNodeDeps,
+  id: number,
+  timeoutMs: number,
+): Promise<void> {
+  const { clock, raftStore, metaClient } = deps;
+  const deadline = clock.monotonic() + timeoutMs;
+  const isMetaVoter = (): boolean => {
+    const members = raftStore.replicas.get(META_GROUP)?.descriptor.members;
+    // Without a local replica the members are unknown, so assume that it votes.
+    if (members === undefined || members.length === 0) return true;
+    return members.some(
+      ({ node, role, outgoing }) => node === id && (role === 'voter' || outgoing === 'voter'),
+    );
+  };
+  const findBlocker = async (): Promise<{
+    readonly reason: string;
+    readonly hint: string;
+  } | null> => {
+    if (isMetaVoter()) {
+      const hint = 'retry shortly: another node takes over its vote after catching up';
+      return { reason: 'still votes in the metadata group', hint };
+    }
+    // Reserve half of the remaining time for the removal itself.
+    const reportTimeoutMs = Math.max(POLL_MS, (deadline - clock.monotonic()) / 2);
+    const shard = await findUnreportedShard(deps, id, reportTimeoutMs);
+    if (shard === undefined) return null;
+    return {
+      reason: `has just received a replica of shard ${shard}`,
+      hint: 'retry shortly: that replica will be drained too',
+    };
+  };
+  // The local copy may not yet show a drain that has just finished.
+  const known = findNode(await readLatestMetadata(deps, timeoutMs), id);
+  if (known?.lifecycle === 'serving') {
+    throw new RkvError(
+      'CONFLICT',
+      `cannot remove node ${id}: it is still serving and must be drained first`,
+      {
+        hint: `rkv node drain ${id}`,
+      },
+    );
+  }
+  while (known !== undefined) {
+    const blocker = await findBlocker();
+    if (blocker === null) break;
+    if (clock.monotonic() >= deadline) {
+      throw new RkvError('NOT_READY', `node ${id} ${blocker.reason}`, { hint: blocker.hint });
+    }
+    await sleep(clock, POLL_MS);
+  }
+  const remainingMs = Math.max(POLL_MS, deadline - clock.monotonic());
+  const reply = await metaClient.propose({ op: 'remove-node', node: id }, remainingMs);
+  if (!reply.ok) throw new RkvError(reply.code, reply.message);
+}

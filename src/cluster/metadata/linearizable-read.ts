@@ -1,0 +1,84 @@
+/**
+ * Linearizable reads of the cluster metadata. A node's local copy can lag behind acknowledged
+ * commands, for example right after a restart.
+ */
+
+import { type Clock, sleep } from '../../common/clock.js';
+import { commandCode } from '../../common/commands/table.js';
+import { RkvError } from '../../common/errors.js';
+import type { RouteResult } from '../../common/forward.js';
+import { type GroupId, META_GROUP, type MonoMs, type NodeId } from '../../common/ids.js';
+import { LINEARIZABLE } from '../../common/request.js';
+import type { RaftStore } from '../../raftstore/raft-store.js';
+import type { PeerClient } from '../peers/peer-rpc.js';
+import type { ClusterMetadata } from './cluster-metadata.js';
+import type { MetadataState } from './metadata-state.js';
+
+export interface MetadataReadDeps {
+  readonly clock: Clock;
+  readonly raftStore: RaftStore;
+  readonly meta: MetadataState;
+  readonly peers: PeerClient;
+}
+
+const RETRY_MS = 50;
+/** A leader that takes longer may have been deposed. */
+const LEADER_TIMEOUT_MS = 1_000;
+
+/** The result is ignored: a linearizable read only succeeds once earlier writes are applied. */
+const BARRIER_READ = {
+  command: { code: commandCode('dbsize'), database: 0, args: [] },
+  mode: LINEARIZABLE,
+} as const;
+
+const leaderTimeoutMs = (clock: Clock, deadline: MonoMs): number =>
+  Math.min(LEADER_TIMEOUT_MS, Math.max(1, deadline - clock.monotonic()));
+
+/**
+ * Returns metadata that includes every command acknowledged before the call.
+ *
+ * @throws {RkvError} `NO_LEADER` on timeout.
+ */
+export async function readLatestMetadata(
+  deps: MetadataReadDeps,
+  timeoutMs: number,
+): Promise<ClusterMetadata> {
+  const { clock, raftStore, meta, peers } = deps;
+  const deadline = (clock.monotonic() + timeoutMs) as MonoMs;
+  for (;;) {
+    const node = await findUpToDateNode(deps, META_GROUP, deadline);
+    if (node === raftStore.node) return meta.metadata;
+    const metadata =
+      node === null ? null : await peers.metadata(node, leaderTimeoutMs(clock, deadline));
+    if (metadata !== null) return metadata;
+    if (clock.monotonic() + RETRY_MS >= deadline) {
+      throw new RkvError('NO_LEADER', 'the metadata group has no leader', { shard: META_GROUP });
+    }
+    await sleep(clock, RETRY_MS);
+  }
+}
+
+/**
+ * Finds a node whose replica of the group has applied everything acknowledged before the call: this
+ * node or the leader. Returns null if neither responds.
+ */
+export async function findUpToDateNode(
+  { clock, raftStore, peers }: Pick<MetadataReadDeps, 'clock' | 'host' | 'calls'>,
+  group: GroupId,
+  deadline: MonoMs,
+): Promise<NodeId | null> {
+  const local = await new Promise<RouteResult>((done) => {
+    const replica = raftStore.replicas.get(group);
+    if (replica === undefined) done({ kind: 'not-leader' });
+    else replica.read({ ...BARRIER_READ, deadline, done });
+  });
+  if (local.kind === 'reply') return raftStore.node;
+  // The local replica is missing or does not know its leader yet.
+  const leader = raftStore.leaders.get(group);
+  if (leader === null || leader === raftStore.node) return null;
+  const timeoutMs = leaderTimeoutMs(clock, deadline);
+  const remote = await new Promise<RouteResult>((done) => {
+    peers.forward(leader, { kind: 'read', group, ...BARRIER_READ }, timeoutMs, done);
+  });
+  return remote.kind === 'reply' ? leader : null;
+}

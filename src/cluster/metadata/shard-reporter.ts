@@ -1,0 +1,103 @@
+/**
+ * Reports the state of the shards that this node leads to the metadata group, and forwards their
+ * requests to commit or abort a merge.
+ */
+
+import { META_GROUP } from '../../common/ids.js';
+import type { Descriptor } from '../../common/shard/descriptor.js';
+import type { DecisionRequest } from '../../raftstore/merge-proposer.js';
+import type { RaftStore } from '../../raftstore/raft-store.js';
+import type { SplitEvent } from '../../raftstore/split-manager.js';
+import type { ShardReport } from './cluster-metadata.js';
+import { findShard } from './cluster-metadata.js';
+import type { MetaClient } from './meta-client.js';
+import type { MetadataState } from './metadata-state.js';
+import { reflectsReport } from './shards.js';
+
+export const REPORT_TIMEOUT_MS = 2_000;
+
+export interface ShardReporterDeps {
+  readonly raftStore: RaftStore;
+  readonly meta: MetadataState;
+  readonly metaClient: MetaClient;
+}
+
+export class ShardReporter {
+  readonly #deps: ShardReporterDeps;
+  #stopped = false;
+
+  constructor(deps: ShardReporterDeps) {
+    this.#deps = deps;
+    const { lifecycle, splits, merges, mergeApplier } = deps.raftStore;
+    lifecycle.onMembershipChange((shard) => void this.#onPlaced(shard));
+    splits.onSplit((split) => void this.#onSplit(split));
+    mergeApplier.onMerge(({ target, isLeader }) => {
+      if (isLeader) void this.#reportShard(target);
+    });
+    merges.onMergeStateChange((shard) => void this.#reportShard(shard));
+    merges.setDecider((request) => void this.#decideMerge(request));
+  }
+
+  stop(): void {
+    this.#stopped = true;
+  }
+
+  /** Reports every shard whose metadata record is out of date. */
+  async report(): Promise<void> {
+    const { raftStore, meta } = this.#deps;
+    for (const [group, replica] of raftStore.replicas) {
+      if (group === META_GROUP || !replica.isLeader || replica.machine === null) continue;
+      // Skip shards that have been merged away.
+      const isMerged = meta.metadata.merged.some(({ shard }) => shard === group);
+      const report = toShardReport(replica.descriptor);
+      if (isMerged || reflectsReport(findShard(meta.metadata, group), report)) continue;
+      await this.#reportShard(replica.descriptor);
+    }
+  }
+
+  async #decideMerge(request: DecisionRequest): Promise<void> {
+    const { attempt } = request;
+    const command =
+      request.kind === 'commit'
+        ? ({ op: 'commit-merge', attempt, source: toShardReport(request.source) } as const)
+        : ({ op: 'abort-merge', attempt, why: request.reason } as const);
+    await this.#deps.metaClient.propose(command, REPORT_TIMEOUT_MS).catch(() => null);
+  }
+
+  async #reportShard(descriptor: Descriptor): Promise<void> {
+    const command = { op: 'report-shard', shard: toShardReport(descriptor) } as const;
+    await this.#deps.metaClient.propose(command, REPORT_TIMEOUT_MS).catch(() => null);
+  }
+
+  /** Report immediately, because the job waits for the metadata to show the change. */
+  async #onPlaced(shard: Descriptor): Promise<void> {
+    if (shard.shard !== META_GROUP && !this.#stopped) await this.#reportShard(shard);
+  }
+
+  /**
+   * Other nodes need both reports for routing. The child goes first, so every bucket keeps an
+   * owner.
+   */
+  async #onSplit({ parent, child, isLeader }: SplitEvent): Promise<void> {
+    if (!isLeader || this.#stopped) return;
+    await this.#reportShard(child);
+    await this.#reportShard(parent);
+  }
+}
+
+/** Converts a local replica's descriptor to the form stored in the cluster metadata. */
+export const toShardReport = (descriptor: Descriptor): ShardReport => ({
+  id: descriptor.shard,
+  range: descriptor.range,
+  rangeEpoch: descriptor.rangeEpoch,
+  membersEpoch: descriptor.membersEpoch,
+  nextReplica: descriptor.nextReplica,
+  members: descriptor.members.map(({ replica, node, role }) => ({
+    replica,
+    node,
+    // Report an outgoing voter of a joint configuration as a learner. Otherwise a desired placement
+    // derived from this report would add it back as an extra voter.
+    role: role ?? 'learner',
+  })),
+  mergeState: descriptor.pact,
+});

@@ -1,0 +1,122 @@
+/** Implements `RouterDeps` from the cluster metadata, the known leaders and the local replicas. */
+
+import type { Clock } from '../../common/clock.js';
+import type { GroupId, NodeId } from '../../common/ids.js';
+import { epoch, nodeId, shardId } from '../../common/ids.js';
+import { BUCKETS } from '../../common/shard/slot.js';
+import type { RaftStore } from '../../raftstore/raft-store.js';
+import type { Replica } from '../../raftstore/replica/replica.js';
+import type { ClusterMetadata, ShardReport } from '../metadata/cluster-metadata.js';
+import type { MetadataState } from '../metadata/metadata-state.js';
+import { toShardReport } from '../metadata/shard-reporter.js';
+import type { Forwarder } from './forwarder.js';
+import type { LocalShard, RouterDeps, ShardRoute } from './types.js';
+
+export interface RoutingDeps {
+  readonly node: NodeId;
+  readonly clock: Clock;
+  readonly raftStore: RaftStore;
+  readonly meta: MetadataState;
+  readonly forwarder: Forwarder;
+  readonly randomBytes: (count: number) => Buffer;
+}
+
+interface RoutingTable {
+  readonly routes: readonly (ShardRoute | null)[];
+  readonly firstBuckets: readonly number[];
+}
+
+/** For each bucket, the highest range epoch wins. Ties go to the first shard. */
+function buildTable(shards: readonly ShardReport[]): RoutingTable {
+  const routes: (ShardRoute | null)[] = new Array(BUCKETS).fill(null);
+  for (const { id, range, rangeEpoch, members } of shards) {
+    const voters = members.filter((member) => member.role === 'voter');
+    const route: ShardRoute = {
+      group: shardId(id),
+      rangeEpoch: epoch(rangeEpoch),
+      nodes: voters.map((member) => nodeId(member.node)),
+    };
+    for (let bucket = range.first; bucket <= range.last; bucket++) {
+      if (rangeEpoch > (routes[bucket]?.rangeEpoch ?? 0)) routes[bucket] = route;
+    }
+  }
+  const firstBuckets: number[] = [];
+  for (const [bucket, route] of routes.entries()) {
+    if (route?.group !== routes[bucket - 1]?.group) firstBuckets.push(bucket);
+  }
+  return { routes, firstBuckets };
+}
+
+/** Adapts a replica to the router's interface. */
+const localShard = (replica: Replica, { duties }: RaftStore): LocalShard => ({
+  get isLeader() {
+    return replica.isLeader && !replica.quarantined && !replica.stopped;
+  },
+  get readable() {
+    // Nothing is applied while the disk is stalled.
+    return (
+      !duties.diskHangs && !replica.quarantined && !replica.stopped && replica.machine !== null
+    );
+  },
+  write: (pending) => replica.write(pending),
+  read: (pending) => replica.read(pending),
+});
+
+export function createRouting(deps: RoutingDeps): RouterDeps {
+  const { clock, raftStore, meta, forwarder } = deps;
+  let table: RoutingTable = { routes: [], firstBuckets: [] };
+  const listeners: (() => void)[] = [];
+  const notify = (): void => {
+    for (const listener of listeners) listener();
+  };
+  // Locally applied splits and merges take effect before the metadata reflects them.
+  let localChanges: readonly ShardReport[] = [];
+  const rebuild = ({ shards, merged }: ClusterMetadata): void => {
+    const knownEpoch = (id: number): number =>
+      shards.find((shard) => shard.id === id)?.rangeEpoch ?? 0;
+    const isMerged = (id: number): boolean => merged.some(({ shard }) => shard === id);
+    localChanges = localChanges.filter(
+      ({ id, rangeEpoch }) => rangeEpoch > knownEpoch(id) && !isMerged(id),
+    );
+    table = buildTable([...shards, ...localChanges]);
+    notify();
+  };
+  meta.watch(rebuild);
+  raftStore.splits.onSplit(({ parent, child }) => {
+    localChanges = [...localChanges, toShardReport(parent), toShardReport(child)];
+    rebuild(meta.metadata);
+  });
+  raftStore.mergeApplier.onMerge(({ target }) => {
+    localChanges = [...localChanges, toShardReport(target)];
+    rebuild(meta.metadata);
+  });
+  raftStore.leaders.onChange(notify);
+  const locals = new WeakMap<Replica, LocalShard>();
+  const local = (group: GroupId): LocalShard | null => {
+    const replica = raftStore.replicas.get(group);
+    if (replica === undefined) return null;
+    let shard = locals.get(replica);
+    if (shard === undefined) {
+      shard = localShard(replica, raftStore);
+      locals.set(replica, shard);
+    }
+    return shard;
+  };
+  return {
+    node: deps.node,
+    monotonic: () => clock.monotonic(),
+    clusterNow: () => raftStore.clusterClock.now(),
+    after: (ms, run) => void clock.after(ms, run),
+    defer: (run) => clock.defer(run),
+    // Request IDs contain a timestamp, so requests wait until the cluster time is known.
+    route: (bucket) => (raftStore.clusterClock.trusted ? (table.routes[bucket] ?? null) : null),
+    firstBuckets: () => table.firstBuckets,
+    leader: (group) => raftStore.leaders.get(group),
+    alive: (node) => raftStore.heartbeats.isAlive(node),
+    isIsolated: () => !raftStore.heartbeats.majorityAlive,
+    local,
+    forward: forwarder.forward,
+    onChange: (listener) => void listeners.push(listener),
+    newSession: () => deps.randomBytes(16).toString('latin1'),
+  };
+}

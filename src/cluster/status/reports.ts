@@ -1,0 +1,292 @@
+/**
+ * Per-node status reports and their aggregation into the cluster status. A node without a report is
+ * shown as down.
+ */
+
+import type { Clock } from '../../common/clock.js';
+import { META_GROUP, type MonoMs, type NodeId } from '../../common/ids.js';
+import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
+import {
+  type ClusterStatus,
+  type HotKey,
+  type MemberStatus,
+  NO_ADDRESSES,
+  type NodeStatus,
+  type ShardStateName,
+  type ShardStatus,
+} from '../../common/status.js';
+import type { RaftStore } from '../../raftstore/raft-store.js';
+import type { Replica } from '../../raftstore/replica/replica.js';
+import { findMerge } from '../jobs/merges.js';
+import type { ClusterMetadata, ShardMember, ShardRecord } from '../metadata/cluster-metadata.js';
+import { nextFreeNodeId } from '../metadata/nodes.js';
+import { localHotKeys, mergeHotKeys } from './hot-keys.js';
+
+export interface ProgressReport {
+  readonly replica: number;
+  readonly state: 'probe' | 'replicate' | 'snapshot';
+  readonly match: number;
+  readonly digest: { readonly index: number; readonly value: string } | null;
+  /** Bytes of the current snapshot sent to this replica. */
+  readonly sentBytes: number;
+}
+
+export interface GroupReport {
+  readonly group: number;
+  readonly replica: number;
+  readonly isLeader: boolean;
+  readonly term: number;
+  readonly commit: number;
+  readonly applied: number;
+  readonly quarantined: boolean;
+  readonly keys: number;
+  readonly bytes: number;
+  readonly readsPerSecond: number;
+  readonly writesPerSecond: number;
+  /**
+   * The bucket boundary that best halves the load, and the lighter half's fraction. Leaders only.
+   */
+  readonly loadSplit: { readonly at: number; readonly part: number } | null;
+  /** Based on the requests that this node served. */
+  readonly hottest: readonly HotKey[];
+  readonly members: readonly ShardMember[];
+  readonly rangeEpoch: number;
+  readonly membersEpoch: number;
+  /** Replication progress of every member. Empty on followers. */
+  readonly progress: readonly ProgressReport[];
+}
+
+export interface NodeReport {
+  readonly node: Omit<NodeStatus, 'leaders' | 'replicas' | 'state'>;
+  readonly groups: readonly GroupReport[];
+  /** Remaining disk capacity, or null for the memory engine. */
+  readonly availableBytes: number | null;
+}
+
+interface Sample {
+  readonly at: MonoMs;
+  readonly reads: number;
+  readonly writes: number;
+}
+
+/** Computes requests per second from counter samples taken at least a second apart. */
+class RequestRates {
+  readonly #clock: Clock;
+  /** Keyed by object, so a shard that returns to this node starts from zero. */
+  readonly #samples = new WeakMap<Replica, [Sample, Sample]>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  sample(replica: Replica): { readonly reads: number; readonly writes: number } {
+    const now: Sample = { at: this.#clock.monotonic(), ...replica.traffic };
+    const known = this.#samples.get(replica);
+    if (known === undefined) {
+      this.#samples.set(replica, [now, now]);
+      return { reads: 0, writes: 0 };
+    }
+    const [older, newer] = known;
+    if (now.at - newer.at >= 1000) this.#samples.set(replica, [newer, now]);
+    const from = now.at - newer.at >= 1000 ? newer : older;
+    const seconds = (now.at - from.at) / 1000;
+    if (seconds < 0.5) return { reads: 0, writes: 0 };
+    return {
+      reads: Math.round((now.reads - from.reads) / seconds),
+      writes: Math.round((now.writes - from.writes) / seconds),
+    };
+  }
+}
+
+export class GroupReporter {
+  readonly #raftStore: RaftStore;
+  readonly #rates: RequestRates;
+
+  constructor(raftStore: RaftStore, clock: Clock) {
+    this.#raftStore = raftStore;
+    this.#rates = new RequestRates(clock);
+  }
+
+  groups(): GroupReport[] {
+    return [...this.#raftStore.replicas.values()]
+      .filter((replica) => replica.machine !== null)
+      .map((replica) => this.#group(replica));
+  }
+
+  #group(replica: Replica): GroupReport {
+    const view = replica.view();
+    const { descriptor } = replica;
+    const counts = replica.machine?.state.counts() ?? { keys: 0, bytes: 0 };
+    const rates = this.#rates.sample(replica);
+    return {
+      group: replica.group,
+      replica: replica.self,
+      isLeader: replica.isLeader,
+      term: view.term,
+      commit: view.commit,
+      applied: replica.applied,
+      quarantined: replica.quarantined && !replica.awaitingInitialSnapshot,
+      keys: counts.keys,
+      bytes: counts.bytes,
+      readsPerSecond: rates.reads,
+      writesPerSecond: rates.writes,
+      loadSplit: replica.isLeader ? replica.loadSampler.bestSplitPoint(descriptor.range) : null,
+      hottest: localHotKeys(replica.loadSampler, rates.reads + rates.writes),
+      rangeEpoch: descriptor.rangeEpoch,
+      membersEpoch: descriptor.membersEpoch,
+      members: descriptor.members.map((member) => ({
+        replica: member.replica,
+        node: member.node,
+        role: member.role ?? 'voter',
+      })),
+      progress: view.progress.map(({ replica: member, state, match }) => ({
+        replica: member,
+        state,
+        match,
+        digest: this.#raftStore.duties.digests.latest(replica.group, member),
+        sentBytes: this.#raftStore.snapshotBytesSent(replica.group, member),
+      })),
+    };
+  }
+}
+
+const slotRange = (first: number, last: number): readonly [number, number] => [
+  first * SLOTS_PER_BUCKET,
+  (last + 1) * SLOTS_PER_BUCKET - 1,
+];
+
+/** The change in progress. The shard keeps serving during all of them except `frozen`. */
+function shardActivity(
+  metadata: ClusterMetadata,
+  { id, pendingSplit, desired, mergeState }: ShardRecord,
+): ShardStateName {
+  if (mergeState.kind === 'frozen') return 'frozen';
+  if (findMerge(metadata, id) !== undefined) return 'merging';
+  if (pendingSplit !== null) return 'splitting';
+  return desired === null ? 'serving' : 'moving';
+}
+
+/** Combines the available reports on one group. */
+function groupStatus(
+  id: number,
+  slots: readonly [number, number],
+  members: readonly ShardMember[],
+  activity: ShardStateName,
+  reports: ReadonlyMap<number, NodeReport>,
+): ShardStatus {
+  const byNode = new Map<number, GroupReport>();
+  for (const [node, report] of reports) {
+    const group = report.groups.find((candidate) => candidate.group === id);
+    if (group !== undefined) byNode.set(node, group);
+  }
+  const leading = [...byNode].filter(([, group]) => group.isLeader);
+  leading.sort(([, a], [, b]) => b.term - a.term);
+  const [leaderNode, leader] = leading[0] ?? [null, null];
+  const best = leader ?? [...byNode.values()].sort((a, b) => b.applied - a.applied)[0] ?? null;
+  return {
+    id,
+    slots,
+    rangeEpoch: best?.rangeEpoch ?? 0,
+    membersEpoch: best?.membersEpoch ?? 0,
+    state: leader === null ? 'no-leader' : activity,
+    leader: leaderNode,
+    term: best?.term ?? 0,
+    commit: best?.commit ?? 0,
+    applied: best?.applied ?? 0,
+    keys: best?.keys ?? 0,
+    bytes: best?.bytes ?? 0,
+    readsPerSecond: [...byNode.values()].reduce((sum, group) => sum + group.readsPerSecond, 0),
+    writesPerSecond: leader?.writesPerSecond ?? 0,
+    members: members.map((member) => memberStatus(member, leader, byNode.get(member.node))),
+    ...mergeHotKeys([...byNode.values()].map(({ hottest }) => hottest)),
+  };
+}
+
+function memberStatus(
+  member: ShardMember,
+  leader: GroupReport | null,
+  report: GroupReport | undefined,
+): MemberStatus {
+  const progress = leader?.progress.find((candidate) => candidate.replica === member.replica);
+  const applied = report?.applied ?? 0;
+  return {
+    node: member.node,
+    replica: member.replica,
+    role: member.role,
+    state: report === undefined ? 'down' : (progress?.state ?? 'probe'),
+    match: progress?.match ?? 0,
+    applied,
+    lag: Math.max(0, (leader?.commit ?? applied) - applied),
+    digest: progress?.digest ?? null,
+    ...(report?.quarantined ? { fenced: true } : {}),
+  };
+}
+
+function nodeStatus(
+  id: number,
+  metadata: ClusterMetadata,
+  report: NodeReport | undefined,
+): NodeStatus {
+  const known = metadata.nodes.find((node) => node.id === id);
+  if (report === undefined) {
+    return {
+      id,
+      state: known?.lifecycle === 'lost' ? 'joining' : 'down',
+      addresses: known?.addresses ?? NO_ADDRESSES,
+      labels: known?.labels ?? {},
+      leaders: 0,
+      replicas: 0,
+      version: known?.release ?? null,
+      pid: null,
+      uptimeMs: null,
+    };
+  }
+  return {
+    ...report.node,
+    state: known?.lifecycle === 'draining' ? 'draining' : 'up',
+    leaders: report.groups.filter((group) => group.isLeader).length,
+    replicas: report.groups.length,
+  };
+}
+
+function clusterHealth(
+  groups: readonly ShardStatus[],
+  nodes: readonly NodeStatus[],
+): ClusterStatus['cluster']['health'] {
+  if (groups.some((group) => group.state === 'no-leader')) return 'unavailable';
+  const replicasHealthy = groups.every((group) =>
+    group.members.every((member) => member.state === 'replicate' && member.fenced !== true),
+  );
+  const nodesHealthy = nodes.every(
+    (node) => node.state !== 'down' && node.nearlyFull === undefined,
+  );
+  return replicasHealthy && nodesHealthy ? 'ok' : 'degraded';
+}
+
+export function clusterStatus(
+  clusterId: string,
+  metadata: ClusterMetadata,
+  metaMembers: readonly ShardMember[],
+  reports: ReadonlyMap<NodeId, NodeReport>,
+): ClusterStatus {
+  const meta = groupStatus(META_GROUP, [0, 0], metaMembers, 'serving', reports);
+  const shards = metadata.shards.map((shard) => {
+    const slots = slotRange(shard.range.first, shard.range.last);
+    return groupStatus(shard.id, slots, shard.members, shardActivity(metadata, shard), reports);
+  });
+  const nodes = metadata.nodes.map((node) =>
+    nodeStatus(node.id, metadata, reports.get(node.id as NodeId)),
+  );
+  return {
+    cluster: {
+      name: metadata.clusterName,
+      id: clusterId,
+      version: metadata.clusterVersion,
+      health: clusterHealth([meta, ...shards], nodes),
+      nextNode: nextFreeNodeId(metadata) ?? metadata.nextNode,
+    },
+    meta,
+    nodes,
+    shards,
+  };
+}

@@ -1,0 +1,39 @@
+/** State shared by the components of a node. */
+
+import type { DataDir } from '../../cluster/membership/data-dir.js';
+import type { Clock } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
+import type { NodeId } from '../../common/ids.js';
+import type { Logger } from '../../common/logging/logger.js';
+import type { RaftStore } from '../../raftstore/raft-store.js';
+import type { Environment } from './environment.js';
+import type { FailureSignal } from './errors.js';
+import type { Joiner } from './joiner.js';
+import type { NodeOptions } from './types.js';
+
+export interface NodeContext {
+  readonly nodeOptions: NodeOptions;
+  readonly logger: Logger;
+  readonly self: NodeId;
+  readonly dataDir: DataDir;
+  readonly clock: Clock;
+  readonly environment: Environment;
+  readonly failure: FailureSignal;
+  readonly joiner: Joiner;
+  /** Close functions of the components opened so far, in opening order. */
+  readonly closers: (() => Promise<void>)[];
+  /** Null early in startup: the WAL, store and transport are opened first. */
+  raftStore: RaftStore | null;
+}
+
+/** Shuts down a node that the cluster has removed, and marks its data directory as unusable. */
+export async function failAsRemoved({ self, dataDir, failure }: NodeContext): Promise<void> {
+  // If this write fails, the next start learns of the removal from its peers.
+  await dataDir.markRemoved().catch(() => undefined);
+  const cluster = dataDir.identity.clusterId;
+  failure.report(
+    new RkvError('WRONG_IDENTITY', `node ${self} was removed from cluster ${cluster}`, {
+      hint: 'its data directory can be deleted; an empty one can join under a new ID',
+    }),
+  );
+}

@@ -1,0 +1,106 @@
+/**
+ * Obtains a joining node's identity and initial metadata from cluster members, found through
+ * `--join` or the seed addresses saved when it joined.
+ */
+
+import type { AssignedIdentity, Identity } from '../../cluster/membership/data-dir.js';
+import { type JoinContext, join, verifyClusterId } from '../../cluster/membership/join-client.js';
+import type { Membership } from '../../cluster/membership/join-protocol.js';
+import { SUPPORTED_VERSIONS } from '../../cluster/membership/versions.js';
+import { commonVersion, formerReplicas } from '../../cluster/metadata/nodes.js';
+import type { NodeId } from '../../common/ids.js';
+import { META_GROUP, nodeId } from '../../common/ids.js';
+import type { Logger } from '../../common/logging/logger.js';
+import type { Environment } from './environment.js';
+import { RELEASE } from './release.js';
+import type { NodeOptions } from './types.js';
+
+/** Used when a node that joined earlier restarts without `--join`. */
+const DEFAULT_TIMEOUT_MS = 30_000;
+
+interface JoinIdentity {
+  readonly diskId: string;
+  readonly id: NodeId | null;
+  readonly clusterId: string | null;
+  readonly fresh: boolean;
+}
+
+export class Joiner {
+  readonly #nodeOptions: NodeOptions;
+  readonly #environment: Environment;
+  readonly #logger: Logger;
+  #fetchMembership: Membership | null = null;
+
+  constructor(nodeOptions: NodeOptions, environment: Environment, logger: Logger) {
+    this.#nodeOptions = nodeOptions;
+    this.#environment = environment;
+    this.#logger = logger;
+  }
+
+  /** Registers an empty data directory as a new member. */
+  async joinAsNewNode(diskId: string): Promise<AssignedIdentity> {
+    const { options, join: joinOptions } = this.#nodeOptions;
+    const id = joinOptions?.nodeId ?? null;
+    await this.#environment.checkPortsAvailable?.(options);
+    const fetchMembership = await this.#requestJoin([], {
+      diskId,
+      id,
+      clusterId: options.clusterId,
+      fresh: true,
+    });
+    const { clusterId, node, immutableOptions, metadata } = fetchMembership;
+    const seeds = metadata.nodes.flatMap(({ id, addresses }) =>
+      id === node || addresses.peer === null ? [] : [addresses.peer],
+    );
+    this.#fetchMembership = fetchMembership;
+    const former = [
+      [META_GROUP, fetchMembership.former] as const,
+      ...formerReplicas(metadata, node),
+    ];
+    const clusterVersion = commonVersion(metadata);
+    return { clusterVersion, clusterId, nodeId: nodeId(node), immutableOptions, seeds, former };
+  }
+
+  /** Fetches the metadata for a member that has no replica of the metadata group yet. */
+  async fetchMembership({ diskId, nodeId: id, clusterId, seeds }: Identity): Promise<Membership> {
+    this.#fetchMembership ??= await this.#requestJoin(seeds ?? [], {
+      diskId,
+      id,
+      clusterId,
+      fresh: false,
+    });
+    return this.#fetchMembership;
+  }
+
+  /** @throws {RkvError} `WRONG_IDENTITY` if `--join` points to a different cluster. */
+  async verifyCluster({ clusterId }: Identity): Promise<void> {
+    if (this.#nodeOptions.join !== null) await verifyClusterId(this.#joinContext([]), clusterId);
+  }
+
+  #requestJoin(
+    seeds: readonly string[],
+    { diskId, ...identity }: JoinIdentity,
+  ): Promise<Membership> {
+    const { labels, join: joinOptions } = this.#nodeOptions;
+    const node = { diskId, labels, release: RELEASE, versions: SUPPORTED_VERSIONS };
+    return join(this.#joinContext(seeds), {
+      ask: 'join',
+      ...identity,
+      immutableOptions: joinOptions?.immutableOptions ?? {},
+      node,
+    });
+  }
+
+  #joinContext(seeds: readonly string[]): JoinContext {
+    const { preJoin, clock, random } = this.#environment;
+    const { join: joinOptions } = this.#nodeOptions;
+    return {
+      preJoin,
+      clock,
+      random,
+      logger: this.#logger,
+      addresses: [...new Set([...(joinOptions?.addresses ?? []), ...seeds])],
+      timeoutMs: joinOptions?.timeoutMs ?? DEFAULT_TIMEOUT_MS,
+    };
+  }
+}

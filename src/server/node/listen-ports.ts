@@ -1,0 +1,78 @@
+/**
+ * Checks and waits for a node's listen ports. A restarting node waits for a busy port, since the
+ * holder is usually a short-lived outgoing connection. A first start fails immediately instead.
+ */
+
+import { createServer, type Server } from 'node:net';
+import { splitAddress } from '../../common/address.js';
+import { sleep, systemClock } from '../../common/clock.js';
+import { listenError, RkvError } from '../../common/errors.js';
+import type { Logger } from '../../common/logging/logger.js';
+import { OFF } from '../../config/option-spec.js';
+import type { Options } from '../../config/options.js';
+
+const RETRY_INTERVAL_MS = 100;
+
+export interface PortWaitOptions {
+  readonly options: Options;
+  /** Maximum time to wait. 0 disables waiting. */
+  readonly waitMs: number;
+  readonly logger: Logger;
+}
+
+/** Calls `start`, retrying on `PORT_TAKEN` until the wait is over. `start` must be repeatable. */
+export async function startWhenPortsFree<T>(
+  start: () => Promise<T>,
+  wait: PortWaitOptions,
+): Promise<T> {
+  const { options, waitMs, logger } = wait;
+  if (waitMs === 0) return start();
+  const deadline = systemClock.monotonic() + waitMs;
+  for (let tries = 0; ; tries++) {
+    try {
+      // Fail before the expensive WAL replay. `start` reports a port that is taken after this
+      // check.
+      await checkPortsAvailable(options);
+      return await start();
+    } catch (thrown) {
+      const isTaken = thrown instanceof RkvError && thrown.code === 'PORT_TAKEN';
+      if (!isTaken || systemClock.monotonic() >= deadline) throw thrown;
+      if (tries === 0) logger.warn({ error: thrown.message, waitMs }, 'waiting for a port');
+    }
+    await sleep(systemClock, RETRY_INTERVAL_MS);
+  }
+}
+
+/**
+ * Checks that all listen addresses can be bound, and releases them again.
+ *
+ * A node does this before joining; otherwise the cluster would gain a member that never starts. If
+ * a port is taken after the check, startup fails and the next start reuses the assigned ID.
+ *
+ * @throws {RkvError} `PORT_TAKEN`, or `USAGE` for an address that is not local.
+ */
+export async function checkPortsAvailable(options: Options): Promise<void> {
+  const listeners = [
+    ['peers', options.listenPeer],
+    ['gRPC', options.listenGrpc],
+    ['Redis', options.listenRedis],
+    ['Redis cluster', options.listenRedisCluster],
+  ] as const;
+  const servers: Server[] = [];
+  try {
+    // Hold all ports at once, to detect two listeners configured with the same one.
+    for (const [name, address] of listeners) {
+      if (address !== OFF) servers.push(await listen(address, name));
+    }
+  } finally {
+    await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
+  }
+}
+
+function listen(address: string, name: string): Promise<Server> {
+  const server = createServer((socket) => socket.destroy());
+  return new Promise((resolve, reject) => {
+    server.once('error', (error) => reject(listenError(address, name, error)));
+    server.listen(splitAddress(address), () => resolve(server));
+  });
+}

@@ -1,0 +1,71 @@
+/**
+ * Applies metadata changes to this node: updates its peers and the desired state of its replicas,
+ * and shuts it down if it has been removed.
+ */
+
+import { PeerAddresses } from '../../cluster/membership/peer-addresses.js';
+import type { ClusterMetadata } from '../../cluster/metadata/cluster-metadata.js';
+import { desiredState } from '../../cluster/metadata/desired-state.js';
+import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
+import { nonQuorumNodes } from '../../cluster/metadata/shard-placement.js';
+import { type NodeId, nodeId } from '../../common/ids.js';
+import type { RaftStore } from '../../raftstore/raft-store.js';
+import type { Transport } from '../../rpc/transport/transport.js';
+import type { NodeContext } from './context.js';
+import { failAsRemoved } from './context.js';
+
+export interface MetadataWatcherDeps {
+  readonly context: NodeContext;
+  readonly raftStore: RaftStore;
+  readonly meta: MetadataState;
+  readonly transport: Transport;
+}
+
+export class MetadataWatcher {
+  readonly #deps: MetadataWatcherDeps;
+  readonly #peerAddresses: PeerAddresses;
+  /** The last known disk ID of each node. */
+  readonly #diskIds = new Map<NodeId, string | null>();
+  readonly #unwatch: () => void;
+
+  constructor(deps: MetadataWatcherDeps) {
+    this.#deps = deps;
+    const { clock, nodeOptions, self } = deps.context;
+    this.#peerAddresses = new PeerAddresses({
+      clock,
+      bootstrap: nodeOptions.bootstrap,
+      connected: (node) => node === self || deps.transport.connected(node),
+    });
+    this.#unwatch = deps.meta.watch((metadata) => this.#onMetadata(metadata));
+  }
+
+  stop(): void {
+    this.#unwatch();
+  }
+
+  /**
+   * Switches unreachable peers to their alternative address when it is time; see `PeerAddresses`.
+   */
+  maybeRedial(): void {
+    const { metadata } = this.#deps.meta;
+    if (this.#peerAddresses.needsRedial(metadata.nodes)) this.#onMetadata(metadata);
+  }
+
+  #onMetadata(metadata: ClusterMetadata): void {
+    const { context, transport, raftStore } = this.#deps;
+    if (metadata.removedNodes.includes(context.self)) void failAsRemoved(context);
+    const { dialPeers } = context.nodeOptions;
+    const peers = new Map<NodeId, string>();
+    for (const node of metadata.nodes) {
+      const id = nodeId(node.id);
+      if (this.#diskIds.get(id) !== node.diskId) raftStore.heartbeats.expectNode(id);
+      this.#diskIds.set(id, node.diskId);
+      const address = dialPeers?.get(id) ?? this.#peerAddresses.dialAddress(id, node);
+      if (id !== context.self && address !== null) peers.set(id, address);
+    }
+    transport.setPeers(peers);
+    const nonQuorum = new Set(nonQuorumNodes(metadata).map(nodeId));
+    raftStore.heartbeats.setPeers([...peers.keys()], nonQuorum);
+    raftStore.setDesiredState(desiredState(raftStore, metadata));
+  }
+}

@@ -1,0 +1,118 @@
+/** Configures the node's RESP server and gives it a view of the node and the cluster. */
+
+import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
+import type { PeerClient } from '../../cluster/peers/peer-rpc.js';
+import type { Router, RouterDeps } from '../../cluster/router/types.js';
+import { splitAddress } from '../../common/address.js';
+import type { Clock } from '../../common/clock.js';
+import { type EpochMs, META_GROUP, type NodeId, nodeId, shardId } from '../../common/ids.js';
+import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
+import { OFF } from '../../config/option-spec.js';
+import type { Options } from '../../config/options.js';
+import type { RaftStore } from '../../raftstore/raft-store.js';
+import { type Gate, MAX_USER_DATABASE } from '../gate.js';
+import type { Admin } from '../ports.js';
+import type { DoorLogger, DoorNode, RespDoor, RespDoorOptions, RespLimits } from '../resp/types.js';
+import { RELEASE } from './release.js';
+
+export interface NodeRespDeps {
+  readonly node: NodeId;
+  readonly clusterId: string;
+  readonly options: Options;
+  readonly clock: Clock;
+  readonly logger: DoorLogger;
+  readonly raftStore: RaftStore;
+  readonly meta: MetadataState;
+  readonly peers: PeerClient;
+  readonly router: Router;
+  readonly routing: RouterDeps;
+  readonly admin: Admin;
+  readonly gate: Gate;
+  /** Connected peers, with the time of connection. */
+  readonly connected: ReadonlyMap<NodeId, EpochMs>;
+}
+
+const DATABASES = Array.from({ length: MAX_USER_DATABASE + 1 }, (_, database) => database);
+
+function respLimits(options: Options): Partial<RespLimits> {
+  return {
+    connections: options.maxConnections,
+    inFlight: options.redisPipelineRequests,
+    inFlightBytes: options.redisPipelineBytes,
+    unsentBytes: options.redisUnsentBytes,
+    outputBytes: options.redisOutputBytes,
+    timeoutMs: options.requestTimeoutMs,
+    staleReadMs: options.redisStaleReadMs,
+  };
+}
+
+function createNodeView(deps: NodeRespDeps): DoorNode {
+  const { node, clusterId, clock, raftStore, meta, peers, admin, routing, connected } = deps;
+  return {
+    nodeId: node,
+    clusterId,
+    release: RELEASE,
+    shards: () =>
+      meta.metadata.shards.map(({ id, range, rangeEpoch, members }) => ({
+        id,
+        firstSlot: range.first * SLOTS_PER_BUCKET,
+        lastSlot: (range.last + 1) * SLOTS_PER_BUCKET - 1,
+        rangeEpoch,
+        leader: raftStore.leaders.get(shardId(id)),
+        nodes: members.filter(({ role }) => role === 'voter').map((member) => member.node),
+      })),
+    nodes: () =>
+      meta.metadata.nodes.map(({ id, addresses }) => ({
+        id,
+        redis: addresses.redis,
+        redisCluster: addresses.redisCluster,
+        host: addresses.peer === null ? null : splitAddress(addresses.peer).host,
+        alive: id === node || raftStore.heartbeats.isAlive(nodeId(id)),
+        connectedAt: connected.get(nodeId(id)) ?? null,
+      })),
+    leaderOf(bucket) {
+      const route = routing.route(bucket);
+      return route === null ? null : routing.leader(route.group);
+    },
+    holds: (bucket) => routing.route(bucket)?.nodes.includes(node) ?? false,
+    status: (timeoutMs) => admin.status(timeoutMs),
+    own: () => ({
+      shards: [...raftStore.replicas.values()]
+        .filter((replica) => replica.group !== META_GROUP && replica.machine !== null)
+        .map((replica) => ({
+          id: replica.group,
+          leads: replica.isLeader,
+          applied: replica.applied,
+          bytes: replica.machine?.state.counts().bytes ?? 0,
+          keys: DATABASES.map((database) => replica.machine?.state.counts(database).keys ?? 0),
+          expires: DATABASES.map(
+            (database) => replica.machine?.state.expiringKeyCount(database) ?? 0,
+          ),
+          members: replica.descriptor.members.length,
+        })),
+      forwarded: peers.forwarded,
+    }),
+    now: () => (raftStore.clusterClock.trusted ? raftStore.clusterClock.now() : clock.wall()),
+  };
+}
+
+/** Returns null if both Redis listeners are disabled. */
+export async function startNodeRespServer(
+  deps: NodeRespDeps,
+  open: (options: RespDoorOptions) => Promise<RespDoor>,
+): Promise<RespDoor | null> {
+  const { options, router, gate, clock, logger } = deps;
+  const { listenRedis, listenRedisCluster } = options;
+  if (listenRedis === OFF && listenRedisCluster === OFF) return null;
+  return open({
+    listen: listenRedis === OFF ? null : listenRedis,
+    listenCluster: listenRedisCluster === OFF ? null : listenRedisCluster,
+    router,
+    gate,
+    clock,
+    logger,
+    node: createNodeView(deps),
+    debugCommand: options.enableDebugCommand,
+    limits: respLimits(options),
+  });
+}
