@@ -1,8 +1,6 @@
 /**
- * The OrderedStore port over an abstract-level database; LevelDB and memory-level differ only in
- * how they are opened and in their upkeep. Promise kept here: every write is one batch, synced
- * unless told otherwise, every failure a StoreFailed with a code, and reads take no more threads of
- * the pool than they were given.
+ * Implements `OrderedStore` on an abstract-level database (LevelDB or memory-level). Batches are
+ * synced by default, errors are wrapped in `StoreFailed`, and concurrent reads are limited.
  */
 
 import { StoreFailed } from './errors.js';
@@ -17,7 +15,9 @@ import type { ReadSlots } from './read-slots.js';
 
 export type Pair = readonly [Uint8Array, Uint8Array];
 
-/** What is used of abstract-level 3; `level`'s own types leave half of it out. */
+/**
+ * The subset of abstract-level 3 that is used here. The types shipped with `level` are incomplete.
+ */
 export interface LevelDatabase {
   getSync(key: Uint8Array): Uint8Array | undefined;
   getMany(
@@ -61,7 +61,7 @@ export interface LevelSnapshot {
 
 const READ_AHEAD_BYTES = 16 * 1024;
 
-export type Upkeep = Pick<OrderedStore, 'settle' | 'size' | 'compact'>;
+export type Upkeep = Pick<OrderedStore, 'makeDurable' | 'size' | 'compact'>;
 
 async function guarded<T>(doing: string, work: () => Promise<T>): Promise<T> {
   try {
@@ -109,14 +109,14 @@ export function storeOver(db: LevelDatabase, slots: ReadSlots, upkeep: Upkeep): 
         close: () => snapshot.close(),
       };
     },
-    settle: () => guarded('settle', () => upkeep.settle()),
-    size: (range) => slots.run(() => guarded('measure', () => upkeep.size(range))),
+    settle: () => guarded('flush its memtable', () => upkeep.settle()),
+    size: (range) => slots.run(() => guarded('estimate a range size', () => upkeep.size(range))),
     compact: (range) => guarded('compact', () => upkeep.compact(range)),
     close: () => guarded('close', () => db.close()),
   };
 }
 
-/** A class, and not closures over each batch: code compiled for one flush then serves the next. */
+/** A class rather than per-batch closures, so that V8 reuses optimized code across flushes. */
 class BatchOver implements StoreBatch {
   readonly #batch: LevelBatch;
 

@@ -1,11 +1,10 @@
 /**
- * What an adapter of the ordered store throws. The node maps these to exit codes by `code`, which
- * is the operating system's where there is one (ENOSPC, EIO …), else LevelDB's (LEVEL_LOCKED:
- * another process holds the directory, LEVEL_CORRUPTION …).
+ * Storage engine errors. The server derives its exit code from `code`: the operating system's code
+ * if there is one (ENOSPC, EIO), otherwise LevelDB's (LEVEL_LOCKED, LEVEL_CORRUPTION).
  */
 
 /**
- * Codes the operating system writes into LevelDB's message; LevelDB itself only says "IO error".
+ * LevelDB reports only "IO error", so the errno is recovered from the strerror text in its message.
  */
 const SYSTEM_CODES: readonly (readonly [phrase: string, code: string])[] = [
   ['No space left on device', 'ENOSPC'],
@@ -22,14 +21,14 @@ interface Coded {
   readonly message?: unknown;
 }
 
-/** The most telling code of an error and its causes; `UNKNOWN` when none has one. */
+/** The most specific code in an error's cause chain, or `UNKNOWN`. */
 export function storeErrorCode(error: unknown): string {
   let best = 'UNKNOWN';
   for (let at = error as Coded | undefined; at; at = at.cause as Coded | undefined) {
     const message = String(at.message ?? '');
     const system = SYSTEM_CODES.find(([phrase]) => message.includes(phrase));
     if (system) return system[1];
-    // The outermost wrapper only says "not open"; what is below it says why.
+    // Prefer inner codes: the outermost one only reports that the database is not open.
     if (typeof at.code === 'string') best = at.code;
   }
   return best;

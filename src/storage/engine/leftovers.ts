@@ -1,6 +1,6 @@
 /**
- * Tables that no database lists: what a merge had written when the disk was full. LevelDB deletes
- * them when it opens, but first it wants to write, and has no room because of them.
+ * A compaction that fills the disk leaves SSTables that are not in the manifest. LevelDB deletes
+ * them on open, but only after writing new files, which fails because the disk is still full.
  */
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,8 +9,8 @@ import { liveTables } from './manifest.js';
 const TABLE = /^(\d+)\.ldb$/;
 
 /**
- * Deletes them; returns how many. Only for who has just had the database's lock: in one turn, so
- * that hardly anybody else can have opened it meanwhile.
+ * Deletes orphan SSTables and returns their number. Call only right after holding the database
+ * lock. It is synchronous to minimize the window in which another process could open the database.
  */
 export function deleteLeftovers(dir: string): number {
   const named = join(dir, 'CURRENT');
@@ -25,11 +25,11 @@ export function deleteLeftovers(dir: string): number {
       return number === undefined ? [] : [[Number(number), name] as const];
     }),
   );
-  // One that is listed and not there: this list is not to be believed.
+  // Do not trust a manifest that lists a missing table.
   if ([...live].some((number) => !tables.has(number))) return 0;
   const leftovers = [...tables].filter(([number]) => !live.has(number));
   for (const [, name] of leftovers) {
-    // Whoever opens the database gives it a new list before anything else is written.
+    // Stop if another process has opened the database, which switches to a new manifest.
     if (readFileSync(named, 'latin1') !== current) return 0;
     rmSync(join(dir, name));
   }

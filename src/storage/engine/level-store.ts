@@ -1,7 +1,4 @@
-/**
- * The ordered store on disk: LevelDB through classic-level. One database per node, opened by the
- * node before anything else of the state machine.
- */
+/** The on-disk `OrderedStore`: one LevelDB database per node, through classic-level. */
 import { statfs } from 'node:fs/promises';
 import { Level } from 'level';
 import { type LevelDatabase, storeOver } from './abstract-store.js';
@@ -15,15 +12,15 @@ import { createSettler } from './settle.js';
 export interface LevelStoreOptions {
   /** Bytes of uncompressed blocks kept in memory. */
   readonly blockCacheBytes: number;
-  /** Bytes of LevelDB's own log before it becomes a table; up to two of them are in memory. */
+  /** Memtable size. Up to two memtables are in memory at once. */
   readonly writeBufferBytes: number;
   /**
-   * Reads that may hold a thread of the pool at once: the log, a batch, a compaction and a settling
-   * need one each.
+   * Maximum concurrent reads in the thread pool. The WAL, a batch write, a compaction and a
+   * memtable flush each need one more thread.
    */
   readonly readSlots: number;
   readonly maxOpenFiles: number;
-  /** Of the disk that a directory lies on: large tables need room to be merged. */
+  /** Returns the free space on a directory's disk, which limits the SSTable size. */
   readonly freeBytes: (dir: string) => Promise<number>;
 }
 
@@ -36,16 +33,16 @@ const DEFAULTS: LevelStoreOptions = {
 };
 
 const MIB = 1024 * 1024;
-/** A table is written block by block, each with a system call of its own; the default is 4 KiB. */
+/** Each block is written with its own system call. LevelDB's default is 4 KiB. */
 const BLOCK_BYTES = 32 * 1024;
 /**
- * Blocks of the first 1,000 tables are mapped memory, of all others they are read whole: with
- * larger tables (the default is 2 MiB) that begins at 8 GB.
+ * LevelDB memory-maps only the first 1,000 SSTables and reads whole blocks from the rest. Tables of
+ * 8 MiB (the default is 2 MiB) move that limit to 8 GB.
  */
 const TABLE_BYTES = 8 * MIB;
 /**
- * One merge may take so many tables' worth of rows, and as much room again until it has ended
- * (`ExpandedCompactionByteSizeLimit`). What does not find it ends the process.
+ * A compaction may read this many tables (`ExpandedCompactionByteSizeLimit`) and needs as much
+ * space for its output. Running out of space is fatal.
  */
 const TABLES_A_MERGE = 25;
 
@@ -56,10 +53,10 @@ interface ClassicLevel extends LevelDatabase {
   compactRange(start: Uint8Array, end: Uint8Array): Promise<void>;
 }
 
-/** Behind every row. */
+/** Sorts after every stored key. */
 const END = Buffer.alloc(8, 0xff);
 
-/** Opens (or makes) the database in `dir`. Throws StoreOpenFailed. */
+/** Opens or creates the database in `dir`. Throws `StoreOpenFailed`. */
 export async function openLevelStore(
   dir: string,
   options: Partial<LevelStoreOptions> = {},
@@ -67,7 +64,8 @@ export async function openLevelStore(
   const rows = { ...DEFAULTS, ...options };
   const db = await openDatabase(dir, rows)
     .catch((error: unknown) => {
-      // It takes its lock before it writes: nobody else has the database.
+      // LevelDB locks before writing, so a disk-full error implies that no other process has it
+      // open.
       const isFull = ['ENOSPC', 'EDQUOT'].includes(storeErrorCode(error));
       if (!isFull || deleteLeftovers(dir) === 0) throw error;
       return openDatabase(dir, rows);
@@ -75,7 +73,7 @@ export async function openLevelStore(
     .catch((error: unknown) => {
       throw new StoreOpenFailed(dir, error);
     });
-  // LevelDB does one at a time, and who waits for it holds a thread.
+  // LevelDB runs one compaction at a time, and each waiting call would block a thread.
   const compactions = createReadSlots(1);
   return storeOver(withoutSnapshots(db), createReadSlots(rows.readSlots), {
     size: ({ gte, lt }) => db.approximateSize(gte, lt),
@@ -95,27 +93,27 @@ async function openDatabase(dir: string, rows: LevelStoreOptions): Promise<Class
     valueEncoding: 'buffer',
     createIfMissing: true,
     cacheSize: rows.blockCacheBytes,
-    // What comes from memory is merged four tables at a time, or more.
+    // Level-0 tables are compacted at least four at a time, so limit their size too.
     writeBufferSize: Math.min(rows.writeBufferBytes, tableBytes),
     maxOpenFiles: rows.maxOpenFiles,
-    // Each look-up beside the block cache would decompress on the node's only thread.
+    // With compression, every block cache miss would decompress on the main thread.
     compression: false,
     blockSize: BLOCK_BYTES,
     maxFileSize: tableBytes,
-    // A look-up walks entry by entry from the restart before it; with 16 that is all of a block.
+    // A lookup scans linearly from a restart point. The default of 16 can span an entire block.
     blockRestartInterval: 2,
   }) as unknown as ClassicLevel;
   await db.open();
   return db;
 }
 
-/** Smaller tables where room is short. */
+/** Uses smaller tables when disk space is short. */
 function tableBytesWith(freeBytes: number): number {
   const fits = Math.floor(freeBytes / (2 * TABLES_A_MERGE));
   return Math.max(MIB, Math.min(TABLE_BYTES, fits));
 }
 
-/** A directory that is not there yet has room enough. */
+/** Assumes unlimited space if the directory does not exist yet. */
 function freeBytesAt(dir: string): Promise<number> {
   return statfs(dir).then(
     ({ bavail, bsize }) => bavail * bsize,

@@ -1,12 +1,14 @@
 /**
- * Views of LevelDB that its compactions know nothing of (docs/adr/0019).
+ * Emulates snapshots with iterators to avoid a LevelDB bug (ADR 19).
  *
- * A registered snapshot makes a compaction keep several versions of a row. When the edge of a table
- * falls between two of them, the next compaction may move the newer one down alone, and the older
- * one counts again: google/leveldb#320, not mended in the LevelDB that classic-level brings. An
- * iterator needs no snapshot once it is made: it holds on to the files it reads, and goes by the
- * number of the last write that it may see. So a snapshot lives here only until the code that took
- * it gives way, and what is read later goes through an iterator that was made meanwhile.
+ * A registered snapshot makes compaction keep several versions of a key. If an SSTable boundary
+ * falls between them, a later compaction can move only the newer version down a level, which
+ * resurrects the older one. This is google/leveldb#320, unfixed in the version bundled with
+ * classic-level.
+ *
+ * An open iterator needs no snapshot: it pins its files and its sequence number. So native
+ * snapshots are released in the next microtask, and later reads use an iterator created before
+ * then.
  */
 import { assert } from '../../common/assert.js';
 import { asBuffer } from '../../common/bytes.js';
@@ -18,16 +20,15 @@ import type {
   Pair,
 } from './abstract-store.js';
 
-/** Before and behind every row. */
 const EVERYTHING = { gte: Buffer.alloc(0), lt: Buffer.alloc(8, 0xff) };
 const ROOT_READ_AHEAD_BYTES = 256 * 1024;
 const NEXT_KEY = Buffer.alloc(1);
 
 const nothing = (): void => undefined;
-/** An iterator asks its snapshot at every read whether it is open still. */
+/** Bypasses abstract-level's check, on every read, that the iterator's snapshot is still open. */
 const NEVER_ASKED = { ref: { value: nothing }, unref: { value: nothing } };
 
-/** The same database; neither its iterators nor its snapshots stay registered. */
+/** Wraps a database so that neither iterators nor snapshots keep a native snapshot registered. */
 export function withoutSnapshots(db: LevelDatabase): LevelDatabase {
   return {
     getSync: (key) => db.getSync(key),
@@ -57,11 +58,14 @@ function iteratorOf(
 
 class View implements LevelSnapshot {
   readonly #db: LevelDatabase;
-  /** Null: this view is no longer registered. */
+  /** The native snapshot, or null once it is released. */
   #snapshot: LevelSnapshot | null;
-  /** Sees every row of the view's moment; shared by all who come later. */
+  /**
+   * An iterator over the entire snapshot, shared by all reads after the native snapshot is
+   * released.
+   */
   readonly #root: LevelIterator;
-  /** Whose next row the root stands before. */
+  /** The cursor for which the root iterator is already positioned. */
   #reader: Cursor | null = null;
   #reading: Promise<unknown> = Promise.resolve();
 
@@ -78,7 +82,7 @@ class View implements LevelSnapshot {
 
   iterator(options: LevelIteratorOptions): LevelIterator {
     if (this.#snapshot !== null) return iteratorOf(this.#db, this.#snapshot, options);
-    assert(!options.reverse, 'a reverse iterator is opened together with its view');
+    assert(!options.reverse, 'a reverse iterator must be opened synchronously with its snapshot');
     return new Cursor(this, options);
   }
 
@@ -91,7 +95,7 @@ class View implements LevelSnapshot {
     return found;
   }
 
-  /** Up to `count` rows from `from` on; one reader after the other. */
+  /** Reads up to `count` pairs starting at `from`. Reads are serialized. */
   read(reader: Cursor | null, from: Uint8Array, count: number): Promise<Pair[]> {
     const read = async (): Promise<Pair[]> => {
       if (reader === null || this.#reader !== reader) this.#root.seek(from);
@@ -105,7 +109,7 @@ class View implements LevelSnapshot {
     return reading;
   }
 
-  /** The root stands elsewhere than `reader` believes. */
+  /** Forces a seek on the cursor's next read. */
   forget(reader: Cursor): void {
     if (this.#reader === reader) this.#reader = null;
   }
@@ -122,7 +126,7 @@ class View implements LevelSnapshot {
   }
 }
 
-/** A range of a view that is read through its root. */
+/** A forward iterator that reads through its snapshot's root iterator. */
 class Cursor implements LevelIterator {
   readonly #view: View;
   readonly #end: Uint8Array;

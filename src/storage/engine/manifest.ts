@@ -1,20 +1,19 @@
 /**
- * Reads which tables a LevelDB database consists of: the file that CURRENT names lists each change
- * of them (`db/log_format.h`, `db/version_edit.cc`). Read as LevelDB does when it opens: a last
- * record that was not written whole does not count. Anything else that is not as it should be makes
- * the answer null, as files are deleted by it.
+ * Parses a LevelDB manifest to list the live SSTables (`db/log_format.h`, `db/version_edit.cc`).
+ * Like LevelDB, it ignores a truncated final record. Any other anomaly yields null, because the
+ * result is used to delete files.
  */
 
-/** Records are in blocks of so many bytes, in pieces that never cross the end of one. */
+/** Records are split into fragments that never cross a block boundary. */
 const BLOCK_BYTES = 32 * 1024;
 /** Checksum, length, kind. */
 const PIECE_HEADER = 7;
 const PIECE = { whole: 1, first: 2, middle: 3, last: 4 } as const;
 
-/** A wrong byte, or a kind that a newer LevelDB has. */
+/** The manifest is damaged or was written by a newer LevelDB. */
 class Unreadable extends Error {}
 
-/** Numbers of the tables that are in use; null: the file does not say for sure. */
+/** Returns the file numbers of the live SSTables, or null if the manifest cannot be parsed. */
 export function liveTables(manifest: Buffer): ReadonlySet<number> | null {
   const live = new Set<number>();
   try {
@@ -36,23 +35,23 @@ function* recordsOf(file: Buffer): Iterable<Buffer> {
     }
     const end =
       at + PIECE_HEADER + (at + PIECE_HEADER > file.length ? 0 : file.readUInt16LE(at + 4));
-    // Its writer died in the middle of it.
+    // The writer crashed in the middle of this record.
     if (end > file.length) return;
-    if (end - at > left) throw new Unreadable('a piece over the end of its block');
+    if (end - at > left) throw new Unreadable('fragment crosses a block boundary');
     const kind = file[at + 6];
     if (crc32c(file.subarray(at + 6, end)) !== unmasked(file.readUInt32LE(at))) {
-      throw new Unreadable('a wrong checksum');
+      throw new Unreadable('checksum mismatch');
     }
     const bytes = file.subarray(at + PIECE_HEADER, end);
     at = end;
     const begins = kind === PIECE.whole || kind === PIECE.first;
-    if (begins !== (begun === null)) throw new Unreadable('pieces out of order');
+    if (begins !== (begun === null)) throw new Unreadable('fragments are out of order');
     const pieces: Buffer[] = [...(begun ?? []), bytes];
     if (kind === PIECE.first || kind === PIECE.middle) begun = pieces;
     else if (kind === PIECE.whole || kind === PIECE.last) {
       begun = null;
       yield Buffer.concat(pieces);
-    } else throw new Unreadable(`a piece of kind ${kind}`);
+    } else throw new Unreadable(`unknown fragment type ${kind}`);
   }
 }
 
@@ -64,17 +63,17 @@ function applyEdit(record: Buffer, live: Set<number>): void {
       case 1: // the comparator's name
         fields.skipBytes();
         break;
-      case 2: // numbers: of the log, of the next file, of the last batch, of the log before
+      case 2: // log number, next file number, last sequence, previous log number
       case 3:
       case 4:
       case 9:
         fields.number();
         break;
-      case 5: // where the next merge of a level begins
+      case 5: // compaction pointer: level, key
         fields.number();
         fields.skipBytes();
         break;
-      case 6: // a table that is gone: level, number
+      case 6: // deleted table: level, number
         fields.number();
         live.delete(fields.number());
         break;
@@ -86,7 +85,7 @@ function applyEdit(record: Buffer, live: Set<number>): void {
         fields.skipBytes();
         break;
       default:
-        throw new Unreadable(`a field ${tag}`);
+        throw new Unreadable(`unknown tag ${tag}`);
     }
   }
 }
@@ -103,14 +102,13 @@ class Fields {
     return this.#at === this.#bytes.length;
   }
 
-  /** Seven bits a byte, the lowest first. */
   number(): number {
     let value = 0;
     for (let factor = 1; ; factor *= 128) {
       const byte = this.#bytes[this.#at++];
-      if (byte === undefined) throw new Unreadable('it ends inside a field');
+      if (byte === undefined) throw new Unreadable('truncated field');
       value += (byte & 127) * factor;
-      if (!Number.isSafeInteger(value)) throw new Unreadable('too large a number');
+      if (!Number.isSafeInteger(value)) throw new Unreadable('varint is too large');
       if (byte < 128) return value;
     }
   }
@@ -118,11 +116,11 @@ class Fields {
   skipBytes(): void {
     const length = this.number();
     this.#at += length;
-    if (this.#at > this.#bytes.length) throw new Unreadable('it ends inside a field');
+    if (this.#at > this.#bytes.length) throw new Unreadable('truncated field');
   }
 }
 
-/** The polynomial of CRC-32C (Castagnoli), which zlib does not have. */
+/** Lookup table for CRC-32C (Castagnoli), which zlib does not provide. */
 const TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
   let crc = byte;
   for (let bit = 0; bit < 8; bit++) crc = (crc & 1 ? 0x82f63b78 : 0) ^ (crc >>> 1);
@@ -135,7 +133,7 @@ function crc32c(bytes: Buffer): number {
   return (crc ^ 0xffff_ffff) >>> 0;
 }
 
-/** LevelDB stores no checksum as it is, since what it covers may itself hold some. */
+/** Reverses LevelDB's CRC masking (`util/crc32c.h`). */
 function unmasked(stored: number): number {
   const turned = (stored - 0xa282ead8) >>> 0;
   return ((turned >>> 17) | (turned << 15)) >>> 0;

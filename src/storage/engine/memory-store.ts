@@ -13,7 +13,6 @@ export async function openMemoryStore(): Promise<OrderedStore> {
     valueEncoding: 'buffer',
   }) as unknown as LevelDatabase & { open(): Promise<void> };
   await db.open();
-  // No thread is held by a read here, so nothing has to wait for one.
   const nothing = async (): Promise<void> => undefined;
   const slots = createReadSlots(Number.MAX_SAFE_INTEGER);
   return storeOver(db, slots, { settle: nothing, size: async () => 0, compact: nothing });

@@ -1,6 +1,6 @@
 /**
- * The ordered store under the state machine: byte keys in unsigned byte order. One database per
- * node. Adapters (LevelDB, memory) live in engine/ and pass test/conformance/store.
+ * The storage engine interface: a key-value store sorted in unsigned byte order, one per node.
+ * Implementations must pass test/storage/engine/conformance.
  */
 
 export interface StoreRange {
@@ -8,8 +8,8 @@ export interface StoreRange {
   readonly lt: Uint8Array;
   readonly reverse?: boolean;
   /**
-   * Bytes one `next` may gather before it answers with less than `count`; small unless bulk is
-   * read.
+   * `next` returns fewer than `count` pairs once it has read this many bytes. Raise it for bulk
+   * reads.
    */
   readonly readAheadBytes?: number;
 }
@@ -22,44 +22,44 @@ export interface StoreIterator {
   close(): Promise<void>;
 }
 
-/** One unchanging view of the whole store. */
+/** A point-in-time view of the entire store. */
 export interface StoreSnapshot {
   iterate(range: StoreRange): StoreIterator;
   getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]>;
   close(): Promise<void>;
 }
 
-/** A batch that is filled over several turns and then written at once. */
+/** An atomic write batch, which may be filled over several event-loop iterations. */
 export interface StoreBatch {
   put(key: Uint8Array, value: Uint8Array): void;
   del(key: Uint8Array): void;
   readonly length: number;
   /**
-   * All or nothing. Synced, unless told otherwise: a power cut may take an un-synced batch, also
-   * one from before a synced one, until `settle`.
+   * Writes atomically, and syncs by default. Until `makeDurable`, a power failure can lose an
+   * unsynced batch even if a later batch was synced.
    */
   write(how?: { readonly sync: boolean }): Promise<void>;
   abandon(): Promise<void>;
 }
 
 export interface OrderedStore {
-  /** Blocks this thread for one look-up: only within a budget. */
+  /** Blocks the event loop, so callers must limit how often they use it. */
   getSync(key: Uint8Array): Uint8Array | undefined;
   getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]>;
   batch(): StoreBatch;
   iterate(range: StoreRange): StoreIterator;
   snapshot(): StoreSnapshot;
   /**
-   * Everything written so far lies in tables, synced: no power cut takes it, and no damage to a log
-   * of the store can lose a batch of it in silence. Others may write meanwhile.
+   * Moves all earlier writes into synced SSTables, where neither a power failure nor damage to the
+   * engine's log can silently lose them. Other writes may run concurrently.
    */
   settle(): Promise<void>;
   /**
-   * Bytes that the range takes on the disk, about: also for what was deleted and not compacted. Not
-   * what has just been written, nor anything where deletes give their space back at once.
+   * Approximate bytes on disk, including uncompacted deletes but not the memtable. Returns 0 for
+   * engines that free deleted data immediately.
    */
   size(range: StoreRange): Promise<number>;
-  /** Gives the disk space of what was deleted in the range back; holds one thread meanwhile. */
+  /** Compacts the range to reclaim deleted data. Occupies a thread pool thread. */
   compact(range: StoreRange): Promise<void>;
   close(): Promise<void>;
 }

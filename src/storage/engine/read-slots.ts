@@ -1,7 +1,6 @@
 /**
- * How many reads of the store may hold a thread of the pool at once. The pool is shared with log
- * syncs and flushes, which must never wait behind a crowd of scans. What comes too much waits in
- * order; callers bound how much that can be.
+ * Limits concurrent store reads, so that scans cannot starve WAL syncs and flushes of thread pool
+ * threads. Excess reads wait in FIFO order; callers must bound the queue.
  */
 export interface ReadSlots {
   run<T>(read: () => Promise<T>): Promise<T>;

@@ -1,39 +1,37 @@
 /**
- * Brings what LevelDB has in memory into tables. Before it compacts a range, whichever, it writes
- * its memtable out, syncs the table and deletes the log (`DBImpl::CompactRange`), also while
- * another compaction is under way. Then it waits for that to end, which may take seconds; nobody
- * here does.
+ * Forces LevelDB to flush its memtable. `DBImpl::CompactRange` first writes the memtable to a
+ * synced SSTable and deletes its log, even during another compaction. It then waits for that
+ * compaction, which can take seconds, so this module watches for the log to disappear instead.
  */
 import { readdir } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-/** LevelDB does not say when a log is gone. */
+/** LevelDB gives no notification when it deletes a log. */
 const LOOK_EVERY_MS = 5;
 /**
- * The order to write the memtable out is a write without rows, and LevelDB forgets it when it joins
- * it to one before it (`DBImpl::BuildBatchGroup`). So beside writers it may take some tries.
+ * The flush request is an empty write, which LevelDB drops if it is grouped with an earlier write
+ * (`DBImpl::BuildBatchGroup`). With concurrent writers, it may take several attempts.
  */
 const TRIES = 100;
 
 export interface SettlerParts {
-  /** Of the database. */
+  /** The database directory. */
   readonly dir: string;
-  /** Compacts a range without rows. */
   readonly compactNothing: () => Promise<void>;
-  /** Throws why LevelDB cannot write, if it knows. */
+  /** Throws LevelDB's background error, if it has one. */
   readonly complain: () => Promise<void>;
 }
 
 const logsIn = async (dir: string): Promise<string[]> =>
   (await readdir(dir)).filter((name) => name.endsWith('.log'));
 
-/** What it returns resolves when all that was written before the call is in synced tables. */
+/** Returns a function that resolves once all writes made before the call are in synced SSTables. */
 export function createSettler(parts: SettlerParts): () => Promise<void> {
   const { dir, compactNothing, complain } = parts;
-  /** One at a time: each holds a thread of the pool. */
+  /** Compactions are serialized because each occupies a thread pool thread. */
   let last: Promise<void> = Promise.resolve();
 
-  /** Has them written; resolves with one that is still there after a whole compaction. */
+  /** Requests a flush. Returns the name of a log that survived the compaction, if any. */
   const write = async (logs: readonly string[]): Promise<string | undefined> => {
     let over = false;
     const end = (): void => {
@@ -56,7 +54,7 @@ export function createSettler(parts: SettlerParts): () => Promise<void> {
       const left = await write(logs);
       if (left === undefined) return;
       await complain();
-      if (tries === TRIES) throw new Error(`${left} was not written into a table`);
+      if (tries === TRIES) throw new Error(`LevelDB did not flush ${left} to an SSTable`);
     }
   };
 }

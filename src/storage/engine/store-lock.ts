@@ -1,6 +1,6 @@
 /**
- * The lock of a store that is not opened. It is the kernel's: it is seen from other containers and,
- * over most network file systems, from other machines, and it ends with its process.
+ * Locks a store without opening it. This is a kernel file lock: it is visible across containers and
+ * most network file systems, and is released when the process exits.
  */
 import { existsSync } from 'node:fs';
 import { mkdtemp, rm, symlink } from 'node:fs/promises';
@@ -17,8 +17,8 @@ const isFull = (error: unknown): boolean => ['ENOSPC', 'EDQUOT'].includes(storeE
 const free: StoreLock = { release: () => Promise.resolve() };
 
 /**
- * Keeps every other process from opening the store in `dir`, of which nothing is read or changed;
- * null: another process has it. Where no store is there is nothing to lock.
+ * Prevents other processes from opening the store in `dir`. Returns null if another process holds
+ * the lock, and a no-op lock if there is no store.
  */
 export async function lockStore(dir: string): Promise<StoreLock | null> {
   const lock = resolve(dir, 'LOCK');
@@ -27,7 +27,7 @@ export async function lockStore(dir: string): Promise<StoreLock | null> {
   const remove = async (): Promise<void> => {
     if (standIn !== null) await rm(standIn, { recursive: true, force: true });
   };
-  // Without a folder it is the store itself: LevelDB takes the lock before it writes.
+  // Fall back to opening the store itself. LevelDB takes the lock before it writes.
   const db = new Level(standIn ?? dir);
   try {
     await db.open();
@@ -41,8 +41,9 @@ export async function lockStore(dir: string): Promise<StoreLock | null> {
 }
 
 /**
- * Node has no such locks, but LevelDB takes one: here for an empty store that shares the file.
- * Null: no folder can be made, as on a full disk, and who wants to make room must not fail for it.
+ * Node.js has no file locking API, so the lock is taken by an empty LevelDB whose LOCK file is a
+ * symlink to the real one. Returns null if the directory cannot be created: a full disk must not
+ * block the commands that free space.
  */
 async function makeStandIn(lock: string): Promise<string | null> {
   let folder: string | null = null;

@@ -1,7 +1,7 @@
 /**
- * Counts rows again as they are read from a store or a stream: each row's CRC, order and place, and
- * per bucket the keys, bytes and digest they come to. The scrub and both ends of a snapshot compare
- * that with what apply has counted.
+ * Verifies stored records: checks each CRC and recomputes the key count, byte count and digest of
+ * every bucket. The scrubber and both ends of a snapshot transfer use it to detect lost or damaged
+ * records.
  */
 
 import { DIGEST_MODULUS, digestMinus, digestPlus } from '../../common/integers.js';
@@ -32,20 +32,23 @@ export class RecordVerifier {
   readonly counts = new BucketCounters();
   records = 0;
   bytes = 0;
-  /** Sum of all rows' CRCs, of every table. */
+  /** Sum of the CRCs of all records, across all tables. */
   digest = 0;
-  /** Deadlines of heads less deadline rows: both must come to nothing. */
+  /** Expiring keys minus expiry index records. The count and the sum must both end at zero. */
   private expiryRows = 0;
   private expirySum = 0;
-  /** Elements of live generations less what heads say of them. */
+  /** Live elements minus the totals in their collections' stats. All three must end at zero. */
   private elementRecords = 0;
   private elementBytes = 0;
   private elementSum = 0;
-  /** Generations of the present bucket that are buried; their table comes first. */
+  /** Generations in the current bucket that have a GC marker. Markers sort before elements. */
   private readonly garbageGenerations = new Set<string>();
   private bucket = -1;
 
-  /** Takes the next row; says what is wrong with it, or null. */
+  /**
+   * Adds the next record in key order. Returns a description of the problem, or null if it is
+   * valid.
+   */
   add(key: Buffer, stored: Buffer): string | null {
     const bucket = bucketOfKey(key);
     const table = tableOfKey(key);
@@ -55,10 +58,10 @@ export class RecordVerifier {
       this.bucket = bucket;
       this.garbageGenerations.clear();
     }
-    if (!KNOWN_TABLES.has(table)) return `a row of no known table in bucket ${bucket}`;
+    if (!KNOWN_TABLES.has(table)) return `record in bucket ${bucket} belongs to an unknown table`;
     if (table === TABLE_CODES.d) return this.addKeyRecord(bucket, key, stored);
     if (checkedCrc(key, stored) === null) {
-      return `a row of table ${String.fromCharCode(table)} in bucket ${bucket} fails its check`;
+      return `checksum mismatch in table ${String.fromCharCode(table)} of bucket ${bucket}`;
     }
     const crc = crcOfStored(stored);
     this.digest = digestPlus(this.digest, crc);
@@ -69,22 +72,30 @@ export class RecordVerifier {
     return table === TABLE_CODES.c ? this.addElement(key, stored, crc) : null;
   }
 
-  /** What is wrong with the whole of these buckets, or of all; null: nothing. */
+  /**
+   * Compares the totals of `buckets` (default: all) with `expected`. Returns null if they match.
+   */
   findMismatch(expected: BucketCounters, buckets?: BucketRange): string | null {
     const mismatch = expected.findMismatch(this.counts, buckets);
     if (mismatch !== null) return mismatch;
     if (this.expiryRows !== 0 || this.expirySum !== 0) {
-      return `${Math.abs(this.expiryRows)} deadlines do not fit the keys they are of`;
+      return (
+        'expiry index does not match the keys (record count differs by ' +
+        `${Math.abs(this.expiryRows)})`
+      );
     }
     if (this.elementRecords !== 0 || this.elementBytes !== 0 || this.elementSum !== 0) {
-      return `${Math.abs(this.elementRecords)} elements do not fit the heads they are of`;
+      return (
+        "elements do not match their collections' stats (count differs by " +
+        `${Math.abs(this.elementRecords)})`
+      );
     }
     return null;
   }
 
   private addKeyRecord(bucket: number, key: Buffer, stored: Buffer): string | null {
     const meta = decodeKeyMeta(key, stored);
-    if (meta === null) return `a key of bucket ${bucket} fails its check`;
+    if (meta === null) return `checksum mismatch in a key of bucket ${bucket}`;
     this.digest = digestPlus(this.digest, meta.crc);
     const keyBytes = key.length - DATA_KEY_HEADER_BYTES;
     const database = key[DATA_KEY_HEADER_BYTES - 1] as number;
@@ -102,7 +113,7 @@ export class RecordVerifier {
 
   private addElement(key: Buffer, stored: Buffer, crc: number): string | null {
     const start = elementNameOffset(key);
-    if (start < 0) return `an element of bucket ${this.bucket} has a key of no known form`;
+    if (start < 0) return `malformed element key in bucket ${this.bucket}`;
     const isGarbage =
       this.garbageGenerations.size > 0 &&
       this.garbageGenerations.has(key.toString('latin1', TABLE_PREFIX_BYTES, start));

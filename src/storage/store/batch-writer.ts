@@ -1,8 +1,9 @@
 /**
- * The one writer of a node's store: one batch at a time, in the order asked for. Each is synced and
- * has a number of its own, but for rows that nothing refers to yet. The numbers of the last 64 MiB
- * stay in the store: LevelDB drops a damaged record of its log in silence, and then a number is
- * missing at the next start. A failed write is final: nothing after it is written.
+ * Serializes all writes to a node's store: one batch at a time, in submission order.
+ *
+ * LevelDB silently skips damaged records when it replays its own log. To detect this, each synced
+ * batch stores a sequence number, and the numbers of the last 64 MiB are retained: a gap at startup
+ * means that a batch was lost. A failed write is fatal, and nothing is written after it.
  */
 import { assert } from '../../common/assert.js';
 import { getUint56, putUint56 } from '../../common/integers.js';
@@ -11,7 +12,7 @@ import { NODE_RECORDS, nodeKey } from './keys.js';
 import { decodeRecord, encodeRecord } from './row-codec.js';
 import type { KeyFilter } from './stored-keys.js';
 
-/** More than LevelDB's two logs can hold: what is older lies in tables. */
+/** Exceeds the capacity of LevelDB's two logs, so older batches are already in SSTables. */
 export const NUMBERED_BYTES = 64 * 1024 * 1024;
 
 export interface BatchNumber {
@@ -20,13 +21,13 @@ export interface BatchNumber {
 }
 
 export interface BatchNumbers {
-  /** In order; the last one is the newest. */
+  /** Oldest first. */
   readonly retained: readonly BatchNumber[];
   readonly next: number;
 }
 
 export interface PrefixCounter {
-  /** The next space to give out, and what the store knows of it. */
+  /** The next storage prefix to allocate. `durable` is its last persisted value. */
   next: number;
   durable: number;
 }
@@ -42,7 +43,7 @@ export interface BatchWriterOptions {
   readonly store: OrderedStore;
   readonly numbers: BatchNumbers;
   readonly prefixes: PrefixCounter;
-  /** Hears of every row before the store has it. */
+  /** Updated with each key before the key is written. */
   readonly keyFilter: KeyFilter;
   readonly onFatal: (error: unknown) => void;
   /** For tests; see NUMBERED_BYTES. */
@@ -67,10 +68,11 @@ export class BatchWriter {
   }
 
   /**
-   * Fills a batch when its turn has come and writes it. Resolves when it is synced (at once when
-   * nothing was put). An error thrown by `fill` is the caller's; nothing is written then. Without
-   * `sync` it has no number either, so a power cut or damage may take it unseen until `settle`: for
-   * rows that nothing refers to before.
+   * Queues a batch, fills it when earlier batches are done, and resolves once it is written. If
+   * `fill` throws, nothing is written and the error goes to the caller.
+   *
+   * A batch with `sync: false` has no sequence number and can be lost undetected until
+   * `makeDurable` resolves. Use it only for records that nothing refers to yet.
    */
   write(fill: Fill, { sync } = { sync: true }): Promise<void> {
     const job = this.tail.then(() => this.run(fill, sync));
@@ -78,18 +80,18 @@ export class BatchWriter {
     return job;
   }
 
-  /** Nothing that was written so far can be lost any more. Others may write meanwhile. */
+  /** Makes all earlier writes durable, without blocking other writers. */
   async makeDurable(): Promise<void> {
     if (this.failed) throw this.failed.error;
     await this.options.store.settle().catch((error: unknown) => this.fail(error));
   }
 
-  /** What ended the writing; null while all is well. */
+  /** The error that stopped the writer, or null. */
   get failure(): { readonly error: unknown } | null {
     return this.failed;
   }
 
-  /** Resolves when everything asked for so far is done. */
+  /** Resolves when all batches queued so far have finished. */
   idle(): Promise<void> {
     return this.tail;
   }
@@ -121,7 +123,7 @@ export class BatchWriter {
     this.written++;
   }
 
-  /** Adds the batch's number, drops numbers that are old enough, and writes the space counter. */
+  /** Adds the batch's sequence number, deletes obsolete ones, and persists the prefix counter. */
   private seal(batch: TrackedBatch): void {
     const { prefixes, numberedBytes = NUMBERED_BYTES } = this.options;
     const number = this.nextNumber++;
@@ -150,7 +152,7 @@ export class BatchWriter {
   }
 }
 
-/** Seven bytes of size, seven of the oldest number that is kept beside this one. */
+/** Layout: batch size (7 bytes), oldest retained sequence number (7 bytes). */
 function encodeBatchNumber(bytes: number, oldest: number): Buffer {
   const value = Buffer.alloc(14);
   putUint56(value, 0, bytes);
@@ -158,7 +160,7 @@ function encodeBatchNumber(bytes: number, oldest: number): Buffer {
   return value;
 }
 
-/** Rows of batch numbers, as found, and what is wrong with them (null: nothing is). */
+/** Decodes the stored sequence numbers. `damage` describes a gap or a corrupt record, if any. */
 export function decodeBatchNumbers(
   records: readonly {
     readonly key: Uint8Array;
@@ -192,12 +194,10 @@ function firstMissing(retained: readonly BatchNumber[], from: number, to: number
   return null;
 }
 
-/**
- * A class, and not closures over each batch: code compiled for one flush then serves the next.
- */
+/** A class rather than per-batch closures, so that V8 reuses optimized code across flushes. */
 class TrackedBatch implements CountingBatch {
   bytes = 0;
-  /** The space counter as this batch writes it. */
+  /** The value of the prefix counter that this batch persists. */
   nextPrefix = 0;
   private readonly batch: StoreBatch;
   private readonly keyFilter: KeyFilter;
@@ -223,7 +223,7 @@ class TrackedBatch implements CountingBatch {
   }
 
   write(options: { readonly sync: boolean }): Promise<void> {
-    assert(this.batch.length > 0, 'an empty batch is not written');
+    assert(this.batch.length > 0, 'cannot write an empty batch');
     return this.batch.write(options);
   }
 

@@ -17,6 +17,13 @@ export interface SplitChildrenDeps {
   readonly runInBackground: (work: () => Promise<void>) => void;
 }
 
+/**
+ * Creates the local state of split children.
+ *
+ * A child is created only if it was announced with `expect` after its WAL was initialized, so a
+ * descriptor never becomes durable before its log. If the child already has state here or has been
+ * removed, the split only shrinks the parent.
+ */
 export class SplitChildren {
   private readonly deps: SplitChildrenDeps;
   private readonly expected = new Set<GroupId>();
@@ -29,7 +36,7 @@ export class SplitChildren {
     this.expected.add(group);
   }
 
-  /** The rows of a child, empty still; null: none are to be made. */
+  /** Creates the child's empty store, or returns null if this node must not create it. */
   createSplitChild(child: Descriptor, salt: number): ShardStore | null {
     const { context, hasReplica, register } = this.deps;
     if (!this.expected.delete(child.shard) || hasReplica(child.shard)) return null;
@@ -38,7 +45,7 @@ export class SplitChildren {
     return shard;
   }
 
-  /** All rows have changed hands; `heir` null: nobody has taken these pieces over. */
+  /** Called after the buckets have been transferred. Without a child, their spans are deleted. */
   onSplit(child: ShardStore | null, spans: readonly Span[]): void {
     const { context, remove, runInBackground } = this.deps;
     if (child === null) {

@@ -1,6 +1,6 @@
 /**
- * The heads of one bucket and database in key order, a page at a time, through an iterator that
- * many buckets share: whoever reads seeks first. Rows are checked as they come in.
+ * A paged cursor over the stored keys of one bucket and database. Many cursors share one iterator,
+ * so each seeks before reading. Records are verified as they are read.
  */
 import { asBuffer, type ByteKey } from '../../common/bytes.js';
 import type { StoragePrefix } from '../../common/ids.js';
@@ -15,20 +15,20 @@ import type { KeyMeta, ScanRange } from './types.js';
 export interface StoredKey {
   readonly key: ByteKey;
   readonly meta: KeyMeta;
-  /** Null: not wanted, or too large to wait in memory for its turn. */
+  /** Null for a keys-only scan, or if the value is too large to buffer. */
   readonly value: Buffer | null;
   readonly bucket: number;
   readonly storagePrefix: StoragePrefix;
 }
 
-/** Sixty-four buckets may each hold a page at once; larger values are read again when emitted. */
+/** Every bucket of a shard may buffer a page at once, so larger values are reread when emitted. */
 const MAX_BUFFERED_VALUE_BYTES = 64 * 1024;
 
 export class BucketCursor {
   readonly bucket: number;
   private readonly shard: ShardStore;
   private readonly range: ScanRange;
-  /** As of the instant this was made: the bucket may leave the shard while it is read. */
+  /** Captured at construction, because the bucket may leave the shard during the scan. */
   readonly storagePrefix: StoragePrefix;
   private readonly keyPrefix: Buffer;
   private readonly from: ByteKey;
@@ -37,7 +37,7 @@ export class BucketCursor {
   private index = 0;
   private last: ByteKey | null = null;
   private ended = false;
-  /** Up to this revision rows are wiped, as of the instant this was made. */
+  /** Keys up to this revision were removed by FLUSHDB. Captured at construction. */
   private readonly clearedUpTo: number;
 
   constructor(shard: ShardStore, bucket: number, range: ScanRange) {
@@ -51,7 +51,7 @@ export class BucketCursor {
     this.clearedUpTo = shard.counters.cleared.get(countIndex(bucket, range.database)) ?? -1;
   }
 
-  /** The next row; undefined: ask `refill`, or it is the end. */
+  /** The current key, or undefined if the cursor is done or needs a `refill`. */
   get current(): StoredKey | undefined {
     return this.page[this.index];
   }
@@ -64,13 +64,12 @@ export class BucketCursor {
     this.index++;
   }
 
-  /** Reads about `count` further rows; at least one unless there are none. */
+  /** Reads about `count` more keys, and at least one unless the range is exhausted. */
   async refill(iterator: StoreIterator, count: number): Promise<void> {
     iterator.seek(this.seekTarget());
     this.page = [];
     this.index = 0;
-    // Backwards the seek stops at a row that is out of the range: read one more, and go on when
-    // that one came alone.
+    // A reverse seek may land on a key outside the range, so read one extra.
     const pageSize = this.range.reverse ? count + 1 : count;
     while (this.page.length === 0 && !this.ended) this.addPage(await iterator.next(pageSize));
   }
@@ -81,7 +80,7 @@ export class BucketCursor {
       const key = asBuffer(raw);
       const prefixOrder = this.keyPrefix.compare(key, 0, this.keyPrefix.length);
       if (prefixOrder !== 0) {
-        // Backwards the seek may stop at the next database's empty key, which lies before all here.
+        // A reverse seek may land on the empty key of the next database.
         if (this.range.reverse && prefixOrder < 0) continue;
         this.ended = true;
         break;
@@ -89,13 +88,13 @@ export class BucketCursor {
       const name = key.toString('latin1', DATA_KEY_HEADER_BYTES);
       const location = this.locate(name);
       if (location === 'before') continue;
-      if (location === 'behind') {
+      if (location === 'after') {
         this.ended = true;
         break;
       }
       this.last = name;
       const record = this.decode(key, name, asBuffer(stored));
-      // Wiped, and not cleaned up yet.
+      // Skip keys that FLUSHDB removed but GC has not yet deleted.
       if (record.meta.revision > this.clearedUpTo) this.page.push(record);
     }
   }
@@ -112,24 +111,24 @@ export class BucketCursor {
     return tableStart(storagePrefix, bucket, TABLE_CODES.d + 1);
   }
 
-  /** A row of this bucket's database may lie outside the range, or be the one read last. */
-  private locate(name: ByteKey): 'before' | 'inside' | 'behind' {
+  /** Locates a key relative to the unread part of the range, in scan direction. */
+  private locate(name: ByteKey): 'before' | 'inside' | 'after' {
     const { last } = this;
     const below = name < this.from;
     const above = this.to !== null && name >= this.to;
     if (this.range.reverse) {
       if (above || (last !== null && name >= last)) return 'before';
-      return below ? 'behind' : 'inside';
+      return below ? 'after' : 'inside';
     }
     if (below) return 'before';
-    return above ? 'behind' : 'inside';
+    return above ? 'after' : 'inside';
   }
 
   private decode(key: Buffer, name: ByteKey, stored: Buffer): StoredKey {
     const meta = decodeKeyMeta(key, stored);
     if (meta === null) {
       const { shard } = this;
-      const reason = `key ${JSON.stringify(name)} of bucket ${this.bucket} fails its check`;
+      const reason = `checksum mismatch in key ${JSON.stringify(name)} of bucket ${this.bucket}`;
       throw reportCorruption(shard.context, shard.descriptor.shard, reason);
     }
     const keep = !this.range.keysOnly && meta.size <= MAX_BUFFERED_VALUE_BYTES;

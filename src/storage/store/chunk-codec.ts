@@ -1,8 +1,8 @@
 /**
- * A snapshot on its way: rows without their space, one after the other in key order, cut into
- * chunks of at most 1 MiB wherever that falls. A chunk carries its number and a CRC-32; a row
- * carries its own CRC as stored. What a chunk says of lengths is believed only up to the limits of
- * a row.
+ * Snapshot wire format. Records are concatenated in key order, without their storage prefix, and
+ * cut into chunks of at most 1 MiB; a record may span chunks. Each chunk has a sequence number and
+ * a CRC-32, and each record keeps its stored CRC. Received lengths are checked against the record
+ * size limits.
  */
 import { crc32 } from '../../common/checksum.js';
 import { getUint32, putUint32 } from '../../common/integers.js';
@@ -16,9 +16,8 @@ const CHUNK_HEADER_BYTES = 4 + 1 + 4;
 /** key length u32, value length u32 */
 const RECORD_HEADER_BYTES = 8;
 /**
- * An element's key has the user's key, at worst twice as long for its zeros, and the element's
- * name; then there are prefix, deadline or generation. Header and CRC stand beside the user's
- * value.
+ * An element key holds the user key (doubled at worst by escaping) and the element name. The
+ * constant terms allow for key prefixes, key metadata and the CRC.
  */
 const MAX_RECORD_KEY = 3 * MAX_KEY_BYTES + 1024;
 const MAX_RECORD_VALUE = MAX_VALUE_BYTES + 64 * 1024;
@@ -28,7 +27,7 @@ export class ChunkWriter {
   private bufferedBytes = 0;
   private sequence = 0;
 
-  /** Adds a row (key from the bucket on); returns the chunks that are full now. */
+  /** Adds a record whose key has no storage prefix. Returns the chunks completed by it. */
   add(key: Buffer, value: Buffer): Buffer[] {
     const meta = Buffer.allocUnsafe(RECORD_HEADER_BYTES);
     putUint32(meta, 0, key.length);
@@ -51,8 +50,8 @@ export class ChunkWriter {
   }
 
   /**
-   * Takes so many of the gathered bytes, and copies them once: large buffers cost a node more in
-   * collections of garbage than in copying.
+   * Builds a chunk from the first `length` buffered bytes with a single allocation: large temporary
+   * buffers are expensive to garbage-collect.
    */
   private chunk(length: number): Buffer {
     const bytes = Buffer.allocUnsafe(CHUNK_HEADER_BYTES + length);
@@ -78,7 +77,7 @@ export class ChunkWriter {
 }
 
 export interface ChunkRecord {
-  /** From the bucket on. */
+  /** The store key without its storage prefix. */
   readonly key: Buffer;
   readonly value: Buffer;
 }
@@ -87,15 +86,15 @@ export class ChunkReader {
   private remainder: Buffer = Buffer.alloc(0);
   private sequence = 0;
 
-  /** The rows that are whole with this chunk (own copies); a string says why it is refused. */
+  /** Returns copies of the records completed by this chunk, or the reason why it is invalid. */
   add(bytes: Uint8Array): readonly ChunkRecord[] | string {
     if (bytes.length <= CHUNK_HEADER_BYTES || bytes.length > CHUNK_BYTES) {
-      return `a chunk of ${bytes.length} bytes`;
+      return `invalid chunk size of ${bytes.length} bytes`;
     }
-    if (getUint32(bytes, 0) !== crc32(bytes.subarray(4))) return 'a chunk fails its check';
-    if (bytes[4] !== CHUNK_VERSION) return `a chunk of unknown version ${bytes[4]}`;
+    if (getUint32(bytes, 0) !== crc32(bytes.subarray(4))) return 'chunk checksum mismatch';
+    if (bytes[4] !== CHUNK_VERSION) return `chunk has unknown version ${bytes[4]}`;
     if (getUint32(bytes, 5) !== this.sequence)
-      return `a chunk out of order: ${getUint32(bytes, 5)}`;
+      return `chunk ${getUint32(bytes, 5)} is out of order`;
     this.sequence++;
     const all = Buffer.concat([this.remainder, bytes.subarray(CHUNK_HEADER_BYTES)]);
     const records: ChunkRecord[] = [];
@@ -104,7 +103,7 @@ export class ChunkReader {
       const keyBytes = getUint32(all, offset);
       const valueBytes = getUint32(all, offset + 4);
       if (keyBytes < 3 || keyBytes > MAX_RECORD_KEY || valueBytes > MAX_RECORD_VALUE) {
-        return `a row of ${keyBytes} and ${valueBytes} bytes`;
+        return `invalid record size (key ${keyBytes} bytes, value ${valueBytes} bytes)`;
       }
       const valueAt = offset + RECORD_HEADER_BYTES + keyBytes;
       if (all.length < valueAt + valueBytes) break;
@@ -122,7 +121,6 @@ export class ChunkReader {
     return this.sequence;
   }
 
-  /** A row was begun and not ended. */
   get hasPartialRecord(): boolean {
     return this.remainder.length > 0;
   }

@@ -2,19 +2,22 @@
 import type { ByteKey } from '../../common/bytes.js';
 import type { EpochMs } from '../../common/ids.js';
 
+/**
+ * Totals over a collection's elements. The store maintains all fields except `nextElementExpiry`.
+ */
 export interface CollectionStats {
   readonly records: number;
-  /** Names and payloads of the element rows. */
+  /** Total size of element names and payloads. */
   readonly bytes: number;
-  /** Sum of the element rows' CRCs modulo 2^52. */
+  /** Sum of the elements' CRCs modulo 2^52. */
   readonly digest: number;
-  /** No element is due before; null: none has a deadline. */
+  /** Lower bound on the elements' expiry times, or null if none expires. */
   readonly nextElementExpiry: EpochMs | null;
-  /** Where the rows lie, if not under the key itself: it had another name when they began. */
+  /** Set after a rename: the key under which the elements are still stored. */
   readonly origin?: OriginKey;
 }
 
-/** A key of the same bucket. */
+/** The key that a renamed collection was created under. Always in the same bucket. */
 export interface OriginKey {
   readonly database: number;
   readonly key: ByteKey;

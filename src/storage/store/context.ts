@@ -1,4 +1,4 @@
-/** What all replicas' rows on one node share; made once by `openNodeState`. */
+/** State shared by the components of the store, per node and per shard. */
 import type { Clock } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { GroupId, StoragePrefix } from '../../common/ids.js';
@@ -11,13 +11,13 @@ import type { ShardStore } from './shard-rows.js';
 import type { KeyFilter } from './stored-keys.js';
 import type { NodeStateHooks } from './types.js';
 
-/** What memory has to write, over all shards. */
+/** Node-wide accounting for the overlay: changes that are applied but not yet flushed. */
 export interface Overlay {
-  /** Number of the flush that will write what changes now. */
+  /** Sequence number of the flush that will write changes made now. */
   nextFlush: number;
-  /** Of what waits for it. */
+  /** Bytes waiting for the next flush. */
   activeBytes: number;
-  /** Of what the flush under way writes. */
+  /** Bytes being written by the running flush. */
   flushingBytes: number;
 }
 
@@ -25,30 +25,32 @@ export interface StoreContext {
   readonly store: OrderedStore;
   readonly clock: Clock;
   readonly hooks: NodeStateHooks;
-  /** Headers of clean keys that are no rows in memory. */
+  /** Metadata of clean keys that have been evicted from their shard's key map. */
   readonly metaCache: KeyMetaCache;
-  /** Says of many keys that the store has not got them, without asking it. */
+  /** Avoids store reads for most absent keys. */
   readonly keyFilter: KeyFilter;
   readonly budget: ReadBudget;
   readonly scans: ScanLimiter;
   readonly overlay: Overlay;
-  /** There is more for the next flush: bytes, or a shard that had nothing for it. */
+  /** Notifies the flusher of a change. */
   readonly onDirty: () => void;
-  /** A replica has other buckets than before. */
+  /** Called when the set of buckets owned by a shard changes. */
   readonly onSpansChanged: (shard: ShardStore) => void;
-  /** Makes the rows of a split's child; null: its state is here already, or must not be. */
+  /**
+   * Creates the store of a split child. Returns null if it already exists or must not be created.
+   */
   readonly createSplitChild: (child: Descriptor, salt: number) => ShardStore | null;
-  /** It has them all by now; `heir` null: nobody has taken these pieces over. */
+  /** Called after a split has transferred `spans`. `child` is null if they have no local owner. */
   readonly onSplit: (child: ShardStore | null, spans: readonly Span[]) => void;
-  /** Takes a replica away from this node, for another one that goes on with its rows. */
+  /** Unregisters a merge source and returns its store. */
   readonly detachReplica: (group: GroupId) => ShardStore | undefined;
-  /** Whose rows those of a bucket of a space are by now. */
+  /** Returns the shard that currently owns a bucket under a storage prefix. */
   readonly findOwner: (storagePrefix: StoragePrefix, bucket: number) => ShardStore | undefined;
-  /** Keys of a database are gone; what the store has of them is to be cleaned up. */
+  /** Schedules GC of the keys removed by FLUSHDB. */
   readonly onCleared: (shard: ShardStore) => void;
 }
 
-/** Fences the group through the hook and gives the error to throw. */
+/** Reports corruption, which quarantines the replica, and returns the error to throw. */
 export function reportCorruption(context: StoreContext, group: GroupId, reason: string): RkvError {
   context.hooks.onCorrupt(group, reason);
   return new RkvError('CORRUPT', reason, { shard: group });

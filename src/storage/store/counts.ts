@@ -1,7 +1,7 @@
 /**
- * Keys, bytes and digest per bucket and database of one replica, kept right by every put and delete
- * and written as one packed row beside the descriptor, so that they are those of the rows in the
- * same batch. The scrub and both ends of a snapshot count again and compare.
+ * Key count, byte count and digest for each bucket and database of a replica. Every put and delete
+ * updates them, and they are flushed as one record in the same batch as the data. The scrubber and
+ * snapshot transfers verify the data against them.
  */
 
 import {
@@ -17,25 +17,25 @@ import { BUCKETS } from '../../common/shard/slot.js';
 
 export interface BucketCounter {
   keys: number;
-  /** Of these those that have a deadline. */
+  /** Number of keys that have an expiry. */
   expires: number;
-  /** Key and value bytes of the heads. */
+  /** Total size of keys, values and elements. */
   bytes: number;
-  /** Sum of the rows' CRCs modulo 2^52. */
+  /** Sum of the records' CRCs modulo 2^52. */
   digest: number;
-  /** Revision at which a key was last removed; 0: never. All that is known of what is not there. */
+  /** Revision of the last key removal, or 0. WATCH uses it to validate absent keys. */
   lastRemoval: number;
 }
 
 /** bucket u16, database u8, then keys, bytes, digest, revision of 7 bytes each */
 const ENTRY_BYTES = 3 + 4 * 7;
-/** In the bucket's place: the entry's revision is that of the last removal. */
+/** Flag in the bucket field: the entry's revision is that of the last removal. */
 const REMOVED_BIT = 0x4000;
 /** bucket u16, database u8, revision of 7 bytes */
 const REMOVAL_BYTES = 3 + 7;
-/** In the bucket's place: the entry says how many keys have a deadline, and nothing else. */
+/** Flag in the bucket field: the entry holds only the number of expiring keys. */
 const EXPIRES_BIT = 0x2000;
-/** In the bucket's place: the entry says up to which revision rows are wiped. */
+/** Flag in the bucket field: the entry holds only a FLUSHDB watermark. */
 const CLEARED_BIT = 0x8000;
 
 const ALL_BUCKETS: BucketRange = { first: 0, last: BUCKETS - 1 };
@@ -46,12 +46,11 @@ export const bucketOfCount = (index: number): number => index >>> 8;
 export class BucketCounters {
   readonly entries = new Map<number, BucketCounter>();
   /**
-   * By `countIndex`: rows with no larger revision are gone, though the store may still have some
-   * (`wipes.ts`). Not replicated: each store cleans up at its own pace.
+   * FLUSHDB watermarks by `countIndex`. Keys at or below the revision are logically deleted but may
+   * still be stored (see `ClearedKeyGc`). Not replicated: each node collects at its own pace.
    */
   readonly cleared = new Map<number, number>();
   changed = false;
-  /** False: they are of a row that an older build has written, which did not count deadlines. */
   knowsExpires = true;
 
   getOrCreate(bucket: number, database: number): BucketCounter {
@@ -64,7 +63,6 @@ export class BucketCounters {
     return count;
   }
 
-  /** Keys of the database that live in the bucket. */
   keyCount(bucket: number, database: number): number {
     return this.entries.get(countIndex(bucket, database))?.keys ?? 0;
   }
@@ -73,7 +71,7 @@ export class BucketCounters {
     return this.keyCount(bucket, database) > 0;
   }
 
-  /** `expires`: the key has a deadline. */
+  /** Counts a key. `expires` is true if the key has an expiry. */
   add(bucket: number, database: number, bytes: number, crc: number, expires = false): void {
     const count = this.touch(bucket, database);
     count.keys++;
@@ -90,7 +88,7 @@ export class BucketCounters {
     count.digest = digestMinus(count.digest, crc);
   }
 
-  /** A key is gone, by the change of this revision. */
+  /** Records that a key was removed at `revision`. */
   markRemoved(bucket: number, database: number, revision: number): void {
     this.touch(bucket, database).lastRemoval = revision;
   }
@@ -100,7 +98,9 @@ export class BucketCounters {
     return this.entries.get(countIndex(bucket, database))?.lastRemoval ?? 0;
   }
 
-  /** The last removals alone, for a snapshot: rows do not tell them. */
+  /**
+   * Encodes the last-removal revisions for a snapshot, since they cannot be derived from records.
+   */
   encodeRemovals(): Buffer {
     const removals = [...this.entries].filter(([, { lastRemoval }]) => lastRemoval > 0);
     const bytes = Buffer.alloc(removals.length * REMOVAL_BYTES);
@@ -111,7 +111,7 @@ export class BucketCounters {
     return bytes;
   }
 
-  /** Takes what `encodeRemovals` gave; false: these bytes are not of it. */
+  /** Loads the output of `encodeRemovals`. Returns false if it is malformed. */
   addRemovals(bytes: Uint8Array): boolean {
     if (bytes.length % REMOVAL_BYTES !== 0) return false;
     for (let getOrCreate = 0; getOrCreate < bytes.length; getOrCreate += REMOVAL_BYTES) {
@@ -122,13 +122,15 @@ export class BucketCounters {
     return true;
   }
 
-  /** Whether a row of this revision was wiped and is only not cleaned up yet. */
+  /** Whether a stored key with this revision has been removed by FLUSHDB. */
   isCleared(bucket: number, database: number, revision: number): boolean {
     if (this.cleared.size === 0) return false;
     return revision <= (this.cleared.get(countIndex(bucket, database)) ?? -1);
   }
 
-  /** All that is counted here of a database (null: of every user's) in these buckets is gone. */
+  /**
+   * Resets the counters of a database (null: all user databases) and sets its FLUSHDB watermarks.
+   */
   clearDatabase(database: number | null, revision: number, buckets = ALL_BUCKETS): void {
     for (const [index, count] of this.entries) {
       const entryDatabase = index & 0xff;
@@ -148,14 +150,14 @@ export class BucketCounters {
     }
   }
 
-  /** The store has no wiped row left, unless more was wiped meanwhile. */
+  /** Drops a FLUSHDB watermark after GC, unless a later FLUSHDB has replaced it. */
   markPurged(index: number, revision: number): void {
     if (this.cleared.get(index) !== revision) return;
     this.cleared.delete(index);
     this.changed = true;
   }
 
-  /** For rows that are covered by the digest but are no keys of a user. */
+  /** Adds a record that is covered by the digest but is not a user key. */
   addDigest(bucket: number, crc: number): void {
     const count = this.touch(bucket, 0);
     count.digest = digestPlus(count.digest, crc);
@@ -166,7 +168,7 @@ export class BucketCounters {
     count.digest = digestMinus(count.digest, crc);
   }
 
-  /** All of a bucket and those behind it; `to` null: they are counted elsewhere. */
+  /** Moves the counters of `firstBucket` and above to `to`, or discards them if `to` is null. */
   transferTo(to: BucketCounters | null, getOrCreate: number): void {
     if (to !== null) {
       to.knowsExpires &&= this.knowsExpires;
@@ -190,7 +192,7 @@ export class BucketCounters {
     return this.getOrCreate(bucket, database);
   }
 
-  /** Sum over all buckets of one database; without one over all that users can see. */
+  /** Totals for one database, or for all user databases if omitted. */
   total(database?: number, buckets = ALL_BUCKETS): { keys: number; bytes: number } {
     let keys = 0;
     let bytes = 0;
@@ -205,7 +207,6 @@ export class BucketCounters {
     return { keys, bytes };
   }
 
-  /** Keys of a database that have a deadline; 0 when nobody has counted them. */
   expiringKeyCount(database: number): number {
     let sum = 0;
     for (const [index, { expires }] of this.entries)
@@ -217,13 +218,13 @@ export class BucketCounters {
     let sum = 0;
     for (const [index, count] of this.entries) {
       sum = digestPlus(sum, count.digest);
-      // Two replicas that disagree on it would decide differently on a watched key.
+      // Replicas that disagree on this revision would evaluate WATCH differently.
       if (count.lastRemoval > 0) sum = digestPlus(sum, hashRemoval(index, count.lastRemoval));
     }
     return sum;
   }
 
-  /** Names the first bucket (of these) whose rows are not those counted; null when all agree. */
+  /** Describes the first bucket whose counters differ from `found`, or returns null. */
   findMismatch(found: BucketCounters, buckets?: BucketRange): string | null {
     for (const index of new Set([...this.entries.keys(), ...found.entries.keys()])) {
       const bucket = bucketOfCount(index);
@@ -235,8 +236,8 @@ export class BucketCounters {
         (expected.expires === actual.expires || !this.knowsExpires);
       if (!sameKeys || expected.bytes !== actual.bytes || expected.digest !== actual.digest) {
         return (
-          `bucket ${bucket} database ${index & 0xff}: expected ${describe(expected)}, ` +
-          `stored are ${describe(actual)}`
+          `bucket ${bucket} database ${index & 0xff}: expected ${describe(expected)}, found ` +
+          `${describe(actual)}`
         );
       }
     }
@@ -278,7 +279,6 @@ export class BucketCounters {
     return bytes;
   }
 
-  /** The first one is there always: it says that deadlines are counted. */
   private expiringEntries(): (readonly [index: number, expires: number])[] {
     if (!this.knowsExpires) return [];
     const first = this.entries.get(0)?.expires ?? 0;
@@ -289,15 +289,15 @@ export class BucketCounters {
 
 const EMPTY_COUNTER: BucketCounter = { keys: 0, expires: 0, bytes: 0, digest: 0, lastRemoval: 0 };
 
-/** Whole numbers below 2^53 in every step. */
+/** Every intermediate value stays below 2^53. */
 const hashRemoval = (index: number, revision: number): number =>
   ((revision % 2 ** 27) * 0x1000193 + index * 0x9e3779b) % DIGEST_MODULUS;
 
 const describe = (count: BucketCounter): string =>
-  `${count.keys} keys (${count.expires} with a deadline) of ${count.bytes} bytes, ` +
-  `digest ${count.digest.toString(16)}`;
+  `${count.keys} keys (${count.expires} expiring) of ${count.bytes} bytes, digest ` +
+  `${count.digest.toString(16)}`;
 
-/** Null when the bytes are not of `encode`. */
+/** Decodes the output of `encode`. Returns null if it is malformed. */
 export function decodeCounts(bytes: Uint8Array): BucketCounters | null {
   if (bytes.length % ENTRY_BYTES !== 0) return null;
   const counts = new BucketCounters();

@@ -1,7 +1,6 @@
 /**
- * Deletes what no descriptor lists: spaces of dropped and replaced replicas and of snapshots that
- * were broken off. In slices, each a batch of the one writer, so that a flush never waits long
- * behind it.
+ * Deletes spans that no descriptor refers to: the data of dropped or replaced replicas and of
+ * aborted snapshots. Uses small batches so that flushes are not delayed.
  */
 import { asBuffer } from '../../common/bytes.js';
 import type { StoragePrefix } from '../../common/ids.js';
@@ -24,13 +23,13 @@ const READ_AHEAD_BYTES = 256 * 1024;
 export interface SpanGcDeps {
   readonly store: OrderedStore;
   readonly writer: BatchWriter;
-  /** What must not be deleted, as of now. */
+  /** The spans currently in use, which must not be deleted. */
   readonly liveSpans: () => readonly Span[];
-  /** Descriptors are on the disk as they are now when it resolves. */
+  /** Makes the current descriptors durable. */
   readonly flush: () => Promise<void>;
-  /** The node closes: what is left is found by the next sweep. */
+  /** True during shutdown. The sweep after the next start finishes the work. */
   readonly stopped: () => boolean;
-  /** So many bytes of this space were deleted. */
+  /** Reports the bytes deleted under a storage prefix. */
   readonly onRemoved: (storagePrefix: StoragePrefix, bytes: number) => void;
 }
 
@@ -42,9 +41,9 @@ export class SpanGc {
   }
 
   /**
-   * Deletes the rows of these pieces but for what is listed by then. First goes every descriptor on
-   * the disk that still lists them: a parent that has not written its split yet applies it again
-   * after a crash, and the entries before it, on these rows.
+   * Deletes these spans, except for buckets that are in use. Flushes first so that no descriptor on
+   * disk refers to them: after a crash, a parent whose split was not flushed would replay its log
+   * against this data.
    */
   async remove(spans: readonly Span[]): Promise<void> {
     await this.deps.flush();
@@ -54,9 +53,9 @@ export class SpanGc {
     }
   }
 
-  /** Looks through the whole store; once after the start. */
+  /** Deletes all unreferenced spans. Runs once after startup. */
   async sweep(): Promise<void> {
-    // What is listed now and given up later goes by `remove`.
+    // Spans that are released during the sweep are left to `remove`.
     const excluded = this.deps.liveSpans();
     await this.deps.flush();
     await this.removeIncoming();
@@ -65,8 +64,9 @@ export class SpanGc {
   }
 
   /**
-   * Received whole, and the process ended before the log had heard of it: nobody installs that any
-   * more. This row goes before those of the space, which are not whole from then on.
+   * Deletes the completion records of snapshots that were received but not logged in the WAL before
+   * the process ended. This must precede deleting their data, so that a partial snapshot never
+   * looks complete.
    */
   private removeIncoming(): Promise<void> {
     const { store, writer, liveSpans } = this.deps;
@@ -112,7 +112,7 @@ export class SpanGc {
     for (const [storagePrefix, bytes] of removed) this.deps.onRemoved(storagePrefix, bytes);
   }
 
-  /** Tells how many bytes went. */
+  /** Returns the number of bytes deleted. */
   private async removeBucket(
     storagePrefix: StoragePrefix,
     bucket: number,
@@ -134,12 +134,12 @@ export class SpanGc {
     }
   }
 
-  /** Deletes one slice and tells its bytes; 0 when the range holds nothing more. */
+  /** Deletes one batch of records. Returns their size in bytes, or 0 if the range is empty. */
   private async removeSlice(range: StoreRange): Promise<number> {
     const { store, writer } = this.deps;
     let bytes = 0;
     await writer.write(async (batch) => {
-      // Read in the writer's turn: a flush that still put rows here is behind us.
+      // Read inside the writer's queue, after any flush that could still write to this range.
       const iterator = store.iterate({ ...range, readAheadBytes: READ_AHEAD_BYTES });
       try {
         const pairs = await iterator.next(SLICE_RECORDS);
@@ -154,7 +154,6 @@ export class SpanGc {
     return bytes;
   }
 
-  /** The first bucket at or after this place that has a row. */
   private async firstNonEmptyBucket(from: Buffer, to: Buffer) {
     const iterator = this.deps.store.iterate({ gte: from, lt: to });
     try {

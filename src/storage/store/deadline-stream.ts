@@ -19,6 +19,10 @@ export interface DueKey {
 const PAGE_SIZE = 64;
 const ZERO = Buffer.alloc(1);
 
+/**
+ * Reads one bucket's stored expiry index in time order, skipping records superseded by the overlay.
+ * Many cursors share one iterator.
+ */
 export class ExpiryCursor {
   private readonly shard: ShardStore;
   private readonly iterator: StoreIterator;
@@ -28,7 +32,7 @@ export class ExpiryCursor {
   private next: Buffer;
   private ended = false;
 
-  /** Begins at deadline `from`: rows before it are gone, and would only be in the way. */
+  /** Starts at expiry time `from`, to skip the tombstones of keys that expired earlier. */
   constructor(shard: ShardStore, iterator: StoreIterator, bucket: number, from: number) {
     this.shard = shard;
     this.iterator = iterator;
@@ -36,18 +40,18 @@ export class ExpiryCursor {
     this.next = expiryKey(shard.prefixForBucket(bucket), bucket, from, 0, '' as KeyRef['key']);
   }
 
-  /** The row at hand; undefined: there are no more. */
+  /** The current record, or undefined at the end. */
   get current(): DueKey | undefined {
     return this.records[this.index];
   }
 
-  /** To the next row; undefined: it is at hand already. */
+  /** Moves to the next record. Returns a promise only if a read is needed. */
   advance(): Promise<void> | undefined {
     this.index++;
     return this.index < this.records.length ? undefined : this.read(PAGE_SIZE);
   }
 
-  /** Reads on until there is a row, `count` at a time at first. */
+  /** Reads until a live record is found. `count` is the size of the first page. */
   async read(count: number): Promise<void> {
     this.records = [];
     this.index = 0;
@@ -75,7 +79,7 @@ export class ExpiryCursor {
     }
   }
 
-  /** Dirty rows are found in the overlay; a clean one in memory is what the store holds. */
+  /** Dirty keys are found through the overlay. A clean cached key must still have this expiry. */
   private isLive({ ref, expiresAt }: DueKey): boolean {
     const record = this.shard.peek(ref);
     return (
@@ -85,7 +89,7 @@ export class ExpiryCursor {
   }
 }
 
-/** Throws CORRUPT. */
+/** @throws {RkvError} `CORRUPT` on a checksum mismatch. */
 export function decodeExpiryRecord(
   { context, descriptor }: ShardStore,
   bucket: number,
@@ -96,7 +100,7 @@ export function decodeExpiryRecord(
     throw reportCorruption(
       context,
       descriptor.shard,
-      `a deadline of bucket ${bucket} fails its check`,
+      `checksum mismatch in the expiry index of bucket ${bucket}`,
     );
   }
   const { expiresAt, database, key } = decodeExpiryKey(storeKey);

@@ -1,8 +1,7 @@
 /**
- * Deadlines of one replica: which keys are due, and from when on it is worth asking. Table `x` of
- * the store says what was due as of the last flush; dirty rows say the rest. A lower bound per
- * bucket is kept in memory, so that asking costs a read only for buckets where something may be
- * due.
+ * Finds a replica's expired keys. Table `x` indexes expiry times as of the last flush, and dirty
+ * keys cover later changes. An in-memory lower bound per bucket avoids reading buckets in which
+ * nothing can have expired.
  */
 import type { EpochMs } from '../../common/ids.js';
 import type { StoreIterator, StoreSnapshot } from '../engine/ordered-store.js';
@@ -16,16 +15,18 @@ import { iterateShard, ownedBuckets } from './shard-iterator.js';
 import type { ShardStore } from './shard-rows.js';
 import type { KeyRef } from './types.js';
 
-/** Rows that are read of a bucket first, of `count` that come from all of them. */
+/** Size of each bucket's first page when `count` keys are needed from `buckets` buckets. */
 const firstPageSize = (count: number, buckets: number): number =>
-  // As many again may have gone since the last search, and twice an even share is mostly enough.
+  // Twice an even share is usually enough. Double that for keys deleted since the last search.
   Math.min(Math.max(4, Math.ceil((4 * count) / buckets)), 64);
 
 export class ExpiryIndex {
   private readonly shard: ShardStore;
-  /** No key of the bucket is due before; Infinity: none has a deadline. */
+  /** Lower bound on the expiry times in each bucket; Infinity if no key expires. */
   private readonly bounds = new Float64Array(256).fill(Number.POSITIVE_INFINITY);
-  /** Bounds set by puts and merges since a search began; what it found must not raise them. */
+  /**
+   * Bounds set by puts and merges during a search. The search must not raise a bound above these.
+   */
   private recent: Float64Array | null = null;
   private readonly dirty = new Set<CachedKey>();
   private searching: Promise<unknown> = Promise.resolve();
@@ -52,7 +53,7 @@ export class ExpiryIndex {
     this.dirty.delete(record);
   }
 
-  /** Of a bucket and those behind it; `to` null: somebody else looks after them. */
+  /** Moves the state of `firstBucket` and above to `to`, or discards it if `to` is null. */
   transferTo(to: ExpiryIndex | null, firstBucket: number): void {
     for (let bucket = firstBucket; bucket < this.bounds.length; bucket++) {
       to?.lowerBound(bucket, this.bounds[bucket] as number);
@@ -71,7 +72,7 @@ export class ExpiryIndex {
     return earliest === Number.POSITIVE_INFINITY ? null : (earliest as EpochMs);
   }
 
-  /** Finds the bounds of what the store holds; once, when the replica is opened. */
+  /** Initializes the bounds from the store when the replica is opened. */
   async open(): Promise<void> {
     await this.withIterator(async (iterator) => {
       const reader = new PrefixReader(iterator, 1);
@@ -87,7 +88,7 @@ export class ExpiryIndex {
     });
   }
 
-  /** One search at a time: two would disturb each other's bounds. */
+  /** Searches are serialized because each one updates the bounds. */
   findExpired(until: EpochMs, count: number): Promise<readonly DueKey[]> {
     const search = this.searching.then(() => this.search(until, count));
     this.searching = search.catch(() => undefined);
@@ -111,7 +112,7 @@ export class ExpiryIndex {
       this.recent = null;
     }
     for (const bucket of buckets) {
-      // It left while we searched.
+      // The bucket left the shard during the search.
       if (this.shard.prefixForBucket(bucket) === 0) continue;
       this.bounds[bucket] = Math.min(earliest[bucket] as number, recent[bucket] as number);
     }
@@ -130,7 +131,9 @@ export class ExpiryIndex {
     return found;
   }
 
-  /** The earliest live rows of the store, at most `count`; also how far the bounds may rise. */
+  /**
+   * Adds up to `count` expired keys from the store to `found`, and updates `earliest` per bucket.
+   */
   private async findInStore(
     iterator: StoreIterator,
     buckets: readonly number[],
@@ -174,7 +177,7 @@ export class ExpiryIndex {
 const isEarlier = (a: ExpiryCursor, b: ExpiryCursor): boolean =>
   (a.current as DueKey).expiresAt < (b.current as DueKey).expiresAt;
 
-/** A row flushed while we searched may have been found in the overlay and in the store. */
+/** A key flushed during the search may be found in both the overlay and the store. */
 function deduplicate(found: readonly DueKey[]): DueKey[] {
   const seen = new Set<string>();
   return found.filter(({ ref }) => {

@@ -1,7 +1,6 @@
 /**
- * The descriptor as bytes: in its row of the store, in the header of a snapshot and in the log's
- * snapshot record. All of these carry a CRC of their own; here lengths, ranges and enumerations are
- * checked, and what does not fit is CORRUPT.
+ * Binary encoding of a shard descriptor, used in the store, in snapshot headers and in WAL snapshot
+ * records. Each container has its own CRC; the decoder validates lengths, ranges and enums.
  */
 
 import { RkvError } from '../../common/errors.js';
@@ -62,7 +61,7 @@ export function encodeDescriptor(descriptor: Descriptor): Buffer {
   return bytes;
 }
 
-/** In the order of the bytes; `decodeDescriptor` takes them apart again. */
+/** In encoding order, which must match `assemble`. */
 const numericFields = (d: Descriptor): readonly number[] => [
   d.replica,
   d.nextReplica,
@@ -76,7 +75,7 @@ const numericFields = (d: Descriptor): readonly number[] => [
   ...mergeStateFields(d.pact),
 ];
 
-/** Kind, attempt, partner, index and term of the freeze; 0 where there is none. */
+/** Kind, attempt, partner, freeze index and freeze term. Absent fields are 0. */
 export function mergeStateFields(mergeState: MergeState): readonly number[] {
   const { index, term } = mergeState.kind === 'frozen' ? mergeState.at : { index: 0, term: 0 };
   const partner = mergeState.kind === 'none' ? 0 : mergeState.partner;
@@ -89,19 +88,19 @@ function putRange(to: Buffer, offset: number, range: BucketRange): void {
 }
 
 /**
- * The checksum was right: these bytes were written so. Builds of before the first release had the
- * same version in front of another layout.
+ * The container's checksum was valid, so the likely cause is a different format rather than damage.
  */
 function throwMalformed(reason: string): never {
   throw new RkvError(
     'CORRUPT',
-    `a replica's descriptor cannot be read: ${reason}; another version of rkv may have written it`,
+    `cannot decode a replica descriptor: ${reason}; another version of rkv may have written ` +
+      'it',
   );
 }
 
 function rangeAt(bytes: Buffer, offset: number): BucketRange {
   const range = { first: bytes.readUInt16BE(offset), last: bytes.readUInt16BE(offset + 2) };
-  if (range.first > range.last || range.last > 255) throwMalformed('a bucket range is wrong');
+  if (range.first > range.last || range.last > 255) throwMalformed('invalid bucket range');
   return range;
 }
 
@@ -110,7 +109,7 @@ function decodeEnum<T>(from: readonly T[], index: number | undefined, field: str
   return from[index] as T;
 }
 
-/** Throws RkvError CORRUPT; knows this build's version alone. */
+/** @throws {RkvError} `CORRUPT` if the encoding is malformed or has another format version. */
 export function decodeDescriptor(encoded: Uint8Array): Descriptor {
   const bytes = Buffer.from(encoded);
   if (bytes[0] !== DESCRIPTOR_VERSION) throwMalformed(`unknown format version ${bytes[0]}`);
@@ -122,7 +121,8 @@ export function decodeDescriptor(encoded: Uint8Array): Descriptor {
   const spans: Span[] = [];
   const spanCount = bytes.readUInt16BE(offset);
   offset += 2;
-  if (bytes.length < offset + spanCount * SPAN_BYTES + 2) throwMalformed('its pieces are cut off');
+  if (bytes.length < offset + spanCount * SPAN_BYTES + 2)
+    throwMalformed('its span list is truncated');
   for (; spans.length < spanCount; offset += SPAN_BYTES) {
     spans.push({
       range: rangeAt(bytes, offset),
@@ -150,7 +150,7 @@ function memberAt(bytes: Buffer, offset: number): Member {
 
 function decodeMergeState(numbers: readonly number[]): MergeState {
   const [number, attempt, partner, index, term] = numbers;
-  const kind = decodeEnum(MERGE_STATE_KINDS, number, 'pact');
+  const kind = decodeEnum(MERGE_STATE_KINDS, number, 'merge state');
   if (kind === 'none') return { kind, attempt } as MergeState;
   if (kind === 'held') return { kind, attempt, partner } as MergeState;
   return { kind, attempt, partner, at: { index, term } } as MergeState;
@@ -164,7 +164,7 @@ function assemble(
 ): Descriptor {
   const [replica, nextReplica, rangeEpoch, membersEpoch, index, term, revision, time, horizon] =
     numbers;
-  // Each number is a safe integer; which brand it has is a matter of its place alone.
+  // The cast only adds brands: the caller has checked that every number is a safe integer.
   return {
     formatVersion: DESCRIPTOR_VERSION,
     shard: getUint32(bytes, 1),

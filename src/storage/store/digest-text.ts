@@ -5,9 +5,9 @@ import type { Descriptor } from '../../common/shard/descriptor.js';
 import { mergeStateFields } from './descriptor-codec.js';
 
 /**
- * Thirteen hex digits: sum of the CRCs of all heads and meta rows; eight: CRC of the facts beside
- * them that every replica must share. Session records are left out: their replies follow from the
- * rows, and their lifetime in memory is not the same on every replica.
+ * Formats the digest that replicas compare to detect divergence: 13 hex digits for the sum of the
+ * record CRCs, then 8 for the CRC of the replicated descriptor fields. Session records are excluded
+ * because their lifetime in memory differs between replicas.
  */
 export function formatDigest(descriptor: Descriptor, recordDigest: number): string {
   const { revision, clusterTime, rangeEpoch, membersEpoch, range } = descriptor;

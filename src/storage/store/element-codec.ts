@@ -1,8 +1,7 @@
 /**
- * Rows of collections: where they lie and what they hold. The key of an element is
- * `… | c | database | user's key, escaped | generation | name`, so all elements of one generation
- * are one run in the order of their names. What comes before the name, from the database on, names
- * the generation; the same bytes are the key of its grave in table `b`. See docs/formats.md.
+ * Encoding of collection elements. The key is `… | c | database | escaped user key | generation |
+ * name`, so a generation's elements are contiguous and sorted by name. The bytes from database to
+ * generation form the generation name, which is also the key of its GC marker in table `b`.
  */
 import type { ByteKey } from '../../common/bytes.js';
 import { crc32 } from '../../common/checksum.js';
@@ -16,18 +15,18 @@ import { CRC_BYTES, checkedCrc, fillRecord, RECORD_VERSION, recordLength } from 
 const ESCAPED_ZERO = '\0\xff';
 const END = '\0\x01';
 
-/** Order-preserving, and no key's escaped form is the beginning of another's. */
+/** The escaping preserves order and is prefix-free. */
 export const escapeKey = (key: ByteKey): string =>
   (key.includes('\0') ? key.replaceAll('\0', ESCAPED_ZERO) : key) + END;
 
-/** Database, escaped key and generation: the same wherever the bucket lies. */
+/** Database, escaped key and generation. Independent of the storage prefix. */
 export function generationName({ database, key }: OriginKey, generation: number): ByteKey {
   const number = Buffer.allocUnsafe(UINT56_BYTES);
   putUint56(number, 0, generation);
   return String.fromCharCode(database) + escapeKey(key) + number.toString('latin1');
 }
 
-/** The beginning of the store keys of a generation's elements. */
+/** The key prefix shared by all elements of a generation. */
 export function generationPrefix(
   storagePrefix: StoragePrefix,
   bucket: number,
@@ -46,9 +45,9 @@ export function elementKey(prefix: Buffer, name: ByteKey): Buffer {
   return key;
 }
 
-/** The first key behind all of a generation. */
+/** The exclusive upper bound of a generation's element keys. */
 export function generationEnd(prefix: Buffer): Buffer {
-  // The generation's last byte may be 255; what is behind it never is, its first byte is below 32.
+  // Increment the last byte that is not 0xff. One exists: a generation's first byte is below 32.
   const end = Buffer.from(prefix);
   let at = end.length - 1;
   while (end[at] === 0xff) at--;
@@ -69,7 +68,7 @@ export function encodeElement(prefix: Buffer, name: ByteKey, payload: Uint8Array
 export const elementPayload = (record: Buffer, keyLength: number): Buffer =>
   record.subarray(keyLength + 1, record.length - CRC_BYTES);
 
-/** CRC of an element, without writing it down; for elements whose payload is known. */
+/** Computes an element's CRC without encoding the record. */
 export function elementCrc(prefix: Buffer, name: ByteKey, payload: Uint8Array): number {
   const key = elementKey(prefix, name).subarray(STORAGE_PREFIX_BYTES);
   return crc32(payload, crc32(VERSION, crc32(key)));
@@ -77,7 +76,7 @@ export function elementCrc(prefix: Buffer, name: ByteKey, payload: Uint8Array): 
 
 const VERSION = Buffer.of(RECORD_VERSION);
 
-/** A stored element: null when it is not what was written. */
+/** Returns null if the version or checksum is wrong. */
 export function decodeElement(
   key: Uint8Array,
   stored: Buffer,
@@ -86,7 +85,10 @@ export function decodeElement(
   return crc === null ? null : { payload: stored.subarray(1, stored.length - CRC_BYTES), crc };
 }
 
-/** Where the name begins in a key of table `c` or ends in one of `b`; -1: no such key. */
+/**
+ * Returns the offset just past the generation name in a key of table `c` or `b`, or -1 if
+ * malformed.
+ */
 export function elementNameOffset(key: Uint8Array): number {
   for (let at = TABLE_PREFIX_BYTES + 1; at + 1 < key.length; at++) {
     if (key[at] !== 0) continue;

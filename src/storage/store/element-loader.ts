@@ -1,6 +1,6 @@
 /**
- * The second phase of a prefetch: elements, once their heads say of which generation. Promise: when
- * it is through, every element wanted of a collection answers, and a whole one is complete.
+ * Second phase of a prefetch: loads elements once the key metadata has supplied their generation.
+ * When it completes, every requested element can be read from memory.
  */
 import type { ByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
@@ -13,10 +13,7 @@ import { AdaptiveSlicer, totalLength } from './slices.js';
 import type { PrefetchRequest } from './types.js';
 import { fitsInMemory } from './whole.js';
 
-/**
- * Who deletes or overwrites an element needs no more of it: of those that have no room this much
- * comes.
- */
+/** Bytes kept of a value that exceeds the budget: enough to delete or overwrite the element. */
 const TRUNCATED_VALUE_BYTES = 16;
 
 interface MissingElement {
@@ -25,7 +22,7 @@ interface MissingElement {
   readonly name: ByteKey;
 }
 
-/** What is not in memory: elements by name, and collections of which all is wanted. */
+/** Individual elements and entire collections that are requested but not in memory. */
 interface CacheMisses {
   readonly elements: MissingElement[];
   readonly collections: {
@@ -44,7 +41,7 @@ export class ElementLoader {
     this.shard = shard;
   }
 
-  /** The heads of all wants are in memory now. Throws CORRUPT. */
+  /** Requires the metadata of all requested keys to be in memory. Throws `CORRUPT`. */
   load(requests: readonly PrefetchRequest[], valueBudget: ValueBudget): Promise<void> | undefined {
     const misses = this.pinAndFindMisses(requests, valueBudget);
     if (misses.collections.length > 0) return this.loadAsync(requests, valueBudget);
@@ -53,7 +50,7 @@ export class ElementLoader {
     budget.begin();
     try {
       for (const { collection, name } of misses.elements) {
-        // Named twice.
+        // The same element may be requested twice.
         if (isCached(collection, name, valueBudget)) continue;
         if (!budget.tryAcquire()) return this.loadAsync(requests, valueBudget);
         const key = elementKey(collection.prefix, name);
@@ -75,7 +72,7 @@ export class ElementLoader {
   ): Promise<void> {
     const slices = new AdaptiveSlicer();
     for (;;) {
-      // The runs that pinned them may be over.
+      // The keys' pins may have expired.
       await this.shard.prefetcher.loadKeys(requests, valueBudget);
       const misses = this.pinAndFindMisses(requests, valueBudget);
       const incomplete = misses.collections[0];
@@ -84,12 +81,14 @@ export class ElementLoader {
       else if (misses.elements.length === 0) return;
       else await slices.read(misses.elements, (slice) => this.readSlice(slice, valueBudget));
       if (this.shard.detached) {
-        throw new RkvError('NOT_READY', 'the replica was replaced while elements were read');
+        throw new RkvError(
+          'NOT_READY',
+          'the replica was replaced while reading elements; retry the request',
+        );
       }
     }
   }
 
-  /** Pins what is in memory and says what is not. */
   private pinAndFindMisses(
     requests: readonly PrefetchRequest[],
     valueBudget: ValueBudget,
@@ -115,7 +114,7 @@ export class ElementLoader {
     return misses;
   }
 
-  /** What has grown old meanwhile is left out. Tells how many bytes the store gave. */
+  /** Reads one slice, discarding results that became stale. Returns the bytes read. */
   private async readSlice(
     missing: readonly MissingElement[],
     valueBudget: ValueBudget,
@@ -147,21 +146,22 @@ export class ElementLoader {
     if (value === null || size <= valueBudget.remaining) {
       valueBudget.remaining -= size;
     } else if (size > TRUNCATED_VALUE_BYTES) {
-      // A copy: a part would keep all of it in memory.
+      // Copy, because a subarray would retain the entire value.
       element.value = Buffer.from(value.subarray(0, TRUNCATED_VALUE_BYTES));
       element.untruncatedSize = size;
     }
   }
 
   /**
-   * Kept over flushes, unlike a slice: they may come faster than a large collection can be read
-   * (the clean-up behind FLUSHDB has one for every 2,000 rows), and the load would never end.
+   * Loads all elements of a collection.
    *
-   * What was read is the collection as it stood when the read began: overlay and store were taken
-   * in that instant. With no change since, it stands like that still, wherever its rows are by now.
-   * After a change it may be older than the store, but only once a flush has let the changed row
-   * leave memory; until then that row is found there, and wins. It is the same collection, and no
-   * change was missed, while the head that is in memory has the very same object.
+   * Unlike `readSlice`, this must tolerate concurrent flushes: they can come faster than a large
+   * collection can be read (GC after FLUSHDB flushes every 2,000 keys), so retrying would never
+   * finish. The read sees the overlay and the store at one instant. Its result is usable if the
+   * cached key still refers to the same collection object and either:
+   *
+   * 1. the collection has not changed since, or
+   * 2. no flush has completed since, so changed elements are still in memory and take precedence.
    */
   private async readEntireCollection(
     request: PrefetchRequest,
@@ -191,7 +191,7 @@ export class ElementLoader {
   }
 }
 
-/** In memory as far as there is room. */
+/** True if the element is cached in full, or truncated and still too large for the budget. */
 function isCached(collection: CachedCollection, name: ByteKey, valueBudget: ValueBudget): boolean {
   const element = collection.elements.get(name);
   return (

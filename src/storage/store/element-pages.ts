@@ -1,7 +1,6 @@
 /**
- * A part of a collection in the order of names: overlay and store merged. Both are taken in the
- * same instant, so a flush that runs meanwhile can neither hide an element nor show it twice, and
- * the page is the state of that one instant, however long it takes to read.
+ * Range reads over a collection's elements, merging the overlay with the store. Both are captured
+ * at the same instant, so a concurrent flush can neither hide nor duplicate an element.
  */
 import { assert } from '../../common/assert.js';
 import { asBuffer, type ByteKey } from '../../common/bytes.js';
@@ -29,14 +28,14 @@ interface Item {
   readonly value: Uint8Array | null;
 }
 
-/** Null: it has another generation by now. */
+/** Returns null if the key no longer has this generation. */
 export async function readElementsIfCurrent(
   shard: ShardStore,
   ref: KeyRef,
   generation: number,
   range: ElementRange,
 ): Promise<ElementPage | null> {
-  // The read has waited for its turn, and the head may have left memory meanwhile.
+  // The key may have been evicted while the read was queued.
   if (shard.peek(ref) === undefined) await shard.load([{ ...ref, need: 'header' }]);
   const isCurrent = shard.peek(ref)?.meta?.generation === generation;
   return isCurrent ? readElements(shard, ref, generation, range) : null;
@@ -78,11 +77,14 @@ export async function readElements(
 }
 
 const replicaReplacedError = (): RkvError =>
-  new RkvError('NOT_READY', 'the replica was replaced while a collection was read');
+  new RkvError(
+    'NOT_READY',
+    'the replica was replaced while reading a collection; retry the request',
+  );
 
 const isNameBefore = (a: Item, b: Item): boolean => a.name < b.name;
 
-/** What memory knows better than the store: all of it, if nothing else is there. */
+/** The dirty elements in the range, or all elements in it if the collection is fully cached. */
 function overlayElements(collection: CachedCollection | null, { from, to }: ElementRange): Item[] {
   const found: Item[] = [];
   if (collection === null) return found;
@@ -112,7 +114,7 @@ async function fill(
       const decoded = decodeElement(key, asBuffer(stored));
       if (decoded !== null)
         return { name: key.toString('latin1', nameOffset), value: decoded.payload };
-      const reason = 'an element fails its check in a read of its collection';
+      const reason = 'checksum mismatch in a collection element';
       throw reportCorruption(shard.context, shard.descriptor.shard, reason);
     });
     if (page.merge(items, pairs.length === 0)) return;
@@ -141,7 +143,9 @@ class ElementPageBuilder {
     return { items: this.items, done: this.done, time: this.time };
   }
 
-  /** Merges what the store gave next; true: enough, or the end. */
+  /**
+   * Merges the next stored elements. Returns true if the page is full or the range is exhausted.
+   */
   merge(stored: readonly Item[], end: boolean): boolean {
     for (const item of stored) {
       if (this.mergeOverlay(item.name) || this.add(item)) return true;
@@ -151,7 +155,7 @@ class ElementPageBuilder {
     return true;
   }
 
-  /** Adds what the overlay has before `name`, and what it has instead of it. True: full. */
+  /** Adds overlay elements up to and including `name`. Returns true if the page is full. */
   private mergeOverlay(name: ByteKey | null): boolean {
     for (let next = this.overlay.peek(); next !== undefined; next = this.overlay.peek()) {
       if (name !== null && next.name > name) return false;

@@ -6,17 +6,21 @@
 import type { ByteKey } from '../../common/bytes.js';
 import type { CollectionStats, OriginKey } from './collection-stats.js';
 
+/**
+ * A dirty or pinned collection element. Elements are reached through their `CachedKey`, which is
+ * dirty whenever one of them is, and are evicted with it.
+ */
 export class CachedElement {
   readonly collection: CachedCollection;
   readonly name: ByteKey;
-  /** Payload and CRC of the newest state; null: the element is not there. */
+  /** The latest payload, or null if the element does not exist. */
   value: Buffer | null = null;
-  /** How long the payload is where `value` is its beginning alone; null: it is all of it. */
+  /** The full payload size if `value` is truncated, otherwise null. */
   untruncatedSize: number | null = null;
   crc = 0;
-  /** As the flush writes it; only while dirty. */
+  /** The encoded record. Set only while dirty. */
   record: Buffer | null = null;
-  /** As for a head: the flush that has to write it; 0: the store has it too. */
+  /** This and the following fields have the same meaning as in `CachedKey`. */
   dirtyInFlush = 0;
   batchedInFlush = 0;
   frozen: { readonly record: Buffer | null } | null = null;
@@ -33,7 +37,7 @@ export class CachedElement {
     return this.untruncatedSize ?? this.value?.length ?? 0;
   }
 
-  /** Before a change that `flush` will write. True when it is the row's first one there. */
+  /** Call before a change that `flush` will write. Returns true for the first such change. */
   beginChange(flush: number): boolean {
     if (this.dirtyInFlush === flush) return false;
     if (this.dirtyInFlush !== 0 && this.batchedInFlush !== this.dirtyInFlush) {
@@ -48,23 +52,23 @@ export class CachedElement {
 export class CachedCollection {
   readonly bucket: number;
   readonly generation: number;
-  /** The same in every space. */
+  /** The generation name, which is independent of the storage prefix. */
   readonly name: ByteKey;
-  /** Of the store keys of its elements. */
+  /** The key prefix of the stored elements. */
   readonly prefix: Buffer;
   readonly elements = new Map<ByteKey, CachedElement>();
-  /** What is not in `rows` is not there. */
+  /** True if every existing element is in `elements`. */
   complete: boolean;
-  /** The flush that writes it first; 0: it was found in the store. */
+  /** The first flush to write this generation, or 0 if it was loaded from the store. */
   readonly createdInFlush: number;
-  /** The key under whose name it lies, if that is another one than its head's. */
+  /** Set after a rename: the key under which the elements are stored. */
   origin: OriginKey | null;
-  /** The flush that writes that its head has gone; 0: it is alive. */
+  /** The flush that writes this generation's deletion, or 0 while it is live. */
   deletedInFlush = 0;
   elementCount: number;
   bytes: number;
   digest: number;
-  /** How often an element was put or deleted here. */
+  /** Number of element puts and deletes, used to detect concurrent changes. */
   changes = 0;
 
   constructor(init: {
@@ -72,7 +76,7 @@ export class CachedCollection {
     readonly generation: number;
     readonly name: ByteKey;
     readonly prefix: Buffer;
-    /** Of the stored head; null: it begins now. */
+    /** Stats from the existing key metadata, or null for a new generation. */
     readonly stats: CollectionStats | null;
     readonly nextFlush: number;
   }) {
@@ -95,7 +99,6 @@ export class CachedCollection {
       : { records: elements, bytes, digest, nextElementExpiry, origin };
   }
 
-  /** A row leaves memory. */
   evict(element: CachedElement): void {
     if (this.elements.get(element.name) !== element) return;
     this.elements.delete(element.name);

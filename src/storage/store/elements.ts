@@ -1,10 +1,10 @@
 /**
- * Elements of one replica's collections: reads and changes in memory, and what a flush writes of
- * them. A collection's sums are kept here and go into its head when the head is put, so a head
- * cannot say anything else than what its elements come to. When a head is put with another
- * generation, or deleted, the old generation is buried: a row in table `b` and nothing more,
- * however many elements it has. See `graves.ts` for who deletes them. A generation may also go over
- * to another key of its bucket: its rows stay where they are, and that key's head says where.
+ * In-memory reads and writes of a replica's collection elements.
+ *
+ * Collection stats are maintained here and copied into the key metadata when the key is put, so the
+ * two always agree. Deleting a key or replacing its generation is O(1): it writes a GC marker to
+ * table `b`, and `CollectionGc` deletes the elements later. A rename within a bucket leaves the
+ * elements in place and records their origin in the new key.
  */
 import { assert, must } from '../../common/assert.js';
 import { asBuffer, type ByteKey, EMPTY_BYTES } from '../../common/bytes.js';
@@ -33,13 +33,13 @@ const ELEMENT_OVERHEAD_BYTES = 200;
 export class ElementOverlay {
   private readonly shard: ShardStore;
   private dirty: CachedElement[] = [];
-  /** Buried since the last flush began. */
+  /** GC markers created since the last flush began. */
   private gcMarkers: GcMarker[] = [];
-  /** Changed, and their heads not put yet. */
+  /** Collections whose elements have changed but whose key has not been put yet. */
   private readonly awaitingKeyUpdate = new Set<CachedCollection>();
-  /** Another key has its elements by now; its head goes next. */
+  /** A key whose elements have moved to another key. It must be deleted next. */
   private renameSource: CachedKey | null = null;
-  /** Elements that were read where nobody may wait, for want of a load before. */
+  /** Number of blocking reads of elements that were not prefetched. */
   syncReads = 0;
 
   constructor(shard: ShardStore) {
@@ -49,7 +49,7 @@ export class ElementOverlay {
   assertNoPartialUpdate(): void {
     assert(
       this.awaitingKeyUpdate.size === 0 && this.renameSource === null,
-      'a collection changed without its head',
+      'a collection changed without an update of its key',
     );
   }
 
@@ -71,7 +71,7 @@ export class ElementOverlay {
     return this.cacheStored(collection, name, key, this.shard.context.store.getSync(key)).value;
   }
 
-  /** A row that came from the store, and that memory does not know, or not all of it. */
+  /** Caches and pins the result of a store read. */
   cacheStored(
     collection: CachedCollection,
     name: ByteKey,
@@ -83,7 +83,7 @@ export class ElementOverlay {
       const decoded = decodeElement(key, asBuffer(stored));
       if (decoded === null) {
         const { bucket, generation } = collection;
-        const reason = `an element of generation ${generation} in bucket ${bucket} fails its check`;
+        const reason = `checksum mismatch in an element of generation ${generation} in bucket ${bucket}`;
         throw reportCorruption(this.shard.context, this.shard.descriptor.shard, reason);
       }
       element.value = decoded.payload;
@@ -95,7 +95,7 @@ export class ElementOverlay {
     return element;
   }
 
-  /** What the caller knows of an element without a look: it follows from another one. */
+  /** Caches an element whose stored state the caller has derived from another element. */
   cacheKnown(ref: KeyRef, generation: number, name: ByteKey, payload: Uint8Array | null): void {
     const collection = this.getOrCreateCollection(this.requireKey(ref), generation);
     if (collection.complete || collection.elements.has(name)) return;
@@ -143,7 +143,7 @@ export class ElementOverlay {
     return collection.complete ? sortedElements(collection) : null;
   }
 
-  /** What the head about to be put says of its elements; null: it has none by its nature. */
+  /** Returns the stats for a key that is about to be put, or null if it is not a collection. */
   prepareStats(
     cachedKey: CachedKey,
     { generation, nextElementExpiry, moveElementsFrom }: NewKeyRecord,
@@ -158,12 +158,12 @@ export class ElementOverlay {
     );
   }
 
-  /** The head of `row` is about to have this generation (0: none): another one is buried. */
+  /** Switches the key to `generation` (0: none) and marks the previous generation for GC. */
   switchGeneration(cachedKey: CachedKey, generation: number): void {
     const { meta, collection: old } = cachedKey;
     const next = generation === 0 ? null : findCollection(cachedKey, generation);
     if (cachedKey === this.renameSource) {
-      assert(generation === 0, 'a key whose elements another one has is deleted');
+      assert(generation === 0, 'the source of a rename must be deleted');
       this.renameSource = null;
     } else if (meta !== null && meta.generation !== 0 && meta.generation !== generation) {
       this.markForGc(cachedKey, meta.generation, old);
@@ -173,7 +173,7 @@ export class ElementOverlay {
     if (next !== null) this.awaitingKeyUpdate.delete(next);
   }
 
-  /** What hangs on heads of a bucket and those behind it; `to` null: it is nobody's. */
+  /** Moves the state of `firstBucket` and above to `to`, or discards it if `to` is null. */
   transferTo(to: ElementOverlay | null, firstBucket: number): void {
     if (to !== null) {
       to.dirty = to.dirty.concat(
@@ -187,7 +187,7 @@ export class ElementOverlay {
     this.gcMarkers = this.gcMarkers.filter(({ bucket }) => bucket < firstBucket);
   }
 
-  /** A flush begins: what it has to write. */
+  /** Hands the pending changes to a flush that is starting. */
   seal(): { readonly elements: readonly CachedElement[]; readonly gcMarkers: readonly GcMarker[] } {
     const { dirty, gcMarkers } = this;
     this.dirty = [];
@@ -195,7 +195,7 @@ export class ElementOverlay {
     return { elements: dirty, gcMarkers };
   }
 
-  /** After a flush: what was not changed since is clean. */
+  /** Marks an element clean after a flush, unless it has changed again. */
   release(element: CachedElement, flush: number): void {
     if (element.dirtyInFlush !== flush) return;
     element.dirtyInFlush = 0;
@@ -217,7 +217,7 @@ export class ElementOverlay {
       generation,
       name,
       prefix: generationPrefix(this.shard.prefixForBucket(bucket), bucket, name),
-      stats: isStored ? must(meta.stats, 'facts of a collection') : null,
+      stats: isStored ? must(meta.stats, 'collection stats') : null,
       nextFlush: this.shard.context.overlay.nextFlush,
     });
     if (isStored) cachedKey.collection = collection;
@@ -225,11 +225,14 @@ export class ElementOverlay {
     return collection;
   }
 
-  /** The elements of `from` are those of `to`, whose head is put now. */
+  /** Reassigns the elements of `from` to `to`, which is being put. */
   private moveElements(from: CachedKey, to: CachedKey, generation: number): void {
-    assert(from.bucket === to.bucket && from !== to, 'elements go to another key of their bucket');
-    assert(from.meta?.generation === generation, 'elements go as they are');
-    assert(this.renameSource === null, 'one key after the other');
+    assert(
+      from.bucket === to.bucket && from !== to,
+      'elements can only move to another key in the same bucket',
+    );
+    assert(from.meta?.generation === generation, 'moved elements must keep their generation');
+    assert(this.renameSource === null, 'the previous rename must be complete');
     const collection = this.getOrCreateCollection(from, generation);
     const { database, key } = collection.origin ?? from;
     const isOrigin = to.database === database && to.key === key;
@@ -248,7 +251,7 @@ export class ElementOverlay {
     if (collection !== null) {
       collection.deletedInFlush = nextFlush;
       this.awaitingKeyUpdate.delete(collection);
-      // Nothing of it was ever written, nor will be.
+      // Created and deleted between two flushes: nothing reaches the store.
       if (collection.createdInFlush === nextFlush) return;
     }
     const { bucket } = cachedKey;
@@ -261,16 +264,18 @@ export class ElementOverlay {
   private getForUpdate(collection: CachedCollection, name: ByteKey): CachedElement {
     const cached = collection.elements.get(name);
     if (cached !== undefined) return cached;
-    assert(collection.complete, 'the old state of an element that is changed is in memory');
+    assert(collection.complete, 'an element must be in memory before it is changed');
     const element = new CachedElement(collection, name);
     collection.elements.set(name, element);
     return element;
   }
 
-  /** Takes the old state out of the sums; returns the overlay's bytes that it frees. */
+  /**
+   * Subtracts the old value from the stats. Returns the overlay bytes freed (negative if added).
+   */
   private beginChange(element: CachedElement): number {
     const { collection, value, name, size } = element;
-    assert(collection.deletedInFlush === 0, 'a buried collection does not change');
+    assert(collection.deletedInFlush === 0, 'a deleted collection must not change');
     this.awaitingKeyUpdate.add(collection);
     collection.changes++;
     if (value !== null) {
@@ -285,7 +290,7 @@ export class ElementOverlay {
   }
 
   private requireKey(ref: KeyRef): CachedKey {
-    return must(this.shard.lookup(ref), 'the head of a collection that is used');
+    return must(this.shard.lookup(ref), 'the cached key of a collection');
   }
 }
 
@@ -295,7 +300,7 @@ function findCollection(cachedKey: CachedKey, generation: number): CachedCollect
   return nextCollection?.generation === generation ? nextCollection : null;
 }
 
-/** Elements that are there, in order. */
+/** The cached elements that exist, sorted by name. */
 export function sortedElements(
   collection: CachedCollection,
 ): { name: ByteKey; value: Uint8Array }[] {
@@ -312,7 +317,7 @@ export function writeElement(element: CachedElement, flush: number, batch: Store
   const { record } = element.frozen ?? element;
   element.frozen = null;
   element.batchedInFlush = flush;
-  // Its head goes in this very batch or is gone: what the store has of it lies under a grave.
+  // The generation is deleted by this or an earlier flush, so GC removes any stored elements.
   if (collection.deletedInFlush !== 0 && collection.deletedInFlush <= flush) return;
   if (record !== null) {
     const keyLength = collection.prefix.length + name.length;

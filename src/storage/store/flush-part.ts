@@ -8,23 +8,23 @@ import type { ShardStore } from './shard-rows.js';
 /** What one flush writes for one replica, as of the flush's start. */
 export interface SealedShard {
   readonly shard: ShardStore;
-  /** By bucket. */
+  /** Storage prefix of each bucket. */
   readonly prefixes: Uint32Array;
   readonly keys: readonly CachedKey[];
   readonly aux: readonly AuxRecord[];
   readonly elements: readonly CachedElement[];
-  /** Generations of collections that this flush buries. */
+  /** GC markers that this flush makes durable. */
   readonly gcMarkers: readonly GcMarker[];
   readonly descriptor: Buffer;
-  /** Null: no count has changed. */
+  /** Encoded counters, or null if unchanged. */
   readonly counts: Buffer | null;
-  /** Replicas that are part of this one from here on. */
+  /** Replicas merged into this one, whose descriptors this flush deletes. */
   readonly mergedSources: readonly GroupId[];
   readonly index: LogIndex;
   readonly term: Term;
 }
 
-/** Starts a flush: what is active becomes what is written. Runs between entries. */
+/** Captures a shard's pending changes for a flush. Must run between log entries. */
 export function sealShard(shard: ShardStore): SealedShard {
   for (const collect of shard.beforeSealHooks) collect();
   const { descriptor, counters, mergedSources } = shard;

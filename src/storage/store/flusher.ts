@@ -1,8 +1,8 @@
 /**
- * Turns what was applied into synced batches: all changed shards together, one flush at a time,
- * by size or age, filled in slices so that nobody waits for it. A flush starts at the end of a turn
- * or in a microtask, so always between two entries: what it writes is an exact prefix of the apply
- * order.
+ * Writes the overlay to the store. One flush runs at a time, triggered by size or age, and writes
+ * all changed shards in one synced batch. It yields to the event loop while filling the batch.
+ *
+ * A flush always starts between two log entries, so it persists an exact prefix of the apply order.
  */
 import { type Timer, yieldToEventLoop } from '../../common/clock.js';
 import type { GroupId, LogIndex, StoragePrefix, Term } from '../../common/ids.js';
@@ -31,7 +31,7 @@ export const flusherOptions = (overrides: Partial<FlusherOptions>): FlusherOptio
   saturateBytes: overrides.saturateBytes ?? 16 * MIB,
 });
 
-/** How long one slice of a flush may hold the thread, and how often it looks at the clock. */
+/** Maximum time that a flush blocks the event loop before yielding. */
 const SLICE_MS = 1;
 const RECORDS_PER_CLOCK_CHECK = 32;
 const EMPTY_PAYLOAD = Buffer.alloc(0);
@@ -67,33 +67,33 @@ export class Flusher {
     this.onFlushed = deps.onFlushed;
   }
 
-  /** True: apply must wait for `onDrained`. */
+  /** Back-pressure: while true, apply must wait for `onDrained`. */
   get saturated(): boolean {
     const full = this.running !== null && this.overlay.activeBytes >= this.options.saturateBytes;
     if (full) this.wasSaturated = true;
     return full;
   }
 
-  /** Something changed; called for every change, so it must be cheap. */
+  /** Schedules a flush. Called on every change, so it must be cheap. */
   onDirty(): void {
     if (this.scheduled || this.closed) return;
     const { clock } = this.context();
     if (this.overlay.activeBytes >= this.options.flushBytes) {
       this.scheduled = true;
-      // Not here: we are in the middle of an entry.
+      // Defer, because a log entry is being applied.
       clock.defer(() => this.flushInBackground());
     } else if (this.timer === null) {
       this.timer = clock.after(this.options.flushAgeMs, () => this.flushInBackground());
     }
   }
 
-  /** Everything applied so far; resolves when it is synced. */
+  /** Resolves when everything applied so far is durable. */
   flush(): Promise<void> {
     const { failure } = this.writer;
     if (failure) return Promise.reject(failure.error);
     if (!this.isDirty()) return this.running ?? Promise.resolve();
     if (this.running === null) return this.start();
-    // One run at a time, its release included: rows know of one flush under way only.
+    // Wait for the release phase too: cached records track only one running flush.
     this.next ??= this.running.then(() => {
       this.next = null;
       return this.flush();
@@ -116,7 +116,7 @@ export class Flusher {
     this.scheduled = false;
     this.timer?.cancel();
     this.timer = null;
-    // A failed write has told the node through the writer's `onFatal`.
+    // The writer has already reported any failure through `onFatal`.
     if (!this.closed) this.flush().catch(() => undefined);
   }
 
@@ -144,7 +144,7 @@ export class Flusher {
     this.finishRun();
   }
 
-  /** What has changed so far becomes this flush's; runs without a break. */
+  /** Atomically captures the changes of all shards. */
   private seal(): SealedShard[] {
     const sealedShards: SealedShard[] = [];
     for (const shard of this.shards()) if (shard.changed) sealedShards.push(sealShard(shard));
@@ -163,9 +163,8 @@ export class Flusher {
   ): Promise<void> {
     for (const sealed of sealedShards) {
       const { shard } = sealed;
-      // Replaced, dropped or taken over meanwhile: written all the same. A split or a merge may
-      // have given its rows to others; whatever else shall go is deleted by a batch behind this
-      // one.
+      // Write the shard even if it has been detached since sealing: a split or merge may have given
+      // its records to another shard. Obsolete data is deleted by a later batch.
       const job = { shard, flush, batch, spaces: sealed.prefixes };
       await this.forEachYielding(sealed.keys, job, writeKey);
       await this.forEachYielding(sealed.aux, job, writeAux);
@@ -189,8 +188,8 @@ export class Flusher {
   }
 
   /**
-   * `work` is one of a few functions that live as long as the program: a new closure for every
-   * flush would be compiled anew each time.
+   * Calls `work` for each item, yielding periodically. Pass a top-level function: V8 would have to
+   * optimize a new closure on every flush.
    */
   private async forEachYielding<Item, Job>(
     items: readonly Item[],
@@ -234,7 +233,7 @@ export function putNodeRecord(
 interface ReleaseJob {
   readonly shard: ShardStore;
   readonly flush: number;
-  /** By bucket, as of the flush's start. */
+  /** Storage prefix of each bucket when the flush started. */
   readonly prefixes: Uint32Array;
 }
 
@@ -242,7 +241,7 @@ interface WriteJob extends ReleaseJob {
   readonly batch: CountingBatch;
 }
 
-/** Whose a row is by now. */
+/** The bucket's current owner, which a split or merge may have changed during the flush. */
 function findOwner({ shard, prefixes }: ReleaseJob, bucket: number): ShardStore {
   const storagePrefix = prefixes[bucket] as StoragePrefix;
   if (shard.prefixForBucket(bucket) === storagePrefix) return shard;
@@ -261,7 +260,7 @@ const releaseAux = (job: ReleaseJob, item: AuxRecord): void =>
 const releaseElement = (job: ReleaseJob, item: CachedElement): void =>
   findOwner(job, item.collection.bucket).elementOverlay.release(item, job.flush);
 
-/** Puts a head, as of the flush's start, and its deadline into the batch. */
+/** Writes a key's state as of the start of the flush, and updates the expiry index. */
 function writeKey({ prefixes, flush, batch }: WriteJob, item: CachedKey): void {
   const { meta, record } = item.frozen ?? item;
   item.frozen = null;

@@ -1,20 +1,20 @@
 /**
- * Whether what was read from the store may be taken when it comes, for apply goes on meanwhile:
+ * Detects asynchronous store reads that became stale while apply continued:
  *
- * 1. We begin to read K, which is not in memory.
- * 2. An entry changes K, a flush writes it, and K leaves memory.
- * 3. Our answer comes, older than the store.
+ * 1. A read of key K, which is not in memory, starts.
+ * 2. An entry changes K, a flush writes it, and K is evicted.
+ * 3. The read returns the old value.
  *
- * What has changed stays in memory until its flush is durable, so nothing but the end of a flush
- * that had rows of this very replica makes an answer old. Other shards' flushes do not: with them a
- * long read would never end on a busy node.
+ * A changed key stays in memory until its flush is durable, so only a completed flush that includes
+ * this replica can make a read stale. Other shards' flushes are ignored; otherwise a long read
+ * would never finish on a busy node.
  */
 export class ReadValidator {
-  /** Number of the last flush that has rows of this replica. */
+  /** The latest flush that includes records of this replica. */
   private lastSealedFlush = 0;
   private invalidations = 0;
 
-  /** Call right before a read begins; the answer may be taken while `isFresh` of it. */
+  /** Capture this just before a read, and pass it to `isValid` before using the result. */
   get version(): number {
     return this.invalidations;
   }
@@ -27,17 +27,17 @@ export class ReadValidator {
     this.lastSealedFlush = flush;
   }
 
-  /** The flush is durable; what it wrote is about to leave memory. */
+  /** Called when a flush is durable, before its records are evicted. */
   onWritten(flush: number): void {
     if (this.lastSealedFlush === flush) this.invalidations++;
   }
 
-  /** Rows of another replica come here, perhaps in the middle of their flush. */
+  /** Called on receiving another replica's records, which may be part of a running flush. */
   inheritFrom(other: ReadValidator): void {
     this.lastSealedFlush = Math.max(this.lastSealedFlush, other.lastSealedFlush);
   }
 
-  /** The replica's rows lie elsewhere from here on. */
+  /** Invalidates all pending reads, for example when the replica's spans change. */
   invalidate(): void {
     this.invalidations++;
   }

@@ -1,8 +1,9 @@
 /**
- * Cleans up behind collections whose heads are gone. A flush that takes a head away puts a grave
- * into table `b` in the same batch; from then on the generation's elements are nobody's, and they
- * are deleted in slices, the grave with the last of them. So a crash at any moment leaves a grave
- * for what is left, and the next start goes on. Not replicated: each store has its own pace.
+ * Deletes the elements of deleted collections in the background.
+ *
+ * The flush that deletes a collection's key writes a GC marker to table `b` in the same batch.
+ * Elements are then deleted in slices, and the marker with the last slice, so GC resumes after a
+ * crash. Not replicated: each node collects at its own pace.
  */
 import { asBuffer, type ByteKey } from '../../common/bytes.js';
 import type { StoragePrefix } from '../../common/ids.js';
@@ -19,10 +20,10 @@ const SLICE_RECORDS = 1000;
 const PAGE_SIZE = 64;
 const READ_AHEAD_BYTES = 256 * 1024;
 const ZERO = Buffer.alloc(1);
-/** Graves that are put in order at once: this thread is others', too. */
+/** Limits the markers sorted at once, to avoid blocking the event loop. */
 const MAX_SORT_BATCH = 8192;
 
-/** A generation to be deleted; `name` as in `element-codec.ts`. */
+/** Identifies a collection generation to delete. `name` comes from `generationName`. */
 export interface GcMarker {
   readonly storagePrefix: StoragePrefix;
   readonly bucket: number;
@@ -30,28 +31,28 @@ export interface GcMarker {
 }
 
 interface PendingMarker extends GcMarker {
-  /** Where the next slice begins; null: at the beginning. */
+  /** The key at which the next slice starts, or null for the first slice. */
   from: Buffer | null;
 }
 
 export interface CollectionGcDeps {
   readonly store: OrderedStore;
   readonly writer: BatchWriter;
-  /** False: the bucket's rows in this space are going to be deleted as a whole. */
+  /** False if no shard owns the bucket, in which case `SpanGc` deletes all of it. */
   readonly isOwned: (storagePrefix: StoragePrefix, bucket: number) => boolean;
-  /** The node closes: what is left is found at the next start. */
+  /** True during shutdown. GC resumes after the next start. */
   readonly stopped: () => boolean;
   readonly runInBackground: (work: () => Promise<void>) => void;
-  /** Rows of a slice; undefined: as many as suit a disk. */
+  /** Overrides the number of records per slice. */
   readonly sliceRecords: number | undefined;
-  /** No grave is left. */
+  /** Called when GC stops running. */
   readonly onIdle: () => void;
 }
 
 export class CollectionGc {
   private readonly deps: CollectionGcDeps;
   private queue: PendingMarker[] = [];
-  /** So many of them, from the first, are in order. */
+  /** Length of the sorted prefix of `queue`. */
   private sortedCount = 0;
   private running = false;
 
@@ -63,7 +64,7 @@ export class CollectionGc {
     return this.queue.length;
   }
 
-  /** Graves that a flush has made durable. */
+  /** Queues markers that are durable. */
   add(markers: readonly GcMarker[]): void {
     if (markers.length === 0) return;
     for (const marker of markers) this.queue.push({ ...marker, from: null });
@@ -78,7 +79,7 @@ export class CollectionGc {
     });
   }
 
-  /** Finds what is left from before, of a replica that was opened or has got other buckets. */
+  /** Queues the stored markers of a replica that was just opened or has gained buckets. */
   loadMarkers(shard: ShardStore): void {
     this.deps.runInBackground(async () => {
       if (this.deps.stopped()) return;
@@ -88,7 +89,7 @@ export class CollectionGc {
       const reader = new PrefixReader(iterator, PAGE_SIZE);
       try {
         for (const bucket of ownedBuckets(shard.descriptor)) {
-          // A bucket that left meanwhile is looked after by whoever has it now.
+          // If the bucket has left the shard, its new owner loads the markers.
           const storagePrefix = shard.prefixForBucket(bucket);
           if (storagePrefix === 0) continue;
           const records = await storedRecords(shard, reader, 'b', bucket);
@@ -110,7 +111,7 @@ export class CollectionGc {
     this.deps.onIdle();
   }
 
-  /** As many generations as go into one slice; runs in the writer's turn, behind every flush. */
+  /** Fills one batch of deletes. Runs inside the writer's queue, after all earlier flushes. */
   private async fillSlice(batch: StoreBatch): Promise<void> {
     let remaining = this.deps.sliceRecords ?? SLICE_RECORDS;
     let done = 0;
@@ -129,8 +130,8 @@ export class CollectionGc {
   }
 
   /**
-   * Whoever reads a generation to its end goes on to the next row that is there. In the order of
-   * the store that is the next generation; in another all those that were deleted lie between.
+   * At the end of a generation, LevelDB's iterator advances to the next live record. Collecting in
+   * key order keeps it from scanning the tombstones of generations deleted earlier.
    */
   private sortNext(): void {
     const next = this.queue.slice(0, MAX_SORT_BATCH).sort(inStoreOrder);
@@ -138,7 +139,7 @@ export class CollectionGc {
     this.sortedCount = next.length;
   }
 
-  /** Deletes up to `count` elements; the grave too, and `from` null, when there were fewer. */
+  /** Deletes up to `count` elements. If fewer remain, also deletes the marker and resets `from`. */
   private async deleteElements(
     batch: StoreBatch,
     marker: PendingMarker,
@@ -154,7 +155,7 @@ export class CollectionGc {
     try {
       let records = 0;
       let last: Buffer | null = null;
-      // One `next` may bring less than it was asked for.
+      // `next` may return fewer records than requested.
       while (records < count) {
         const pairs = await iterator.next(count - records);
         if (pairs.length === 0) break;

@@ -8,8 +8,11 @@ import type { CachedKey } from './rows.js';
 import type { ShardStore } from './shard-rows.js';
 
 /**
- * All of bucket `at` and those behind it; runs between two entries. `to` null: nobody here wants
- * them, their state is there already.
+ * Moves the in-memory state of `firstBucket` and above between two local replicas for a split or
+ * merge, or discards it if `to` is null. Must run between log entries.
+ *
+ * Nothing moves on disk. A running flush keeps writing the records it sealed, with the storage
+ * prefixes it captured, and looks up their new owner when it releases them.
  */
 export function transferBuckets(
   from: ShardStore,
@@ -19,7 +22,7 @@ export function transferBuckets(
   from.pins.dropFromBucket(firstBucket);
   to?.readValidator.inheritFrom(from.readValidator);
   for (const cachedKey of from.keys.removeFromBucket(firstBucket)) {
-    // A clean one is in the store; pins belong to the runs of the one it leaves.
+    // Clean keys can be reloaded. Pins do not transfer, because pin epochs are per shard.
     if (to === null || cachedKey.dirtyInFlush === 0) continue;
     unpin(cachedKey);
     to.keys.set(cachedKey);
@@ -27,7 +30,7 @@ export function transferBuckets(
   const stays = (cachedKey: CachedKey): boolean => cachedKey.bucket < firstBucket;
   const leaves = (cachedKey: CachedKey): boolean => cachedKey.bucket >= firstBucket;
   if (to !== null) {
-    // New lists: a flush may be going through the old ones.
+    // Create new arrays: a flush may be iterating over the old ones.
     to.dirtyKeys = to.dirtyKeys.concat(from.dirtyKeys.filter(leaves));
     to.flushingKeys = to.flushingKeys.concat(from.flushingKeys.filter(leaves));
   }

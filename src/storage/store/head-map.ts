@@ -4,9 +4,10 @@ import { PROBE_DATABASE } from '../../common/limits.js';
 import type { CachedKey } from './rows.js';
 import type { KeyRef } from './types.js';
 
+/** A replica's cached keys, indexed by database and key. The bucket is implied by the key. */
 export class KeyMap {
   private readonly maps: (Map<ByteKey, CachedKey> | undefined)[] = [];
-  /** A command looks several times for the key it is at, and a transaction may have but one. */
+  /** The last key accessed. Commands usually look up the same key several times in a row. */
   private last: CachedKey | undefined;
 
   get size(): number {
@@ -32,14 +33,14 @@ export class KeyMap {
     this.last = cachedKey;
   }
 
-  /** False: it was not there, or another row of that key is. */
+  /** Returns false if the map does not hold this exact object. */
   delete(cachedKey: CachedKey): boolean {
     if (this.get(cachedKey) !== cachedKey) return false;
     this.last = undefined;
     return this.maps[cachedKey.database]?.delete(cachedKey.key) === true;
   }
 
-  /** Rows of one database; null: of every one but the probes'. */
+  /** Iterates over one database, or over all user databases if null. */
   *inDatabase(database: number | null): Generator<CachedKey> {
     for (const [mapDatabase, map] of this.maps.entries()) {
       if (
@@ -51,7 +52,7 @@ export class KeyMap {
     }
   }
 
-  /** Takes out all rows of a bucket and those behind it. */
+  /** Removes and returns the keys in `bucket` and above. */
   removeFromBucket(bucket: number): CachedKey[] {
     const removed: CachedKey[] = [];
     for (const map of this.maps) {

@@ -1,16 +1,14 @@
 /**
- * Headers of clean keys that no run has pinned: what an overwrite must know of a key, in 56 bytes
- * instead of an object of 360, so that many keys are overwritten without a read. A hash table of
- * fixed size over one buffer: sets of eight slots, a key belongs to one set, and a full set gives
- * up a slot in turn. That a key is absent is kept too.
+ * A compact cache of the metadata of clean, unpinned keys, so that most overwrites need no store
+ * read. An entry takes 56 bytes, compared with 360 for an object. The cache is a fixed-size, 8-way
+ * set-associative table with round-robin eviction. It also caches absent keys.
  *
- * A key is known by 96 bits of a seeded hash alone. Among 2^18 entries a key that is not there
- * meets a twin with odds of 2^-78 per look-up. It would take the twin's header, so its own
- * replica's digest would come out wrong, and the comparison of digests fences and rebuilds that
- * replica; every process has another seed, so no two replicas meet the same twin.
+ * Keys are identified only by a seeded 96-bit hash. With 2^18 entries, a lookup has a false match
+ * with probability 2^-78. That would make the replica's digest diverge, so it would be quarantined
+ * and rebuilt. Each process has its own seed, so replicas do not share collisions.
  *
- * Promise: a key is either here or among its shard's rows, never in both: `take` removes what it
- * returns. The salt of a shard's rows is theirs alone; with a new one all its entries are gone.
+ * Invariant: a key is never both here and in its shard's key map; `take` removes the entry it
+ * returns. A shard invalidates all its entries by switching to a new salt.
  */
 import type { EpochMs, Revision } from '../../common/ids.js';
 import type { KeyMeta, KeyRef } from './types.js';
@@ -20,7 +18,7 @@ export const SLOT_BYTES = 4 * SLOT_WORDS;
 const SET_SLOTS = 8;
 const TWO_32 = 2 ** 32;
 
-// Words of a slot; numbers of 53 bits take two, the upper half first.
+// Offsets within a slot, in 32-bit words. A 53-bit number takes two words, high word first.
 const CRC = 3;
 const SIZE = 4;
 const REVISION = 5;
@@ -32,10 +30,10 @@ const KIND = 13;
 
 const USED = 1 << 16;
 const ABSENT = 0xffffffff;
-/** No deadline: one above the largest safe integer, as in the store. */
+/** Same sentinel as on disk: one above the largest safe integer. */
 const NO_EXPIRY = 2 ** 53;
 
-/** Spreads a word over all its bits (finalizer of MurmurHash3, A. Appleby). */
+/** The MurmurHash3 32-bit finalizer (A. Appleby). */
 export function mix(word: number): number {
   let h = word ^ (word >>> 16);
   h = Math.imul(h, 0x85ebca6b);
@@ -48,7 +46,7 @@ export class KeyMetaCache {
   private readonly words: Uint32Array;
   private readonly sets: number;
   private readonly seeds: readonly [number, number, number];
-  /** The hash of the last key asked for. */
+  /** The three words of the most recently computed hash. */
   private hash0 = 0;
   private hash1 = 0;
   private hash2 = 0;
@@ -66,12 +64,12 @@ export class KeyMetaCache {
     this.seeds = [mix(low ^ high), mix(Math.imul(low, 5) + high), mix(low + Math.imul(high, 7))];
   }
 
-  /** A salt that no rows have had before. */
+  /** Returns a salt that has not been used before. */
   newSalt(): number {
     return ++this.lastSalt;
   }
 
-  /** `undefined`: not known · `null`: the key surely is not in the store. The entry is removed. */
+  /** Removes and returns an entry: undefined on a miss, null if the key is known to be absent. */
   take(salt: number, ref: KeyRef): KeyMeta | null | undefined {
     if (this.size === 0) return undefined;
     const { words } = this;
@@ -96,7 +94,7 @@ export class KeyMetaCache {
     };
   }
 
-  /** The CRC of the key's row, and no more; as `take`, but the entry stays. */
+  /** Like `take`, but returns only the record's CRC and keeps the entry. */
   crc(salt: number, ref: KeyRef): number | null | undefined {
     if (this.size === 0) return undefined;
     const slot = this.find(this.hash(salt, ref));
@@ -104,9 +102,7 @@ export class KeyMetaCache {
     return this.words[slot + SIZE] === ABSENT ? null : this.words[slot + CRC];
   }
 
-  /**
-   * The key's clean state, as the store has it; never of a collection, whose facts have no room.
-   */
+  /** Caches a key's stored state. Not for collections, whose stats do not fit in a slot. */
   put(salt: number, ref: KeyRef, meta: KeyMeta | null): void {
     if (this.sets === 0) return;
     const { words } = this;
@@ -130,7 +126,7 @@ export class KeyMetaCache {
     words[slot + KIND] = USED | (meta.flags << 8) | meta.type;
   }
 
-  /** Hashes the key into the three lanes; returns where its set begins. */
+  /** Computes the key's hash into `hash0` to `hash2`, and returns the offset of its set. */
   private hash(salt: number, { bucket, database, key }: KeyRef): number {
     const location = (bucket << 8) | database;
     let [a, b, c] = this.seeds;
@@ -143,7 +139,7 @@ export class KeyMetaCache {
       b = Math.imul(b ^ byte, 0x5f356495);
       c = Math.imul((c << 5) | (c >>> 27), 0x85ebca77) + byte;
     }
-    // Each lane ends with a part of its neighbour: no bit hangs on one multiplier alone.
+    // Mix each lane with its neighbor so that no bit depends on a single multiplier.
     this.hash0 = mix(a ^ (b >>> 16) ^ key.length) >>> 0;
     this.hash1 = mix(b ^ (c >>> 16)) >>> 0;
     this.hash2 = mix(c ^ (a >>> 16)) >>> 0;
@@ -161,7 +157,7 @@ export class KeyMetaCache {
     return -1;
   }
 
-  /** A slot of the set without entry; when all have one, they give way in turn. */
+  /** Returns a free slot in the set, evicting round-robin if it is full. */
   private allocateSlot(set: number): number {
     const end = set + SET_SLOTS * SLOT_WORDS;
     for (let slot = set; slot < end; slot += SLOT_WORDS) {

@@ -1,11 +1,9 @@
-/**
- * A binary heap: the smallest of many sorted streams first, without sorting what nobody asks for.
- */
+/** A binary min-heap, used for k-way merges of sorted streams. */
 export class Heap<T> {
   private readonly isLess: (a: T, b: T) => boolean;
   private readonly items: T[];
 
-  /** Takes `items` over and orders them in linear time. */
+  /** Takes ownership of `items` and heapifies it in linear time. */
   constructor(isLess: (a: T, b: T) => boolean, items: T[] = []) {
     this.isLess = isLess;
     this.items = items;

@@ -1,8 +1,7 @@
 /**
- * A replica that is received from a peer, into a space of its own. Each chunk is one batch of the
- * node's writer; nothing of it can be seen until a descriptor lists the space, and the next start
- * throws an unfinished one away, so it is made safe once, at the end. A chunk, a row or a sum that
- * is not what it says refuses the whole.
+ * Receives a snapshot into a new storage prefix, one batch per chunk. The data is invisible until a
+ * descriptor refers to the prefix, and startup discards incomplete snapshots, so it is made durable
+ * only once, at the end. Any verification failure rejects the entire snapshot.
  */
 import { yieldToEventLoop } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
@@ -29,17 +28,17 @@ export interface IncomingDeps {
   readonly group: GroupId;
   readonly replica: ReplicaId;
   readonly storagePrefix: StoragePrefix;
-  /** The sender's, as it came. */
+  /** The sender's encoded descriptor. */
   readonly descriptor: Uint8Array;
-  /** All rows are durable and right. */
+  /** Called when all records are verified and durable. */
   readonly onComplete: (storagePrefix: StoragePrefix, counts: BucketCounters) => void;
-  /** Deletes the space, unless it has been installed. */
+  /** Deletes the received data, unless it has been installed. */
   readonly onAbort: (storagePrefix: StoragePrefix) => Promise<void>;
 }
 
 /**
- * Counts of a space that was received whole; null: there is none that waits, as its row goes in the
- * batch that installs it. Throws CORRUPT.
+ * Reads the counters of a fully received snapshot. Returns null if none awaits installation, which
+ * deletes this record. Throws `CORRUPT`.
  */
 export function readIncomingCounts(
   context: StoreContext,
@@ -55,7 +54,7 @@ export function readIncomingCounts(
     throw reportCorruption(
       context,
       group,
-      `the counts of the snapshot in space ${storagePrefix} fail their check`,
+      `checksum mismatch in the counters of the snapshot at storage prefix ${storagePrefix}`,
     );
   return counts;
 }
@@ -63,24 +62,25 @@ export function readIncomingCounts(
 type Summary = Parameters<IncomingSnapshot['finish']>[0];
 
 function rejectSnapshot(reason: string): never {
-  throw new RkvError('CORRUPT', `a snapshot is refused: ${reason}`);
+  throw new RkvError('CORRUPT', `snapshot rejected: ${reason}`);
 }
 
 export function openIncoming(deps: IncomingDeps): IncomingSnapshot {
   const { writer, storagePrefix } = deps;
   const sent = decodeDescriptor(deps.descriptor);
-  if (sent.shard !== deps.group) rejectSnapshot(`it is of shard ${sent.shard}, not ${deps.group}`);
+  if (sent.shard !== deps.group)
+    rejectSnapshot(`it belongs to shard ${sent.shard}, not ${deps.group}`);
   if (sent.state === 'fenced' || sent.state === 'installing')
     rejectSnapshot(`its state is ${sent.state}`);
   const reader = new ChunkReader();
   const verifier = new RecordVerifier();
   const check = createRecordCheck(sent.range, verifier);
-  let state: 'open' | 'broken' | 'ended' = 'open';
-  /** The last chunk; the next one travels meanwhile. */
+  let state: 'open' | 'aborted' | 'ended' = 'open';
+  /** The previous chunk's write, which overlaps with receiving the next chunk. */
   let writing: Promise<void> = Promise.resolve();
 
   const ensureOpen = (): void => {
-    if (state !== 'open') rejectSnapshot('it was broken off');
+    if (state !== 'open') rejectSnapshot('the transfer was aborted');
   };
 
   /** An abort may come at any time, and nothing is written after it. */
@@ -94,7 +94,7 @@ export function openIncoming(deps: IncomingDeps): IncomingSnapshot {
     try {
       return await work();
     } catch (error) {
-      state = 'broken';
+      state = 'aborted';
       throw error;
     }
   };
@@ -106,10 +106,10 @@ export function openIncoming(deps: IncomingDeps): IncomingSnapshot {
         const records = reader.add(bytes);
         if (typeof records === 'string') rejectSnapshot(records);
         await stillOpenAfter(writing);
-        // What fits one chunk is an ordinary batch: a node may receive many small shards, and each
-        // settling makes a table.
+        // Sync the first chunk so that small snapshots can skip `makeDurable`, which creates an
+        // SSTable on every call.
         writing = writeRecords(deps, records, check, { sync: reader.chunks === 1 });
-        // Its error is thrown to whoever waits for it next.
+        // The next `chunk` or `finish` call rethrows any error.
         writing.catch(() => undefined);
       }),
     finish: (summary) =>
@@ -118,9 +118,10 @@ export function openIncoming(deps: IncomingDeps): IncomingSnapshot {
         verifySummary(summary, reader, verifier);
         const problem = verifier.findMismatch(verifier.counts);
         if (problem !== null) rejectSnapshot(problem);
-        if (!verifier.counts.addRemovals(summary.removals)) rejectSnapshot('its removals are none');
+        if (!verifier.counts.addRemovals(summary.removals))
+          rejectSnapshot('its last-removal revisions are malformed');
         const packed = verifier.counts.encode();
-        // From the next row on the space counts as whole, also after a crash.
+        // The data must be durable before the record that marks the snapshot as complete.
         if (reader.chunks > 1) await stillOpenAfter(writer.makeDurable());
         await writer.write((batch) =>
           putNodeRecord(batch, NODE_RECORDS.incoming, storagePrefix, packed),
@@ -130,7 +131,7 @@ export function openIncoming(deps: IncomingDeps): IncomingSnapshot {
         return toLocalDescriptor(sent, deps.replica, storagePrefix);
       }),
     async abort() {
-      state = 'broken';
+      state = 'aborted';
       await deps.onAbort(storagePrefix);
     },
   };
@@ -141,10 +142,10 @@ type Check = (key: Buffer, value: Buffer) => void;
 function createRecordCheck(range: BucketRange, verifier: RecordVerifier): Check {
   let last: Buffer | null = null;
   return (key, value) => {
-    if (last !== null && key.compare(last) <= 0) rejectSnapshot('its rows are out of order');
+    if (last !== null && key.compare(last) <= 0) rejectSnapshot('its records are out of order');
     last = key;
     const bucket = bucketOfKey(key);
-    if (!contains(range, bucket)) rejectSnapshot(`it has bucket ${bucket}`);
+    if (!contains(range, bucket)) rejectSnapshot(`bucket ${bucket} is outside its range`);
     const problem = verifier.add(key, value);
     if (problem !== null) rejectSnapshot(problem);
   };
@@ -173,7 +174,7 @@ function writeRecords(
   }, options);
 }
 
-/** The sender's state as this replica's own. */
+/** Adapts the sender's descriptor to the local replica ID and storage prefix. */
 const toLocalDescriptor = (
   sent: Descriptor,
   replica: ReplicaId,
@@ -185,13 +186,13 @@ const toLocalDescriptor = (
 });
 
 function verifySummary(summary: Summary, reader: ChunkReader, verifier: RecordVerifier): void {
-  if (reader.hasPartialRecord) rejectSnapshot('it ends inside a row');
+  if (reader.hasPartialRecord) rejectSnapshot('its last record is truncated');
   if (reader.chunks !== summary.chunks) {
-    rejectSnapshot(`${reader.chunks} of ${summary.chunks} chunks came`);
+    rejectSnapshot(`received ${reader.chunks} of ${summary.chunks} chunks`);
   }
   if (verifier.records !== summary.records)
-    rejectSnapshot(`${verifier.records} of ${summary.records} rows came`);
-  if (verifier.digest !== summary.digest) rejectSnapshot('its digest is another');
+    rejectSnapshot(`received ${verifier.records} of ${summary.records} records`);
+  if (verifier.digest !== summary.digest) rejectSnapshot('digest mismatch');
 }
 
 function withPrefix(storagePrefix: StoragePrefix, key: Buffer): Buffer {

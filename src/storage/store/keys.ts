@@ -1,6 +1,6 @@
 /**
- * Keys of the store: `space u32 | bucket u16 | table u8 | …`, so that all that belongs to a bucket
- * is one run. Space 0 is the node's own: `0 | kind u8 | number u64`. See docs/formats.md, "Store".
+ * Store key layout: `storage prefix u32 | bucket u16 | table u8 | …`, which keeps each bucket
+ * contiguous. Storage prefix 0 holds node-level records: `0 | kind u8 | number u64`.
  */
 import type { ByteKey } from '../../common/bytes.js';
 import type { StoragePrefix } from '../../common/ids.js';
@@ -8,7 +8,7 @@ import { getUint32, getUint64, putUint32, putUint64 } from '../../common/integer
 import { BUCKETS } from '../../common/shard/slot.js';
 import type { Table } from './types.js';
 
-/** Tables are named by their letter's code, so a dump of keys can be read. */
+/** Table codes are ASCII letters, to keep key dumps readable. See `Table`. */
 export const TABLE_CODES = {
   b: 0x62,
   c: 0x63,
@@ -21,9 +21,9 @@ export const TABLE_CODES = {
 } as const satisfies Record<Table, number>;
 
 export const STORAGE_PREFIX_BYTES = 4;
-/** space, bucket, table */
+/** storage prefix, bucket, table */
 export const TABLE_PREFIX_BYTES = 7;
-/** space, bucket, table, database */
+/** storage prefix, bucket, table, database */
 export const DATA_KEY_HEADER_BYTES = 8;
 
 const EXPIRY_KEY_BYTES = TABLE_PREFIX_BYTES + 8 + 1;
@@ -40,7 +40,7 @@ export function putTablePrefix(
   to[6] = code;
 }
 
-/** Writes the key of a head to the front of `to`, which has at least its room. */
+/** Writes the store key for a user key to the start of `to`, which must be large enough. */
 export function putDataKey(
   to: Buffer,
   storagePrefix: StoragePrefix,
@@ -66,7 +66,7 @@ export function dataKey(
 
 export const expiryKeyLength = (key: ByteKey): number => EXPIRY_KEY_BYTES + key.length;
 
-/** Where a deadline row lies; sorts by deadline inside its bucket. */
+/** The key of an expiry index record. Sorts by expiry time within a bucket. */
 export function expiryKey(
   storagePrefix: StoragePrefix,
   bucket: number,
@@ -88,7 +88,7 @@ export interface ExpiryKey {
   readonly key: ByteKey;
 }
 
-/** Of a key that has the prefix of a deadline table. */
+/** Decodes a key of table `x`. */
 export function decodeExpiryKey(bytes: Buffer): ExpiryKey {
   return {
     expiresAt: getUint64(bytes, TABLE_PREFIX_BYTES),
@@ -121,14 +121,14 @@ export function putRecordKey(
   bytes.write(key, TABLE_PREFIX_BYTES, 'latin1');
 }
 
-/** The first possible key of a table; with `code` + 1 the end of it. */
+/** The first possible key of a table. Pass `code + 1` for its exclusive end. */
 export function tableStart(storagePrefix: StoragePrefix, bucket: number, code: number): Buffer {
   const bytes = Buffer.allocUnsafe(TABLE_PREFIX_BYTES);
   putTablePrefix(bytes, storagePrefix, bucket, code);
   return bytes;
 }
 
-/** The first possible key of a bucket; bucket 256 gives the end of the space's data. */
+/** The first possible key of a bucket. Bucket 256 gives the end of the storage prefix. */
 export function bucketStart(storagePrefix: StoragePrefix, bucket: number): Buffer {
   const bytes = Buffer.allocUnsafe(6);
   putUint32(bytes, 0, storagePrefix);
@@ -137,7 +137,7 @@ export function bucketStart(storagePrefix: StoragePrefix, bucket: number): Buffe
   return bytes;
 }
 
-/** The rows of all replicas. */
+/** The key range that holds all replica data. */
 export const ALL_PREFIXES = {
   gte: bucketStart(1 as StoragePrefix, 0),
   lt: bucketStart(0xffff_ffff as StoragePrefix, BUCKETS),
@@ -148,13 +148,13 @@ export const bucketOfKey = (key: Uint8Array): number =>
   ((key[4] as number) << 8) | (key[5] as number);
 export const tableOfKey = (key: Uint8Array): number => key[6] as number;
 
-/** Rows of the node itself. */
+/** Kinds of node-level records. */
 export const NODE_RECORDS = {
-  /** One per write of the store. */
+  /** Sequence number of a synced batch. */
   batch: 0x62,
-  /** Counts of a space that was received whole and is not installed yet. */
+  /** Counters of a snapshot that is fully received but not installed, by storage prefix. */
   incoming: 0x69,
-  /** The next space to give out; number 0. */
+  /** The next storage prefix to allocate. Stored under number 0. */
   nextPrefix: 0x6e,
   /** Counts and digests of a replica, by group. */
   counts: 0x70,

@@ -1,7 +1,7 @@
 /**
- * Prefetch: brings heads into memory for a run of commands, synchronously while the turn's budget
- * lasts, else many at once in the background, and pins them. Promise: after `load` everything
- * wanted answers, and every row that came from the store has passed its CRC.
+ * Loads and pins the keys that commands are about to access. Reads are synchronous while the read
+ * budget lasts, and batched in the background after that. When `load` completes, all requested keys
+ * are in memory and have passed their CRC check.
  */
 import { asBuffer } from '../../common/bytes.js';
 import { yieldToEventLoop } from '../../common/clock.js';
@@ -15,12 +15,12 @@ import type { ShardStore } from './shard-rows.js';
 import { AdaptiveSlicer, totalLength } from './slices.js';
 import type { KeyMeta, KeyRecord, KeyRef, PrefetchRequest } from './types.js';
 
-/** They read nothing, but a command may have hundreds of thousands. */
+/** Absent keys need no read, but a command may name hundreds of thousands of them. */
 const MAX_SYNC_ABSENT_KEYS = 1000;
-/** Of more it takes long even to find that all are in memory: they have several turns for it. */
+/** Larger prefetches are spread over several event-loop iterations, even if fully cached. */
 const MAX_SYNC_REQUESTS = 4000;
 
-/** Bytes of values that a load may still bring; of the others only the headers come. */
+/** Bytes of values that a prefetch may still load. Beyond that it loads only key metadata. */
 export interface ValueBudget {
   remaining: number;
 }
@@ -34,7 +34,7 @@ export class Prefetcher {
     this.elements = new ElementLoader(shard);
   }
 
-  /** Heads first, then the elements that are wanted of their generations. */
+  /** Loads the keys first, because element keys depend on the collection generation. */
   load(requests: readonly PrefetchRequest[], bytes = Infinity): Promise<void> | undefined {
     const valueBudget = { left: bytes };
     const loadingKeys = this.loadKeys(requests, valueBudget);
@@ -75,9 +75,9 @@ export class Prefetcher {
     }
   }
 
-  /** Pins the row when memory has what is wanted of it, or has no room for more. */
+  /** Pins the key and returns true if no read is needed, or if its value exceeds the budget. */
   private tryPin(request: PrefetchRequest, valueBudget: ValueBudget): boolean {
-    // A key that has left the range reads nothing; apply answers for it.
+    // The key has left the shard. Apply rejects the command without reading it.
     if (this.shard.prefixForBucket(request.bucket) === 0) return true;
     const cachedKey = this.shard.lookup(request);
     if (cachedKey === undefined) return false;
@@ -88,7 +88,7 @@ export class Prefetcher {
     return true;
   }
 
-  /** From the first one on that is not in memory. */
+  /** Reads from index `first` on, switching to background reads when the read budget runs out. */
   private readSync(
     requests: readonly PrefetchRequest[],
     first: number,
@@ -115,8 +115,8 @@ export class Prefetcher {
   }
 
   /**
-   * A key that has no row in memory, for one read: nothing is pinned and nothing stays. Undefined:
-   * the budget of this turn is spent, or the key is not this replica's.
+   * Reads an uncached key without caching or pinning it. Returns undefined if the read budget is
+   * exhausted or the shard does not own the key.
    */
   read(ref: KeyRef, salt: number): KeyRecord | null | undefined {
     const { shard } = this;
@@ -143,8 +143,8 @@ export class Prefetcher {
   }
 
   /**
-   * Of a row that is in memory, maybe without its value: for apply, which cannot wait. It stays
-   * there: a transaction may look at it thousands of times.
+   * Reads a cached key's value synchronously, since apply cannot wait. The value stays cached
+   * because a transaction may access it thousands of times.
    */
   readValue(cachedKey: CachedKey): KeyRecord | null {
     const cached = cachedKey.keyRecord();
@@ -165,13 +165,17 @@ export class Prefetcher {
     const meta = decodeKeyMeta(key, stored);
     if (meta !== null) return meta;
     const { context, descriptor } = this.shard;
-    throw reportCorruption(context, descriptor.shard, `${describeKey(ref)} fails its check`);
+    throw reportCorruption(context, descriptor.shard, `checksum mismatch in ${describeKey(ref)}`);
   }
 
-  /** It was in memory without its value; the store must have the very row that was written. */
+  /** The stored record does not match the cached metadata, so the store has lost a write. */
   private staleRecordError(ref: KeyRef): RkvError {
     const { context, descriptor } = this.shard;
-    return reportCorruption(context, descriptor.shard, `${describeKey(ref)} is an older row`);
+    return reportCorruption(
+      context,
+      descriptor.shard,
+      `the store returned a stale record for ${describeKey(ref)}`,
+    );
   }
 
   private async readAsync(
@@ -191,7 +195,7 @@ export class Prefetcher {
     }
   }
 
-  /** What has grown old meanwhile is left out. Tells how many bytes the store gave. */
+  /** Reads one slice, discarding results that became stale. Returns the bytes read. */
   private async readSlice(
     requests: readonly PrefetchRequest[],
     valueBudget: ValueBudget,
@@ -201,7 +205,7 @@ export class Prefetcher {
     const missing: PrefetchRequest[] = [];
     const keys: Buffer[] = [];
     for (const request of requests) {
-      // Others may have loaded it, or its bucket has left, while the slice before was read.
+      // During the previous slice, the key may have been loaded or its bucket may have left.
       if (this.tryPin(request, valueBudget)) continue;
       const key = this.storeKey(request);
       if (context.keyFilter.mayContain(key)) {
@@ -209,11 +213,14 @@ export class Prefetcher {
         keys.push(key);
       } else this.cacheResult(request, key, undefined, valueBudget);
     }
-    // What reads nothing lets others have their turn, too.
+    // Yield to the event loop even when there is nothing to read.
     if (keys.length === 0) await yieldToEventLoop(context.clock);
     const values = keys.length === 0 ? [] : await context.store.getMany(keys);
     if (this.shard.detached) {
-      throw new RkvError('NOT_READY', 'the replica was replaced while a key was read');
+      throw new RkvError(
+        'NOT_READY',
+        'the replica was replaced while reading a key; retry the request',
+      );
     }
     const bytes = totalLength(values);
     if (!readValidator.isValid(version)) return bytes;
@@ -255,7 +262,7 @@ export class Prefetcher {
     else valueBudget.remaining -= size;
   }
 
-  /** What the store itself threw says that this replica's rows cannot be read. */
+  /** Treats a read error from the storage engine as corruption of this replica. */
   private toCorruptionError(error: unknown): unknown {
     if (error instanceof RkvError) return error;
     const { shard } = this;
@@ -268,4 +275,4 @@ export class Prefetcher {
 }
 
 const describeKey = ({ bucket, database, key }: KeyRef): string =>
-  `key ${JSON.stringify(key)} of bucket ${bucket}, database ${database},`;
+  `key ${JSON.stringify(key)} of bucket ${bucket}, database ${database}`;

@@ -1,7 +1,6 @@
 /**
- * All replicas' rows on one node: opens the store, owns the one writer and the flusher, and hands
- * out each replica's rows. Host and replicas see `NodeState`; scrub, sweep and what was found wrong
- * at the start are for the node.
+ * The stored state of all replicas on a node. Owns the batch writer, the flusher and garbage
+ * collection, and provides a `ShardState` for each replica.
  */
 import { assert, must } from '../../common/assert.js';
 import type { Clock } from '../../common/clock.js';
@@ -51,45 +50,47 @@ export interface NodeStateOptions {
   readonly store: OrderedStore;
   readonly clock: Clock;
   readonly hooks: NodeStateHooks;
-  /** So many bytes of changes are flushed at once. */
+  /** Flush when this many bytes of changes are pending. Default: 4 MiB. */
   readonly flushBytes?: number;
-  /** Fewer are flushed when the first change is this old. */
+  /** Flush when the oldest pending change reaches this age. Default: 1,000 ms. */
   readonly flushAgeMs?: number;
-  /** Apply pauses when so many wait while a flush still runs. */
+  /** Pause apply when this many bytes are pending while a flush is running. Default: 16 MiB. */
   readonly saturateBytes?: number;
-  /** What is remembered of keys that are no rows in memory. */
+  /** Memory shared by the key metadata cache and the key filter. Default: 16 MiB. */
   readonly headerCacheBytes?: number;
-  /** Seed of the table's hash, below 2^53; random, so that no other process has its collisions. */
+  /** Seed for the key metadata cache, below 2^53. Random, so that nodes do not share collisions. */
   readonly hashSeed: number;
-  /** How long synchronous look-ups may block a turn. */
+  /** Time allowed for blocking reads per event-loop iteration. Default: 3 ms. */
   readonly syncReadBudgetMs?: number;
-  /** Rows that one slice of a clean-up has; for tests. */
+  /** Records per GC batch. For tests. */
   readonly gcSliceRecords?: number;
-  /** How many bytes of batches keep their numbers; for tests. */
+  /** Overrides `NUMBERED_BYTES`. For tests. */
   readonly numberedBytes?: number;
 }
 
-/** NodeState as the node sees it. */
+/** `NodeState` plus the maintenance operations used by the server. */
 export interface OpenedNodeState extends NodeState {
   /**
-   * True: the store has lost a batch or a row of the node itself. Nothing of this state may be
-   * used: delete the store and take snapshots from peers, or refuse to start (exit 8).
+   * True if the store has lost a batch or a node-level record. The state is then unusable: either
+   * delete the store and restore it from peers' snapshots, or refuse to start (exit code 8).
    */
   readonly lostBatch: boolean;
-  /** What was found, in words; null when all is well. */
+  /** Describes the loss, or null if there is none. */
   readonly damage: string | null;
-  /** Groups of which a wrong row has been found so far, at the opening too: to be fenced. */
+  /** Groups with corrupt records, including those found at startup. They must be quarantined. */
   readonly corrupt: ReadonlyMap<GroupId, string>;
   /**
-   * Deletes pieces that no descriptor lists, and gives back what an earlier run deleted. Call once
-   * after the start, when unfinished snapshot records of the log have been installed.
+   * Deletes unreferenced spans and reclaims disk space left over from before the restart. Call once
+   * at startup, after installing the pending snapshots recorded in the WAL.
    */
   sweep(): Promise<void>;
   scrub(group: GroupId, options: ScrubOptions): Promise<ScrubResult>;
   stats(): StoreStats;
 }
 
-/** Opens the state of a node over an open store; the store stays the caller's to close. */
+/**
+ * Loads a node's state from an open store. The caller remains responsible for closing the store.
+ */
 export async function openNodeState(options: NodeStateOptions): Promise<OpenedNodeState> {
   const opened = await readNodeRecords(options.store);
   const state = new StoreBackedState(options, opened);
@@ -110,7 +111,7 @@ class StoreBackedState implements OpenedNodeState {
   private readonly splitChildren: SplitChildren;
   private readonly replicas = new ReplicaRegistry();
   private readonly prefixes: PrefixCounter;
-  /** Spaces that are being received or wait for their descriptor; counts once whole. */
+  /** Snapshots that are not installed yet: null while receiving, their counters once complete. */
   private readonly incoming = new Map<StoragePrefix, BucketCounters | null>();
   private readonly backgroundTasks = new Set<Promise<void>>();
   private readonly reclaimer = new Reclaimer({
@@ -204,7 +205,7 @@ class StoreBackedState implements OpenedNodeState {
         await this.openShard(shard);
       } catch (error) {
         if (!(error instanceof RkvError) || error.code !== 'CORRUPT') throw error;
-        // Named in `corrupt`: the replica is there to be fenced, the others go on.
+        // Register the replica anyway so that it can be quarantined. It is listed in `corrupt`.
         this.replicas.register(shard);
       }
     }
@@ -228,12 +229,15 @@ class StoreBackedState implements OpenedNodeState {
 
   create(descriptor: Descriptor): ShardState {
     const group = descriptor.shard;
-    assert(!this.replicas.shards.has(group), `no second replica of shard ${group} on this node`);
+    assert(
+      !this.replicas.shards.has(group),
+      `a replica of shard ${group} already exists on this node`,
+    );
     const taken = this.liveSpans();
     const isTaken = descriptor.pieces.some((span) =>
       taken.some((other) => spansOverlap(span, other)),
     );
-    assert(!isTaken, 'a new replica has spaces of its own');
+    assert(!isTaken, 'a new replica must not overlap existing spans');
     const shard = new ShardStore(this.context, descriptor, new BucketCounters(), true);
     this.replicas.register(shard);
     shard.markChanged(0);
@@ -274,7 +278,7 @@ class StoreBackedState implements OpenedNodeState {
       descriptor,
       onComplete: (prefix, counts) => void this.incoming.set(prefix, counts),
       onAbort: async (prefix) => {
-        // Installed by now: it is the replica's.
+        // An installed snapshot belongs to the replica.
         if (!this.incoming.delete(prefix)) return;
         await this.writer.write((batch) => batch.del(nodeKey(NODE_RECORDS.incoming, prefix)));
         await this.spanGc.remove([fullSpan(prefix)]);
@@ -284,7 +288,7 @@ class StoreBackedState implements OpenedNodeState {
 
   async install(group: GroupId, descriptor: Descriptor): Promise<ShardState> {
     const previous = this.replicas.shards.get(group);
-    const { space: storagePrefix } = must(descriptor.pieces[0], 'the piece that was received');
+    const { space: storagePrefix } = must(descriptor.pieces[0], 'the span of a received snapshot');
     const counts =
       this.incoming.get(storagePrefix) ?? readIncomingCounts(this.context, group, storagePrefix);
     if (counts === null) {
@@ -292,12 +296,11 @@ class StoreBackedState implements OpenedNodeState {
       throw reportCorruption(
         this.context,
         group,
-        `the snapshot in space ${storagePrefix} is not whole`,
+        `the snapshot at storage prefix ${storagePrefix} is incomplete`,
       );
     }
     const shard = new ShardStore(this.context, descriptor, counts, false);
-    // From here the old rows are nobody's; a flush that has them in its batch comes before this
-    // one.
+    // Detach the old state. Any flush that includes it is queued ahead of the batch below.
     if (previous) {
       previous.detached = true;
       this.replicas.shards.delete(group);
@@ -313,7 +316,7 @@ class StoreBackedState implements OpenedNodeState {
     try {
       await this.openShard(shard);
     } finally {
-      // With rows that are wrong too it is the replica: the next snapshot replaces it.
+      // Register the replica even if it is corrupt, so that the next snapshot can replace it.
       this.replicas.register(shard);
       this.incoming.delete(storagePrefix);
       if (previous) this.runInBackground(() => this.spanGc.remove(previous.descriptor.pieces));
@@ -326,7 +329,7 @@ class StoreBackedState implements OpenedNodeState {
     if (!shard) return;
     this.corrupt.delete(group);
     this.runInBackground(async () => {
-      // A child that it has borne may be on the disk as a part of it only.
+      // Until the next flush, a split child may exist on disk only as part of this replica.
       await this.flush();
       await this.writer.write((batch) => deleteDropped(this.context, batch, shard));
       await this.spanGc.remove(shard.descriptor.pieces);
@@ -352,7 +355,7 @@ class StoreBackedState implements OpenedNodeState {
 
   async scrub(group: GroupId, options: ScrubOptions): Promise<ScrubResult> {
     await this.flush();
-    // Tables that compactions replace stay while somebody reads: that could take the last room.
+    // Stop when disk space is low: an open reader keeps obsolete SSTables from being deleted.
     const stopped = () => this.closed || this.reclaimer.diskLow || options.stopped?.() === true;
     return scrubReplica(this.context, group, { ...options, stopped });
   }
@@ -370,7 +373,7 @@ class StoreBackedState implements OpenedNodeState {
     if (this.closed) return;
     this.closed = true;
     this.context.scans.close();
-    // After a failed write nothing can be flushed; the node was told when it failed.
+    // A write failure has already been reported through `onFatal`.
     await this.flush().catch(() => undefined);
     await Promise.all(this.backgroundTasks);
     this.flusher.close();
@@ -385,7 +388,7 @@ class StoreBackedState implements OpenedNodeState {
     this.reclaimer.maybeCompact();
   }
 
-  /** Reads what must be in memory before the first change, then makes the replica visible. */
+  /** Loads the state needed before the first write, then registers the replica. */
   private async openShard(shard: ShardStore): Promise<void> {
     await shard.expiryIndex.open();
     if (shard.descriptor.shard === META_GROUP) {
@@ -396,7 +399,7 @@ class StoreBackedState implements OpenedNodeState {
     this.clearedKeyGc.schedule(shard);
   }
 
-  /** What must not be deleted. */
+  /** The spans that GC must not delete. */
   private liveSpans(): readonly Span[] {
     return [...this.incoming.keys()].map(fullSpan).concat(this.replicas.spans);
   }

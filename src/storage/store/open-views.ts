@@ -1,15 +1,15 @@
 /**
- * A store that knows its open views: snapshots, and iterators of their own. What one of them still
- * sees cannot be given back to the disk, so whoever wants to waits until there is none.
+ * Counts a store's open snapshots and iterators. Disk space that a reader can still see cannot be
+ * reclaimed, so compaction waits until there are none.
  */
 import type { OrderedStore } from '../engine/ordered-store.js';
 
 export class ReaderTracker {
-  /** Use this one in place of the store itself. */
+  /** The wrapped store. Only readers opened through it are counted. */
   readonly store: OrderedStore;
   private openCount = 0;
 
-  /** `onNone`: the last open view was closed. */
+  /** @param onIdle - Called when the last open reader closes. */
   constructor(store: OrderedStore, onIdle: () => void) {
     this.store = {
       getSync: (key) => store.getSync(key),
@@ -38,7 +38,7 @@ export class ReaderTracker {
     };
   }
 
-  /** Counts a view until it is closed; returns how to close it. */
+  /** Counts a new reader and returns the function that closes it. */
   private track(close: () => Promise<void>, onIdle: () => void): () => Promise<void> {
     let closed = false;
     this.openCount++;

@@ -1,7 +1,7 @@
 /**
- * What the store says of this node when it is opened: replicas with their counts, the space
- * counter, and the numbers of its last batches. A row of the node itself that is damaged or missing
- * is told as damage of the whole: none of this state may be used then.
+ * Reads the node-level records at startup: replica descriptors and counters, the storage prefix
+ * counter, and recent batch sequence numbers. If any is damaged or missing, the entire store is
+ * unusable.
  */
 import { asBuffer } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
@@ -21,7 +21,7 @@ export interface OpenedStore {
   }[];
   readonly nextPrefix: number;
   readonly numbers: BatchNumbers;
-  /** Null: everything of the node is there. */
+  /** Describes the first damaged or missing record, or null if there is none. */
   readonly damage: string | null;
 }
 
@@ -45,7 +45,7 @@ export async function readNodeRecords(store: OrderedStore): Promise<OpenedStore>
         const key = asBuffer(raw);
         const name = decodeNodeKey(key);
         if (name === null) {
-          damage ??= 'a row of the node has a key of no known form';
+          damage ??= 'a node-level record has a malformed key';
           continue;
         }
         const records = byKind.get(name.kind) ?? [];
@@ -59,9 +59,9 @@ export async function readNodeRecords(store: OrderedStore): Promise<OpenedStore>
   const { numbers, damage: lost } = decodeBatchNumbers(byKind.get(NODE_RECORDS.batch) ?? []);
   damage ??= lost;
   if (numbers.retained.length === 0 && byKind.size > 0)
-    damage ??= 'the numbers of all batches are missing';
+    damage ??= 'all batch sequence numbers are missing';
   const nextPrefix = readNextPrefix(byKind.get(NODE_RECORDS.nextPrefix)?.[0]);
-  if (nextPrefix === null) damage ??= 'the counter of spaces is damaged';
+  if (nextPrefix === null) damage ??= 'the storage prefix counter is damaged';
   const replicas = [];
   for (const record of byKind.get(NODE_RECORDS.replica) ?? []) {
     const counts = (byKind.get(NODE_RECORDS.counts) ?? []).find(
@@ -75,7 +75,7 @@ export async function readNodeRecords(store: OrderedStore): Promise<OpenedStore>
   return { replicas, nextPrefix: Math.max(nextPrefix ?? 1, free), numbers, damage };
 }
 
-/** A broken-off snapshot may have left rows in a space that the counter has not heard of. */
+/** An aborted snapshot may have left records under a prefix beyond the persisted counter. */
 async function highestPrefix(store: OrderedStore): Promise<number> {
   const iterator = store.iterate({ ...ALL_PREFIXES, reverse: true });
   try {
@@ -94,11 +94,10 @@ function readNextPrefix(record: NodeRecord | undefined): number | null {
 
 function readReplicaRecords(record: NodeRecord, packed: NodeRecord | undefined) {
   const bytes = decodeRecord(record.key, record.stored);
-  if (bytes === null) return `the descriptor of shard ${record.number} fails its check`;
+  if (bytes === null) return `checksum mismatch in the descriptor of shard ${record.number}`;
   const payload = packed === undefined ? null : decodeRecord(packed.key, packed.stored);
   const counts = payload === null ? null : decodeCounts(payload);
-  if (counts === null)
-    return `the counts of shard ${record.number} are missing or fail their check`;
+  if (counts === null) return `the counters of shard ${record.number} are missing or damaged`;
   try {
     return { descriptor: decodeDescriptor(bytes), counts };
   } catch (error) {

@@ -1,7 +1,6 @@
 /**
- * One replica as a stream: rows, descriptor and counts under one snapshot of the store. All rows
- * are counted again on the way; a store that has lost one is found here and never becomes another
- * replica's state.
+ * Streams a replica's records from one store snapshot. They are verified against the replica's
+ * counters while streaming, so local data loss never spreads to another replica.
  */
 
 import { asBuffer } from '../../common/bytes.js';
@@ -37,12 +36,16 @@ export async function readReplica(
   const record = decodeRecord(keys[1], packed);
   const counts = record === null ? null : decodeCounts(record);
   if (descriptor === null || counts === null) {
-    throw reportCorruption(context, group, 'descriptor or counts fail their check');
+    throw reportCorruption(
+      context,
+      group,
+      'checksum mismatch in the replica descriptor or counters',
+    );
   }
   return { descriptor: decodeDescriptor(descriptor), counts };
 }
 
-/** All rows of a piece under a snapshot, page by page, with their keys in the store. */
+/** Yields the records of a span as pages of store keys and values. */
 export async function* spanPages(
   snapshot: StoreSnapshot,
   span: Span,
@@ -63,7 +66,7 @@ export async function* spanPages(
   }
 }
 
-/** Call right after a flush; what the store holds then is what goes out. */
+/** Opens a snapshot of the stored state. Call right after a flush: the overlay is not included. */
 export async function openOutgoing(
   context: StoreContext,
   group: GroupId,

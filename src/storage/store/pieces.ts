@@ -1,4 +1,4 @@
-/** Pieces of the store: bucket ranges of spaces. */
+/** Helpers for spans. A span is a range of buckets under one storage prefix. */
 import type { StoragePrefix } from '../../common/ids.js';
 import type { Span } from '../../common/shard/descriptor.js';
 import { BUCKETS } from '../../common/shard/slot.js';
@@ -11,7 +11,7 @@ export const fullSpan = (storagePrefix: StoragePrefix): Span => ({
 export const spansOverlap = (a: Span, b: Span): boolean =>
   a.space === b.space && a.range.first <= b.range.last && b.range.first <= a.range.last;
 
-/** The space of each bucket; 0: none. */
+/** Maps each bucket to its storage prefix, or to 0 if no span covers it. */
 export function prefixesByBucket(spans: readonly Span[]): Uint32Array {
   const prefixes = new Uint32Array(BUCKETS);
   for (const { range, space: storagePrefix } of spans)

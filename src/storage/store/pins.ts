@@ -1,13 +1,15 @@
 /**
- * Clean rows that stay in memory because somebody has asked for them: until the run after the one
- * that asked has ended, and no shorter than a load waits that began before. So a load that reads
- * in slices finds the first one still there when the last one comes.
+ * Keeps prefetched clean records in memory until they have been used.
+ *
+ * Pins expire by epoch. The epoch advances after an applied entry or a read, and a pin lasts until
+ * the end of the following epoch. A pending load also holds every pin made since it began, so its
+ * first slice is still cached when the last one arrives.
  */
 import type { CachedElement } from './element-rows.js';
 import type { CachedKey } from './rows.js';
 import type { ShardStore } from './shard-rows.js';
 
-/** Rows that were pinned first, or again, in one run. */
+/** The records pinned during one epoch. */
 interface EpochPins {
   epoch: number;
   keys: CachedKey[];
@@ -15,9 +17,8 @@ interface EpochPins {
 }
 
 /**
- * After a long load the rows of many runs may go, and a single entry may have had hundreds of
- * thousands: so many go at a time, and the others in the turns that follow. Of very many it is a
- * part of them all, so that they become fewer however fast others come.
+ * Hundreds of thousands of pins can expire at once, so they are released over several event-loop
+ * iterations. The step grows with the backlog to keep up with any rate of new pins.
  */
 const RECORDS_PER_STEP = 2000;
 const MAX_RELEASE_STEPS = 32;
@@ -25,17 +26,16 @@ const MAX_RELEASE_STEPS = 32;
 export class Pins {
   private readonly shard: ShardStore;
   private epoch = 2;
-  /** What was pinned in this run or later stays. */
+  /** Pins from this epoch or later are still in force. */
   private minPinnedEpoch = 1;
   private current: EpochPins = { epoch: 2, keys: [], elements: [] };
   private earlier: EpochPins[] = [];
-  /** Rows of the earlier runs. */
+  /** Number of pins in `earlier`. */
   private backlog = 0;
-  /** The next turn lets more of them go. */
   private releaseScheduled = false;
-  /** A read has ended a run in this turn. */
+  /** True if a read has advanced the epoch in this event-loop iteration. */
   private advancedByRead = false;
-  /** Loads that wait, by the run in which they began. */
+  /** Pending loads, each with the epoch in which it began. */
   private readonly loads = new Set<{ readonly epoch: number }>();
 
   constructor(shard: ShardStore) {
@@ -58,7 +58,7 @@ export class Pins {
     this.current.elements.push(record);
   }
 
-  /** All that is pinned from now on stays until the load has ended. */
+  /** Runs `load`, holding all pins made from now on until it finishes. */
   async holdDuring(load: () => Promise<void>): Promise<void> {
     const backlog = { run: this.epoch };
     this.loads.add(backlog);
@@ -70,9 +70,9 @@ export class Pins {
   }
 
   /**
-   * Pins outlive their run by one more: a read may have been answered by a load just before the run
-   * of apply beside it ended. Many loads may end in one turn: the first of their reads to be
-   * answered would else take the rows of the others away, and each of them load again.
+   * Starts a new epoch. Pins survive one extra epoch because apply may advance it between a read's
+   * prefetch and its execution. Reads advance it at most once per event-loop iteration; otherwise
+   * reads whose loads finish together would evict each other's keys.
    */
   advanceEpoch(after?: 'read'): void {
     if (after === 'read') {
@@ -85,7 +85,7 @@ export class Pins {
     const { current, earlier } = this;
     this.epoch++;
     this.minPinnedEpoch = this.epoch - 1;
-    // The first one has waited longest.
+    // Sets iterate in insertion order, so the first load is the oldest.
     for (const { epoch } of this.loads) {
       this.minPinnedEpoch = Math.min(this.minPinnedEpoch, epoch);
       break;
@@ -100,7 +100,7 @@ export class Pins {
     this.releaseSome();
   }
 
-  /** Rows of a bucket and those behind it are another's: no run of this one lets them go. */
+  /** Drops the pins of `firstBucket` and above without evicting: another shard owns them now. */
   dropFromBucket(firstBucket: number): void {
     for (const pins of [this.current, ...this.earlier]) {
       pins.keys = pins.keys.filter(({ bucket }) => bucket < firstBucket);
@@ -126,7 +126,7 @@ export class Pins {
     });
   }
 
-  /** Tells how many rows it went through. */
+  /** Releases up to `limit` pins and returns how many it released. */
   private release({ keys, elements }: EpochPins, limit: number): number {
     const someKeys = keys.splice(-limit, limit);
     for (const record of someKeys) {

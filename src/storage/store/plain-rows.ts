@@ -1,7 +1,7 @@
 /**
- * Overlay of the tables without cache: session records, meta rows, and the tables reserved for
- * parts, history and locks. Rows are encoded when they are flushed, so what is put and deleted
- * before costs a map entry; only meta rows, which the digest covers, are hashed at once.
+ * The overlay for auxiliary tables, which have no read cache: sessions, cluster metadata and GC
+ * markers. Records are encoded at flush time, so one that is put and deleted in between costs only
+ * a map entry. Cluster metadata records are checksummed immediately because the digest covers them.
  */
 import { assert } from '../../common/assert.js';
 import type { ByteKey } from '../../common/bytes.js';
@@ -18,14 +18,14 @@ import type { Table } from './types.js';
 const RECORD_OVERHEAD_BYTES = 120;
 
 const tableIndex = (table: Table, bucket: number): number => (bucket << 8) | TABLE_CODES[table];
-/** The CRC must not depend on the space; any stands for it here. */
+/** Placeholder for computing CRCs, which exclude the storage prefix. */
 const NO_PREFIX = 0 as StoragePrefix;
 
 export class AuxOverlay {
   private readonly overlay: Overlay;
   private readonly counts: BucketCounters;
   private readonly maps = new Map<number, Map<ByteKey, AuxRecord>>();
-  /** CRCs of the meta rows alive, by bucket and key: what the digest must lose with them. */
+  /** CRCs of live cluster metadata records, to subtract from the digest when they change. */
   private readonly metaCrcs = new Map<string, number>();
   dirty: AuxRecord[] = [];
   flushing: AuxRecord[] = [];
@@ -36,7 +36,10 @@ export class AuxOverlay {
   }
 
   put(table: Table, bucket: number, key: ByteKey, value: Uint8Array, isNew: boolean): void {
-    assert(table !== 'd' && table !== 'x', 'heads and deadlines have doors of their own');
+    assert(
+      table !== 'd' && table !== 'x',
+      'user keys and the expiry index must be written through putKey',
+    );
     const map = this.getOrCreateMap(table, bucket);
     let record = map.get(key);
     if (!record) {
@@ -69,13 +72,13 @@ export class AuxOverlay {
     if (table === 'm') this.updateMetadataDigest(record, null);
   }
 
-  /** Newest dirty states of a table, by bucket; for a view beside a store snapshot. */
+  /** The unflushed changes to one table and bucket. A null value is a deletion. */
   dirtyStates(table: Table, bucket: number): { key: ByteKey; value: Uint8Array | null }[] {
     const records = this.maps.get(tableIndex(table, bucket));
     return records ? [...records.values()].map(({ key, value }) => ({ key, value })) : [];
   }
 
-  /** All of a bucket and those behind it; `to` null: they are nobody's. */
+  /** Moves the records of `firstBucket` and above to `to`, or discards them if `to` is null. */
   transferTo(to: AuxOverlay | null, firstBucket: number): void {
     for (const [index, records] of this.maps) {
       if (index >>> 8 < firstBucket) continue;
@@ -87,7 +90,7 @@ export class AuxOverlay {
     this.dirty = this.dirty.filter(({ bucket }) => bucket < firstBucket);
   }
 
-  /** A flush begins: what it has to write. */
+  /** Hands the pending changes to a flush that is starting. */
   seal(): AuxRecord[] {
     this.flushing = this.dirty;
     this.dirty = [];
@@ -122,7 +125,7 @@ export class AuxOverlay {
     return key.length;
   }
 
-  /** The flush is durable: what was not changed since leaves memory. */
+  /** Evicts a record after a flush, unless it has changed again. */
   release(record: AuxRecord, flush: number): void {
     if (record.dirtyInFlush !== flush) return;
     record.dirtyInFlush = 0;
@@ -140,7 +143,7 @@ export class AuxOverlay {
     record.value = value;
   }
 
-  /** A meta row that the store has, as found at the opening. */
+  /** Remembers the CRC of a cluster metadata record read at startup. */
   trackStoredMetadata({ bucket, key, value }: TableRecord): void {
     this.metaCrcs.set(metaName(bucket, key), metaCrc(bucket, key, value));
   }

@@ -1,8 +1,7 @@
 /**
- * How long this thread may block in synchronous look-ups of the store: about 3 ms a turn for the
- * whole node (docs/adr/0008-read-budget.md). A look-up that hits LevelDB's cache costs 1 to 4 µs, a
- * promise five times that. The clock is read once in sixteen look-ups; decoding what they bring
- * counts too.
+ * Limits the time spent in synchronous store reads to about 3 ms per event-loop iteration,
+ * node-wide (ADR 8). A read that hits LevelDB's cache costs 1 to 4 µs, and an asynchronous one five
+ * times as much. Decoding time counts toward the budget.
  */
 import type { Clock } from '../../common/clock.js';
 
@@ -21,7 +20,7 @@ export class ReadBudget {
     this.limitMs = limitMs;
   }
 
-  /** A load starts to look up; `end` must follow in this turn. */
+  /** Starts timing. `end` must be called in the same event-loop iteration. */
   begin(): void {
     if (!this.resetScheduled) {
       this.resetScheduled = true;
@@ -34,7 +33,7 @@ export class ReadBudget {
     this.lookups = 0;
   }
 
-  /** Whether one more look-up may be made now. */
+  /** Returns whether the budget allows another synchronous read. */
   tryAcquire(): boolean {
     if (this.lookups === LOOKUPS_PER_CLOCK_CHECK) this.charge();
     this.lookups++;

@@ -1,9 +1,8 @@
 /**
- * Gives disk space back. LevelDB frees what was deleted only when new rows make it merge tables:
- * after a FLUSHALL, or when a replica has left, a store would keep its size for good. So ranges
- * that have lost much are compacted on request, one slice at a time and one slice after the other,
- * as each holds a thread of the pool. What an earlier run of the node did not come to is found by a
- * survey after the start.
+ * Reclaims disk space after large deletions. LevelDB compacts only in response to new writes, so
+ * the store would not shrink after FLUSHALL or a replica removal. This module compacts such ranges
+ * manually, one slice at a time because each compaction occupies a thread pool thread. A bloat
+ * check at startup finds work interrupted by a restart.
  */
 import type { Span } from '../../common/shard/descriptor.js';
 import { ALL_PREFIXES } from './keys.js';
@@ -22,28 +21,26 @@ const EMPTY_RANGE = { gte: ALL_PREFIXES.lt, lt: ALL_PREFIXES.lt };
 export interface ReclaimerDeps {
   readonly readers: () => ReaderTracker;
   readonly shards: () => Iterable<ShardStore>;
-  /** Collections that are gone still have elements in the store. */
+  /** True while deleted collections still have stored elements. */
   readonly isCollectionGcPending: () => boolean;
-  /** What is deleted by now is deleted in the store when it resolves. */
+  /** Writes all pending deletes to the store. */
   readonly flush: () => Promise<void>;
-  /** The node closes. */
+  /** True during shutdown. */
   readonly stopped: () => boolean;
   readonly runInBackground: (work: () => Promise<void>) => void;
 }
 
-/**
- * The most that a shard's rows took since its last compaction, with the epoch of its range then.
- */
+/** A shard's largest size since its last compaction, and its range epoch at the time. */
 interface PeakSize {
   readonly rangeEpoch: number;
   readonly bytes: number;
 }
 
-/** Pieces to be compacted, so many buckets at a time. */
+/** Spans to compact, `step` buckets at a time. */
 interface Job {
   readonly spans: readonly Span[];
   readonly step: number;
-  /** What was deleted of them is deleted in the store. */
+  /** True once the deletes have reached the store. */
   flushed: boolean;
 }
 
@@ -52,11 +49,10 @@ export class Reclaimer {
   private readonly peaks = new WeakMap<ShardStore, PeakSize>();
   private readonly queue: Job[] = [];
   private running = false;
-  /** Replaced tables may still be there: LevelDB keeps those that somebody read at the time. */
+  /** LevelDB keeps replaced SSTables that a reader had open during the compaction. */
   private mayHaveObsoleteFiles = false;
-  /** Spaces below this one are to be surveyed; 0: none. */
+  /** Storage prefixes below this await the bloat check; 0 if no check is pending. */
   private bloatCheckEnd = 0;
-  /** The disk is nearly full. */
   diskLow = false;
 
   constructor(deps: ReclaimerDeps) {
@@ -70,19 +66,16 @@ export class Reclaimer {
     this.maybeCompact();
   }
 
-  /**
-   * Looks for what an earlier run deleted and did not compact, in the spaces below `end`, as soon
-   * as the clean-ups that it left are done.
-   */
+  /** Checks the storage prefixes below `end` for uncompacted deletes once GC is idle. */
   scheduleBloatCheck(end: number): void {
     this.bloatCheckEnd = end;
     this.maybeCompact();
   }
 
   /**
-   * Compacts shards that hold no more than half of what they held; on a disk that is nearly full
-   * all that lost something, for otherwise no delete would bring the node back. Called whenever
-   * rows may have left the store, or the last who could still see them.
+   * Compacts shards that have shrunk to half their peak size. When disk space is low,
+   * `MIN_RECLAIM_BYTES` of deletions is enough, so that deleting data lets the node recover. Called
+   * after deletes are written and when the last reader closes.
    */
   maybeCompact(): void {
     if (this.deps.isCollectionGcPending()) return;
@@ -92,7 +85,7 @@ export class Reclaimer {
       const { rangeEpoch, pieces: spans } = shard.descriptor;
       const bytes = estimateStoredBytes(shard.counters.total());
       const peaks = this.peaks.get(shard);
-      // What a split took away is not gone.
+      // Data that moved to a split child was not deleted.
       const deletedBytes = peaks?.rangeEpoch === rangeEpoch ? peaks.bytes - bytes : 0;
       if (deletedBytes > 0 && deletedBytes < Math.max(MIN_RECLAIM_BYTES, this.diskLow ? 0 : bytes))
         continue;
@@ -101,7 +94,7 @@ export class Reclaimer {
     }
   }
 
-  /** These pieces held so many bytes, of which much is deleted. */
+  /** Queues compaction of spans that held `bytes` before the deletions. */
   compact(spans: readonly Span[], bytes: number): void {
     if (bytes < MIN_RECLAIM_BYTES) return;
     const buckets = spans.reduce((sum, { range }) => sum + range.last - range.first + 1, 0);
@@ -109,7 +102,7 @@ export class Reclaimer {
     this.runNext();
   }
 
-  /** One at a time. */
+  /** Starts the next task unless one is running. */
   private runNext(): void {
     if (this.running) return;
     const work = this.nextTask();
@@ -126,9 +119,9 @@ export class Reclaimer {
   }
 
   /**
-   * Tables that are merged too early keep what was deleted, and nobody would merge them again: the
-   * deletes must be in the store, as counts are ahead of it, and nobody may read it as it was
-   * before. So it looks for readers after the flush, in the moment in which the merge begins.
+   * A premature compaction keeps the deleted data, and nothing would trigger another. So first
+   * flush the deletes (the counters run ahead of the store), then check for open readers
+   * immediately before compacting.
    */
   private nextTask(): (() => Promise<void>) | null {
     const [job] = this.queue;
@@ -150,7 +143,7 @@ export class Reclaimer {
     return () => this.deleteObsoleteFiles();
   }
 
-  /** Nobody deletes in bulk, nor reads what was deleted. */
+  /** True if no GC is running and no reader is open. */
   private isIdle(): boolean {
     const { readers, shards, isCollectionGcPending, stopped } = this.deps;
     if (stopped() || isCollectionGcPending() || !readers().isIdle) return false;
@@ -159,8 +152,9 @@ export class Reclaimer {
   }
 
   /**
-   * Ends with the first slice that gives little back: its rows take more than is counted of them,
-   * and so may those of all behind it. A store in order is thus not rewritten at every start.
+   * Compacts the most bloated ranges first. Stops at the first one that barely shrinks, since the
+   * size estimate is then probably too low for the rest as well. This avoids rewriting a healthy
+   * store on every start.
    */
   private async compactBloated(): Promise<void> {
     await this.deps.flush();
@@ -168,7 +162,7 @@ export class Reclaimer {
     const { store } = readers();
     const slices = await findBloatedRanges(store, shards, this.bloatCheckEnd);
     for (const { range, bytes } of slices) {
-      // Once more, when they are done.
+      // The check is repeated when the store is idle again.
       if (!this.isIdle()) return;
       await store.compact(range);
       this.mayHaveObsoleteFiles = true;
@@ -177,7 +171,7 @@ export class Reclaimer {
     this.bloatCheckEnd = 0;
   }
 
-  /** It looks for tables to delete whenever it is asked, also for a range without any. */
+  /** LevelDB deletes obsolete files on any compaction request, even for an empty range. */
   private async deleteObsoleteFiles(): Promise<void> {
     if (!this.deps.stopped()) await this.deps.readers().store.compact(EMPTY_RANGE);
   }

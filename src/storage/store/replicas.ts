@@ -1,4 +1,4 @@
-/** The replicas that a node's store has, and whose rows are whose. */
+/** Tracks the replicas in a node's store and the spans they own. */
 import type { GroupId, LogIndex, StoragePrefix, Term } from '../../common/ids.js';
 import type { Descriptor, Span } from '../../common/shard/descriptor.js';
 import type { OrderedStore, StoreBatch } from '../engine/ordered-store.js';
@@ -18,7 +18,7 @@ export class ReplicaRegistry {
     this.descriptors.set(shard.descriptor.shard, shard.descriptor);
   }
 
-  /** It is this node's no more; what a flush has sealed of it is still written. */
+  /** Detaches a replica. Changes already sealed by a flush are still written. */
   unregister(group: GroupId): ShardStore | undefined {
     const shard = this.shards.get(group);
     if (shard !== undefined) shard.detached = true;
@@ -28,10 +28,7 @@ export class ReplicaRegistry {
     return shard;
   }
 
-  /**
-   * Whose the rows of a bucket are by now: splits and merges may have come since they were sealed
-   * or buried. Undefined: nobody's.
-   */
+  /** Returns the shard that currently owns a bucket under a storage prefix, if any. */
   findOwner(storagePrefix: StoragePrefix, bucket: number): ShardStore | undefined {
     for (const shard of this.shards.values())
       if (shard.prefixForBucket(bucket) === storagePrefix) return shard;
@@ -43,15 +40,15 @@ export class ReplicaRegistry {
   }
 }
 
-/** What says of a group that it is here. */
+/** Deletes a replica's descriptor and counters. */
 export function deleteReplica(batch: StoreBatch, group: GroupId): void {
   batch.del(nodeKey(NODE_RECORDS.replica, group));
   batch.del(nodeKey(NODE_RECORDS.counts, group));
 }
 
 /**
- * The same of a replica that was dropped, in the writer's turn: a newer one of its group may have
- * been written since, and those rows are its own.
+ * Deletes a dropped replica's descriptor and counters, unless a newer replica of the same group has
+ * overwritten them. Must run inside the writer's queue.
  */
 export async function deleteDropped(
   { store }: { readonly store: OrderedStore },

@@ -1,8 +1,9 @@
 /**
- * Values of the store. Every value, of whatever table, ends in a CRC-32 over its key (from the
- * bucket on, so that it stays right in another space) and the bytes before it: LevelDB as we use it
- * verifies nothing, so a row that does not fit its CRC is the only sign of rot. A head is encoded
- * once, key and value in one buffer, and that buffer is what the overlay keeps and the flush
+ * Encoding of stored values. Every value ends in a CRC-32 over its key and the preceding bytes. The
+ * CRC excludes the storage prefix, so it is the same on every replica. LevelDB does not verify
+ * checksums on our reads, which makes this the only protection against bit rot.
+ *
+ * A key record is encoded once, key and value in one buffer, which the overlay holds and the flush
  * writes.
  */
 import { Arena } from '../../common/arena.js';
@@ -24,13 +25,13 @@ import { DATA_KEY_HEADER_BYTES, putDataKey, STORAGE_PREFIX_BYTES } from './keys.
 import type { KeyMeta, KeyRecord, KeyRef, NewKeyRecord } from './types.js';
 
 export const RECORD_VERSION = 1;
-/** Of the head of a collection whose elements lie under another key's name: see `Facts.home`. */
+/** Version of a key record that includes `CollectionStats.origin`. */
 const ORIGIN_VERSION = 2;
 
-/** Records live from apply to flush, so those of a chunk die together. */
+/** Records live from apply until flush, so those in one arena chunk are freed together. */
 const arena = new Arena(64 * 1024);
 
-/** version, type, flags, then revision, created, deadline, generation of 7 bytes each */
+/** version, type, flags, then revision, created, expiry and generation of 7 bytes each */
 export const KEY_META_BYTES = 3 + 4 * UINT56_BYTES;
 export const CRC_BYTES = 4;
 
@@ -38,29 +39,29 @@ const REVISION_AT = 3;
 const CREATED_AT = REVISION_AT + UINT56_BYTES;
 const EXPIRY_AT = CREATED_AT + UINT56_BYTES;
 const GENERATION_AT = EXPIRY_AT + UINT56_BYTES;
-/** Before the value of a head with a generation: rows, bytes, digest, wake of 7 bytes each. */
+/** Precedes a collection's value: count, bytes, digest and next expiry of 7 bytes each. */
 export const STATS_BYTES = 4 * UINT56_BYTES;
-/** Behind them in a row of HOME_VERSION, before that key: its database, and its length (u16). */
+/** Follows the stats and precedes the origin key: database u8, key length u16. */
 const ORIGIN_BYTES = 3;
-/** No deadline: one above the largest safe integer. */
+/** One above the largest safe integer. */
 const NO_EXPIRY = 2 ** 53;
 
-/** A head as the overlay keeps it. */
+/** A key record as held in the overlay. */
 export interface EncodedKeyRecord {
   readonly meta: KeyMeta;
-  /** Store key, header, value, CRC. */
+  /** Store key, metadata, value and CRC. */
   readonly record: Buffer;
 }
 
 export const dataKeyLength = (keyLength: number): number => DATA_KEY_HEADER_BYTES + keyLength;
 
-/** What a head means to its bucket: those of its elements are in its care. */
+/** A key's contribution to its bucket's digest, including its elements. */
 export const totalDigest = ({ crc, stats }: KeyMeta): number =>
   stats === null ? crc : digestPlus(stats.digest, crc);
 export const totalBytes = ({ size, stats }: KeyMeta): number =>
   stats === null ? size : size + stats.bytes;
 
-/** When somebody must look at the key: it is due, or one of its elements may be. */
+/** The earliest time at which the key or one of its elements may expire, or null. */
 export function earliestExpiry(meta: KeyMeta | null): EpochMs | null {
   if (meta === null) return null;
   const nextElementExpiry = meta.stats === null ? null : meta.stats.nextElementExpiry;
@@ -69,7 +70,7 @@ export function earliestExpiry(meta: KeyMeta | null): EpochMs | null {
   return nextElementExpiry < meta.expiresAt ? nextElementExpiry : meta.expiresAt;
 }
 
-/** What stands before the value that a writer has given. */
+/** Encoded size of the stats, including any origin key. */
 export const statsLength = ({ origin }: CollectionStats): number =>
   STATS_BYTES + (origin === undefined ? 0 : ORIGIN_BYTES + origin.key.length);
 
@@ -85,7 +86,7 @@ function putStats(to: Buffer, offset: number, stats: CollectionStats): void {
   to.write(origin.key, offset + STATS_BYTES + ORIGIN_BYTES, 'latin1');
 }
 
-/** Length of the home that a stored head has between its facts and its value; 0: none. */
+/** Encoded size of a stored record's origin key, or 0 if it has none. */
 const originLength = (stored: Buffer): number =>
   stored[0] === ORIGIN_VERSION
     ? ORIGIN_BYTES + stored.readUInt16BE(KEY_META_BYTES + STATS_BYTES + 1)
@@ -97,7 +98,7 @@ function getOrigin(stored: Buffer): OriginKey {
   return { database: stored[offset] as number, key };
 }
 
-/** Null: they cannot have been written. */
+/** Returns null if the stats are malformed. */
 function getStats(stored: Buffer): CollectionStats | null {
   const offset = KEY_META_BYTES;
   const hasNoOrigin = stored[0] === RECORD_VERSION;
@@ -115,10 +116,7 @@ function getStats(stored: Buffer): CollectionStats | null {
   return Number.isSafeInteger(stats.records) && Number.isSafeInteger(stats.bytes) ? stats : null;
 }
 
-/**
- * Encodes and copies: nothing of `head.value` is kept. `facts` belong to a head with a generation
- * and to no other.
- */
+/** Encodes a key record, copying the value. Pass `stats` exactly when the key is a collection. */
 export function encodeKeyRecord(
   storagePrefix: StoragePrefix,
   ref: KeyRef,
@@ -163,7 +161,7 @@ export function toKeyRecord(meta: KeyMeta, value: Uint8Array): KeyRecord {
   return { type, flags, revision, created, expiresAt, generation, size, crc, stats, value };
 }
 
-/** The value as its writer gave it: without facts. */
+/** Extracts the value, without metadata or collection stats. */
 export function keyRecordValue(stored: Buffer): Buffer {
   const isString = getUint56(stored, GENERATION_AT) === 0;
   return stored.subarray(
@@ -172,7 +170,7 @@ export function keyRecordValue(stored: Buffer): Buffer {
   );
 }
 
-/** The CRC that the row carries, when it is right; null when the row is not what was written. */
+/** Returns the record's CRC, or null on a mismatch. */
 export function checkedCrc(key: Uint8Array, value: Uint8Array): number | null {
   const end = value.length - CRC_BYTES;
   // The shortest value has a version byte.
@@ -181,7 +179,7 @@ export function checkedCrc(key: Uint8Array, value: Uint8Array): number | null {
   return crc === getUint32(value, end) ? crc : null;
 }
 
-/** Header of a stored head; null when its CRC, version or a number is wrong. */
+/** Returns null if the CRC, the version or a numeric field is invalid. */
 export function decodeKeyMeta(key: Uint8Array, stored: Uint8Array): KeyMeta | null {
   if (stored.length < KEY_META_BYTES + CRC_BYTES) return null;
   if (stored[0] !== RECORD_VERSION && stored[0] !== ORIGIN_VERSION) return null;
@@ -210,7 +208,7 @@ export function decodeKeyMeta(key: Uint8Array, stored: Uint8Array): KeyMeta | nu
   return numbers.every(Number.isSafeInteger) ? meta : null;
 }
 
-/** Any other row: version, payload, CRC. */
+/** Encodes any record other than a key record: version, payload, CRC. */
 export function encodeRecord(key: Uint8Array, payload: Uint8Array): Buffer {
   const stored = Buffer.allocUnsafe(1 + payload.length + CRC_BYTES);
   stored[0] = RECORD_VERSION;
@@ -220,7 +218,7 @@ export function encodeRecord(key: Uint8Array, payload: Uint8Array): Buffer {
   return stored;
 }
 
-/** What `encodeRow` makes, behind the key of `keyLength` bytes that the record begins with. */
+/** Like `encodeRecord`, but writes into a buffer that starts with a key of `keyLength` bytes. */
 export function fillRecord(record: Buffer, keyLength: number, payload: Uint8Array): void {
   record[keyLength] = RECORD_VERSION;
   record.set(payload, keyLength + 1);
@@ -233,16 +231,16 @@ export const recordLength = (payload: number): number => 1 + payload + CRC_BYTES
 export const crcOfStored = (stored: Uint8Array): number =>
   getUint32(stored, stored.length - CRC_BYTES);
 
-/** Payload of a row of `encodeRow`, a view; null when it is not what was written. */
+/** Returns a view of the payload, or null if the version or checksum is wrong. */
 export function decodeRecord(key: Uint8Array, stored: Uint8Array): Buffer | null {
   if (stored[0] !== RECORD_VERSION || checkedCrc(key, stored) === null) return null;
   return asBuffer(stored).subarray(1, stored.length - CRC_BYTES);
 }
 
-/** What a writer may ask for; the numbers must fit their fields. */
+/** Asserts that the numbers fit their encoded fields. */
 export function assertValidKeyRecord(input: NewKeyRecord): void {
-  assert(input.type >= 0 && input.type <= 255, 'a head type has one byte');
-  assert(input.flags >= 0 && input.flags <= 255, 'head flags have one byte');
-  assert(Number.isSafeInteger(input.revision), 'a revision is a safe integer');
-  assert(input.expiresAt === null || input.expiresAt >= 0, 'a deadline is not negative');
+  assert(input.type >= 0 && input.type <= 255, 'key type must fit in one byte');
+  assert(input.flags >= 0 && input.flags <= 255, 'key flags must fit in one byte');
+  assert(Number.isSafeInteger(input.revision), 'revision must be a safe integer');
+  assert(input.expiresAt === null || input.expiresAt >= 0, 'expiry must not be negative');
 }

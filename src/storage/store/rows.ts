@@ -1,11 +1,10 @@
 /**
- * Rows in memory. A head has one record for all that memory knows of it: the newest state (dirty,
- * or clean as a cached header), the state a running flush still has to write, and what the store
- * holds. Flushes have numbers, and `dirtyIn` names the one that has to write the newest state: the
- * next one or that under way; 0 = clean, the store has it too.
+ * In-memory records: dirty ones waiting for a flush, and clean ones that are pinned.
  *
- * A flush writes the state as of its start. So a row that is changed while it waits for a flush
- * under way first sets that state aside (`frozen`), until the writer has taken it.
+ * Flushes are numbered. `dirtyInFlush` is the flush that must write a record's latest state (the
+ * running one or the next), or 0 if the record is clean. A flush writes the state as of its start,
+ * so a record that changes before the running flush reaches it first saves that state in `frozen`
+ * (copy-on-write).
  */
 import type { ByteKey } from '../../common/bytes.js';
 import type { EpochMs } from '../../common/ids.js';
@@ -17,27 +16,23 @@ export class CachedKey implements KeyRef {
   readonly bucket: number;
   readonly database: number;
   readonly key: ByteKey;
-  /** Null: the key is not there. */
+  /** Null if the key does not exist. */
   meta: KeyMeta | null = null;
-  /** Key, header, value, CRC as the flush writes them; only while dirty. */
+  /** The encoded store key, metadata, value and CRC. Set only while dirty. */
   record: Buffer | null = null;
-  /** The value alone, when it was asked for or read. */
+  /** The value, if it has been loaded or extracted from `record`. */
   value: Buffer | null = null;
   dirtyInFlush = 0;
-  /** The flush that has put this row into its batch. */
+  /** The last flush that added this key to its batch. */
   batchedInFlush = 0;
   frozen: { readonly meta: KeyMeta | null; readonly record: Buffer | null } | null = null;
-  /**
-   * Whether the store (with all flushes taken so far) has the key, and under which deadline row.
-   */
+  /** Whether the key is stored, and its indexed expiry, counting batches still being written. */
   stored = false;
   storedExpiry: EpochMs | null = null;
-  /**
-   * What memory has of the elements of a collection, and of the one that is about to replace it.
-   */
+  /** The cached elements of the current generation, and of the one about to replace it. */
   collection: CachedCollection | null = null;
   nextCollection: CachedCollection | null = null;
-  /** The run that asked for it last; pinned rows stay. */
+  /** The last epoch in which the key was pinned. See `Pins`. */
   pinEpoch = 0;
 
   constructor(ref: KeyRef) {
@@ -46,19 +41,19 @@ export class CachedKey implements KeyRef {
     this.key = ref.key;
   }
 
-  /** Clean: what the store has. For a row that comes into memory. */
+  /** Initializes a clean key from its stored state. */
   initFromStore(meta: KeyMeta | null): void {
     this.meta = meta;
     this.stored = meta !== null;
     this.storedExpiry = earliestExpiry(meta);
   }
 
-  /** Whether `head` can be answered. */
+  /** Whether `keyRecord` can be served from memory. */
   hasValue(): boolean {
     return this.meta === null || this.value !== null || this.record !== null;
   }
 
-  /** Undefined: the value is not in memory. */
+  /** Returns null if the key does not exist, or undefined if its value is not in memory. */
   keyRecord(): KeyRecord | null | undefined {
     const { meta } = this;
     if (meta === null) return null;
@@ -73,7 +68,7 @@ export class CachedKey implements KeyRef {
     return this.value;
   }
 
-  /** Before a change that `flush` will write. True when it is the row's first one there. */
+  /** Call before a change that `flush` will write. Returns true for the first such change. */
   beginChange(flush: number): boolean {
     if (this.dirtyInFlush === flush) return false;
     if (this.dirtyInFlush !== 0 && this.batchedInFlush !== this.dirtyInFlush) {
@@ -84,17 +79,17 @@ export class CachedKey implements KeyRef {
   }
 }
 
-/** A row of a table without cache: in memory only while it is dirty. */
+/** A record of an auxiliary table. It is in memory only while dirty. */
 export class AuxRecord {
   readonly table: Table;
   readonly bucket: number;
   readonly key: ByteKey;
-  /** Null: deleted. Kept by reference: whoever puts it owns it and leaves it alone. */
+  /** Null if deleted. Held by reference, so the caller must not modify it. */
   value: Uint8Array | null = null;
   dirtyInFlush = 0;
   batchedInFlush = 0;
   frozen: { readonly value: Uint8Array | null } | null = null;
-  /** Surely not in the store: deleted before a flush it costs nothing. */
+  /** True if known not to be stored, so that deleting it before a flush needs no write. */
   isNew: boolean;
 
   constructor(table: Table, bucket: number, key: ByteKey, isNew: boolean) {
@@ -114,5 +109,5 @@ export class AuxRecord {
   }
 }
 
-/** Put and deleted again before any flush: the writer skips it. */
+/** `dirtyInFlush` of a record that was put and deleted between flushes. The flusher skips it. */
 export const CANCELED = -1;

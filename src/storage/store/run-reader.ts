@@ -1,7 +1,6 @@
 /**
- * Runs of rows, each named by the prefix of its keys, read in ascending order through one iterator.
- * What a page brought along of later runs is used and not read again, so that a small replica with
- * its many empty buckets costs few reads.
+ * Reads a series of key prefixes in ascending order through one iterator. Records read ahead are
+ * reused for later prefixes, so a small replica with many empty buckets needs few reads.
  */
 import { asBuffer } from '../../common/bytes.js';
 import type { StoreIterator } from '../engine/ordered-store.js';
@@ -11,19 +10,19 @@ type KeyValue = readonly [Uint8Array, Uint8Array];
 export class PrefixReader {
   private readonly iterator: StoreIterator;
   private readonly pageSize: number;
-  /** Behind this everything up to the end of the page is known and not used yet. */
+  /** The page holds every record after this key, up to the page's end. */
   private from: Buffer | null = null;
   private page: readonly KeyValue[] = [];
   private index = 0;
   private ended = false;
 
-  /** `count`: rows of a page. The iterator is this reader's alone. */
+  /** The reader needs exclusive use of `iterator`. */
   constructor(iterator: StoreIterator, pageSize: number) {
     this.iterator = iterator;
     this.pageSize = pageSize;
   }
 
-  /** All rows of the run. One that is not above the last one is read anew. */
+  /** Visits all records with the prefix. Seeks again if it is not above the previous prefix. */
   async read(prefix: Buffer, visit: (key: Buffer, stored: Buffer) => void): Promise<void> {
     this.moveTo(prefix);
     while (await this.hasPrefix(prefix)) {
@@ -33,7 +32,7 @@ export class PrefixReader {
     }
   }
 
-  /** The first row of the run; null when it has none. */
+  /** Returns the first record with the prefix, or null. */
   async first(prefix: Buffer): Promise<readonly [Buffer, Buffer] | null> {
     this.moveTo(prefix);
     if (!(await this.hasPrefix(prefix))) return null;
@@ -60,7 +59,7 @@ export class PrefixReader {
     this.ended = false;
   }
 
-  /** Whether the row at hand is of the run; reads on when the page is used up. */
+  /** Whether the current record has the prefix. Reads the next page if needed. */
   private async hasPrefix(prefix: Buffer): Promise<boolean> {
     if (this.index === this.page.length && !this.ended) {
       const last = this.page[this.page.length - 1];

@@ -1,14 +1,14 @@
 /**
- * How many pages of scans a node reads at once. A page costs this thread far more than the disk, so
- * more at once make none of them faster: they only hold memory and keep writes waiting. What comes
- * too much waits in order, for as long as its caller does, and beyond the limit it is refused.
+ * Limits the scan pages that a node reads concurrently. Scans are CPU-bound, so more concurrency
+ * would only use memory and delay writes. Excess requests wait in a bounded FIFO queue until their
+ * deadline.
  */
 import type { Clock } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/ids.js';
 import { Semaphore, type SemaphoreLimits } from '../../common/semaphore.js';
 
-/** Two keep the thread busy while the store reads for one of them. */
+/** Two concurrent pages keep the CPU busy while one of them waits for the store. */
 const DEFAULT_LIMITS: SemaphoreLimits = { permits: 2, maxWaiters: 1024 };
 
 export class ScanLimiter {
@@ -19,8 +19,10 @@ export class ScanLimiter {
   }
 
   /**
-   * Rejects OVERLOADED: too many wait; TIMEOUT: nobody waits for this page any more; NOT_READY: the
-   * store closes.
+   * Runs `readPage` when a slot is free.
+   *
+   * @throws {RkvError} `OVERLOADED` if the queue is full, `TIMEOUT` if the deadline passes while
+   *   queued, or `NOT_READY` during shutdown.
    */
   run<T>(deadline: MonoMs | null, readPage: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
@@ -32,12 +34,12 @@ export class ScanLimiter {
       const onRejected = (reason: 'late' | 'closed'): void => {
         reject(
           reason === 'late'
-            ? new RkvError('TIMEOUT', 'the scan waited until its deadline')
+            ? new RkvError('TIMEOUT', 'the scan timed out waiting behind other scans; retry later')
             : new RkvError('NOT_READY', 'the node is stopping'),
         );
       };
       if (!this.semaphore.acquire({ deadline, onAcquired, onRejected })) {
-        reject(new RkvError('OVERLOADED', 'too many pages of scans wait already'));
+        reject(new RkvError('OVERLOADED', 'too many scans are queued on this node; retry later'));
       }
     });
   }

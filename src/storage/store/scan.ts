@@ -1,8 +1,7 @@
 /**
- * One page of a scan: heads of one database in key order over all buckets of a shard, overlay
- * included. The overlay and a store snapshot are taken in the same instant, so a flush that runs
- * meanwhile can neither hide a key nor show it twice, and the page is the state of that one
- * instant.
+ * Reads one page of an ordered key scan by merging the overlay with a cursor for each bucket. The
+ * overlay and a store snapshot are captured at the same instant, so a concurrent flush can neither
+ * hide nor duplicate a key.
  */
 import { asBuffer, type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
@@ -25,7 +24,7 @@ const MAX_PAGE = 1000;
 interface OverlayKey {
   readonly key: ByteKey;
   readonly meta: KeyMeta | null;
-  /** Null when the key was deleted; the value is cut out only when it is emitted. */
+  /** Null if the key was deleted. The value is extracted only when the key is emitted. */
   readonly record: Buffer | null;
 }
 
@@ -37,7 +36,7 @@ export function scanShard(shard: ShardStore, range: ScanRange): Promise<ScanPage
 
 async function readPage(shard: ShardStore, range: ScanRange): Promise<ScanPage> {
   const { buckets } = range;
-  // It may have left while this page waited for its turn.
+  // Buckets may have left the shard while the request was queued.
   const isOwned = (bucket: number): boolean => shard.prefixForBucket(bucket) !== 0;
   if (shard.detached) throw replicaReplacedError();
   if (buckets && !(isOwned(buckets.first) && isOwned(buckets.last))) throw replicaReplacedError();
@@ -53,9 +52,9 @@ async function readPage(shard: ShardStore, range: ScanRange): Promise<ScanPage> 
 }
 
 const replicaReplacedError = (): RkvError =>
-  new RkvError('NOT_READY', 'the replica was replaced during a scan');
+  new RkvError('NOT_READY', 'the replica was replaced during a scan; retry the request');
 
-/** Dirty rows in the range, as they are now. */
+/** Captures the current state of the dirty keys in the range. */
 function overlayKeys(shard: ShardStore, range: ScanRange): OverlayKey[] {
   const from = asBuffer(range.from).toString('latin1');
   const to = range.to === null ? null : asBuffer(range.to).toString('latin1');
@@ -69,7 +68,7 @@ function overlayKeys(shard: ShardStore, range: ScanRange): OverlayKey[] {
   const { nextFlush } = shard.context.overlay;
   for (const record of shard.dirtyKeys) collect(record);
   for (const record of shard.flushingKeys) {
-    // Clean by now: the store has it. Changed again: it was among the first.
+    // Skip keys that are already stored, or that changed again and were collected above.
     if (record.dirtyInFlush !== 0 && record.dirtyInFlush !== nextFlush) collect(record);
   }
   return found;
@@ -110,7 +109,7 @@ class ScanPageBuilder {
     const { shard, range } = this;
     const { clock } = shard.context;
     const startedAt = clock.monotonic();
-    // Counted up to this very instant: where no key lives nothing can come from.
+    // The counters are current, so empty buckets can be skipped.
     const requested = range.buckets ?? shard.descriptor.range;
     const keyPrefix = commonIndexedPrefix(range.from, range.to);
     const name = keyPrefix === null ? null : toByteKey(keyPrefix);
@@ -121,10 +120,10 @@ class ScanPageBuilder {
         (name === null || this.mayHaveKeyPrefix(bucket, name)),
     );
     this.buckets = Math.max(1, buckets.length);
-    // Until every bucket has shown its first key nothing is known to be the smallest.
+    // The merge needs the first key of every bucket before it can emit anything.
     const cursors = buckets.map((bucket) => new BucketCursor(shard, bucket, range));
     for (const cursor of cursors) await this.refillCursor(cursor);
-    // The next page begins with the same work: as much again goes into this one's further keys.
+    // Every page repeats this setup, so amortize it by reading for at least as long again.
     const primedAt = clock.monotonic();
     const end = primedAt + Math.max(range.budgetMs, primedAt - startedAt);
     for (;;) {
@@ -142,7 +141,7 @@ class ScanPageBuilder {
     }
   }
 
-  /** False: the store surely has no key of the bucket that begins so. */
+  /** False only if the bucket has no stored key with this prefix. */
   private mayHaveKeyPrefix(bucket: number, keyPrefix: ByteKey): boolean {
     const { shard, range } = this;
     const storeKey = dataKey(shard.prefixForBucket(bucket), bucket, range.database, keyPrefix);
@@ -150,8 +149,8 @@ class ScanPageBuilder {
   }
 
   /**
-   * Emits in order as long as memory has what comes next. Else says what to wait for: a bucket
-   * whose page is used up, or a value that was too large to keep.
+   * Emits buffered keys in order. When it needs a read, returns the cursor to refill or the key
+   * whose value was too large to buffer.
    */
   private mergeBuffered(): 'end' | 'full' | BucketCursor | StoredKey {
     for (;;) {
@@ -167,7 +166,7 @@ class ScanPageBuilder {
         this.emitDirty(dirty);
       } else if (stored !== undefined) {
         if (stored.value === null && !this.range.keysOnly) {
-          // Its bucket refills after the value was read.
+          // Refill the cursor after reading the value.
           this.refillLater = blockedOn;
           return stored;
         }
@@ -177,7 +176,9 @@ class ScanPageBuilder {
     }
   }
 
-  /** What comes first; the overlay's when both have the key. One of them is there. */
+  /**
+   * Picks the key that sorts first, preferring the overlay on a tie. At least one must be defined.
+   */
   private pickNext(dirty: OverlayKey | undefined, stored: StoredKey | undefined) {
     if (dirty === undefined) return stored as StoredKey;
     if (stored === undefined) return dirty;
@@ -211,7 +212,7 @@ class ScanPageBuilder {
     if (refill !== null) await this.refillCursor(refill);
   }
 
-  /** The stored row in front is done with; returns its bucket when it must be refilled first. */
+  /** Advances the cursor at the top of the heap. Returns it if it needs a refill. */
   private advanceCursor(): BucketCursor | null {
     const cursor = this.stored.pop() as BucketCursor;
     cursor.advance();

@@ -1,7 +1,7 @@
 /**
- * The scrub: reads a replica's stored rows at a bounded rate and compares them with their CRCs and
- * with the digests that apply has kept. A few buckets at a time, each run under a store snapshot of
- * its own, so that no old state is held back for long and a small replica costs a few reads.
+ * The scrubber reads a replica's stored records at a limited rate and verifies their CRCs and the
+ * bucket digests. Each step covers a few buckets under its own store snapshot, so no snapshot stays
+ * open for long and a small replica needs few reads.
  */
 import { type Clock, sleep, yieldToEventLoop } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
@@ -13,15 +13,15 @@ import { reportCorruption, type StoreContext } from './context.js';
 import { type BucketCounters, bucketOfCount } from './counts.js';
 import { readReplica, spanPages } from './outgoing-snapshot.js';
 
-/** Rows under one store snapshot, about. */
+/** Approximate amount of data read under one store snapshot. */
 const STEP_BYTES = 256 * 1024;
-/** So often somebody who waits for his turn to read asks whether he shall end. */
+/** How often a throttled scrub checks whether it should stop. */
 const STOP_POLL_INTERVAL_MS = 100;
 
 export interface ScrubOptions {
-  /** About how many bytes of rows are read in a second. */
+  /** Approximate read rate limit. */
   readonly bytesPerSecond: number;
-  /** Asked for every page of rows; true ends the scrub early. */
+  /** Polled after every page. Return true to end the scrub early. */
   readonly stopped?: () => boolean;
 }
 
@@ -30,11 +30,15 @@ export interface ScrubResult {
   readonly buckets: number;
   readonly records: number;
   readonly bytes: number;
-  /** What was found wrong; null when every row is what was written. */
+  /** Describes the corruption found, or null if there is none. */
   readonly problem: string | null;
 }
 
-/** Call after a flush. Reports through `onCorrupt` and in its result; throws only NOT_FOUND. */
+/**
+ * Scrubs a flushed replica. Corruption is reported through `onCorrupt` and in the result.
+ *
+ * @throws {RkvError} `NOT_FOUND` if the store has no such replica.
+ */
 export async function scrubReplica(
   context: StoreContext,
   group: GroupId,
@@ -68,7 +72,7 @@ interface ScrubControl {
   readonly stopped: ScrubOptions['stopped'];
 }
 
-/** The replica's next buckets from `from` on; null: it has none there, or the scrub has ended. */
+/** Scrubs the next buckets, starting at `from`. Returns null if none remain or it was stopped. */
 async function scrubStep(
   context: StoreContext,
   group: GroupId,
@@ -84,7 +88,7 @@ async function scrubStep(
   };
   try {
     const { descriptor, counts } = await readReplica(context, snapshot, group);
-    // Rows that are wiped and not cleaned up yet are in no count; the next scrub has its turn.
+    // The counters exclude keys awaiting GC after FLUSHDB, so leave this to the next scrub.
     if (counts.cleared.size > 0) return finish(null);
     const span = nextSpan(descriptor, counts, from);
     if (span === null) return null;
@@ -109,7 +113,7 @@ async function scrubStep(
   }
 }
 
-/** As many buckets of one piece as come to RUN_BYTES; a larger one alone. */
+/** Selects up to `STEP_BYTES` of consecutive buckets within one span, and at least one bucket. */
 function nextSpan(descriptor: Descriptor, counts: BucketCounters, from: number): Span | null {
   const ahead = descriptor.pieces
     .filter(({ range }) => range.last >= from)

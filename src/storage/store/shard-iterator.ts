@@ -18,7 +18,10 @@ export interface IterateOptions {
   readonly readAheadBytes?: number;
 }
 
-/** Bounds span all pieces; what lies between them is another replica's and must be seeked over. */
+/**
+ * Opens one iterator across all of a replica's spans. Its bounds may include other replicas' data,
+ * so readers must seek to each bucket.
+ */
 export function iterateShard(
   descriptor: Descriptor,
   snapshot: StoreSnapshot,

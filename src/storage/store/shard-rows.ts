@@ -1,7 +1,7 @@
 /**
- * Rows of one replica: the `ShardState` that apply and reads work on. Memory (dirty rows, pinned
- * rows, cached headers) first, the store behind it. All changes are synchronous; what they came to
- * is written by the node's next flush, together with the descriptor as it stands at that moment.
+ * Implements `ShardState` for one replica: dirty and pinned records and cached key metadata,
+ * layered over the store. Writes are synchronous and in memory; the next flush persists them
+ * atomically with the descriptor.
  */
 import { assert, must } from '../../common/assert.js';
 import type { ByteKey } from '../../common/bytes.js';
@@ -60,26 +60,29 @@ export class ShardStore implements ShardState {
   readonly prefetcher: Prefetcher;
   readonly pins = new Pins(this);
   readonly readValidator = new ReadValidator();
-  /** For the next flush, and of the one under way. */
+  /** Keys waiting for the next flush. `flushingKeys` belong to the running one. */
   dirtyKeys: CachedKey[] = [];
   flushingKeys: CachedKey[] = [];
-  /** It has something for the next flush. */
+  /** True if the next flush must include this shard. */
   changed = false;
-  /** Replaced by a snapshot or dropped: nothing of it may be written any more. */
+  /**
+   * True once the replica is dropped, merged away or replaced by a snapshot. Writes are then
+   * invalid.
+   */
   detached = false;
-  /** Set until the first flush has written this replica's rows of the node. */
+  /** True until a flush first includes this replica's descriptor and counters. */
   unwritten: boolean;
   private readonly current: Mutable<Descriptor>;
   readonly beforeSealHooks: (() => void)[] = [];
   readonly keys = new KeyMap();
-  /** By bucket; 0: not this replica's. Never changed in place. */
+  /** Storage prefix of each bucket, or 0 if not owned. Never modified in place. */
   prefixes: Uint32Array;
-  /** Tells these rows' entries in the header table from those of all rows before them. */
+  /** Namespaces this shard's entries in the key metadata cache. A new salt invalidates them. */
   private salt: number;
-  /** Replicas taken over since the last seal: their rows of the node go when this is written. */
+  /** Replicas merged in since the last flush began. The next flush deletes their descriptors. */
   mergedSources: GroupId[] = [];
 
-  /** `salt`: that of the rows it was split from, whose headers of its buckets are its own now. */
+  /** @param salt - A split child passes its parent's salt to inherit the cached key metadata. */
   constructor(
     context: StoreContext,
     descriptor: Descriptor,
@@ -109,7 +112,7 @@ export class ShardStore implements ShardState {
     Object.assign(this.current, change);
     if (change.pieces !== undefined) {
       this.prefixes = prefixesByBucket(this.current.pieces);
-      // Buckets may leave, change elsewhere, and come back.
+      // Invalidate cached metadata: buckets may leave, change elsewhere, and come back.
       this.salt = this.context.metaCache.newSalt();
       this.readValidator.invalidate();
       this.context.onSpansChanged(this);
@@ -122,7 +125,7 @@ export class ShardStore implements ShardState {
     this.elementOverlay.assertNoPartialUpdate();
     const childStore = this.context.createSplitChild(child, this.salt);
     transferBuckets(this, childStore, child.range.first);
-    // Headers in the table stay known: bucket and salt together name their owner still.
+    // Cached metadata stays valid, because bucket and salt together still identify one owner.
     Object.assign(this.current, parent);
     this.prefixes = prefixesByBucket(this.current.pieces);
     this.markChanged(0);
@@ -135,13 +138,13 @@ export class ShardStore implements ShardState {
     this.elementOverlay.assertNoPartialUpdate();
     const from = must(
       this.context.detachReplica(source),
-      `a replica of shard ${source} to take over`,
+      `a local replica of merge source ${source}`,
     );
     from.elementOverlay.assertNoPartialUpdate();
     transferBuckets(from, this, 0);
     from.prefixes = prefixesByBucket([]);
     this.mergedSources.push(source, ...from.mergedSources);
-    // With the same salt ever since a split, all that the table says of both is true still.
+    // If both shards have kept the same salt since a split, their cached metadata is still valid.
     if (from.salt !== this.salt) this.salt = this.context.metaCache.newSalt();
     Object.assign(this.current, change);
     this.prefixes = prefixesByBucket(this.current.pieces);
@@ -215,7 +218,7 @@ export class ShardStore implements ShardState {
 
   clearDatabase(database: number | null, revision: Revision, buckets = this.current.range): void {
     this.assertAlive();
-    // What memory knows is deleted row by row, so that it is never older than the store.
+    // Delete cached keys individually, so that memory is never staler than the store.
     for (const lookup of this.keys.inDatabase(database)) {
       if (lookup.meta !== null && contains(buckets, lookup.bucket))
         this.deleteKey(lookup, revision);
@@ -226,10 +229,7 @@ export class ShardStore implements ShardState {
     this.context.onCleared(this);
   }
 
-  /**
-   * A row that came from the store, though it was wiped: it is deleted like any other, but for the
-   * counts, which forgot it already.
-   */
+  /** Deletes a stored key that FLUSHDB removed. The counters already exclude it. */
   deleteCleared(lookup: CachedKey): void {
     if (lookup.beginChange(this.context.overlay.nextFlush)) this.dirtyKeys.push(lookup);
     this.elementOverlay.switchGeneration(lookup, 0);
@@ -272,8 +272,11 @@ export class ShardStore implements ShardState {
   }
 
   putRecord(table: Table, bucket: number, key: ByteKey, value: Uint8Array, isNew: boolean): void {
-    assert(table !== 'm' || this.current.shard === META_GROUP, 'meta rows are the meta group’s');
-    assert(this.prefixForBucket(bucket) !== 0, 'the bucket is this shard’s');
+    assert(
+      table !== 'm' || this.current.shard === META_GROUP,
+      'only the metadata group may write cluster metadata records',
+    );
+    assert(this.prefixForBucket(bucket) !== 0, 'the shard must own the bucket');
     this.aux.put(table, bucket, key, value, isNew);
     this.markChanged(0);
   }
@@ -323,7 +326,7 @@ export class ShardStore implements ShardState {
     return formatDigest(this.current, this.counters.digest());
   }
 
-  // What the rest of the store half needs.
+  // Internal API for the other store components. See `ShardAccess`.
 
   get recordsInMemory(): number {
     return this.keys.size;
@@ -333,30 +336,26 @@ export class ShardStore implements ShardState {
     return this.peek(ref) ?? this.promoteFromMetaCache(ref);
   }
 
-  /** The same, but what only the header table knows stays there. */
   peek(ref: KeyRef): CachedKey | undefined {
     return this.keys.get(ref);
   }
 
-  /** A clean row comes into memory. */
   cache(lookup: CachedKey): void {
     this.keys.set(lookup);
   }
 
-  /** A clean row leaves memory; its header goes to the table. */
   evict(lookup: CachedKey): void {
     if (!this.keys.delete(lookup)) return;
-    assert(lookup.dirtyInFlush === 0, 'a dirty row stays in memory');
+    assert(lookup.dirtyInFlush === 0, 'a dirty key must not be evicted');
     if (this.detached || lookup.meta?.stats) return;
     this.context.metaCache.put(this.salt, lookup, lookup.meta);
   }
 
-  /** The space of a bucket; 0 when it is not this replica's. */
   prefixForBucket(bucket: number): StoragePrefix {
     return this.prefixes[bucket] as StoragePrefix;
   }
 
-  /** The flush is durable: what was not changed since is clean. */
+  /** Marks a key clean after a flush, unless it has changed again. */
   releaseKey(lookup: CachedKey, flush: number): void {
     if (lookup.dirtyInFlush !== flush) return;
     lookup.dirtyInFlush = 0;
@@ -380,12 +379,12 @@ export class ShardStore implements ShardState {
   }
 
   private assertAlive(): void {
-    assert(!this.detached, 'no change to a replica that was replaced or dropped');
+    assert(!this.detached, 'cannot write to a replica that was replaced or dropped');
   }
 
   private getForUpdate(ref: KeyRef): CachedKey {
     this.assertAlive();
-    return must(this.lookup(ref), 'the old header of a key that is written');
+    return must(this.lookup(ref), 'the prefetched metadata of a key being written');
   }
 
   private promoteFromMetaCache(ref: KeyRef): CachedKey | undefined {
@@ -399,7 +398,9 @@ export class ShardStore implements ShardState {
     return lookup;
   }
 
-  /** Takes the old state out of the counts; returns the overlay's bytes that it frees. */
+  /**
+   * Subtracts the old state from the counters. Returns the overlay bytes freed (negative if added).
+   */
   private beginKeyChange(lookup: CachedKey): number {
     const old = lookup.meta;
     if (old !== null) {

@@ -1,15 +1,15 @@
-/** Rows of one read in the background: what has come stays, whatever becomes of the rest. */
+/** Maximum records per background read. Completed slices stay cached if a later one is retried. */
 const SLICE_RECORDS = 1000;
-/** Nobody knows how large a row is before it is read: the first slice is a small one. */
+/** Record sizes are unknown in advance, so the first slice is small. */
 const FIRST_SLICE_RECORDS = 16;
-/** Of stored rows; with more in one slice the next one is smaller. */
+/** A slice larger than this shrinks the next one. */
 const SLICE_BYTES = 16 * 1024 * 1024;
 
-/** What one load has learnt of its rows. */
+/** Splits a background load into slices, adapting their length to the record sizes seen so far. */
 export class AdaptiveSlicer {
   private count = FIRST_SLICE_RECORDS;
 
-  /** `readSlice` tells how many bytes the store gave. */
+  /** @param readSlice - Reads one slice and returns its size in bytes. */
   async read<Item>(
     items: readonly Item[],
     readSlice: (slice: readonly Item[]) => Promise<number>,

@@ -2,12 +2,13 @@
 import type { StoragePrefix } from '../../common/ids.js';
 import type { Descriptor } from '../../common/shard/descriptor.js';
 
+/** Sent after the last chunk so that the receiver can verify the snapshot. */
 export interface SnapshotSummary {
   readonly chunks: number;
   readonly records: number;
-  /** Sum of all rows' CRCs modulo 2^52. */
+  /** Sum of all record CRCs modulo 2^52. */
   readonly digest: number;
-  /** What no row tells: when keys were last removed (`Counts.encodeRemovals`). */
+  /** Last-removal revisions, from `BucketCounters.encodeRemovals`. */
   readonly removals: Uint8Array;
 }
 
@@ -21,14 +22,9 @@ export interface OutgoingSnapshot {
 
 export interface IncomingSnapshot {
   readonly storagePrefix: StoragePrefix;
-  /**
-   * Resolves when the next one may come; what is wrong with this one may be said by the next call.
-   */
+  /** Resolves when ready for the next chunk. An error may surface only on the following call. */
   chunk(bytes: Uint8Array): Promise<void>;
-  /**
-   * Checks count and digest; returns the descriptor to install, with its pieces in `space`. All of
-   * it is durable then.
-   */
+  /** Verifies the totals, makes the data durable, and returns the descriptor to install. */
   finish(summary: SnapshotSummary): Promise<Descriptor>;
   abort(): Promise<void>;
 }

@@ -2,21 +2,21 @@
 import type { StoreContext } from './context.js';
 import type { ShardStore } from './shard-rows.js';
 
+/** Store statistics for node status, metrics and tests. */
 export interface StoreStats {
   readonly flushes: number;
   readonly batches: number;
   readonly activeBytes: number;
   readonly flushingBytes: number;
-  /** Dirty ones, and those pinned by a run. */
+  /** Number of dirty or pinned keys. */
   readonly recordsInMemory: number;
   readonly metaCacheEntries: number;
   /** Generations of collections whose elements are still to be deleted. */
   readonly pendingGcMarkers: number;
-  /** Elements that apply had to read itself since the start. */
+  /** Blocking reads of elements that were not prefetched, since startup. */
   readonly syncElementReads: number;
 }
 
-/** What the rows in memory say. */
 export function memoryStats(
   { overlay, metaCache }: StoreContext,
   shards: Iterable<ShardStore>,

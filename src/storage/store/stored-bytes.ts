@@ -1,6 +1,6 @@
 /**
- * What a key takes in the store of one replica: keys and values of its rows as docs/formats.md has
- * them, before LevelDB shares beginnings of keys and compresses. For MEMORY USAGE.
+ * Computes a key's encoded size on one replica for MEMORY USAGE, ignoring LevelDB's prefix
+ * compression.
  */
 
 import { generationName } from './element-codec.js';
@@ -16,7 +16,7 @@ import type { KeyMeta, KeyRef } from './types.js';
 
 const EMPTY_RECORD_BYTES = recordLength(0);
 
-/** Its head, the row of its deadline, and the rows of its elements; O(1). */
+/** Total bytes of the key record, its expiry index record and its elements. O(1). */
 export function storedBytes(ref: KeyRef, meta: KeyMeta): number {
   const { key } = ref;
   const keyRecordBytes = dataKeyLength(key.length) + KEY_META_BYTES + meta.size + CRC_BYTES;

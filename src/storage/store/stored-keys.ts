@@ -1,12 +1,14 @@
 /**
- * Which keys the store may have, and which beginnings of keys: a Bloom filter, so that the first
- * write of a key reads nothing, and a scan only the buckets that have something for it. A "no" must
- * be right, or counts, digests and pages would be wrong; a "yes" may be a mistake and costs a read.
+ * A Bloom filter over stored keys and their prefixes. It lets the first write of a key skip the
+ * store read, and lets scans skip buckets. A false negative would corrupt counters, digests and
+ * scan results.
  *
- * Why a "no" is right: every row comes into the store through the one writer, and its batches add
- * every head here before they are written. So all is known of a space that this process gave out,
- * and of a bucket whose rows were all read under one snapshot of the store (the scrub after a
- * start): what that snapshot does not show was written by this process. Nothing is ever removed.
+ * There are no false negatives because the batch writer adds every key before writing it, nothing
+ * is ever removed, and the filter is trusted only for:
+ *
+ * 1. storage prefixes allocated by this process, and
+ * 2. buckets that the scrubber has fully read under one store snapshot. Any key missing from that
+ *   snapshot was written by this process.
  */
 import type { Span } from '../../common/shard/descriptor.js';
 import { BUCKETS } from '../../common/shard/slot.js';
@@ -22,7 +24,9 @@ import {
 import type { NodeStateOptions } from './node-state.js';
 import type { OpenedStore } from './open.js';
 
-/** The filter's part of what is given for headers: 16 bits a key where the table has 448. */
+/**
+ * The filter gets an eighth of the cache budget: it needs 16 bits per key, the metadata cache 448.
+ */
 const FILTER_BUDGET_DIVISOR = 8;
 const DEFAULT_BYTES = 16 * 1024 * 1024;
 const TWO_32 = 2 ** 32;
@@ -30,18 +34,18 @@ const TWO_32 = 2 ** 32;
 export class KeyFilter {
   private readonly words: Uint32Array;
   private readonly firstNewPrefix: number;
-  /** Buckets of older spaces that were read whole; a byte each. */
+  /** For storage prefixes that predate this process, one flag per fully scanned bucket. */
   private readonly scannedBuckets = new Map<number, Uint8Array>();
-  /** The word of what was hashed last. */
+  /** Set by `hash`: the index of the word that its bit mask applies to. */
   private wordIndex = 0;
 
-  /** `firstOwnSpace`: the store has no row in it, nor in any above. */
+  /** @param firstNewPrefix - This storage prefix and all higher ones must be empty. */
   constructor(limitBytes: number, firstNewPrefix: number) {
     this.words = new Uint32Array(Math.max(1, Math.floor(limitBytes / 4)));
     this.firstNewPrefix = firstNewPrefix;
   }
 
-  /** Takes the key of any row of the store; those of heads matter. */
+  /** Adds a store key. Keys outside table `d` are ignored. */
   add(key: Uint8Array): void {
     if (tableOfKey(key) !== TABLE_CODES.d) return;
     for (const length of indexedPrefixLengths(key, DATA_KEY_HEADER_BYTES))
@@ -50,8 +54,8 @@ export class KeyFilter {
   }
 
   /**
-   * False: the store surely has no head of this key, and none that begins with it when it ends with
-   * one of its first `MAX_CUTS` cuts.
+   * Returns false only if the key is not stored. If `key` is an indexed prefix, false also means
+   * that no stored key starts with it.
    */
   mayContain(key: Uint8Array): boolean {
     const bits = this.hash(key, key.length);
@@ -59,7 +63,7 @@ export class KeyFilter {
     return !this.covers(prefixOfKey(key), bucketOfKey(key));
   }
 
-  /** Every row that a snapshot of the store had in this piece was added since the start. */
+  /** Declares that every key of this span in a store snapshot has been added. */
   markScanned({ space: storagePrefix, range }: Span): void {
     if (storagePrefix >= this.firstNewPrefix) return;
     const buckets = this.scannedBuckets.get(storagePrefix) ?? new Uint8Array(BUCKETS);
@@ -77,7 +81,9 @@ export class KeyFilter {
     this.words[this.wordIndex] = (this.words[this.wordIndex] as number) | bits;
   }
 
-  /** Of so many first bytes up to four bits of one word: a single access to memory. */
+  /**
+   * Hashes the first `length` bytes to at most four bits of one word, for a single memory access.
+   */
   private hash(key: Uint8Array, length: number): number {
     let a = length;
     let b = 0;
@@ -91,7 +97,7 @@ export class KeyFilter {
   }
 }
 
-/** What is remembered of keys that are no rows in memory, in one budget. */
+/** Divides one memory budget between the key metadata cache and the key filter. */
 export function createKeyCaches(
   { headerCacheBytes, hashSeed }: NodeStateOptions,
   { nextPrefix }: OpenedStore,

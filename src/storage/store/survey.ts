@@ -1,7 +1,7 @@
 /**
- * Finds out after a start where deletes of an earlier run still take disk space: what shards held
- * then is known nowhere, so what the store takes is held against what is counted in it. Asks for
- * sizes only, and reads no row.
+ * Finds ranges in which deletes from before a restart still occupy disk space. Peak shard sizes are
+ * not persisted, so it compares LevelDB's size estimates with the bucket counters. Reads no
+ * records.
  */
 import type { StoragePrefix } from '../../common/ids.js';
 import { BUCKETS } from '../../common/shard/slot.js';
@@ -12,22 +12,22 @@ import { CRC_BYTES, KEY_META_BYTES } from './row-codec.js';
 import type { ShardStore } from './shard-rows.js';
 
 const MIB = 1024 * 1024;
-/** Less is left to LevelDB. */
+/** Smaller amounts are left to LevelDB's automatic compaction. */
 export const MIN_RECLAIM_BYTES = 16 * MIB;
-/** Of tables that one slice merges, about. */
+/** Approximate amount of data per manual compaction. */
 const SLICE_BYTES = 64 * MIB;
-/** What the row of a key takes beside key and value. */
+/** Size of a key record beyond its key and value. */
 const KEY_OVERHEAD_BYTES = DATA_KEY_HEADER_BYTES + KEY_META_BYTES + CRC_BYTES;
 
-/** What the rows of so many keys take, about: many small ones take more than they hold. */
+/** Includes the per-key overhead, which dominates for small keys. */
 export const estimateStoredBytes = ({ keys, bytes }: { keys: number; bytes: number }): number =>
   bytes + keys * KEY_OVERHEAD_BYTES;
 
-/** So many of these buckets, which take so many bytes, make a slice. */
+/** How many buckets to compact at once, given that `buckets` of them occupy `bytes`. */
 export const bucketsPerSlice = (buckets: number, bytes: number): number =>
   Math.max(1, Math.floor((buckets * SLICE_BYTES) / bytes));
 
-/** Buckets of a space, without `end`. */
+/** The store key range for buckets `[first, end)`. */
 export const bucketKeyRange = (
   storagePrefix: StoragePrefix,
   first: number,
@@ -39,15 +39,15 @@ export const bucketKeyRange = (
 
 export interface BloatedRange {
   readonly range: StoreRange;
-  /** What it takes. */
+  /** Size on disk. */
   readonly bytes: number;
-  /** The part of it that is counted. */
+  /** Live bytes divided by size on disk. */
   readonly liveRatio: number;
 }
 
 /**
- * Slices of the spaces below `end` that take at least double of what is counted in them, the worst
- * first. What elements take beside name and value is not counted, so some may be in order.
+ * Finds ranges under storage prefixes below `end` that occupy at least twice their live size, worst
+ * first. Per-element overhead is not counted, so there may be false positives.
  */
 export async function findBloatedRanges(
   store: OrderedStore,
@@ -73,7 +73,7 @@ export async function findBloatedRanges(
   return found.sort((a, b) => a.liveRatio - b.liveRatio);
 }
 
-/** By halves: most of the spaces that were ever given out are empty. */
+/** Searches by bisection, since most storage prefixes ever allocated are empty. */
 async function largePrefixes(
   store: OrderedStore,
   first: number,

@@ -1,6 +1,6 @@
 /**
- * All rows of one table without cache, for opening: overlay and store as of the first row asked
- * for, bucket by bucket in key order.
+ * Streams an auxiliary table when a replica is opened, bucket by bucket in key order. The overlay
+ * and the store are captured when iteration begins.
  */
 import type { ByteKey } from '../../common/bytes.js';
 import { reportCorruption } from './context.js';
@@ -42,7 +42,7 @@ export async function* streamTable(shard: ShardStore, table: Table): AsyncGenera
   }
 }
 
-/** The rows of one bucket as the store has them, without the overlay; checked. */
+/** Reads and verifies one bucket's stored records, ignoring the overlay. */
 export async function storedRecords(
   shard: ShardStore,
   reader: PrefixReader,
@@ -54,7 +54,7 @@ export async function storedRecords(
   await reader.read(prefix, (key, stored) => {
     const payload = decodeRecord(key, stored);
     if (payload === null) {
-      const reason = `a row of table ${table} in bucket ${bucket} fails its check`;
+      const reason = `checksum mismatch in table ${table} of bucket ${bucket}`;
       throw reportCorruption(shard.context, shard.descriptor.shard, reason);
     }
     records.set(key.toString('latin1', TABLE_PREFIX_BYTES), payload);

@@ -14,13 +14,19 @@ import type { CollectionStats } from './collection-stats.js';
 import type { IncomingSnapshot, OutgoingSnapshot } from './snapshot-types.js';
 
 /**
- * Tables of DESIGN section 6: heads, collection parts, deadlines, sessions, history, locks, meta;
- * and `b`, the generations of collections that are buried: their heads are gone, their elements are
- * deleted behind.
+ * The tables within a bucket:
+ *
+ * - `b`: GC markers for deleted collection generations
+ * - `c`: collection elements
+ * - `d`: key records (metadata and value)
+ * - `m`: cluster metadata
+ * - `s`: client sessions
+ * - `x`: expiry index
+ * - `h`, `l`: reserved for history and locks
  */
 export type Table = 'b' | 'd' | 'c' | 'x' | 's' | 'h' | 'l' | 'm';
 
-/** What a head row says of its key without its value. */
+/** A key's metadata: everything in its record except the value. */
 export interface KeyMeta {
   readonly type: number;
   readonly flags: number;
@@ -31,9 +37,9 @@ export interface KeyMeta {
   readonly generation: number;
   /** Bytes of the value. */
   readonly size: number;
-  /** CRC-32 of the row, the unit of a bucket's digest. */
+  /** CRC-32 of the record. A bucket's digest is the sum of these. */
   readonly crc: number;
-  /** Of a collection; null for strings. */
+  /** Null for strings. */
   readonly stats: CollectionStats | null;
 }
 
@@ -41,177 +47,190 @@ export interface KeyRecord extends KeyMeta {
   readonly value: Uint8Array;
 }
 
-/** What a writer says of a head; size, CRC and facts are computed below. */
+/** Input to `putKey`. The store computes the size, CRC and collection stats. */
 export interface NewKeyRecord extends Omit<KeyRecord, 'size' | 'crc' | 'facts'> {
-  /** Of a collection: no element is due before; left out: as it was. */
+  /** Lower bound on a collection's element expiry times. Unchanged if omitted. */
   readonly nextElementExpiry?: EpochMs | null;
   /**
-   * All elements of this key of the same bucket come along in O(1), with their generation. Its own
-   * head must be deleted next.
+   * Takes the generation and elements of another key in the same bucket, in O(1). That key must be
+   * deleted next.
    */
   readonly moveElementsFrom?: KeyRef;
 }
 
-/** A key with its place: bucket of its slot, database, name. */
+/** Identifies a key, along with the bucket that its hash slot maps to. */
 export interface KeyRef {
   readonly bucket: number;
   readonly database: number;
   readonly key: ByteKey;
 }
 
-/** `header`: enough to overwrite or delete · `head`: the value too. */
+/** A key to load. `meta` is enough to overwrite or delete it; `value` also loads its value. */
 export interface PrefetchRequest extends KeyRef {
   readonly need: 'header' | 'head';
-  /** Names of element rows, if the key is a collection. */
+  /** Names of elements to load, if the key is a collection. */
   readonly elements?: readonly ByteKey[];
-  /** All its elements, if it has no more bytes than MAX_WHOLE_BYTES. */
+  /** Load all elements, provided that the collection passes `fitsInMemory`. */
   readonly allElements?: boolean;
 }
 
-/** A part of a collection, in the order of names. */
+/** A range of a collection's elements, ordered by name. */
 export interface ElementRange {
-  /** First name, included. */
+  /** Inclusive start. */
   readonly from: ByteKey;
-  /** First name no longer of the range; null: to the end. */
+  /** Exclusive end, or null for no limit. */
   readonly to: ByteKey | null;
   readonly count: number;
-  /** Names and payloads; a page has at least one element. */
+  /** Limit on the size of names and payloads. The first element is returned regardless. */
   readonly bytes: number;
-  /** As of a scan. */
+  /** The read fails with `TIMEOUT` after this time. */
   readonly deadline?: MonoMs;
 }
 
 export interface ElementPage {
   readonly items: readonly { readonly name: ByteKey; readonly value: Uint8Array }[];
-  /** False: more may follow the last item. */
+  /** False if more elements may follow. */
   readonly done: boolean;
-  /** Applied cluster time at the page's instant. */
+  /** The shard's applied log time when the page was read. */
   readonly time: EpochMs;
 }
 
-/** `undefined`: not in memory, `load` it first · `null`: it surely is not there. */
+/** Result of an in-memory lookup: undefined if not loaded, null if known not to exist. */
 export type Cached<T> = T | null | undefined;
 
-/** Rows of one replica: memory first, the store behind it. */
+/** One replica's data: an in-memory overlay on top of the store. */
 export interface ShardState {
   readonly descriptor: Descriptor;
   /** Replaces fields of the descriptor; becomes durable with the next flush. */
   update(change: Partial<Descriptor>): void;
 
   /**
-   * The buckets of `child` leave with all their rows, at once and without a copy, for a replica of
-   * that shard on this node; `parent`: what the descriptor says from here on. Both are written by
-   * the same flush. Returns the child's; null: no such replica was made (`NodeState.expect`), the
-   * rows are nobody's.
+   * Transfers the buckets of `child` to a new local replica without copying, and applies `parent`
+   * to this descriptor. One flush persists both descriptors.
+   *
+   * @returns The child's state, or null if no child was created (see `NodeState.expectSplitChild`),
+   *   in which case the buckets are discarded.
    */
   split(parent: Partial<Descriptor>, child: Descriptor): ShardState | null;
 
   /**
-   * All rows of another replica on this node come here, at once and without a copy; `change`: what
-   * the descriptor says from here on. The source is no more: its descriptor goes with the flush
-   * that writes this one.
+   * Absorbs the local replica of `source` without copying, and applies `change` to this descriptor.
+   * The flush that persists it also deletes the source's descriptor.
    */
   merge(source: GroupId, change: Partial<Descriptor>): void;
 
   meta(ref: KeyRef): Cached<KeyMeta>;
   keyRecord(ref: KeyRef): Cached<KeyRecord>;
   /**
-   * For a read of one key: as `head`, but what memory does not have comes straight from the store,
-   * and nothing of it stays, within the turn's read budget. Throws CORRUPT when the row is wrong.
+   * Like `keyRecord`, but reads through to the store, without caching, while the read budget lasts.
+   *
+   * @throws {RkvError} `CORRUPT` if the record fails verification.
    */
   readKeyRecord(ref: KeyRef): Cached<KeyRecord>;
   /**
-   * Brings these into memory and pins them until `endRun`. Returns undefined when nothing is left
-   * to wait for: all in memory, or read synchronously within the turn's read budget. Rejects
-   * with an RkvError CORRUPT when a row's CRC is wrong. Of values that have no room in so many
-   * bytes only the headers come, of elements the starts; what is looked at is read synchronously.
+   * Loads and pins keys and elements.
+   *
+   * @param maxValueBytes - Beyond this total, only key metadata and truncated elements are loaded.
+   *   Use `readValue` and `readElement` to read the rest synchronously.
+   * @returns Undefined if loading finished synchronously, otherwise a promise, which rejects with
+   *   `CORRUPT` on a checksum mismatch.
    */
   load(requests: readonly PrefetchRequest[], maxValueBytes?: number): Promise<void> | undefined;
   readValue(ref: KeyRef): Cached<KeyRecord>;
-  /** After an entry, or after a `read`: of those one a turn counts, as others wait beside it. */
+  /**
+   * Lets older pins expire. Call after applying an entry, or with `'read'` after serving a read.
+   */
   advancePinEpoch(after?: 'read'): void;
 
   /**
-   * Both need the old header in memory (asserted); they keep digest, counts and table `x` right.
+   * `putKey` and `deleteKey` require the key's metadata to be loaded. They maintain the digest,
+   * counters and expiry index.
    */
   putKey(ref: KeyRef, keyRecord: NewKeyRecord): KeyMeta;
   deleteKey(ref: KeyRef, revision: Revision): void;
-  /** Revision at which a key of the place's bucket and database was last removed; 0: never. */
+  /** Revision of the last key removal in a bucket and database, or 0 if there was none. */
   lastRemovalRevision(ref: Pick<KeyRef, 'bucket' | 'database'>): number;
   /**
-   * All keys of a database (null: of every one but the probes') in these buckets are gone, with
-   * their elements; what the store still has of them is no larger than `revision` and is cleaned up
-   * behind.
+   * Deletes all keys of a database (null: all user databases) in `buckets`. Stored keys at or below
+   * `revision` become invisible immediately and are deleted in the background.
    */
   clearDatabase(database: number | null, revision: Revision, buckets?: BucketRange): void;
 
   /**
-   * Rows of one generation of a collection, by names that the collection's type gives them. The
-   * head must be in memory; `generation` is its own, or the one it is about to be put with, which
-   * is empty. A head put with another generation, or deleted, takes all elements of the old one
-   * with it, at once. With 'start' it may end after 16 bytes, for who deletes or overwrites it.
+   * Looks up a collection element in memory. The key must be loaded. Deleting the key, or putting
+   * it with another generation, deletes all elements of the old generation.
+   *
+   * @param generation - The key's current generation, or a new, empty one that it is about to get.
+   * @param part - With `'start'`, the result may be truncated to 16 bytes, which is enough to
+   *   delete or overwrite the element.
    */
   element(ref: KeyRef, generation: number, name: ByteKey, part?: 'start'): Cached<Uint8Array>;
-  /** The same, read synchronously when it is not in memory. Throws CORRUPT. */
+  /** Like `element`, but reads synchronously from the store on a miss. Throws `CORRUPT`. */
   readElement(ref: KeyRef, generation: number, name: ByteKey): Uint8Array | null;
-  /** Tells what an element surely is, because another one says so; instead of a load. */
+  /**
+   * Caches an element's stored state that the caller derived from another element, saving a read.
+   */
   cacheElement(ref: KeyRef, generation: number, name: ByteKey, payload: Uint8Array | null): void;
   /**
-   * Both need the old element in memory (asserted). The head must be put after them and before the
-   * entry ends (asserted): it takes over what they came to.
+   * `putElement` and `deleteElement` require the element to be loaded. The key must be put
+   * afterwards, within the same log entry, to record the new collection stats.
    */
   putElement(ref: KeyRef, generation: number, name: ByteKey, payload: Uint8Array): void;
   deleteElement(ref: KeyRef, generation: number, name: ByteKey): void;
-  /** All elements in order of names; null: they are not all in memory. */
+  /** All elements sorted by name, or null if the collection is not fully in memory. */
   allElements(ref: KeyRef, generation: number): ElementPage['items'] | null;
   /**
-   * A part of a live collection as of one instant, overlay and store merged; its head is in memory.
-   * Null: it had to wait, and the head has gone or left memory meanwhile. Rejects CORRUPT; as a
-   * scan: OVERLOADED, TIMEOUT, and NOT_READY when the replica is replaced meanwhile.
+   * Reads a consistent page of elements from the overlay and the store.
+   *
+   * @returns Null if the key was deleted or replaced while the read was queued.
+   * @throws {RkvError} `CORRUPT`, `OVERLOADED`, `TIMEOUT`, or `NOT_READY` if the replica is
+   *   replaced.
    */
   elements(ref: KeyRef, generation: number, range: ElementRange): Promise<ElementPage | null>;
 
   /**
-   * Rows of the other tables. `fresh`: surely not in the store, so that put and delete before a
-   * flush cost nothing.
+   * Writes to an auxiliary table. Set `isNew` if the record is known not to be stored, so that
+   * deleting it before the next flush needs no write.
    */
   putRecord(table: Table, bucket: number, key: ByteKey, value: Uint8Array, isNew: boolean): void;
   deleteRecord(table: Table, bucket: number, key: ByteKey): void;
   /**
-   * `collect` runs synchronously, between two entries, right before what a flush writes is sealed
-   * (for a snapshot too, when an entry was applied since the last seal); the rows it puts belong to
-   * that flush. So session records are encoded only when still alive at a seal.
+   * Registers a hook that runs synchronously, between log entries, just before a flush captures
+   * this shard's changes. Records that it puts are part of that flush. This lets session records be
+   * encoded only if they are still live by then.
    */
   beforeSeal(collect: () => void): void;
-  /** All rows of a table, in key order, overlay included; for opening (sessions, meta). */
+  /**
+   * Streams an auxiliary table in key order, including the overlay. Used when opening a replica.
+   */
   records(
     table: Table,
   ): AsyncIterable<{ readonly bucket: number; readonly key: ByteKey; readonly value: Uint8Array }>;
 
   /**
-   * Heads of one database in key order across the shard's buckets: bucket by bucket streams merged
-   * by one iterator that seeks, overlay included, at most `count` keys or `bytes`, within about
-   * `budgetMs`. `done` false: more may follow `items`' last key (or `resume` when it is set).
+   * Reads a consistent page of one database's keys, in order across the shard's buckets. The page
+   * is limited by `count`, `bytes` and, approximately, `budgetMs`. If `done` is false, more keys
+   * may follow the last item.
    */
   scan(range: ScanRange): Promise<ScanPage>;
-  /** The earliest deadlines not after `until`, at most `count`. */
+  /** Returns up to `count` keys that expire at or before `until`, earliest first. */
   findExpired(until: EpochMs, count: number): Promise<readonly ExpiredKey[]>;
-  /** A lower bound of the next deadline, null when there is none; cheap. */
+  /** A cheap lower bound on the next expiry time, or null if nothing expires. */
   nextExpiry(): EpochMs | null;
 
-  /** Keys and bytes of a database (all without one), the digest of everything replicated. */
+  /** Key and byte totals for one database, or for all user databases if omitted. */
   counts(
     database?: number,
     buckets?: BucketRange,
   ): { readonly keys: number; readonly bytes: number };
-  /** Of the keys of a database those that have a deadline, passed ones too. */
+  /** Number of keys with an expiry, including expired keys that are not yet deleted. */
   expiringKeyCount(database: number): number;
-  /** Keys of one bucket and database, expired ones included until their entry comes. */
+  /** Number of keys in a bucket and database, including expired keys that are not yet deleted. */
   keyCount(bucket: number, database: number): number;
   digest(): string;
 }
 
-/** A key that is due, or a collection of which elements may be: its header tells. */
+/** An expired key, or a collection that may have expired elements. Its metadata shows which. */
 export interface ExpiredKey {
   readonly ref: KeyRef;
   readonly expiresAt: EpochMs;
@@ -219,19 +238,19 @@ export interface ExpiredKey {
 
 export interface ScanRange {
   readonly database: number;
-  /** First key, included. */
+  /** Inclusive start. */
   readonly from: Uint8Array;
-  /** First key no longer of the range; null: to the end. */
+  /** Exclusive end, or null for no limit. */
   readonly to: Uint8Array | null;
-  /** The same range from its end: the next page has the last key as its `to`. */
+  /** Scan in descending order. Pass the last key as `to` for the next page. */
   readonly reverse: boolean;
   readonly count: number;
   readonly bytes: number;
   readonly budgetMs: number;
   readonly keysOnly: boolean;
-  /** Keys of these buckets alone. */
+  /** Restricts the scan to these buckets. */
   readonly buckets?: BucketRange;
-  /** Nobody waits for the page after this: one that has not begun by then is not read. */
+  /** The scan fails with `TIMEOUT` if it is still queued at this time. */
   readonly deadline?: MonoMs;
 }
 
@@ -246,35 +265,35 @@ export interface ScanPage {
   readonly resume?: Uint8Array;
 }
 
-/** All replicas' rows on one node: the store, the overlay, the one flushing writer. */
+/** The stored state of all replicas on a node. */
 export interface NodeState {
   /** Descriptors found at open, by group. */
   readonly descriptors: ReadonlyMap<GroupId, Descriptor>;
   shard(group: GroupId): ShardState;
-  /**
-   * A new replica with this descriptor (bootstrap, child of a split): written by the next flush.
-   */
+  /** Creates an empty replica, which the next flush persists. */
   create(descriptor: Descriptor): ShardState;
-  /** The log of this group has begun here: the split that names it as its child makes its rows. */
+  /** Allows a split to create this group's state. Call after initializing the group in the WAL. */
   expectSplitChild(group: GroupId): void;
   allocatePrefix(): StoragePrefix;
   /** Flushes everything applied so far; resolves when it is synced. */
   flush(): Promise<void>;
-  /** True: the next flush is full while the last one still runs; apply must wait. */
+  /** Back-pressure: true if the overlay is full while a flush is still running. Apply must wait. */
   readonly saturated: boolean;
   /** Durable applied index of a group: the log may be released up to it. */
   flushed(group: GroupId): { readonly index: LogIndex; readonly term: Term };
   /** Reads the replica under one store snapshot, after a flush. */
   snapshot(group: GroupId): Promise<OutgoingSnapshot>;
-  /** Receives into a new space; rows are checked; nothing is visible before `install`. */
+  /**
+   * Receives and verifies a snapshot under a new storage prefix. It is invisible until `install`.
+   */
   receive(group: GroupId, replica: ReplicaId, descriptor: Uint8Array): IncomingSnapshot;
   /**
-   * Switches a group to a received space (after the log's record is durable); idempotent at start.
+   * Switches a group to a received snapshot once its WAL record is durable. Idempotent on restart.
    */
   install(group: GroupId, descriptor: Descriptor): Promise<ShardState>;
-  /** Forgets a replica; its pieces are deleted in slices behind. */
+  /** Removes a replica. Its data is deleted in the background. */
   drop(group: GroupId): void;
-  /** While the disk is nearly full, room that deletes leave is given back sooner. */
+  /** While disk space is low, deleted data is compacted more eagerly. */
   setDiskLow(low: boolean): void;
   encodeDescriptor(descriptor: Descriptor): Uint8Array;
   decodeDescriptor(bytes: Uint8Array): Descriptor;
@@ -286,10 +305,10 @@ export interface NodeStateHooks {
   onFlushed(
     groups: readonly { readonly group: GroupId; readonly index: LogIndex; readonly term: Term }[],
   ): void;
-  /** The store failed (exit 8, or 5 when the disk is full): nothing after it is trusted. */
+  /** The store failed. The process must exit (code 8, or 5 if the disk is full). */
   onFatal(error: unknown): void;
-  /** Saturation ended: apply may go on. */
+  /** Back-pressure has ended, and apply may resume. */
   onDrained(): void;
-  /** A row of this group failed its check: fence the replica. */
+  /** A record failed verification. The replica must be quarantined. */
   onCorrupt(group: GroupId, reason: string): void;
 }

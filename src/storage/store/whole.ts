@@ -2,9 +2,12 @@
 import { MAX_MATERIALIZED_BYTES } from '../../common/limits.js';
 import type { CollectionStats } from './collection-stats.js';
 
-/** What an element takes beside its bytes, roughly. */
+/** Approximate memory used by an element beyond its name and payload. */
 const ELEMENT_OVERHEAD_BYTES = 64;
 
+/**
+ * Whether a collection may be loaded entirely. Uses only replicated stats, so all replicas agree.
+ */
 export const fitsInMemory = ({
   records,
   bytes,

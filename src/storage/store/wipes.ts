@@ -1,9 +1,10 @@
 /**
- * Cleans up behind FLUSHDB and FLUSHALL. The entry only writes down, per bucket and database, up to
- * which revision rows are gone (`Counts.wiped`); here the rows that the store still has are found
- * and deleted through the overlay like any others, a slice and a flush at a time, so that their
- * deadlines and elements go with them. What is written down goes last. A crash at any moment leaves
- * it for what is left, and the next start goes on.
+ * Deletes the keys removed by FLUSHDB and FLUSHALL in the background.
+ *
+ * Applying the command only records a revision watermark per bucket and database
+ * (`BucketCounters.cleared`). This module deletes the stored keys at or below it through the
+ * overlay, one slice per flush, which also removes their expiry records and elements. The watermark
+ * is dropped last, so GC resumes after a crash.
  */
 
 import { asBuffer, type ByteKey } from '../../common/bytes.js';
@@ -20,10 +21,10 @@ const READ_AHEAD_BYTES = 256 * 1024;
 
 export interface ClearedKeyGcDeps {
   readonly flush: () => Promise<void>;
-  /** The node closes: what is left is found at the next start. */
+  /** True during shutdown. GC resumes after the next start. */
   readonly stopped: () => boolean;
   readonly runInBackground: (work: () => Promise<void>) => void;
-  /** Rows of a slice; undefined: as many as suit a disk. */
+  /** Overrides the number of records per slice. */
   readonly sliceRecords: number | undefined;
 }
 
@@ -35,13 +36,13 @@ export class ClearedKeyGc {
     this.deps = deps;
   }
 
-  /** Something was wiped, now or before the last stop. */
+  /** Starts GC in the background if the shard has any watermarks. */
   schedule(shard: ShardStore): void {
     if (shard.counters.cleared.size === 0 || this.running.has(shard)) return;
     this.deps.runInBackground(() => this.clean(shard));
   }
 
-  /** Resolves when the store has no wiped row of this replica, and a flush has said so. */
+  /** Resolves when all of the shard's cleared keys are deleted and flushed, or GC is stopped. */
   async clean(shard: ShardStore): Promise<void> {
     const running = this.running.get(shard) ?? this.begin(shard);
     await running;
@@ -49,8 +50,8 @@ export class ClearedKeyGc {
   }
 
   /**
-   * Nothing wiped is left in the store: for a snapshot, whose rows are counted. Rejects NOT_READY
-   * when the node closes.
+   * Waits until no cleared keys are stored, so that a snapshot matches its counters. Rejects with
+   * `NOT_READY` during shutdown.
    */
   async drain(current: () => ShardStore | undefined): Promise<void> {
     for (;;) {
@@ -73,7 +74,7 @@ export class ClearedKeyGc {
   }
 
   private async run(shard: ShardStore): Promise<void> {
-    // Not inside the entry that wiped.
+    // Wait until the FLUSHDB entry has been fully applied.
     await yieldToEventLoop(shard.context.clock);
     for (const [index, revision] of [...shard.counters.cleared]) {
       const done = await this.cleanBucket(shard, index >>> 8, index & 0xff);
@@ -84,12 +85,12 @@ export class ClearedKeyGc {
     await this.deps.flush();
   }
 
-  /** The wiped rows of one bucket and database; false: there was no time for all. */
+  /** Deletes the cleared keys of one bucket and database. Returns false if interrupted. */
   private async cleanBucket(shard: ShardStore, bucket: number, database: number): Promise<boolean> {
     let from: ByteKey = '';
     for (;;) {
       if (this.shouldStop(shard)) return false;
-      // Another shard's by now: it has the same row of `wiped`, and looks after it.
+      // The bucket has moved to another shard, along with its watermark.
       if (shard.prefixForBucket(bucket) === 0) return true;
       const next = await this.cleanSlice(shard, bucket, database, from);
       if (next === from) continue;
@@ -99,7 +100,9 @@ export class ClearedKeyGc {
     }
   }
 
-  /** Where the next slice begins, null: nowhere; `from` itself: a flush came between, once more. */
+  /**
+   * Returns the next slice's start key, null at the end, or `from` if the slice must be retried.
+   */
   private async cleanSlice(
     shard: ShardStore,
     bucket: number,
@@ -111,7 +114,7 @@ export class ClearedKeyGc {
     const storagePrefix = shard.prefixForBucket(bucket);
     const keyPrefix = dataKey(storagePrefix, bucket, database, '');
     const end = Buffer.from(keyPrefix);
-    // A database's number is below 255, so the byte has room.
+    // Database numbers are below 255, so this cannot overflow.
     end[end.length - 1] = database + 1;
     const iterator = store.iterate({
       gte: dataKey(storagePrefix, bucket, database, from),
@@ -120,9 +123,9 @@ export class ClearedKeyGc {
     });
     try {
       const pairs = await iterator.next(this.deps.sliceRecords ?? SLICE_RECORDS);
-      // Gone, or gone to another shard, while we read.
+      // The shard was detached or lost the bucket during the read.
       if (shard.detached || shard.prefixForBucket(bucket) === 0) return null;
-      // As in the loader: a row that was read before a flush may be older than what is stored now.
+      // A flush completed during the read, so the records may be stale.
       if (!shard.readValidator.isValid(version)) return from;
       for (const [raw, stored] of pairs) this.cleanRecord(shard, bucket, database, raw, stored);
       const last = pairs.at(-1);
@@ -140,12 +143,12 @@ export class ClearedKeyGc {
     stored: Uint8Array,
   ): void {
     const ref = { bucket, database, key: userKey(raw) };
-    // In memory it is newer, or deleted already.
+    // A cached key is either newer than the watermark or already deleted.
     if (shard.lookup(ref) !== undefined) return;
     const meta = decodeKeyMeta(raw, stored);
-    // Were it left, it would be back once nothing says that it is gone.
+    // Skipping the record would resurrect the key once the watermark is dropped.
     if (meta === null) {
-      const reason = `key ${JSON.stringify(ref.key)} of bucket ${bucket} fails its check`;
+      const reason = `checksum mismatch in key ${JSON.stringify(ref.key)} of bucket ${bucket}`;
       throw reportCorruption(shard.context, shard.descriptor.shard, reason);
     }
     if (!shard.counters.isCleared(bucket, database, meta.revision)) return;

@@ -1,12 +1,10 @@
 /**
- * Reading and writing of the log's small numbers. Varints are LEB128, lowest seven bits first, for
- * whole numbers up to 2^53 - 1 (eight bytes at most).
+ * Integer encoding for the WAL. Varints are unsigned LEB128, up to 2^53 - 1 (at most eight bytes).
  */
 
-/** The most bytes one varint takes. */
 export const VARINT_MAX = 8;
 
-/** Bytes ended, or a number was too long: the record does not make sense. */
+/** A record is truncated or contains an invalid field. */
 export class MalformedRecord extends Error {
   override readonly name = 'MalformedRecord';
 }
@@ -78,7 +76,7 @@ export class ByteReader {
     throw new MalformedRecord('number too long');
   }
 
-  /** Position of the next `length` bytes, which are stepped over. */
+  /** Skips `length` bytes and returns their start offset. */
   skip(length: number): number {
     const at = this.at;
     if (length > this.buffer.length - at) throw new MalformedRecord('record ends early');
@@ -93,7 +91,7 @@ export function writeU64(buffer: Buffer, value: number, at: number): void {
   buffer.writeUInt32LE(Math.floor(value / 4_294_967_296), at + 4);
 }
 
-/** NaN when it is no safe integer. */
+/** Returns NaN if the value is not a safe integer. */
 export function readU64(buffer: Buffer, at: number): number {
   const value = buffer.readUInt32LE(at + 4) * 4_294_967_296 + buffer.readUInt32LE(at);
   return Number.isSafeInteger(value) ? value : Number.NaN;

@@ -1,7 +1,6 @@
 /**
- * The newest frames' payloads in memory; the oldest are forgotten when it is over its bytes. A
- * frame is built where it stays readable, in an arena's chunk that is never written again: so an
- * entry's bytes are copied once on their way to the disk and to followers alike.
+ * A size-limited FIFO cache of frame payloads. Frames are built in arena chunks that are never
+ * overwritten, so one copy of an entry serves both the disk write and replication.
  */
 import type { FrameRef } from './refs.js';
 

@@ -1,8 +1,7 @@
 /**
- * Removal of old segments, oldest first. What the oldest still holds alive is written again in
- * ordinary frames (entries as copies), then the segment goes: but only when everything that was
- * written up to then is durable, because what it holds dead may be dead by a frame still on its
- * way.
+ * Removes old segments, oldest first. Live records in the oldest segment are rewritten at the end
+ * of the WAL. The segment is deleted only when all earlier writes are durable, because its dead
+ * records may have been superseded by a frame that is still in flight.
  */
 import type { GroupLog } from './group-log.js';
 import type { Item, Unit } from './queue.js';
@@ -11,14 +10,14 @@ import type { Retention } from './retention.js';
 import type { Segments } from './segments.js';
 import type { LogState } from './state.js';
 
-/** Entry bytes carried per step: a quarter of a frame, so that nobody's frame is full of them. */
+/** Entry bytes relocated per step: a quarter of a frame, leaving capacity for foreground writes. */
 const STEP_BYTES = 256 * 1024;
 
 export interface CompactionOptions {
   readonly state: LogState;
   readonly segments: Segments;
   readonly retention: Retention;
-  /** Into the queue of the next frame; needs no sync of its own. */
+  /** Queues a batch for the next frame without forcing a sync. */
   readonly push: (unit: Unit) => void;
   /** Bytes of live entries, from memory or disk. */
   readonly load: (refs: readonly EntryRef[]) => Promise<readonly Uint8Array[]>;
@@ -43,7 +42,7 @@ export class Compactor {
     this.#options = options;
   }
 
-  /** Something was released, or a segment was made: see whether the oldest is to go. */
+  /** Starts compaction if there are too many segments. Call after a release or a rotation. */
   maybeRun(): void {
     if (this.#running !== null || this.#stopped || !this.#tooMany()) return;
     this.#running = this.#run()
@@ -54,19 +53,20 @@ export class Compactor {
   }
 
   /**
-   * Ends after the step under way. Before the last frames are drained, or it would wait for them.
+   * Stops after the current step. Call before draining the writer, which the step may be waiting
+   * for.
    */
   stop(): void {
     this.#stopped = true;
   }
 
-  /** The log failed: what the step under way waits for will never come. */
+  /** Stops without waiting. After a WAL failure, the current step can never complete. */
   abandon(): void {
     this.#stopped = true;
     this.#abandon();
   }
 
-  /** When the step under way has ended. */
+  /** Resolves when the current step ends or is abandoned. */
   async settled(): Promise<void> {
     if (this.#running !== null) await Promise.race([this.#running, this.#abandoned]);
   }
@@ -99,7 +99,7 @@ export class Compactor {
     }
   }
 
-  /** True when something was alive there, and is now durable elsewhere. */
+  /** Rewrites the segment's live records. Returns true if there were any. */
   async #carrySome(oldest: SegmentRef): Promise<boolean> {
     const metas = this.#liveMetas(oldest);
     for (const ref of metas) this.#rewrite(ref.record, ref.record.kind === 'snapshot');
@@ -150,7 +150,7 @@ export class Compactor {
     this.#options.push({ items: [{ kind: 'meta', ref }], onDurable: null });
   }
 
-  /** Each item is a unit of its own; resolves when they, and all before them, are durable. */
+  /** Queues each item as its own batch. Resolves when they and all earlier writes are durable. */
   #pushed(items: readonly (Item | null)[]): Promise<void> {
     for (const item of items) {
       if (item !== null) this.#options.push({ items: [item], onDurable: null });

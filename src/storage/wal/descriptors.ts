@@ -1,7 +1,7 @@
 /**
- * Opening a file fails while the process, or the whole machine, has no file descriptor left. Mostly
- * clients have them, and not for ever. Nothing is lost by that, so the log waits for one, unless it
- * is to be closed: then that is a failure like any other.
+ * Retries operations that fail with EMFILE or ENFILE. File descriptor exhaustion is usually
+ * temporary (caused by client connections) and loses no data, so the WAL waits instead of failing,
+ * except during shutdown.
  */
 import type { Clock } from '../../common/clock.js';
 import { isOutOfDescriptors, systemCodeOf } from './errors.js';
@@ -19,20 +19,26 @@ export class Descriptors {
     this.#logger = logger;
   }
 
-  /** Runs again what needs a descriptor first of all, until it gets one. */
+  /**
+   * Retries `operation` until it gets a descriptor. It must have no side effects before opening
+   * one.
+   */
   async use<T>(run: () => Promise<T>): Promise<T> {
     for (let told = false; ; told = true) {
       try {
         return await run();
       } catch (thrown) {
         if (this.#isClosing || !isOutOfDescriptors(systemCodeOf(thrown))) throw thrown;
-        if (!told) this.#logger('no file descriptor is left for the write-ahead log: waiting');
+        if (!told)
+          this.#logger(
+            'write-ahead log is waiting for a free file descriptor; consider raising ulimit -n',
+          );
       }
       await this.#pause();
     }
   }
 
-  /** What waits tries once more, at once. */
+  /** Stops waiting: pending operations get one final, immediate attempt. */
   close(): void {
     this.#isClosing = true;
     for (const wake of [...this.#waiting]) wake();

@@ -1,11 +1,10 @@
 /**
- * The bad news a log can bring. Small classes of its own (the vocabulary of callers lives above the
- * log); the node maps them to codes: corruption and failure end the process with 8 (with 5 where
- * only room was missing), a mismatch with 7. A torn tail is none of these: it is cut, and told in
+ * WAL errors. The server maps them to exit codes: 8 for corruption or I/O failure (5 if the disk is
+ * full), and 7 for a mismatch. A torn tail is not an error: it is truncated and reported in
  * `restored.tornTail`.
  */
 
-/** Stored bytes are not what was written, or something that must follow is missing. */
+/** Stored data fails verification, or a segment or entry is missing. */
 export class LogCorruption extends Error {
   override readonly name = 'LogCorruption';
   /** Path of the segment (or of the directory, when no single file is to blame). */
@@ -20,7 +19,7 @@ export class LogCorruption extends Error {
   }
 }
 
-/** A write or sync failed: final, nothing of that frame or after it is acknowledged. */
+/** A write or sync failed. This is fatal: neither that frame nor any later one is acknowledged. */
 export class LogFailure extends Error {
   override readonly name = 'LogFailure';
   readonly file: string;
@@ -34,7 +33,7 @@ export class LogFailure extends Error {
   }
 }
 
-/** The files are whole but belong to another cluster or node, or to a newer format. */
+/** The files are intact but belong to another cluster or node, or use another format version. */
 export class LogMismatch extends Error {
   override readonly name = 'LogMismatch';
   readonly file: string;
@@ -56,10 +55,10 @@ export function systemCodeOf(thrown: unknown): string {
   return typeof code === 'string' ? code : '';
 }
 
-/** The disk is full, or what its user may have of it: there may be room later. */
+/** The disk or the user's quota is full, which may be temporary. */
 export const isNoRoom = (code: string): boolean => code === 'ENOSPC' || code === 'EDQUOT';
 
-/** No descriptor is left: in this process, or on the machine. */
+/** The process or the system has run out of file descriptors. */
 export const isOutOfDescriptors = (code: string): boolean => code === 'EMFILE' || code === 'ENFILE';
 
 const messageOf = (thrown: unknown): string =>

@@ -1,6 +1,6 @@
 /**
- * Opens the node's write-ahead log on disk: one for all its groups (DESIGN section 5). Scan, cut,
- * make a new segment and write the tail into it again; from there on it is a RunningLog.
+ * The on-disk write-ahead log, shared by all Raft groups on a node. Opening it replays the
+ * segments, truncates any torn tail, and rewrites the last frame into a new segment.
  */
 import path from 'node:path';
 import { LogFailure, systemCodeOf } from './errors.js';
@@ -14,8 +14,10 @@ import { checkIdentity, SPARE_NAME, segmentName } from './segment.js';
 import { LogState } from './state.js';
 
 /**
- * Opens the log, or begins one. When it resolves, everything in `restored` is durable whatever the
- * page cache held before. Rejects with LogCorruption, LogMismatch or LogFailure.
+ * Opens or creates the WAL. On return, everything in `restored` is durable, even if it was read
+ * from the page cache.
+ *
+ * @throws {LogCorruption | LogMismatch | LogFailure}
  */
 export async function openFileLog(options: FileLogOptions): Promise<Log> {
   checkIdentity(options);
@@ -54,14 +56,14 @@ async function open(options: FileLogOptions, files: LogFs): Promise<Log> {
 }
 
 /**
- * The last segment ends with its last good frame from now on; nothing is ever appended to it.
- * Synced in any case, for what a killed process left in the page cache.
+ * Truncates the last segment after its last valid frame; it is never appended to again. Always
+ * syncs, because a killed process may have left data in the page cache.
  */
 async function cutTail(files: LogFs, scan: Scan, logger?: (line: string) => void): Promise<void> {
   const last = scan.segments.at(-1);
   if (last === undefined) return;
   await files.truncate(last.ref.path, last.end);
   if (scan.torn !== null) {
-    logger?.(`write-ahead log: torn tail cut, ${last.ref.path} at byte ${last.end}`);
+    logger?.(`write-ahead log: truncated torn tail of ${last.ref.path} at byte ${last.end}`);
   }
 }

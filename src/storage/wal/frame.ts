@@ -1,8 +1,7 @@
 /**
- * A frame: what one write puts into a segment and one sync makes durable. Its header has a check of
- * its own, so that a search for frames never computes a payload's checksum by chance; the payload's
- * checksum covers salt, segment, offset and sequence too, so that a frame is good at one place
- * only.
+ * A frame is the unit of WAL I/O: one write and one sync. The header has its own CRC, so searching
+ * for frames never checksums a bogus payload. The payload CRC also covers the segment's salt and
+ * number and the frame's offset and sequence, so a frame is valid at only one position.
  */
 import { crc32 } from '../../common/checksum.js';
 import { readU64, writeU64 } from './bytes.js';
@@ -49,8 +48,8 @@ export function sealFrame(
 }
 
 /**
- * The frame at `at` of `bytes`, when a good one is there; `offset` is its place in the segment.
- * Lengths are believed only after the header's check, and never beyond the bytes there are.
+ * Decodes the frame at index `at` of `bytes`, or returns null if it is invalid. `offset` is its
+ * position in the segment. The length is used only after the header CRC and a bounds check pass.
  */
 export function readFrame(
   bytes: Buffer,
@@ -74,7 +73,7 @@ export function readFrame(
   return { offset, sequence, payload };
 }
 
-/** The first good frame of a whole segment at or behind `from`, trusting no length on the way. */
+/** Finds the first valid frame at or after `from` by searching for the magic bytes. */
 export function searchFrame(segment: Buffer, from: number, key: SegmentKey): FoundFrame | null {
   for (let at = segment.indexOf(MAGIC, from); at >= 0; at = segment.indexOf(MAGIC, at + 1)) {
     const frame = readFrame(segment, at, key, at);
@@ -85,7 +84,6 @@ export function searchFrame(segment: Buffer, from: number, key: SegmentKey): Fou
 
 const ZEROS = Buffer.alloc(65_536);
 
-/** Only zeros, or nothing, from `from` to the end. */
 export function zeroFrom(bytes: Buffer, from: number): boolean {
   for (let at = from; at < bytes.length; at += ZEROS.length) {
     const piece = bytes.subarray(at, at + ZEROS.length);

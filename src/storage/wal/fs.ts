@@ -1,7 +1,7 @@
 /**
- * The few file operations the log needs, as a port: the real adapter is below, tests bring one that
- * fails, writes short, or crashes and forgets what was not synced. The hot path (`write`,
- * `datasync`) takes callbacks, the rest are promises.
+ * The file operations used by the WAL. Tests substitute an implementation that injects errors,
+ * short writes and crashes. The hot path (`write`, `datasync`) uses callbacks; the rest uses
+ * promises.
  */
 import fs from 'node:fs';
 import fsp from 'node:fs/promises';
@@ -10,15 +10,16 @@ export type Done = (error: Error | null) => void;
 export type Written = (error: Error | null, bytes: number) => void;
 
 /**
- * `read`: an existing file. `fill`: made new, writes are synced by `datasync`. `durable`: an
- * existing file whose writes are on disk when they complete, where `durableWrites` says so.
+ * - `read`: opens an existing file read-only.
+ * - `fill`: creates or truncates a file. Writes need `datasync`.
+ * - `durable`: opens an existing file with O_DSYNC if `durableWrites` is true.
  */
 export type OpenMode = 'read' | 'fill' | 'durable';
 
 export interface LogFs {
-  /** Whether a write through a `durable` descriptor reaches the disk by itself. */
+  /** True if writes to a `durable` descriptor need no separate sync. */
   readonly durableWrites: boolean;
-  /** May take fewer bytes than asked. */
+  /** May write fewer bytes than requested. */
   write(
     fd: number,
     buffer: Uint8Array,
@@ -28,7 +29,7 @@ export interface LogFs {
     done: Written,
   ): void;
   datasync(fd: number, done: Done): void;
-  /** May give fewer bytes than asked; 0 is the end of the file. */
+  /** May read fewer bytes than requested. Returns 0 at the end of the file. */
   read(
     fd: number,
     buffer: Uint8Array,
@@ -39,19 +40,19 @@ export interface LogFs {
   open(path: string, mode: OpenMode): Promise<number>;
   close(fd: number): Promise<void>;
   size(path: string): Promise<number>;
-  /** Cuts the file and syncs the cut. */
+  /** Truncates and syncs the file. */
   truncate(path: string, size: number): Promise<void>;
   rename(from: string, to: string): Promise<void>;
   unlink(path: string): Promise<void>;
   /** Names in a directory. */
   list(dir: string): Promise<readonly string[]>;
-  /** Makes the directory if it is missing; true when it was. */
+  /** Creates the directory if needed. Returns true if it was created. */
   mkdir(dir: string): Promise<boolean>;
   /** Makes renames, creations and removals in the directory durable. */
   dirsync(dir: string): Promise<void>;
 }
 
-/** Where O_DSYNC exists and reaches the disk (not on macOS: there write, then fdatasync). */
+/** O_DSYNC is trusted only on Linux. Elsewhere (macOS), each write is followed by fdatasync. */
 const DSYNC = process.platform === 'linux' ? (fs.constants.O_DSYNC ?? 0) : 0;
 
 const FLAGS: Record<OpenMode, number> = {
@@ -128,7 +129,7 @@ export function writeAll(
   files.write(fd, buffer, at, length, position, (error, bytes) => {
     if (error) return done(error);
     if (bytes >= length) return done(null);
-    if (bytes <= 0) return done(new Error('the system took no byte of a write'));
+    if (bytes <= 0) return done(new Error('write made no progress'));
     writeAll(files, fd, buffer, at + bytes, length - bytes, position + bytes, done);
   });
 }
@@ -149,7 +150,7 @@ export async function readAll(
   return got;
 }
 
-/** A whole file in memory; for segments, whose size the log itself bounds. */
+/** Reads an entire file. Only for segments, whose size is bounded. */
 export async function readFile(files: LogFs, path: string): Promise<Buffer> {
   const buffer = Buffer.allocUnsafeSlow(await files.size(path));
   const fd = await files.open(path, 'read');

@@ -1,7 +1,7 @@
 /**
- * One group's part of the log in memory: hard state, floor, and where each live entry is. The same
- * moves run when a record is written and when it is replayed, so both agree by construction. While
- * replaying, entries may have holes: copies that fill them come later.
+ * The in-memory index of one group's log: its hard state, its floor (the last compacted index and
+ * term), and the location of each live entry. Writes and replay use the same methods, so they
+ * always agree. During replay there may be gaps, which relocated entries fill later.
  */
 import type { GroupId, LogIndex, ReplicaId, Term } from '../../common/ids.js';
 import { ZERO_INDEX, ZERO_TERM } from '../../common/ids.js';
@@ -15,9 +15,9 @@ export class GroupLog {
   readonly replica: ReplicaId;
   hardState: MetaRef | null = null;
   floor: EntryId = ZERO_FLOOR;
-  /** The record that says so: a floor or a snapshot record. */
+  /** The floor or snapshot record that set the floor. */
   floorRef: MetaRef | null = null;
-  /** A snapshot record without its `installed`. */
+  /** A snapshot record that has no matching `installed` record yet. */
   snapshotRef: MetaRef | null = null;
   #released: LogIndex = ZERO_INDEX;
   #held: LogIndex | null = null;
@@ -34,22 +34,22 @@ export class GroupLog {
     this.replica = replica;
   }
 
-  /** The state machine holds all up to here durably; the floor may follow. */
+  /** The state machine is durable up to this index, so the floor may advance to it. */
   get released(): LogIndex {
     return this.#released;
   }
 
-  /** Entries above it are kept although released. */
+  /** Entries above this index are retained even if released. */
   get held(): LogIndex | null {
     return this.#held;
   }
 
-  /** Entries up to here may go: released, and not held. */
+  /** Entries up to this index are released and not held. */
   get free(): LogIndex {
     return this.#free;
   }
 
-  /** Bytes of the entries above `free`. */
+  /** Bytes of the entries above `discardable`. */
   get bytesToKeep(): number {
     return this.#bytesToKeep;
   }
@@ -85,7 +85,7 @@ export class GroupLog {
     return null;
   }
 
-  /** Drops what there was from the first entry's index on, then adds. */
+  /** Appends entries, first truncating the log from the first entry's index. */
   append(refs: readonly EntryRef[]): void {
     const first = refs[0];
     if (first === undefined) return;
@@ -93,12 +93,12 @@ export class GroupLog {
     for (const ref of refs) this.#put(ref);
   }
 
-  /** Fills its index and drops nothing. */
+  /** Inserts a relocated entry without truncating the log. */
   copy(ref: EntryRef): void {
     this.#put(ref);
   }
 
-  /** The log begins after `floor`; one that is below the present floor changes nothing. */
+  /** Discards entries up to and including `floor`. A lower floor is ignored. */
   raiseFloor(floor: EntryId, ref: MetaRef): void {
     if (floor.index < this.floor.index) return;
     this.floorRef = ref;
@@ -119,7 +119,7 @@ export class GroupLog {
     }
   }
 
-  /** The snapshot record up to `index` is finished. */
+  /** Clears the pending snapshot record if it is at or below `index`. */
   finishSnapshot(index: LogIndex): void {
     const record = this.snapshotRef?.record;
     if (record?.kind === 'snapshot' && record.index <= index) this.snapshotRef = null;
@@ -145,7 +145,10 @@ export class GroupLog {
     if (index > this.#free) this.#bytesToKeep += bytes;
   }
 
-  /** Walks only over what changes sides: this runs at every flush, a held log may be long. */
+  /**
+   * Visits only entries between the old and new index: this runs on every flush, and logs can be
+   * long.
+   */
   #setFree(): void {
     const before = this.#free;
     const after = Math.min(this.#released, this.#held ?? this.#released) as LogIndex;
@@ -170,7 +173,7 @@ export class GroupLog {
     if (this.last < floor.index) this.last = floor.index;
   }
 
-  /** A range with many holes (a floor that was not known yet) is left by walking what is there. */
+  /** Iterates over the map when the range is sparse, as when replay has not seen the floor yet. */
   #dropRange(from: number, to: number): void {
     if (to - from < this.#entries.size) {
       for (let i = from; i <= to; i++) this.#delete(i);
@@ -182,7 +185,7 @@ export class GroupLog {
   }
 }
 
-/** The floor's term for an index inside the log, or on its floor. */
+/** The term at `index`, or null if it is neither a live entry nor the floor. */
 export function termAt(log: GroupLog, index: LogIndex): Term | null {
   if (index === log.floor.index) return log.floor.term;
   return log.get(index)?.term ?? null;

@@ -1,7 +1,7 @@
 import type { GroupId, LogIndex, ReplicaId, StoragePrefix, Term } from '../../common/ids.js';
 import type { EntryKind, HardState } from '../../raft/types.js';
 
-/** An entry with its payload. The bytes are owned by nobody in particular and never changed. */
+/** A log entry with its payload. The bytes are shared and must not be modified. */
 export interface LogEntry {
   readonly index: LogIndex;
   readonly term: Term;
@@ -9,9 +9,9 @@ export interface LogEntry {
   readonly bytes: Uint8Array;
 }
 
-/** What the log can hold. Records of one `write` are one unit: all durable or none. */
+/** A WAL record. The records of one `write` call become durable atomically. */
 export type LogRecord =
-  /** Drops whatever the group had from the first entry's index on, then adds. */
+  /** Appends entries, first truncating the group's log from the first entry's index. */
   | {
       readonly kind: 'append';
       readonly group: GroupId;
@@ -24,7 +24,9 @@ export type LogRecord =
       readonly replica: ReplicaId;
       readonly state: HardState;
     }
-  /** The group's log begins after this point (birth of a group: 10, term 5). */
+  /**
+   * The compaction point: the group's log starts after it. A new group starts at index 10, term 5.
+   */
   | {
       readonly kind: 'floor';
       readonly group: GroupId;
@@ -32,7 +34,7 @@ export type LogRecord =
       readonly index: LogIndex;
       readonly term: Term;
     }
-  /** A snapshot was received whole into `space`: the commit point of its installation. */
+  /** A snapshot has been fully received. This record is the commit point of its installation. */
   | {
       readonly kind: 'snapshot';
       readonly group: GroupId;
@@ -44,17 +46,17 @@ export type LogRecord =
       readonly keepsAbove: boolean;
       readonly descriptor: Uint8Array;
     }
-  /** The snapshot record up to this index was finished: its descriptor is durable in the store. */
+  /** The snapshot at this index is installed: its descriptor is durable in the store. */
   | {
       readonly kind: 'installed';
       readonly group: GroupId;
       readonly replica: ReplicaId;
       readonly index: LogIndex;
     }
-  /** No replica of this group with this or a smaller ReplicaId may ever be made here again. */
+  /** Prevents this node from recreating a replica of the group with this or a lower ID. */
   | { readonly kind: 'tombstone'; readonly group: GroupId; readonly replica: ReplicaId };
 
-/** What the log held of a group when the node started. */
+/** A group's state in the WAL. */
 export interface RestoredGroup {
   readonly group: GroupId;
   /** The newest replica of the group that wrote here. */
@@ -68,39 +70,39 @@ export interface RestoredGroup {
     readonly kind: EntryKind;
     readonly size: number;
   }[];
-  /** A snapshot record without its `installed`. */
+  /** A snapshot record that has no matching `installed` record yet. */
   readonly snapshot: Extract<LogRecord, { kind: 'snapshot' }> | null;
 }
 
 export interface RestoredLog {
   readonly groups: ReadonlyMap<GroupId, RestoredGroup>;
   readonly tombstones: ReadonlyMap<GroupId, ReplicaId>;
-  /** A torn tail was cut at the last start; shown by status. */
+  /** Where a torn tail was truncated at startup, if any. Shown in the node status. */
   readonly tornTail: { readonly segment: string; readonly offset: number } | null;
 }
 
 /**
- * The node's write-ahead log. Writes called while one syncs gather into the next frame; completions
- * come in order. A failed write or sync is final: `onFatal` of the adapter's options is called
- * once, nothing after it completes.
+ * The node's write-ahead log, with group commit: writes made during a sync are batched into the
+ * next frame, and complete in order. A failed write or sync is fatal: `onFatal` is called once and
+ * no later write completes.
  */
 export interface Log {
   readonly restored: RestoredLog;
   /**
-   * `onDurable` runs when these records, and all before them, are on disk. Records that need no
-   * sync of their own (`sync` false) ride with the next frame or go within 100 ms.
+   * Calls `onDurable` when these and all earlier records are on disk. With `sync` false, the
+   * records wait up to 100 ms to share a frame with another write.
    */
   write(records: readonly LogRecord[], sync: boolean, onDurable: () => void): void;
-  /** True while a frame is being written: new proposals had better gather. */
+  /** True while a frame is being written, which is a hint to keep batching proposals. */
   readonly busy: boolean;
   /**
-   * `run` is called after every frame, also one that the log wrote for itself, when those whose
-   * records it held have been told: what gathered beside it may go on. The last `run` counts.
+   * Sets the single listener that runs after each frame's `onDurable` callbacks. It also runs for
+   * frames that the WAL writes internally, so callers waiting on `busy` always resume.
    */
   afterFrames(run: () => void): void;
-  /** Milliseconds the frame under way has taken so far, 0 when none is. */
+  /** Age of the in-flight frame in milliseconds, or 0 if there is none. */
   frameAgeMs(): number;
-  /** Entries `from` … `to` cut at `maxBytes` (at least one); null when a part was released. */
+  /** Reads entries `from` to `to` inclusive, up to `maxBytes` (at least one). Null if compacted. */
   entries(
     group: GroupId,
     from: LogIndex,
@@ -108,8 +110,8 @@ export interface Log {
     maxBytes: number,
   ): Promise<readonly LogEntry[] | null>;
   /**
-   * As `entries`, without a disk: null when a part was released or is no longer in memory. For the
-   * hot path; `entries` is the fallback.
+   * Like `entries`, but from memory only, for the hot path. Null if any entry is compacted or
+   * uncached.
    */
   recent(
     group: GroupId,
@@ -118,20 +120,19 @@ export interface Log {
     maxBytes: number,
   ): readonly LogEntry[] | null;
   /**
-   * The state machine holds everything up to `index` durably: the log up to there may go. It stays
-   * for slow followers until it is over its bound or in the way; ask `floor` afterwards.
+   * Allows compaction up to `index`, which must be durable in the state machine. Entries are
+   * retained for slow followers until a size limit is reached; `floor` reports what was discarded.
    */
   release(group: GroupId, index: LogIndex, term: Term): void;
-  /** On a disk that is nearly full, no segment is kept for slow followers: a snapshot does, too. */
-  setSpaceLow(low: boolean): void;
-  /** Keeps what is above `index` although released (a snapshot is on its way); null ends it. */
-  hold(group: GroupId, index: LogIndex | null): void;
   /**
-   * What the log holds of a group by now, un-synced records included; null: nothing. As costly as
-   * the group's log is long.
+   * While disk space is low, segments are not retained for slow followers, which get a snapshot.
    */
+  setSpaceLow(low: boolean): void;
+  /** Retains released entries above `index` during a snapshot transfer. Null ends the hold. */
+  hold(group: GroupId, index: LogIndex | null): void;
+  /** The group's current state, including unsynced records, or null if unknown. O(log length). */
   held(group: GroupId): RestoredGroup | null;
-  /** Where the group's log begins now; null for a group the log does not know. */
+  /** The last compacted index and term, or null if the group is unknown. */
   floor(group: GroupId): { readonly index: LogIndex; readonly term: Term } | null;
   /** Bytes of live entries above the floor. */
   liveBytes(group: GroupId): number;

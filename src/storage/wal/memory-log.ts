@@ -1,7 +1,7 @@
 /**
- * The log without a disk, for `--engine memory`, tests and the simulator. What was completed lives
- * in a MemoryDisk, which a later `openMemoryLog` may be given again: the same as a restart.
- * Completions come at the end of the turn, in order, as from a very fast disk.
+ * An in-memory WAL for `--engine memory`, tests and the simulator. Writes complete in order at the
+ * end of the event-loop iteration. Completed writes are kept in a `MemoryDisk`, which can be
+ * reopened to simulate a restart.
  */
 import type { Clock } from '../../common/clock.js';
 import type { GroupId, LogIndex } from '../../common/ids.js';
@@ -21,15 +21,15 @@ export const createMemoryDisk = (): MemoryDisk => ({ durable: new LogState() });
 
 export interface MemoryLogOptions {
   readonly clock: Clock;
-  /** A fresh one by default. */
+  /** Defaults to an empty disk. */
   readonly disk?: MemoryDisk;
-  /** 16 MiB: released entries above it are let go. */
+  /** Released entries beyond this size are discarded. Default: 16 MiB. */
   readonly maxLogBytesPerGroup?: number;
-  /** 1 GiB of entries kept for snapshots on their way. */
+  /** Limit on entries retained for snapshot transfers. Default: 1 GiB. */
   readonly maxHeldBytes?: number;
 }
 
-/** Opens what the disk holds. Never fails. */
+/** Opens the log stored in `options.disk`. Never fails. */
 export async function openMemoryLog(options: MemoryLogOptions): Promise<Log> {
   return new MemoryLog(options);
 }
@@ -136,7 +136,7 @@ class MemoryLog implements Log {
     return { segments: 1, bytes, frames: this.#frames, syncs: this.#frames };
   }
 
-  /** Completes what waits, then nothing more. */
+  /** Completes pending writes and ignores later ones. */
   async close(): Promise<void> {
     this.#complete();
     this.#closed = true;
@@ -156,7 +156,7 @@ class MemoryLog implements Log {
   }
 }
 
-/** Bytes that outlive a turn are copied, never a slice of somebody's receive buffer. */
+/** Copies the payloads, which may be slices of a reusable receive buffer. */
 function ownRecord(record: LogRecord): LogRecord {
   switch (record.kind) {
     case 'append': {

@@ -4,27 +4,27 @@ import type { LogError } from './errors.js';
 import type { LogFs } from './fs.js';
 
 export interface FileLogOptions {
-  /** Made when missing. */
+  /** Created if missing. */
   readonly dir: string;
   readonly clusterId: string;
   readonly nodeId: number;
   readonly clock: Clock;
-  /** A write, sync or check failed: final, called once; nothing completes afterwards. */
+  /** Called once when a write, sync or checksum fails. No write completes afterwards. */
   readonly onFatal: (error: LogError) => void;
   readonly logger?: (line: string) => void;
   readonly files?: LogFs;
-  /** For the salts of segments; default: the system's. */
+  /** Source of segment salts. Default: `crypto.randomBytes`. */
   readonly randomBytes?: (count: number) => Buffer;
-  /** 16 MiB. */
+  /** Default: 16 MiB. */
   readonly segmentBytes?: number;
-  /** 1 MiB, header included; one entry that is larger goes alone. */
+  /** Includes the header. A larger entry gets a frame of its own. Default: 1 MiB. */
   readonly maxFrameBytes?: number;
-  /** 16 MiB: released entries above it are let go. */
+  /** Released entries beyond this size are discarded. Default: 16 MiB. */
   readonly maxLogBytesPerGroup?: number;
-  /** 8: segments kept for slow followers. */
+  /** Segments retained for slow followers. Default: 8. */
   readonly keepSegments?: number;
-  /** 1 GiB of entries kept for snapshots on their way. */
+  /** Limit on entries retained for snapshot transfers. Default: 1 GiB. */
   readonly maxHeldBytes?: number;
-  /** 8 MiB of the newest frames stay in memory. */
+  /** Size of the cache of recent frames. Default: 8 MiB. */
   readonly cacheBytes?: number;
 }

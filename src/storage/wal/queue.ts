@@ -1,7 +1,7 @@
 /**
- * What gathers while a frame is being written. One unit per `write` call: it is split over frames
- * when it does not fit, and counts at replay only when all of it is there. Filling a frame takes
- * units in order; an entry too large for a shared frame goes alone.
+ * Queues writes and packs them into frames in order. Each `write` call is one batch. A batch may
+ * span frames, but replay applies it only if it is complete. An oversized entry gets a frame of its
+ * own.
  */
 import { must, unreachable } from '../../common/assert.js';
 import type { ByteWriter } from './bytes.js';
@@ -19,7 +19,7 @@ import type { EntryRef, FrameRef, MetaRef, Owner } from './refs.js';
 
 export type Item =
   | { readonly kind: 'append'; readonly owner: Owner; readonly refs: readonly EntryRef[] }
-  /** An entry written again; left out if it is no longer live when its turn comes. */
+  /** An entry relocated by compaction. Skipped if it is no longer live when the frame is built. */
   | {
       readonly kind: 'copy';
       readonly owner: Owner;
@@ -66,7 +66,7 @@ export interface Filling {
   readonly out: ByteWriter;
   /** Where the payload begins in `out`. */
   readonly start: number;
-  /** Bytes the payload may have. */
+  /** Maximum payload size in bytes. */
   readonly room: number;
   readonly frame: FrameRef;
 }
@@ -76,7 +76,9 @@ export class FrameQueue {
   #units: Queued[] = [];
   #bound = 0;
 
-  /** `maxPayload`: what a frame's payload may have, unless one entry alone has more. */
+  /**
+   * @param maxPayload - Payload size limit in bytes. Only a single oversized entry may exceed it.
+   */
   constructor(maxPayload: number) {
     this.#maxPayload = maxPayload;
   }
@@ -85,17 +87,17 @@ export class FrameQueue {
     return this.#units.length === 0;
   }
 
-  /** Units not wholly in a frame. */
+  /** Number of batches not yet fully packed. */
   get length(): number {
     return this.#units.length;
   }
 
-  /** More than the bytes that wait. */
+  /** Upper bound on the encoded size of the queue. */
   get bytes(): number {
     return this.#bound;
   }
 
-  /** The first unit is partly in a frame already. */
+  /** True if an earlier frame holds part of the first batch. */
   get resuming(): boolean {
     const head = this.#units[0];
     return head !== undefined && (head.item > 0 || head.entry > 0);
@@ -106,13 +108,15 @@ export class FrameQueue {
     for (const item of unit.items) this.#bound += itemBound(item, 0);
   }
 
-  /** Room the next frame's payload must be given: all that waits, up to a frame's bound. */
+  /**
+   * The payload capacity to allocate for the next frame: everything queued, up to the frame limit.
+   */
   nextRoom(): number {
     const shared = Math.min(this.#bound + FLAG_BYTE, this.#maxPayload);
     return Math.max(shared, this.#firstStep() + FLAG_BYTE);
   }
 
-  /** Puts what fits into the frame; `done` gets the callbacks of units that are wholly in. */
+  /** Packs as much as fits, and adds the callbacks of completed batches to `done`. */
   fill(into: Filling, done: (() => void)[]): void {
     const { out, start } = into;
     out.u8(this.resuming ? RESUMES : 0);
@@ -127,7 +131,7 @@ export class FrameQueue {
     if (out.at === empty) out.at = start;
   }
 
-  /** The least the next frame must take: one record, or one entry with its head. */
+  /** The capacity needed to make progress: one record, or one entry with its record header. */
   #firstStep(): number {
     const head = this.#units.find((unit) => unit.item < unit.items.length);
     const item = head?.items[head.item];
@@ -148,7 +152,7 @@ export class FrameQueue {
     return true;
   }
 
-  /** False when the item is not wholly in. */
+  /** Returns false if the item did not fit completely. */
   #fillItem(unit: Queued, item: Item, last: number, into: Filling, empty: number): boolean {
     const { out, frame } = into;
     if (item.kind === 'append') return this.#fillAppend(unit, item, last, into, empty);
@@ -207,7 +211,7 @@ export class FrameQueue {
       'append',
       owner,
       refs,
-      (ref) => must(ref.bytes, 'bytes of an entry on its way'),
+      (ref) => must(ref.bytes, 'the payload of a queued entry'),
       { from: unit.entry, to, flags: whole ? last : 0 },
       (ref, at) => place(ref, into, at),
     );
@@ -217,7 +221,7 @@ export class FrameQueue {
   }
 }
 
-/** Asked for the first entry too: copies that died while they waited may have set the room. */
+/** Checked even for a frame's first entry: the capacity may have been sized for a skipped copy. */
 const fits = ({ out, start, room }: Filling, bound: number): boolean =>
   out.at - start + bound <= room;
 

@@ -1,6 +1,6 @@
 /**
- * Entries on their way back out of the log: to followers from memory, to slow ones and to a
- * starting node from the disk, frame by frame, each checked again.
+ * Reads entries from the WAL: from the frame cache if possible, otherwise from disk (for slow
+ * followers and at startup), verifying each frame's CRC.
  */
 import { must } from '../../common/assert.js';
 import type { LogIndex } from '../../common/ids.js';
@@ -15,11 +15,11 @@ const NOTHING = Buffer.alloc(0);
 export interface Wanted {
   readonly from: LogIndex;
   readonly to: LogIndex;
-  /** At least one entry is given whatever its size. */
+  /** At least one entry is returned regardless of size. */
   readonly maxBytes: number;
 }
 
-/** The refs of a range, cut at its bytes; null when a part lies below the floor. */
+/** Selects the entries of a range, up to its byte limit. Returns null if any has been compacted. */
 export function pickRefs(log: GroupLog, wanted: Wanted): EntryRef[] | null {
   if (wanted.from <= log.floor.index) return null;
   const refs: EntryRef[] = [];
@@ -52,7 +52,7 @@ const withBytes = ({ index, term, kind }: EntryRef, bytes: Uint8Array): LogEntry
   bytes,
 });
 
-/** All of them without a disk, or null. */
+/** Returns null unless all the entries are in memory. */
 export function fromMemory(refs: readonly EntryRef[]): LogEntry[] | null {
   const entries: LogEntry[] = [];
   for (const ref of refs) {
@@ -70,8 +70,8 @@ interface Place {
 }
 
 /**
- * Reads what is not in memory. Places are taken, and their segments pinned, before the first wait:
- * what happens to the entries meanwhile does not change what is returned.
+ * Reads entries, from disk where necessary. Locations are captured and segments pinned before the
+ * first await, so concurrent truncation or compaction cannot affect the result.
  */
 export async function fromDisk(
   refs: readonly EntryRef[],

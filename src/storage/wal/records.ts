@@ -1,7 +1,6 @@
 /**
- * Records inside a frame's payload. The payload begins with a flag byte (does it go on with a unit
- * the frame before began?), then records follow; the last record of a unit has the high bit of its
- * kind set. A unit counts only when all of it is there. Layout in docs/formats.md.
+ * Encoding of a frame's payload: a flag byte followed by records. The last record of a batch has
+ * the high bit of its kind set, which lets replay discard incomplete batches.
  */
 import { must, unreachable } from '../../common/assert.js';
 import type { LogIndex, ReplicaId, StoragePrefix, Term } from '../../common/ids.js';
@@ -10,9 +9,9 @@ import type { EntryKind } from '../../raft/types.js';
 import { ByteReader, type ByteWriter, MalformedRecord } from './bytes.js';
 import type { EntryRef, MetaRecord, MetaRef, Owner } from './refs.js';
 
-/** Bits of the payload's first byte. */
+/** Set in the payload's first byte if it continues a batch from the previous frame. */
 export const RESUMES = 1;
-/** Set on the kind of a unit's last record. */
+/** Set in the kind byte of a batch's last record. */
 export const LAST = 0x80;
 
 const KIND = {
@@ -29,12 +28,12 @@ const ENTRY_KINDS: readonly EntryKind[] = ['noop', 'normal', 'config'];
 const KEEPS_ABOVE = 1;
 const CARRIED = 2;
 
-/** More than the head of any record takes, without its entries and descriptor. */
+/** Upper bound on a record's size, excluding entries and the descriptor. */
 export const HEAD_BOUND = 64;
-/** More than an entry takes beside its bytes. */
+/** Upper bound on an entry's size, excluding its payload. */
 export const ENTRY_BOUND = 24;
 
-/** More than the record takes. */
+/** Upper bound on the record's encoded size. */
 export const metaBound = (record: MetaRecord): number =>
   HEAD_BOUND + (record.kind === 'snapshot' ? record.descriptor.length : 0);
 
@@ -43,7 +42,7 @@ export interface DecodedEntry {
   readonly term: Term;
   readonly kind: EntryKind;
   readonly size: number;
-  /** Of the entry's bytes in the payload. */
+  /** Offset of the entry's bytes in the frame payload. */
   readonly position: number;
 }
 
@@ -52,9 +51,7 @@ export type Decoded =
   | { readonly kind: 'meta'; readonly record: MetaRecord; readonly carried: boolean }
   | { readonly kind: 'seal' };
 
-/**
- * Writes `refs[from … to - 1]` and turns their bytes into places; returns nothing they still need.
- */
+/** Encodes `refs[from]` to `refs[to - 1]`, passing each entry's payload offset to `onEncoded`. */
 export function encodeEntries(
   out: ByteWriter,
   kind: 'append' | 'copy',
@@ -117,10 +114,10 @@ export function encodeMeta(out: ByteWriter, ref: MetaRef, flags: number): void {
   }
 }
 
-/** Whether the payload goes on with a unit of the frame before. */
+/** Whether the payload continues a batch from the previous frame. */
 export const resumes = (payload: Buffer): boolean => ((payload[0] ?? 0) & RESUMES) !== 0;
 
-/** All records in order; `last` says that a unit ends. Throws MalformedRecord. */
+/** Visits the records in order. `last` marks the end of a batch. Throws `MalformedRecord`. */
 export function decodePayload(payload: Buffer, visit: (it: Decoded, last: boolean) => void): void {
   const input = new ByteReader(payload, 0);
   if ((input.u8() & ~RESUMES) !== 0) throw new MalformedRecord('unknown flags');

@@ -1,6 +1,6 @@
 /**
- * Where things of the log are: an entry or record knows its frame, a frame its segment and place.
- * One entry has one EntryRef; when compaction copies it, the same ref points to the new frame.
+ * Locations within the WAL: an entry or record refers to its frame, and a frame to its segment.
+ * Each entry has one `EntryRef`, which compaction updates in place when it relocates the entry.
  */
 import type { GroupId, LogIndex, ReplicaId, Term } from '../../common/ids.js';
 import type { EntryKind } from '../../raft/types.js';
@@ -15,9 +15,9 @@ export interface SegmentRef {
 
 export interface FrameRef {
   readonly segment: SegmentRef;
-  /** Of the frame's header in the segment. */
+  /** Offset of the frame header in the segment. */
   readonly offset: number;
-  /** Of the payload; known once it is filled. */
+  /** Payload length, set once the frame is built. */
   length: number;
   readonly sequence: number;
   /** The payload while a cache holds it. */
@@ -31,7 +31,7 @@ export interface EntryRef {
   readonly size: number;
   /** Null until the entry was put into a frame. */
   frame: FrameRef | null;
-  /** Of the entry's bytes in the frame's payload. */
+  /** Offset of the entry's bytes in the frame payload. */
   position: number;
   /** The caller's bytes until the entry is in a frame. */
   bytes: Uint8Array | null;
@@ -41,15 +41,17 @@ export type AppendRecord = Extract<LogRecord, { kind: 'append' }>;
 export type SnapshotRecord = Extract<LogRecord, { kind: 'snapshot' }>;
 export type MetaRecord = Exclude<LogRecord, { kind: 'append' }>;
 
-/** A record that is no entry, and the frame of its newest writing. */
+/** A record other than a log entry, and the frame that holds its latest copy. */
 export interface MetaRef {
   readonly record: MetaRecord;
-  /** A snapshot record written again by compaction: it drops no entries at replay. */
+  /**
+   * True for a snapshot record rewritten by compaction, which must not truncate the log on replay.
+   */
   readonly carried: boolean;
   frame: FrameRef | null;
 }
 
-/** Which replica of which group. */
+/** The replica that a record belongs to. */
 export interface Owner {
   readonly group: GroupId;
   readonly replica: ReplicaId;

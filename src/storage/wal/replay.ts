@@ -1,6 +1,7 @@
 /**
- * Turns frames read at start back into the state they made. Records of a unit wait until the unit
- * is whole; a unit that a crash cut in two is dropped when the next frame does not go on with it.
+ * Rebuilds the WAL's in-memory state from frames at startup. Records are applied only when their
+ * batch is complete. A batch interrupted by a crash is dropped when the next frame does not
+ * continue it.
  */
 import { unreachable } from '../../common/assert.js';
 import { MalformedRecord } from './bytes.js';
@@ -25,9 +26,10 @@ export class Replayer {
   }
 
   /**
-   * The next frame; a good frame whose records make no sense is corruption. One that comes `again`
-   * (a start repeated it) goes on with nothing: the unit its first records complete was applied the
-   * first time, and doing the rest twice changes nothing.
+   * Replays the next frame. A frame repeated by an earlier startup (`isRepeat`) continues no batch:
+   * that batch was applied the first time, and reapplying the frame's records is idempotent.
+   *
+   * @throws {LogCorruption} If the frame contains a malformed record.
    */
   frame(frame: FrameRef, payload: Buffer, again: boolean): void {
     if (again || !resumes(payload)) this.#unit = [];
@@ -72,7 +74,7 @@ function applyDecoded(state: LogState, it: Decoded, frame: FrameRef): void {
   }
 }
 
-/** Every group must run from its floor to its end, or something that was written is gone. */
+/** Throws `LogCorruption` if any group is missing an entry between its floor and its last index. */
 export function mustBeWhole(state: LogState, dir: string): void {
   for (const log of state.groups.values()) {
     const missing = log.gap();

@@ -1,10 +1,11 @@
 /**
- * How much the log keeps. What was not released, and what is above the index of a snapshot on its
- * way, must stay (`must`). Released entries stay for slow followers while their group is within its
- * bound and their segment is not the oldest of too many. The rule for "too many" bounds both the
- * disk and the copying: `keepSegments`, plus twice what must stay. Less could be asked for in vain,
- * and copied for without end: a segment ends where the next frame does not fit, so two neighbours
- * may hold little more than one could.
+ * WAL retention policy. Entries that are unreleased, or held for a snapshot transfer, are required.
+ * Released entries are retained for slow followers until their group exceeds its size limit or
+ * their segment is compacted.
+ *
+ * The segment limit is `keepSegments` plus twice the required bytes, which bounds both disk usage
+ * and write amplification. A segment ends when the next frame does not fit, so segments may be only
+ * half full; with a tighter limit, compaction could copy forever without reaching it.
  */
 import type { LogIndex } from '../../common/ids.js';
 import { ZERO_INDEX } from '../../common/ids.js';
@@ -14,27 +15,26 @@ import type { SegmentRef } from './refs.js';
 
 export interface RetentionLimits {
   readonly segmentBytes: number;
-  /** Segments kept for slow followers beside those that must stay. */
+  /** Segments retained for slow followers, in addition to the required ones. */
   readonly keepSegments: number;
   readonly maxLogBytesPerGroup: number;
-  /** Above this much in held entries the holds are ignored: those followers begin again. */
+  /** Holds are ignored above this total, and the affected followers need a new snapshot. */
   readonly maxHeldBytes: number;
 }
 
-/** The one that is written, and the one before it, which it may still carry something of. */
+/** The active segment and its predecessor, since a write may span both. */
 const LOW_SEGMENTS = 2;
 
 export class Retention {
   readonly #limits: RetentionLimits;
   #ignoreHolds = false;
-  /** The disk is nearly full. */
   spaceLow = false;
 
   constructor(limits: RetentionLimits) {
     this.#limits = limits;
   }
 
-  /** Segments that may be there whatever is in them. */
+  /** Number of segments allowed regardless of their contents. */
   get keepSegments(): number {
     const { keepSegments } = this.#limits;
     return this.spaceLow ? Math.min(LOW_SEGMENTS, keepSegments) : keepSegments;
@@ -45,7 +45,7 @@ export class Retention {
     return Math.min(this.#ignoreHolds ? log.released : log.free, log.last) as LogIndex;
   }
 
-  /** How many segments may be there before the oldest goes. */
+  /** The segment count above which the oldest segment is compacted. */
   maxSegments(groups: Iterable<GroupLog>): number {
     let must = 0;
     let held = 0;
@@ -57,7 +57,7 @@ export class Retention {
     return this.keepSegments + Math.ceil((2 * must) / this.#limits.segmentBytes);
   }
 
-  /** The floor a group over its bound should get; null when it is within, or may not move. */
+  /** The floor that brings a group toward its size limit, or null if the floor should not move. */
   overBound(log: GroupLog): EntryId | null {
     const cut = this.cut(log);
     let bytes = log.bytes;

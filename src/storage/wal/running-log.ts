@@ -24,9 +24,12 @@ import type { LogState } from './state.js';
 import { FrameWriter } from './writer.js';
 
 const MIB = 1 << 20;
-/** A start on a full disk gives up after so long. */
+/** How long startup waits for space on a full disk. */
 const FIRST_SEGMENT_MS = 5_000;
 
+/**
+ * An open WAL. Connects the in-memory state, writer, reader and compactor. Any failure is fatal.
+ */
 export class RunningLog implements Log {
   restored: RestoredLog;
   readonly #state: LogState;
@@ -35,7 +38,9 @@ export class RunningLog implements Log {
   readonly #retention: Retention;
   readonly #writer: FrameWriter;
   readonly #compactor: Compactor;
-  /** Frames read back for slow followers; the writer's own are in a cache of theirs. */
+  /**
+   * Frames read from disk for slow followers. Separate, so that they do not evict recent writes.
+   */
   readonly #reads: FrameCache;
   readonly #options: FileLogOptions;
   readonly #firstSequence: number;
@@ -93,7 +98,10 @@ export class RunningLog implements Log {
     });
   }
 
-  /** Makes the new segment, and the tail durable in it, before anybody is promised anything. */
+  /**
+   * Creates a new segment and durably rewrites the last frame into it, before any write is
+   * accepted.
+   */
   async begin(tail: Buffer | null, replayer: Replayer): Promise<void> {
     const { onFatal } = this.#options;
     try {
@@ -115,7 +123,7 @@ export class RunningLog implements Log {
     }
   }
 
-  /** Who waits without end for room at a start keeps the next from making some. */
+  /** Fails startup on a full disk: waiting forever would block a later start from freeing space. */
   async #inTime(made: Promise<void>): Promise<void> {
     const { clock, dir } = this.#options;
     let timer: Timer | null = null;
@@ -123,7 +131,7 @@ export class RunningLog implements Log {
       timer = clock.after(FIRST_SEGMENT_MS, () => {
         if (!this.#segments.starved) return;
         const full = Object.assign(new Error('no space left'), { code: 'ENOSPC' });
-        reject(new LogFailure(dir, 'making the first segment in', full));
+        reject(new LogFailure(dir, 'creating the first segment in', full));
       });
     });
     made.catch(() => undefined);
@@ -217,7 +225,7 @@ export class RunningLog implements Log {
     return this.#closing;
   }
 
-  /** What a record does to the state happens now; its place is known when its frame is filled. */
+  /** Applies a record to the in-memory state. Its location is set when its frame is built. */
   #item(record: LogRecord): Item {
     if (record.kind === 'append') {
       const refs = record.entries.map(pendingRef);
@@ -236,11 +244,11 @@ export class RunningLog implements Log {
   #fail(thrown: unknown): void {
     if (this.#failure !== null) return;
     const { dir } = this.#options;
-    const error = isLogError(thrown) ? thrown : new LogFailure(dir, 'working on', thrown);
+    const error = isLogError(thrown) ? thrown : new LogFailure(dir, 'accessing', thrown);
     this.#failure = error;
     this.#writer.stop();
     this.#compactor.abandon();
-    // All that was acknowledged is there: the next start goes on with it.
+    // Running out of file descriptors during shutdown loses no acknowledged write.
     const isGivenUp =
       this.#closing !== null && error instanceof LogFailure && isOutOfDescriptors(error.systemCode);
     if (!isGivenUp) this.#tell(error);
@@ -256,6 +264,8 @@ export class RunningLog implements Log {
   }
 }
 
-/** What is kept for longer than a frame is copied, never a slice of somebody's receive buffer. */
+/**
+ * Copies a snapshot descriptor, which outlives the frame and may be a slice of a receive buffer.
+ */
 const ownDescriptor = (record: LogRecord): LogRecord =>
   record.kind === 'snapshot' ? { ...record, descriptor: Buffer.from(record.descriptor) } : record;

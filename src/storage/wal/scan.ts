@@ -1,10 +1,15 @@
 /**
- * Reading a log from end to end: at start, and by the offline tools. At most one frame was ever
- * un-synced, so what may be wrong without being corruption is the very end and nothing else: only
- * zeros behind the last good frame are a clean end; other bytes are a torn tail when no good frame
- * follows them anywhere, and corruption when one does. A start repeats the last good frame, under
- * its own sequence, in a new segment: what the disk lost of the first writing after all is no loss
- * then. Reads only.
+ * Read-only scan of the entire WAL, for startup and offline tools.
+ *
+ * At most one frame is ever unsynced, so only the end of the log can be torn. The bytes after the
+ * last valid frame are:
+ *
+ * - a clean end, if they are all zeros;
+ * - a torn tail, if no valid frame follows anywhere;
+ * - corruption, otherwise.
+ *
+ * Startup repeats the last valid frame in a new segment with the same sequence number, so it
+ * survives even if the original was only in the page cache.
  */
 import path from 'node:path';
 import { LogCorruption } from './errors.js';
@@ -25,7 +30,7 @@ import {
 export interface ScannedSegment {
   readonly ref: SegmentRef;
   readonly header: SegmentHeader;
-  /** Of the file. */
+  /** File size in bytes. */
   readonly size: number;
   /** Where the last good frame ends. */
   readonly end: number;
@@ -39,7 +44,7 @@ export interface Scan {
   readonly torn: { readonly segment: string; readonly offset: number } | null;
 }
 
-/** `again`: the same frame was visited in the segment before. */
+/** `isRepeat` is true if the same frame was visited in the previous segment. */
 export type VisitFrame = (segment: SegmentRef, frame: FoundFrame, again: boolean) => void;
 
 /** Numbers of the segments in a directory, ascending; a missing one between them is corruption. */
@@ -56,8 +61,10 @@ export async function listSegments(files: LogFs, dir: string): Promise<readonly 
 }
 
 /**
- * Visits every good frame in order. Throws LogCorruption, or LogMismatch when `identity` is given
- * and a segment is another's. `pathOf` names a segment's file.
+ * Visits every valid frame in order.
+ *
+ * @throws {LogCorruption} If the log is damaged anywhere but at its tail.
+ * @throws {LogMismatch} If `identity` is given and a segment belongs to another cluster or node.
  */
 export async function scanLog(
   files: LogFs,
@@ -83,7 +90,11 @@ export async function scanLog(
     const lost = first === expected && header.repeats && walked.frames === 0;
     if (lost || (torn !== null && !header.repeats)) {
       const offset = torn?.offset ?? segments.at(-1)?.end ?? 0;
-      throw new LogCorruption(pathOf(number - 1), offset, 'a bad frame, and a later segment');
+      throw new LogCorruption(
+        pathOf(number - 1),
+        offset,
+        'invalid frame followed by another segment',
+      );
     }
     torn = walked.torn ? { segment: path.basename(file), offset: walked.end } : null;
     expected = Math.max(expected ?? first, walked.next);
@@ -93,9 +104,8 @@ export async function scanLog(
 }
 
 /**
- * A segment begins where the one before ended. One made by a start begins a frame earlier: it
- * repeats the last good frame; or at that frame, if the disk lost the first writing of it after
- * all.
+ * A segment must start where the previous one ended. One created at startup repeats the last valid
+ * frame, so it starts one frame earlier unless the original has since been lost.
  */
 function mustFollow(header: SegmentHeader, expected: number, file: string): void {
   const first = header.firstSequence;
@@ -122,7 +132,7 @@ function walkSegment(
     const frame = readFrame(bytes, at, ref.key, at);
     if (frame === null) break;
     if (frame.sequence !== next) {
-      throw new LogCorruption(ref.path, at, `frame ${frame.sequence} where ${next} belongs`);
+      throw new LogCorruption(ref.path, at, `found frame ${frame.sequence}, expected ${next}`);
     }
     visit(frame);
     next += 1;
@@ -131,7 +141,11 @@ function walkSegment(
   const torn = !zeroFrom(bytes, at);
   const later = torn ? searchFrame(bytes, at + 1, ref.key) : null;
   if (later !== null) {
-    throw new LogCorruption(ref.path, at, `a bad frame, and a good one at byte ${later.offset}`);
+    throw new LogCorruption(
+      ref.path,
+      at,
+      `invalid frame followed by a valid frame at byte ${later.offset}`,
+    );
   }
   return { end: at, next, frames: next - first, torn };
 }

@@ -1,7 +1,6 @@
 /**
- * What a segment file looks like from outside: its name and its header. The header's random salt
- * goes into every checksum of the segment, so that neither bytes a user stored nor frames of
- * another file can pass as frames here. Layout in docs/formats.md.
+ * Segment file names and headers. The header's random salt seeds every frame checksum in the
+ * segment, so neither user data nor frames from another file can be mistaken for a valid frame.
  */
 import { randomBytes } from 'node:crypto';
 import path from 'node:path';
@@ -30,15 +29,15 @@ export interface SegmentHeader {
   readonly number: number;
   /** Sequence of the segment's first frame, also when it holds none yet. */
   readonly firstSequence: number;
-  /** Made by a start: its first frame is the last good one of the segment before, written again. */
+  /** True if the segment was created at startup and begins with a copy of the last valid frame. */
   readonly repeats: boolean;
   readonly salt: Buffer;
 }
 
-/** Where a new segment stands in the log. */
+/** A segment's position in the log. */
 export type SegmentPlace = Pick<SegmentHeader, 'number' | 'firstSequence' | 'repeats'>;
 
-/** What every checksum of a segment starts from. */
+/** The seed for a segment's frame checksums. */
 export interface SegmentKey {
   readonly number: number;
   readonly seed: number;
@@ -47,7 +46,7 @@ export interface SegmentKey {
 export interface Identity {
   readonly clusterId: string;
   readonly nodeId: number;
-  /** For salts; default: the system's. */
+  /** Source of segment salts. Default: `crypto.randomBytes`. */
   readonly randomBytes?: (count: number) => Buffer;
 }
 
@@ -58,7 +57,7 @@ export function segmentNumber(name: string): number | null {
   return /^\d{12}\.wal$/.test(name) ? Number(name.slice(0, 12)) : null;
 }
 
-/** Checks that belong to the options, before anything is written. */
+/** Throws `RangeError` if the cluster ID does not fit in a segment header. */
 export function checkIdentity(identity: Identity): void {
   const length = Buffer.byteLength(identity.clusterId);
   if (length < 1 || length > CLUSTER_ID_MAX) {
@@ -93,13 +92,14 @@ export function encodeSegmentHeader(header: SegmentHeader): Buffer {
   return bytes;
 }
 
-/** A named segment's header is there and right, or the log is corrupted. */
+/** Headers are synced before a segment gets its name, so an invalid header is always corruption. */
 export function decodeSegmentHeader(bytes: Buffer, file: string): SegmentHeader {
   const bad = (what: string) => new LogCorruption(file, 0, what);
-  if (bytes.length < SEGMENT_HEADER) throw bad('the segment header is cut short');
-  if (!bytes.subarray(0, MAGIC.length).equals(MAGIC)) throw bad('this is no segment header');
+  if (bytes.length < SEGMENT_HEADER) throw bad('segment header is truncated');
+  if (!bytes.subarray(0, MAGIC.length).equals(MAGIC))
+    throw bad('segment header has the wrong magic bytes');
   if (bytes.readUInt32LE(AT_CHECK) !== crc32(bytes.subarray(0, AT_CHECK))) {
-    throw bad('the segment header fails its check');
+    throw bad('segment header checksum mismatch');
   }
   const version = bytes.readUInt16LE(AT.version);
   if (version !== FORMAT_VERSION) {
@@ -108,7 +108,8 @@ export function decodeSegmentHeader(bytes: Buffer, file: string): SegmentHeader 
   const length = Math.min(bytes.readUInt16LE(AT.clusterLength), CLUSTER_ID_MAX);
   const number = readU64(bytes, AT.number);
   const named = segmentNumber(path.basename(file));
-  if (named !== null && named !== number) throw bad(`the header says segment ${number}`);
+  if (named !== null && named !== number)
+    throw bad(`file name does not match segment number ${number} in the header`);
   return {
     version,
     clusterId: bytes.toString('utf8', AT_CLUSTER, AT_CLUSTER + length),

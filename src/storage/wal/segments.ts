@@ -1,8 +1,8 @@
 /**
- * The segment files of one log: the one that is written, the older ones that are only read, and the
- * spare for the next. A segment gets its name only when the last frame of the one before is synced:
- * header written and synced, renamed, directory synced. Removal is oldest first, one at a time,
- * each made durable, so that no gap can appear after a power cut.
+ * Manages the WAL's files: the active segment, older read-only segments, and a preallocated spare.
+ * Rotation happens after the previous segment's last frame is synced: write and sync the header,
+ * rename the spare, then sync the directory. Segments are removed oldest first, with a directory
+ * sync after each, so a power failure cannot leave a gap.
  */
 import path from 'node:path';
 import { assert, must } from '../../common/assert.js';
@@ -23,11 +23,11 @@ import { SpareFiller, type SpareOptions } from './spare.js';
 
 export interface LiveSegment {
   readonly ref: SegmentRef;
-  /** Of the file. */
+  /** File size in bytes. */
   readonly size: number;
-  /** Opened at the first read of an old segment; always open on the one that is written. */
+  /** Always open for the active segment. Opened on first read for older ones. */
   fd: number | null;
-  /** While it is being opened: for all who want it. */
+  /** A pending open, shared by concurrent readers. */
   opening: Promise<number> | null;
   /** Where the next frame goes. */
   end: number;
@@ -42,7 +42,7 @@ export interface SegmentsOptions extends SpareOptions {
 
 export class Segments {
   readonly #options: SegmentsOptions;
-  /** Oldest first; the last is the one that is written, once `rotate` was called. */
+  /** Oldest first. After the first `rotate`, the last one is the active segment. */
   readonly #all: LiveSegment[] = [];
   readonly #byRef = new Map<SegmentRef, LiveSegment>();
   #spare: SpareFiller;
@@ -65,7 +65,7 @@ export class Segments {
   }
 
   get current(): LiveSegment {
-    return must(this.#all.at(-1), 'a segment to write');
+    return must(this.#all.at(-1), 'an active segment');
   }
 
   /** The oldest segment that is no longer written; null when there is none. */
@@ -73,23 +73,23 @@ export class Segments {
     return this.#all.length > 1 ? (this.#all[0]?.ref ?? null) : null;
   }
 
-  /** The next segment waits for the disk to have room. */
+  /** True while preallocation of the next segment is blocked by a full disk. */
   get starved(): boolean {
     return this.#spare.starved;
   }
 
-  /** Whether a frame of `bytes` (header included) fits into the segment that is written. */
+  /** Whether a frame of `bytes`, including its header, fits in the active segment. */
   fits(bytes: number): boolean {
     const { end, size } = this.current;
     return end + bytes <= size;
   }
 
-  /** Makes the next segment the one that is written; it takes a frame of `frameBytes` at least. */
+  /** Switches to a new active segment that can hold a frame of at least `frameBytes`. */
   async rotate(firstSequence: number, frameBytes: number, repeats = false): Promise<void> {
     const { files, dir, identity, segmentBytes } = this.#options;
     const size = Math.max(segmentBytes, SEGMENT_HEADER + frameBytes);
     const spare = await this.#spare.take(size);
-    if (spare === null) throw new LogFailure(dir, 'closed while making a segment in', null);
+    if (spare === null) throw new LogFailure(dir, 'closed while creating a segment in', null);
     const number = (this.#all.at(-1)?.ref.number ?? 0) + 1;
     const header = newHeader(identity, { number, firstSequence, repeats });
     const file = path.join(dir, segmentName(number));
@@ -98,7 +98,7 @@ export class Segments {
       await files.rename(spare.path, file);
       await this.#syncNames();
     } catch (thrown) {
-      throw new LogFailure(file, 'making', thrown);
+      throw new LogFailure(file, 'creating', thrown);
     }
     this.syncs += 2;
     const ref = { number, path: file, key: segmentKey(header) };
@@ -106,13 +106,13 @@ export class Segments {
     this.#spare = new SpareFiller(this.#options, segmentBytes);
   }
 
-  /** Removes the oldest segment for good. Nothing live may be in it. */
+  /** Deletes the oldest segment, which must contain no live records. */
   async removeOldest(): Promise<void> {
     const { files } = this.#options;
-    assert(this.#all.length > 1, 'the segment that is written is never removed');
+    assert(this.#all.length > 1, 'the active segment must not be removed');
     const oldest = must(this.#all[0], 'the oldest segment');
     try {
-      // Who has pinned it may not have come to it yet, and would find no file of that name.
+      // Open the file before unlinking it, for readers that have pinned it but not opened it yet.
       if (oldest.readers > 0) await this.#opened(oldest);
       await files.unlink(oldest.ref.path);
       await this.#syncNames();
@@ -137,14 +137,18 @@ export class Segments {
     if (segment.removed && segment.readers === 0) await this.#forget(segment);
   }
 
-  /** A pinned frame's payload from the disk, checked again. Rejects with a LogError. */
+  /** Reads and verifies a frame in a pinned segment. Rejects with a `LogError`. */
   async readPayload(frame: FrameRef): Promise<Buffer> {
     const segment = must(this.#byRef.get(frame.segment), 'the segment of a pinned frame');
     const bytes = Buffer.allocUnsafeSlow(FRAME_HEADER + frame.length);
     const got = await this.#readFrom(segment, bytes, frame.offset);
     const found = readFrame(bytes.subarray(0, got), 0, frame.segment.key, frame.offset);
     if (found === null || found.sequence !== frame.sequence) {
-      throw new LogCorruption(frame.segment.path, frame.offset, 'a frame read back is bad');
+      throw new LogCorruption(
+        frame.segment.path,
+        frame.offset,
+        'frame checksum or sequence mismatch on read',
+      );
     }
     return found.payload;
   }

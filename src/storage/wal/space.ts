@@ -1,9 +1,11 @@
 /**
- * Watches the free space of the disk the node writes to, so that a full disk is met before it is
- * there. `low`: below the reserve, the node hands leadership away and refuses what makes data grow.
- * `critical`: so little that the store might not find room to merge its tables; the node
- * acknowledges no appends. Part of the reserve is a ballast file, so that a start on a full disk
- * can free room to work in. It counts as free, but not for what is critical.
+ * Monitors free disk space so that the node can react before the disk is full.
+ *
+ * - `low`: below the reserve. The node transfers leadership away and rejects writes that grow data.
+ * - `critical`: the store may lack space for compaction. The node stops acknowledging appends.
+ *
+ * Part of the reserve is a ballast file, which is deleted to start on a full disk. It counts as
+ * free space for the `low` threshold but not for the `critical` one.
  */
 import { randomFill } from 'node:crypto';
 import fs from 'node:fs/promises';
@@ -14,56 +16,55 @@ import { isNoRoom, systemCodeOf } from './errors.js';
 
 export type SpaceLevel = 'ok' | 'low' | 'critical';
 
-/** What is needed of the disk; the real one is below. */
+/** The file system operations that the monitor uses. */
 export interface SpaceFs {
   /** Bytes an unprivileged process may still take. */
   freeBytes(dir: string): Promise<number>;
   /** Bytes of a file, 0 when there is none. */
   sizeOf(file: string): Promise<number>;
-  /** Makes or completes a file of real, synced bytes. */
+  /** Writes and syncs a non-sparse file of the given size. */
   fill(file: string, bytes: number): Promise<void>;
   remove(file: string): Promise<void>;
 }
 
 export interface SpaceOptions {
   readonly dir: string;
-  /**
-   * Below this the level is `low`. Default of the node: 256 MiB.
-   */
+  /** The level is `low` below this. The server's default is 256 MiB. */
   readonly reserveBytes: number;
-  /** Of the ballast file, which counts as part of the reserve. Default of the node: 32 MiB. */
+  /** Size of the ballast file, which is part of the reserve. The server's default is 32 MiB. */
   readonly ballastBytes: number;
   readonly clock: Clock;
   readonly onChange: (level: SpaceLevel) => void;
   readonly logger?: (line: string) => void;
   readonly disk?: SpaceFs;
-  /** Milliseconds between two looks; 1,000. */
+  /** Time between checks. Default: 1,000 ms. */
   readonly everyMs?: number;
 }
 
 export interface SpaceWatch {
   readonly level: SpaceLevel;
-  /** As of the last look; the ballast counts as free. */
+  /** Free space at the last check, including the ballast. */
   readonly freeBytes: number;
   /**
-   * Looks now, and leaves the level as it is: what may be written before that is critical. What
-   * `shrinks` the data makes room only when it is there, and may go down to a quarter of that.
+   * Measures how much can be written before the level becomes `critical`, without updating the
+   * level. A write that `shrinks` the data frees space only afterwards, so it may go down to a
+   * quarter of the critical threshold.
    */
   spareBytes(shrinks?: boolean): Promise<number>;
-  /** Looks now; resolves with the level. A look that fails changes nothing. */
+  /** Checks now and returns the level. A failed check leaves it unchanged. */
   check(): Promise<SpaceLevel>;
-  /** Writes the ballast once the node is ready; without room for it, later looks try again. */
+  /** Writes the ballast once the node is ready. If space is short, later checks retry. */
   holdBallast(): Promise<void>;
-  /** Frees the ballast, for a start or a way out of a full disk. */
+  /** Deletes the ballast, to start or recover on a full disk. */
   dropBallast(): Promise<void>;
   stop(): void;
 }
 
 export const BALLAST_NAME = 'ballast';
-/** How far above a bound free space must come back before the level does. */
+/** Free space must exceed a threshold by this factor before the level improves. */
 const RECOVERY = 1.1;
 
-/** Begins to look at once and then every `everyMs`. */
+/** Checks immediately and then every `intervalMs`. */
 export async function watchSpace(options: SpaceOptions): Promise<SpaceWatch> {
   const watch = new Watch(options);
   await watch.begin();
@@ -106,7 +107,7 @@ class Watch implements SpaceWatch {
       this.freeBytes = free + this.#held;
       this.#told = false;
     } catch (thrown) {
-      if (!this.#told) this.#options.logger?.(`free space unknown: ${thrown}`);
+      if (!this.#told) this.#options.logger?.(`cannot determine free disk space: ${thrown}`);
       this.#told = true;
       return this.level;
     }
@@ -144,7 +145,7 @@ class Watch implements SpaceWatch {
     } catch (thrown) {
       await this.#disk.remove(this.#ballast);
       this.#held = 0;
-      if (!isNoRoom(systemCodeOf(thrown))) logger?.(`no ballast: ${thrown}`);
+      if (!isNoRoom(systemCodeOf(thrown))) logger?.(`cannot create the ballast file: ${thrown}`);
     }
   }
 
@@ -154,7 +155,7 @@ class Watch implements SpaceWatch {
       this.check().then(
         () => this.#again(),
         (thrown) => {
-          this.#options.logger?.(`watching free space: ${thrown}`);
+          this.#options.logger?.(`disk space check failed: ${thrown}`);
           this.#again();
         },
       );
@@ -162,20 +163,17 @@ class Watch implements SpaceWatch {
   }
 }
 
-/** Of the store's larger merges. */
+/** Space needed by a large store compaction. */
 const MERGE_BYTES = 64 * 1024 * 1024;
 
 /**
- * A quarter of the reserve; of a small one up to half. A large ballast must not take the room in
- * which the level is low: there deletes are still possible.
+ * A quarter of the reserve, or up to half of a small one. The cap keeps a large ballast from
+ * eliminating the `low` range, in which deletes are still accepted.
  */
 const criticalOf = (reserve: number, held: number): number =>
   Math.min(Math.max(reserve / 4, MERGE_BYTES), (reserve - held) / 2);
 
-/**
- * A level is left upwards only with some room to spare, or it would flap. `held`: of what is free,
- * the ballast.
- */
+/** Computes the level, with hysteresis to prevent flapping. `free` includes `ballastSize`. */
 export function levelFor(free: number, reserve: number, now: SpaceLevel, held = 0): SpaceLevel {
   const critical = criticalOf(reserve, held);
   const room = free - held;
@@ -205,8 +203,8 @@ export const nodeSpaceFs: SpaceFs = {
     const piece = Buffer.allocUnsafeSlow(PIECE_BYTES);
     try {
       for (let at = 0; at < bytes; at += PIECE_BYTES) {
-        // Other bytes each time: a file system that compresses, or stores what is alike once, would
-        // hold no room for anything else.
+        // Use fresh random data, so that compressing or deduplicating file systems allocate the
+        // space.
         await fillRandom(piece);
         await handle.writeFile(piece.subarray(0, Math.min(PIECE_BYTES, bytes - at)));
       }

@@ -1,7 +1,7 @@
 /**
- * The next segment, made ahead of its time: zeros written in pieces and synced under a spare name,
- * so that a frame never waits for space to be allocated. A full disk only delays it: it is tried
- * again until there is room. Never recycled from an old segment.
+ * Preallocates the next segment by writing and syncing zeros under a temporary name, so that frame
+ * writes never wait for block allocation. On a full disk it retries until space is available. Old
+ * segments are never recycled.
  */
 import path from 'node:path';
 import type { Clock } from '../../common/clock.js';
@@ -12,7 +12,7 @@ import { SPARE_NAME } from './segment.js';
 
 const PIECE_BYTES = 1 << 20;
 const ZEROS = Buffer.alloc(PIECE_BYTES);
-/** Between pieces, so that frames get the disk in between; nobody waits for this segment yet. */
+/** Pause between chunks to leave disk bandwidth for frames. Skipped once the segment is needed. */
 const PAUSE_MS = 2;
 const RETRY_MS = 200;
 
@@ -29,7 +29,7 @@ export interface SpareOptions {
   readonly clock: Clock;
   readonly descriptors: Descriptors;
   readonly logger: (line: string) => void;
-  /** The disk is full: nobody should wait for this segment without end. */
+  /** Called when the disk is full, so that callers can stop waiting for the segment. */
   readonly onStarved: () => void;
 }
 
@@ -37,35 +37,35 @@ export class SpareFiller {
   readonly #options: SpareOptions;
   readonly #path: string;
   #size: number;
-  /** Waits for the disk to have room. */
+  /** True while blocked by a full disk. */
   starved = false;
   #hurried = false;
   #cancelled = false;
   #wake: (() => void) | null = null;
   #made: Promise<SpareFile | null>;
 
-  /** Begins at once. */
+  /** Starts preallocating immediately. */
   constructor(options: SpareOptions, size: number) {
     this.#options = options;
     this.#path = path.join(options.dir, SPARE_NAME);
     this.#size = size;
     this.#made = this.#make();
-    this.#made.catch(() => {}); // told to whoever takes it
+    this.#made.catch(() => {}); // `take` rethrows the error.
   }
 
-  /** The finished file of at least `size` bytes; null when cancelled. Rejects with LogFailure. */
+  /** Returns a file of at least `size` bytes, or null if canceled. Rejects with `LogFailure`. */
   async take(size: number): Promise<SpareFile | null> {
     this.#hurried = true;
     this.#wake?.();
     const made = await this.#made;
     if (made === null || made.size >= size) return made;
     this.#size = size;
-    // Before the small one is closed: `cancel` closes what it finds here.
+    // Replace the promise before awaiting the close, or `cancel` could close the descriptor twice.
     this.#made = this.#options.files.close(made.fd).then(() => this.#make());
     return this.#made;
   }
 
-  /** Ends filling and removes the file, unless it was taken. */
+  /** Stops preallocating and deletes the spare file. */
   async cancel(): Promise<void> {
     this.#cancelled = true;
     this.#wake?.();
@@ -99,12 +99,12 @@ export class SpareFiller {
         if (!this.#hurried) await this.#pause(PAUSE_MS);
       }
     } finally {
-      await files.close(fd).catch((error) => logger(`closing ${this.#path}: ${error}`));
+      await files.close(fd).catch((error) => logger(`cannot close ${this.#path}: ${error}`));
     }
     return !this.#cancelled;
   }
 
-  /** Written and synced piece by piece: one sync of all of it would hold up the frames' syncs. */
+  /** Syncs each chunk separately, because one large sync would stall frame syncs. */
   async #piece(fd: number, at: number, length: number): Promise<void> {
     const { files } = this.#options;
     await new Promise<void>((resolve, reject) => {
@@ -115,7 +115,7 @@ export class SpareFiller {
     });
   }
 
-  /** Runs until it does not fail for want of space; null when cancelled meanwhile. */
+  /** Returns null if canceled while waiting. */
   async #untilRoom<T>(run: () => Promise<T>): Promise<T | null> {
     for (let told = false; !this.#cancelled; told = true) {
       try {
@@ -124,7 +124,10 @@ export class SpareFiller {
         return result;
       } catch (thrown) {
         if (!isNoRoom(systemCodeOf(thrown))) throw thrown;
-        if (!told) this.#options.logger(`no space for the next segment ${this.#path}: waiting`);
+        if (!told)
+          this.#options.logger(
+            `no space for the next segment ${this.#path}; waiting for disk space to be freed`,
+          );
         this.starved = true;
         this.#options.onStarved();
       }

@@ -1,6 +1,6 @@
 /**
- * All groups of the node's log in memory, and the one place that says what a record does to them.
- * Written records pass here on their way into a frame, replayed ones on their way out of it.
+ * The WAL's in-memory state for all groups. Both new and replayed records are applied here, so a
+ * record has the same effect in either case.
  */
 import { unreachable } from '../../common/assert.js';
 import type { GroupId, LogIndex, ReplicaId } from '../../common/ids.js';
@@ -15,7 +15,7 @@ const NO_HARD_STATE: HardState = { term: ZERO_TERM, vote: null, commit: ZERO_IND
 
 export class LogState {
   readonly groups = new Map<GroupId, GroupLog>();
-  /** The newest tombstone of each group; kept for good, a ReplicaId must never come back. */
+  /** The newest tombstone of each group. Kept forever, because replica IDs must not be reused. */
   readonly tombstones = new Map<GroupId, MetaRef>();
 
   append(owner: Owner, refs: readonly EntryRef[]): void {
@@ -52,7 +52,7 @@ export class LogState {
     }
   }
 
-  /** The living log of this replica; null when the replica is dead or replaced. */
+  /** Returns the replica's log, or null if the replica was removed or replaced. */
   find(owner: Owner): GroupLog | null {
     const log = this.groups.get(owner.group);
     return log !== undefined && log.replica === owner.replica ? log : null;
@@ -75,7 +75,7 @@ export class LogState {
     return this.groups.get(group)?.bytes ?? 0;
   }
 
-  /** Null: a part was released, or the group is not known. */
+  /** Returns null if the group is unknown or part of the range has been compacted. */
   pick(group: GroupId, wanted: Wanted): EntryRef[] | null {
     const log = this.groups.get(group);
     return log === undefined ? null : pickRefs(log, wanted);
@@ -90,7 +90,7 @@ export class LogState {
   }
 
   /**
-   * A record of a newer replica replaces the older one's state; one of an older changes nothing.
+   * A newer replica ID replaces the group's log. Returns null for an older or tombstoned replica.
    */
   #living(owner: Owner): GroupLog | null {
     const { group, replica } = owner;

@@ -1,7 +1,7 @@
 /**
- * The hot path of the log: what was written gathers, one frame at a time goes out with one write
- * and one sync, completions are told in order. A failure is final. Calls of one turn share a frame:
- * a frame is begun when the turn's code has run, not at the first call.
+ * The WAL's group commit loop. Queued writes are packed into one frame at a time, with one write
+ * and one sync, and complete in order. A frame is started in a microtask, so consecutive
+ * synchronous writes share it. Any failure is fatal.
  */
 import { Arena } from '../../common/arena.js';
 import { must } from '../../common/assert.js';
@@ -15,10 +15,10 @@ import { FrameQueue, type Unit } from './queue.js';
 import type { FrameRef } from './refs.js';
 import type { Segments } from './segments.js';
 
-/** How long what needs no sync of its own may wait, and after how long the tail is sealed. */
+/** Maximum delay for writes that need no sync, and the idle time after which the tail is sealed. */
 export const LINGER_MS = 100;
 
-/** Of frames that stay readable in memory. */
+/** Chunk size of the arena in which frames are built and cached. */
 const CHUNK_BYTES = 1 << 20;
 
 export interface WriterOptions {
@@ -31,11 +31,11 @@ export interface WriterOptions {
   readonly nextSequence: number;
   readonly onFail: (error: LogError) => void;
   readonly onRotated: () => void;
-  /** After every frame, when all who waited for it have been told. */
+  /** Called after each frame's completion callbacks. */
   readonly onFrame: () => void;
 }
 
-/** One frame on its way, or a segment being made for it. */
+/** A frame write, or the segment rotation that precedes it. */
 interface Flight {
   readonly since: number;
   readonly done: readonly (() => void)[];
@@ -48,7 +48,7 @@ export class FrameWriter {
   #sequence: number;
   #flight: Flight | null = null;
   #scheduled = false;
-  /** Something that waits wants a frame now. */
+  /** True if a queued write needs a frame without lingering. */
   #urgent = false;
   #failed = false;
   #sealQueued = false;
@@ -70,7 +70,7 @@ export class FrameWriter {
     return this.#flight !== null || this.#scheduled;
   }
 
-  /** Nothing waits and nothing is on its way. */
+  /** True if nothing is queued or in flight. */
   get idle(): boolean {
     return !this.busy && this.#queue.empty;
   }
@@ -96,7 +96,9 @@ export class FrameWriter {
     });
   }
 
-  /** Resolves when all that waits is durable, or cannot be: after a failure, on a full disk. */
+  /**
+   * Resolves when all queued writes are durable, or when a failure or a full disk prevents that.
+   */
   drain(): Promise<void> {
     if (!this.#queue.empty) this.#hurry();
     return new Promise((resolve) => {
@@ -105,7 +107,10 @@ export class FrameWriter {
     });
   }
 
-  /** The last frame becomes one that nobody was told of. */
+  /**
+   * Appends a frame with no data, so that damage to an acknowledged frame cannot be mistaken for a
+   * torn tail.
+   */
   async seal(): Promise<void> {
     await this.drain();
     if (this.#failed || this.#sealed || this.#options.segments.starved) return;
@@ -117,7 +122,7 @@ export class FrameWriter {
     this.#maybeDrained();
   }
 
-  /** No further frame; what waits is forgotten. */
+  /** Stops writing. Queued writes never complete. */
   stop(): void {
     this.#failed = true;
     this.#lingerTimer?.cancel();
@@ -146,7 +151,7 @@ export class FrameWriter {
     });
   }
 
-  /** Begins the next frame, or a segment for it. */
+  /** Starts the next frame, rotating the segment first if necessary. */
   #next(): void {
     if (this.#failed || this.#flight !== null) return;
     const room = this.#queue.nextRoom();
@@ -206,7 +211,7 @@ export class FrameWriter {
     this.#flight = { since: clock.monotonic(), done };
     this.#sealQueued = false;
     const total = FRAME_HEADER + length;
-    const fd = must(current.fd, 'the segment that is written is open');
+    const fd = must(current.fd, 'the file descriptor of the active segment');
     const written = (error: Error | null): void => {
       if (error) {
         this.fail(new LogFailure(current.ref.path, 'writing', error));
@@ -225,7 +230,7 @@ export class FrameWriter {
     });
   }
 
-  /** The disk goes on with what has gathered before anybody is told. */
+  /** Starts the next frame before running callbacks, to keep the disk busy. */
   #finish(done: readonly (() => void)[]): void {
     if (this.#failed) return;
     this.#flight = null;
