@@ -37,7 +37,7 @@ export class PeriodicTasks {
     this.#space = level;
     const low = this.spaceLow;
     this.#deps.store.setDiskLow(low);
-    this.#deps.wal.setSpaceLow(low);
+    this.#deps.wal.setDiskLow(low);
   }
 
   /** Whether this node may be given leadership. */

@@ -105,7 +105,7 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
       diskSpace: deps,
       wake: (group) => this.wake(group),
     });
-    deps.wal.afterFrames(() => {
+    deps.wal.setFrameListener(() => {
       // Propose the writes that queued up while the frame was being written.
       for (const replica of this.replicas.values()) if (replica.isLeader) replica.wakeIfNeeded();
     });

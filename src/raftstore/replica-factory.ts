@@ -65,7 +65,8 @@ export class ReplicaFactory {
   fromStateMachine(group: GroupId, machine: StateMachine, isBootstrap: boolean): Replica {
     const { wal } = this.#deps;
     const { descriptor } = machine.state;
-    const logState = wal.held(group) ?? (isBootstrap ? initialLogState(descriptor) : undefined);
+    const logState =
+      wal.groupState(group) ?? (isBootstrap ? initialLogState(descriptor) : undefined);
     assert(logState !== undefined, `group ${group} has a descriptor but no log`);
     // The store has lost entries that the log has already compacted. Only a snapshot can repair
     // that.
@@ -117,7 +118,7 @@ export class ReplicaFactory {
       machine,
       host: this.#host,
       limits,
-      recentLog: (from, to, maxBytes) => wal.recent(group, from, to, maxBytes),
+      recentLog: (from, to, maxBytes) => wal.cachedEntries(group, from, to, maxBytes),
       readLog: (from, to, maxBytes) => wal.entries(group, from, to, maxBytes),
       saturated: () => store.saturated,
     });
@@ -139,7 +140,7 @@ function raftConfig(limits: RaftStoreLimits, group: GroupId, self: ReplicaId): R
     maxUncommittedBytes: limits.maxUncommittedBytes,
     quiesceTicks: ticks(limits.quiesceMs),
     // Broadcast metadata commits immediately, since routers and merges wait for them.
-    commitBroadcast: group === META_GROUP ? 'at-once' : 'heartbeat',
+    commitBroadcast: group === META_GROUP ? 'immediate' : 'heartbeat',
     promoteLag: 1000,
   };
 }

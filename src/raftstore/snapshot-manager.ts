@@ -197,7 +197,7 @@ export class SnapshotManager {
           replica: replica.self,
           index,
           term: indexTerm,
-          space: incoming.storagePrefix,
+          storagePrefix: incoming.storagePrefix,
           keepsAbove: false,
           descriptor: encoded,
         },

@@ -131,7 +131,7 @@ export class SplitManager {
     }
     const identity = { group, replica };
     const { index, term } = applied;
-    const logState = wal.held(group);
+    const logState = wal.groupState(group);
     const initial = { term, vote: null, commit: index };
     const records: LogRecord[] = [];
     if ((logState?.floor.index ?? 0) < index)
@@ -159,7 +159,7 @@ export class SplitManager {
       this.#open(group, null, false).catch((error: unknown) => this.#deps.onFatal(error));
       return;
     }
-    const logState = wal.held(group);
+    const logState = wal.groupState(group);
     if (logState !== null) this.#registerChild(group, this.#factory.fromWal(logState));
   }
 

@@ -9,7 +9,7 @@ import { LogCorruption } from '../storage/wal/errors.js';
 import type { FoundFrame } from '../storage/wal/frame.js';
 import type { LogFs } from '../storage/wal/fs.js';
 import { nodeLogFs } from '../storage/wal/fs.js';
-import { type Decoded, decodePayload } from '../storage/wal/records.js';
+import { type DecodedRecord, decodePayload } from '../storage/wal/records.js';
 import type { MetaRecord, SegmentRef } from '../storage/wal/refs.js';
 import { listSegments, scanLog } from '../storage/wal/scan.js';
 import { segmentName } from '../storage/wal/segment.js';
@@ -86,7 +86,7 @@ function frameLines(ref: SegmentRef, frame: FoundFrame): WalLine[] {
 
 type RecordDescription = Pick<WalLine, 'kind' | 'group' | 'replica' | 'text'>;
 
-function describe(decoded: Decoded): RecordDescription {
+function describe(decoded: DecodedRecord): RecordDescription {
   switch (decoded.kind) {
     case 'append':
     case 'copy': {
@@ -105,7 +105,7 @@ function describe(decoded: Decoded): RecordDescription {
 }
 
 function describeEntries(
-  entries: Extract<Decoded, { kind: 'append' | 'copy' }>['entries'],
+  entries: Extract<DecodedRecord, { kind: 'append' | 'copy' }>['entries'],
 ): string {
   const first = entries[0];
   const last = entries.at(-1);
@@ -127,9 +127,9 @@ function describeMeta(record: MetaRecord): string {
       return `index ${record.index}, term ${record.term}`;
     case 'snapshot': {
       const retention = record.keepsAbove ? 'keeps later entries' : 'discards all entries';
-      const { index, term, space, descriptor } = record;
+      const { index, term, storagePrefix, descriptor } = record;
       return (
-        `index ${index}, term ${term}, storage prefix ${space}, ${retention}, ${descriptor.length} ` +
+        `index ${index}, term ${term}, storage prefix ${storagePrefix}, ${retention}, ${descriptor.length} ` +
         'bytes'
       );
     }

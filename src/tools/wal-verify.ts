@@ -71,7 +71,7 @@ export async function verifyWal(dir: string, files: LogFs = nodeLogFs): Promise<
     segments = scan.segments;
     tornTail = scan.torn;
     for (const log of state.groups.values()) {
-      const missing = log.gap();
+      const missing = log.firstMissingIndex();
       if (missing !== null) problems.push(`${dir}: ${describeGap(log, missing)}`);
     }
   } catch (thrown) {

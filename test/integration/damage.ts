@@ -5,7 +5,11 @@ import { crc32 } from 'node:zlib';
 import { expect } from 'vitest';
 import { openLevelStore } from '../../src/storage/engine/level-store.js';
 import { type FoundFrame, searchFrame } from '../../src/storage/wal/frame.js';
-import { decodeSegmentHeader, SEGMENT_HEADER, segmentKey } from '../../src/storage/wal/segment.js';
+import {
+  decodeSegmentHeader,
+  SEGMENT_HEADER_BYTES,
+  segmentKey,
+} from '../../src/storage/wal/segment.js';
 import { type LocalCluster, type Ran, type Sandbox, waitFor } from './support.js';
 
 export interface WalFile {
@@ -24,7 +28,7 @@ export async function walOf(dataDir: string): Promise<WalFile[]> {
       const bytes = await readFile(path);
       const key = segmentKey(decodeSegmentHeader(bytes, path));
       const frames: FoundFrame[] = [];
-      let at = SEGMENT_HEADER;
+      let at = SEGMENT_HEADER_BYTES;
       for (;;) {
         const frame = searchFrame(bytes, at, key);
         if (frame === null) return { path, bytes, frames };

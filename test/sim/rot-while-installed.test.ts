@@ -100,7 +100,7 @@ it('what a snapshot record has settled no older snapshot takes back', async () =
         replica: replica.self,
         index,
         term,
-        space: storagePrefix(4_000),
+        storagePrefix: storagePrefix(4_000),
         keepsAbove: false,
         descriptor: encodeDescriptor(replica.descriptor),
       },

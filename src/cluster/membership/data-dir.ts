@@ -16,7 +16,7 @@ import { acquireLock, lockHolder } from '../../common/lockfile.js';
 import type { Logger } from '../../common/logging/logger.js';
 import { DATA_FOLDERS, findData, withoutSystemEntries } from '../../common/volume.js';
 import type { ImmutableOptions } from '../../config/options.js';
-import { isNoRoom, systemCodeOf } from '../../storage/wal/errors.js';
+import { isDiskFull, systemErrorCode } from '../../storage/wal/errors.js';
 import { BALLAST_NAME } from '../../storage/wal/space.js';
 import {
   decodeIdentity,
@@ -118,7 +118,7 @@ const mapDiskFull = (error: unknown, dir: string): unknown =>
     ? new RkvError('FULL', `no space left to open the data directory ${dir}`, { cause: error })
     : error;
 
-const isFull = (error: unknown): boolean => isNoRoom(systemCodeOf(error));
+const isFull = (error: unknown): boolean => isDiskFull(systemErrorCode(error));
 
 async function lockAndOpen(request: DataDirOptions): Promise<DataDir> {
   const { dir } = request;
@@ -175,7 +175,7 @@ async function restrictPermissions(dir: string): Promise<boolean> {
     await chmod(dir, 0o700);
     return true;
   } catch (error) {
-    if (systemCodeOf(error) !== 'EPERM') throw error;
+    if (systemErrorCode(error) !== 'EPERM') throw error;
     const { R_OK, W_OK, X_OK } = constants;
     await access(dir, R_OK | W_OK | X_OK).catch(() => {
       throw error;

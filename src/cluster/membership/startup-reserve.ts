@@ -5,8 +5,8 @@
  */
 import { rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { isNoRoom, systemCodeOf } from '../../storage/wal/errors.js';
-import { BALLAST_NAME, nodeSpaceFs } from '../../storage/wal/space.js';
+import { isDiskFull, systemErrorCode } from '../../storage/wal/errors.js';
+import { BALLAST_NAME, nodeDiskSpaceFs } from '../../storage/wal/space.js';
 
 /** Shares the ballast's prefix, so the data directory check accepts it. */
 const RESERVE_FILE = `${BALLAST_NAME}.first`;
@@ -15,9 +15,9 @@ const RESERVE_BYTES = 256 * 1024;
 /** Call after taking the lock. On a full disk, reserves as much as fits. */
 export async function writeStartupReserve(dir: string): Promise<void> {
   const file = join(dir, RESERVE_FILE);
-  if ((await nodeSpaceFs.sizeOf(file)) === RESERVE_BYTES) return;
-  await nodeSpaceFs.fill(file, RESERVE_BYTES).catch((error: unknown) => {
-    if (!isNoRoom(systemCodeOf(error))) throw error;
+  if ((await nodeDiskSpaceFs.fileSize(file)) === RESERVE_BYTES) return;
+  await nodeDiskSpaceFs.fill(file, RESERVE_BYTES).catch((error: unknown) => {
+    if (!isDiskFull(systemErrorCode(error))) throw error;
   });
 }
 
@@ -31,7 +31,7 @@ export async function retryWithReserve<T>(
     try {
       return await start();
     } catch (error) {
-      if (!isNoRoom(systemCodeOf(error))) throw error;
+      if (!isDiskFull(systemErrorCode(error))) throw error;
       const existing = await stat(join(dir, name)).catch(() => null);
       if (existing !== null && (await isUnlocked())) await rm(join(dir, name), { force: true });
     }

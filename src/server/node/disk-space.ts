@@ -4,7 +4,7 @@
  * working space, and restores it once the node is up.
  */
 import type { NodeStatus } from '../../common/status.js';
-import { watchSpace } from '../../storage/wal/space.js';
+import { monitorDiskSpace } from '../../storage/wal/space.js';
 import type { NodeContext } from './context.js';
 
 export interface NodeDiskSpace {
@@ -33,7 +33,7 @@ export async function monitorNodeDiskSpace(context: NodeContext): Promise<NodeDi
   const { options } = context.nodeOptions;
   const { clock, logger, environment } = context;
   if (options.engine === 'memory') return NO_DISK;
-  const diskSpace = await watchSpace({
+  const diskSpace = await monitorDiskSpace({
     dir: options.dataDir,
     reserveBytes: options.diskReserveBytes,
     ballastBytes: options.ballastBytes,
@@ -50,12 +50,12 @@ export async function monitorNodeDiskSpace(context: NodeContext): Promise<NodeDi
     onReady() {
       context.raftStore?.duties.setSpace(diskSpace.level);
       // If there is no space now, later checks retry.
-      diskSpace.holdBallast().catch((error: unknown) => {
+      diskSpace.createBallast().catch((error: unknown) => {
         logger.warn({ part: 'space', error: String(error) }, 'could not write the ballast file');
       });
     },
     availableBytes: () => Math.max(0, diskSpace.freeBytes - options.diskReserveBytes),
-    spareBytes: (shrinks) => diskSpace.spareBytes(shrinks),
+    spareBytes: (shrinks) => diskSpace.headroomBytes(shrinks),
     shortage() {
       const { level, freeBytes } = diskSpace;
       return level === 'ok'

@@ -24,7 +24,7 @@ import { openMemoryStore } from '../../storage/engine/memory-store.js';
 import type { OrderedStore } from '../../storage/engine/ordered-store.js';
 import { type LogFs, nodeLogFs } from '../../storage/wal/fs.js';
 import type { Log } from '../../storage/wal/log.js';
-import { nodeSpaceFs, type SpaceFs } from '../../storage/wal/space.js';
+import { type DiskSpaceFs, nodeDiskSpaceFs } from '../../storage/wal/space.js';
 import { startGrpcDoor } from '../grpc/door.js';
 import type { GrpcDoor, GrpcDoorOptions } from '../grpc/types.js';
 import { startRespDoor } from '../resp/door.js';
@@ -51,7 +51,7 @@ export interface Environment {
   openDataDir(request: DataDirOptions): Promise<DataDir>;
   /** The file system used by the WAL. */
   readonly files: LogFs;
-  readonly diskSpace: SpaceFs;
+  readonly diskSpace: DiskSpaceFs;
   /** Opens the storage engine of a data directory. */
   openStore(dir: string, options: Options): Promise<OrderedStore>;
   openTransport(options: GrpcTransportOptions): Promise<GrpcTransport>;
@@ -83,7 +83,7 @@ export const systemEnvironment: Environment = {
   randomBytes: (count) => randomBytes(count),
   openDataDir,
   files: nodeLogFs,
-  diskSpace: nodeSpaceFs,
+  diskSpace: nodeDiskSpaceFs,
   openStore,
   openTransport: openGrpcTransport,
   checkPortsAvailable,

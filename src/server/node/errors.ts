@@ -4,7 +4,7 @@ import { type ErrorCode, RkvError, toRkvError } from '../../common/errors.js';
 import { UnknownEntryError } from '../../rpc/codec/entry/unknown.js';
 import { StoreFailed, StoreOpenFailed, storeErrorCode } from '../../storage/engine/errors.js';
 import {
-  isNoRoom,
+  isDiskFull,
   isOutOfDescriptors,
   LogCorruption,
   LogFailure,
@@ -40,7 +40,7 @@ export function toNodeError(thrown: unknown): RkvError {
  * allow a restart.
  */
 function storageErrorCode(systemCode: string): ErrorCode {
-  if (isNoRoom(systemCode)) return 'FULL';
+  if (isDiskFull(systemCode)) return 'FULL';
   return isOutOfDescriptors(systemCode) ? 'OVERLOADED' : 'STORAGE_FAILED';
 }
 

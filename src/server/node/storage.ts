@@ -9,7 +9,7 @@ import { storeErrorCode } from '../../storage/engine/errors.js';
 import type { OrderedStore } from '../../storage/engine/ordered-store.js';
 import { type OpenedNodeState, openNodeState } from '../../storage/store/node-state.js';
 import type { NodeState, NodeStateHooks } from '../../storage/store/types.js';
-import { isNoRoom } from '../../storage/wal/errors.js';
+import { isDiskFull } from '../../storage/wal/errors.js';
 import { openFileLog } from '../../storage/wal/file-log.js';
 import type { Log } from '../../storage/wal/log.js';
 import { openMemoryLog } from '../../storage/wal/memory-log.js';
@@ -83,7 +83,7 @@ async function openStore(request: StorageOptions): Promise<OrderedStore> {
   const { dir, options, environment } = request;
   try {
     return await environment.openStore(dir, options).catch(async (error: unknown) => {
-      if (!isNoRoom(storeErrorCode(error)) || !(await deleteSpareSegment(request))) throw error;
+      if (!isDiskFull(storeErrorCode(error)) || !(await deleteSpareSegment(request))) throw error;
       return environment.openStore(dir, options);
     });
   } catch (thrown) {

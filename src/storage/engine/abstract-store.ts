@@ -61,19 +61,23 @@ export interface LevelSnapshot {
 
 const READ_AHEAD_BYTES = 16 * 1024;
 
-export type Upkeep = Pick<OrderedStore, 'makeDurable' | 'size' | 'compact'>;
+export type Maintenance = Pick<OrderedStore, 'makeDurable' | 'size' | 'compact'>;
 
-async function guarded<T>(doing: string, work: () => Promise<T>): Promise<T> {
+async function wrapErrors<T>(operation: string, work: () => Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (error) {
-    throw new StoreFailed(doing, error);
+    throw new StoreFailed(operation, error);
   }
 }
 
-export function storeOver(db: LevelDatabase, slots: ReadSlots, upkeep: Upkeep): OrderedStore {
+export function wrapLevelDatabase(
+  db: LevelDatabase,
+  slots: ReadSlots,
+  maintenance: Maintenance,
+): OrderedStore {
   const getMany = (keys: readonly Uint8Array[], snapshot?: LevelSnapshot) =>
-    slots.run(() => guarded('read', () => db.getMany(keys, snapshot ? { snapshot } : {})));
+    slots.run(() => wrapErrors('read', () => db.getMany(keys, snapshot ? { snapshot } : {})));
 
   const iterate = (range: StoreRange, snapshot?: LevelSnapshot): StoreIterator => {
     const iterator = db.iterator({
@@ -84,7 +88,7 @@ export function storeOver(db: LevelDatabase, slots: ReadSlots, upkeep: Upkeep): 
       snapshot,
     });
     return {
-      next: (count) => slots.run(() => guarded('iterate', () => iterator.nextv(count))),
+      next: (count) => slots.run(() => wrapErrors('iterate', () => iterator.nextv(count))),
       seek: (key) => iterator.seek(key),
       close: () => iterator.close(),
     };
@@ -99,7 +103,7 @@ export function storeOver(db: LevelDatabase, slots: ReadSlots, upkeep: Upkeep): 
       }
     },
     getMany: (keys) => getMany(keys),
-    batch: () => new BatchOver(db.batch()),
+    batch: () => new LevelStoreBatch(db.batch()),
     iterate: (range) => iterate(range),
     snapshot(): StoreSnapshot {
       const snapshot = db.snapshot();
@@ -109,15 +113,16 @@ export function storeOver(db: LevelDatabase, slots: ReadSlots, upkeep: Upkeep): 
         close: () => snapshot.close(),
       };
     },
-    settle: () => guarded('flush its memtable', () => upkeep.settle()),
-    size: (range) => slots.run(() => guarded('estimate a range size', () => upkeep.size(range))),
-    compact: (range) => guarded('compact', () => upkeep.compact(range)),
-    close: () => guarded('close', () => db.close()),
+    makeDurable: () => wrapErrors('flush its memtable', () => maintenance.settle()),
+    size: (range) =>
+      slots.run(() => wrapErrors('estimate a range size', () => maintenance.size(range))),
+    compact: (range) => wrapErrors('compact', () => maintenance.compact(range)),
+    close: () => wrapErrors('close', () => db.close()),
   };
 }
 
 /** A class rather than per-batch closures, so that V8 reuses optimized code across flushes. */
-class BatchOver implements StoreBatch {
+class LevelStoreBatch implements StoreBatch {
   readonly #batch: LevelBatch;
 
   constructor(batch: LevelBatch) {
@@ -136,8 +141,8 @@ class BatchOver implements StoreBatch {
     this.#batch.del(key);
   }
 
-  write(how = { sync: true }): Promise<void> {
-    return guarded('write', () => this.#batch.write(how));
+  write(options = { sync: true }): Promise<void> {
+    return wrapErrors('write', () => this.#batch.write(options));
   }
 
   abandon(): Promise<void> {

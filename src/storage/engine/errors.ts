@@ -15,7 +15,7 @@ const SYSTEM_CODES: readonly (readonly [phrase: string, code: string])[] = [
   ['Permission denied', 'EACCES'],
 ];
 
-interface Coded {
+interface ErrorLike {
   readonly code?: unknown;
   readonly cause?: unknown;
   readonly message?: unknown;
@@ -24,21 +24,25 @@ interface Coded {
 /** The most specific code in an error's cause chain, or `UNKNOWN`. */
 export function storeErrorCode(error: unknown): string {
   let best = 'UNKNOWN';
-  for (let at = error as Coded | undefined; at; at = at.cause as Coded | undefined) {
-    const message = String(at.message ?? '');
+  for (
+    let current = error as ErrorLike | undefined;
+    current;
+    current = current.cause as ErrorLike | undefined
+  ) {
+    const message = String(current.message ?? '');
     const system = SYSTEM_CODES.find(([phrase]) => message.includes(phrase));
     if (system) return system[1];
     // Prefer inner codes: the outermost one only reports that the database is not open.
-    if (typeof at.code === 'string') best = at.code;
+    if (typeof current.code === 'string') best = current.code;
   }
   return best;
 }
 
 /** The innermost message: LevelDB names the file there. */
 function storeErrorText(error: unknown): string {
-  let at = error as Coded | undefined;
-  while (at?.cause) at = at.cause as Coded;
-  return String(at?.message ?? error);
+  let current = error as ErrorLike | undefined;
+  while (current?.cause) current = current.cause as ErrorLike;
+  return String(current?.message ?? error);
 }
 
 /** The store could not be opened; nothing was changed. */
@@ -59,8 +63,8 @@ export class StoreFailed extends Error {
   override readonly name = 'StoreFailed';
   readonly code: string;
 
-  constructor(doing: string, cause: unknown) {
-    super(`the store failed to ${doing}: ${storeErrorText(cause)}`, { cause });
+  constructor(operation: string, cause: unknown) {
+    super(`the store failed to ${operation}: ${storeErrorText(cause)}`, { cause });
     this.code = storeErrorCode(cause);
   }
 }

@@ -6,32 +6,32 @@ import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { liveTables } from './manifest.js';
 
-const TABLE = /^(\d+)\.ldb$/;
+const TABLE_FILE_NAME = /^(\d+)\.ldb$/;
 
 /**
  * Deletes orphan SSTables and returns their number. Call only right after holding the database
  * lock. It is synchronous to minimize the window in which another process could open the database.
  */
-export function deleteLeftovers(dir: string): number {
-  const named = join(dir, 'CURRENT');
-  if (!existsSync(named)) return 0;
-  const current = readFileSync(named, 'latin1');
+export function deleteOrphanTables(dir: string): number {
+  const currentPath = join(dir, 'CURRENT');
+  if (!existsSync(currentPath)) return 0;
+  const current = readFileSync(currentPath, 'latin1');
   const live = liveTables(readFileSync(join(dir, current.trim())));
   if (live === null) return 0;
   const names = readdirSync(dir);
   const tables = new Map(
     names.flatMap((name) => {
-      const number = TABLE.exec(name)?.[1];
+      const number = TABLE_FILE_NAME.exec(name)?.[1];
       return number === undefined ? [] : [[Number(number), name] as const];
     }),
   );
   // Do not trust a manifest that lists a missing table.
   if ([...live].some((number) => !tables.has(number))) return 0;
-  const leftovers = [...tables].filter(([number]) => !live.has(number));
-  for (const [, name] of leftovers) {
+  const orphans = [...tables].filter(([number]) => !live.has(number));
+  for (const [, name] of orphans) {
     // Stop if another process has opened the database, which switches to a new manifest.
-    if (readFileSync(named, 'latin1') !== current) return 0;
+    if (readFileSync(currentPath, 'latin1') !== current) return 0;
     rmSync(join(dir, name));
   }
-  return leftovers.length;
+  return orphans.length;
 }

@@ -1,13 +1,13 @@
 /** The on-disk `OrderedStore`: one LevelDB database per node, through classic-level. */
 import { statfs } from 'node:fs/promises';
 import { Level } from 'level';
-import { type LevelDatabase, storeOver } from './abstract-store.js';
+import { type LevelDatabase, wrapLevelDatabase } from './abstract-store.js';
 import { StoreOpenFailed, storeErrorCode } from './errors.js';
-import { deleteLeftovers } from './leftovers.js';
-import { withoutSnapshots } from './level-views.js';
+import { deleteOrphanTables } from './leftovers.js';
+import { withIteratorSnapshots } from './level-views.js';
 import type { OrderedStore } from './ordered-store.js';
 import { createReadSlots } from './read-slots.js';
-import { createSettler } from './settle.js';
+import { createMemtableFlusher } from './settle.js';
 
 export interface LevelStoreOptions {
   /** Bytes of uncompressed blocks kept in memory. */
@@ -44,7 +44,7 @@ const TABLE_BYTES = 8 * MIB;
  * A compaction may read this many tables (`ExpandedCompactionByteSizeLimit`) and needs as much
  * space for its output. Running out of space is fatal.
  */
-const TABLES_A_MERGE = 25;
+const TABLES_PER_COMPACTION = 25;
 
 interface ClassicLevel extends LevelDatabase {
   open(): Promise<void>;
@@ -54,48 +54,48 @@ interface ClassicLevel extends LevelDatabase {
 }
 
 /** Sorts after every stored key. */
-const END = Buffer.alloc(8, 0xff);
+const MAX_KEY = Buffer.alloc(8, 0xff);
 
 /** Opens or creates the database in `dir`. Throws `StoreOpenFailed`. */
 export async function openLevelStore(
   dir: string,
   options: Partial<LevelStoreOptions> = {},
 ): Promise<OrderedStore> {
-  const rows = { ...DEFAULTS, ...options };
-  const db = await openDatabase(dir, rows)
+  const config = { ...DEFAULTS, ...options };
+  const db = await openDatabase(dir, config)
     .catch((error: unknown) => {
       // LevelDB locks before writing, so a disk-full error implies that no other process has it
       // open.
       const isFull = ['ENOSPC', 'EDQUOT'].includes(storeErrorCode(error));
-      if (!isFull || deleteLeftovers(dir) === 0) throw error;
-      return openDatabase(dir, rows);
+      if (!isFull || deleteOrphanTables(dir) === 0) throw error;
+      return openDatabase(dir, config);
     })
     .catch((error: unknown) => {
       throw new StoreOpenFailed(dir, error);
     });
   // LevelDB runs one compaction at a time, and each waiting call would block a thread.
   const compactions = createReadSlots(1);
-  return storeOver(withoutSnapshots(db), createReadSlots(rows.readSlots), {
+  return wrapLevelDatabase(withIteratorSnapshots(db), createReadSlots(config.readSlots), {
     size: ({ gte, lt }) => db.approximateSize(gte, lt),
     compact: ({ gte, lt }) => compactions.run(() => db.compactRange(gte, lt)),
-    settle: createSettler({
+    settle: createMemtableFlusher({
       dir,
-      compactNothing: () => db.compactRange(END, END),
-      complain: () => db.del(END, { sync: true }),
+      compactEmptyRange: () => db.compactRange(MAX_KEY, MAX_KEY),
+      checkWritable: () => db.del(MAX_KEY, { sync: true }),
     }),
   });
 }
 
-async function openDatabase(dir: string, rows: LevelStoreOptions): Promise<ClassicLevel> {
-  const tableBytes = tableBytesWith(await rows.freeBytes(dir));
+async function openDatabase(dir: string, config: LevelStoreOptions): Promise<ClassicLevel> {
+  const tableBytes = chooseTableBytes(await config.freeBytes(dir));
   const db = new Level<Buffer, Buffer>(dir, {
     keyEncoding: 'buffer',
     valueEncoding: 'buffer',
     createIfMissing: true,
-    cacheSize: rows.blockCacheBytes,
+    cacheSize: config.blockCacheBytes,
     // Level-0 tables are compacted at least four at a time, so limit their size too.
-    writeBufferSize: Math.min(rows.writeBufferBytes, tableBytes),
-    maxOpenFiles: rows.maxOpenFiles,
+    writeBufferSize: Math.min(config.writeBufferBytes, tableBytes),
+    maxOpenFiles: config.maxOpenFiles,
     // With compression, every block cache miss would decompress on the main thread.
     compression: false,
     blockSize: BLOCK_BYTES,
@@ -108,8 +108,8 @@ async function openDatabase(dir: string, rows: LevelStoreOptions): Promise<Class
 }
 
 /** Uses smaller tables when disk space is short. */
-function tableBytesWith(freeBytes: number): number {
-  const fits = Math.floor(freeBytes / (2 * TABLES_A_MERGE));
+function chooseTableBytes(freeBytes: number): number {
+  const fits = Math.floor(freeBytes / (2 * TABLES_PER_COMPACTION));
   return Math.max(MIB, Math.min(TABLE_BYTES, fits));
 }
 

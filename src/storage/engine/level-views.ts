@@ -20,43 +20,44 @@ import type {
   Pair,
 } from './abstract-store.js';
 
-const EVERYTHING = { gte: Buffer.alloc(0), lt: Buffer.alloc(8, 0xff) };
+const FULL_RANGE = { gte: Buffer.alloc(0), lt: Buffer.alloc(8, 0xff) };
 const ROOT_READ_AHEAD_BYTES = 256 * 1024;
 const NEXT_KEY = Buffer.alloc(1);
 
-const nothing = (): void => undefined;
+const noop = (): void => undefined;
 /** Bypasses abstract-level's check, on every read, that the iterator's snapshot is still open. */
-const NEVER_ASKED = { ref: { value: nothing }, unref: { value: nothing } };
+const NO_REF_COUNTING = { ref: { value: noop }, unref: { value: noop } };
 
 /** Wraps a database so that neither iterators nor snapshots keep a native snapshot registered. */
-export function withoutSnapshots(db: LevelDatabase): LevelDatabase {
+export function withIteratorSnapshots(db: LevelDatabase): LevelDatabase {
   return {
     getSync: (key) => db.getSync(key),
     getMany: (keys, { snapshot } = {}) =>
-      snapshot === undefined ? db.getMany(keys) : (snapshot as View).getMany(keys),
+      snapshot === undefined ? db.getMany(keys) : (snapshot as IteratorSnapshot).getMany(keys),
     batch: () => db.batch(),
     iterator(options) {
-      if (options.snapshot !== undefined) return (options.snapshot as View).iterator(options);
+      if (options.snapshot !== undefined)
+        return (options.snapshot as IteratorSnapshot).iterator(options);
       const snapshot = db.snapshot();
-      const iterator = iteratorOf(db, snapshot, options);
+      const iterator = detachedIterator(db, snapshot, options);
       void snapshot.close();
       return iterator;
     },
-    snapshot: () => new View(db),
+    snapshot: () => new IteratorSnapshot(db),
     close: () => db.close(),
   };
 }
 
 /** An iterator that outlives its snapshot. */
-function iteratorOf(
+function detachedIterator(
   db: LevelDatabase,
   snapshot: LevelSnapshot,
   options: LevelIteratorOptions,
 ): LevelIterator {
-  return db.iterator({ ...options, snapshot: Object.create(snapshot, NEVER_ASKED) });
+  return db.iterator({ ...options, snapshot: Object.create(snapshot, NO_REF_COUNTING) });
 }
 
-class View implements LevelSnapshot {
+class IteratorSnapshot implements LevelSnapshot {
   readonly #db: LevelDatabase;
   /** The native snapshot, or null once it is released. */
   #snapshot: LevelSnapshot | null;
@@ -72,8 +73,8 @@ class View implements LevelSnapshot {
   constructor(db: LevelDatabase) {
     this.#db = db;
     this.#snapshot = db.snapshot();
-    this.#root = iteratorOf(db, this.#snapshot, {
-      ...EVERYTHING,
+    this.#root = detachedIterator(db, this.#snapshot, {
+      ...FULL_RANGE,
       reverse: false,
       highWaterMarkBytes: ROOT_READ_AHEAD_BYTES,
     });
@@ -81,7 +82,7 @@ class View implements LevelSnapshot {
   }
 
   iterator(options: LevelIteratorOptions): LevelIterator {
-    if (this.#snapshot !== null) return iteratorOf(this.#db, this.#snapshot, options);
+    if (this.#snapshot !== null) return detachedIterator(this.#db, this.#snapshot, options);
     assert(!options.reverse, 'a reverse iterator must be opened synchronously with its snapshot');
     return new Cursor(this, options);
   }
@@ -89,8 +90,8 @@ class View implements LevelSnapshot {
   async getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
     const found: (Uint8Array | undefined)[] = [];
     for (const key of keys) {
-      const [row] = await this.read(null, key, 1);
-      found.push(row && asBuffer(row[0]).equals(key) ? row[1] : undefined);
+      const [pair] = await this.read(null, key, 1);
+      found.push(pair && asBuffer(pair[0]).equals(key) ? pair[1] : undefined);
     }
     return found;
   }
@@ -100,17 +101,17 @@ class View implements LevelSnapshot {
     const read = async (): Promise<Pair[]> => {
       if (reader === null || this.#reader !== reader) this.#root.seek(from);
       this.#reader = null;
-      const rows = await this.#root.nextv(count);
+      const pairs = await this.#root.nextv(count);
       this.#reader = reader;
-      return rows;
+      return pairs;
     };
     const reading = this.#reading.then(read);
-    this.#reading = reading.catch(nothing);
+    this.#reading = reading.catch(noop);
     return reading;
   }
 
   /** Forces a seek on the cursor's next read. */
-  forget(reader: Cursor): void {
+  invalidatePosition(reader: Cursor): void {
     if (this.#reader === reader) this.#reader = null;
   }
 
@@ -128,32 +129,32 @@ class View implements LevelSnapshot {
 
 /** A forward iterator that reads through its snapshot's root iterator. */
 class Cursor implements LevelIterator {
-  readonly #view: View;
+  readonly #view: IteratorSnapshot;
   readonly #end: Uint8Array;
   #from: Uint8Array;
 
-  constructor(view: View, { gte, lt }: LevelIteratorOptions) {
+  constructor(view: IteratorSnapshot, { gte, lt }: LevelIteratorOptions) {
     this.#view = view;
     this.#from = gte;
     this.#end = lt;
   }
 
   async nextv(count: number): Promise<Pair[]> {
-    const rows = await this.#view.read(this, this.#from, count);
-    const last = rows.at(-1);
-    if (last === undefined) return rows;
+    const pairs = await this.#view.read(this, this.#from, count);
+    const last = pairs.at(-1);
+    if (last === undefined) return pairs;
     this.#from = Buffer.concat([last[0], NEXT_KEY]);
-    if (Buffer.compare(last[0], this.#end) < 0) return rows;
-    this.#view.forget(this);
-    return rows.filter(([key]) => Buffer.compare(key, this.#end) < 0);
+    if (Buffer.compare(last[0], this.#end) < 0) return pairs;
+    this.#view.invalidatePosition(this);
+    return pairs.filter(([key]) => Buffer.compare(key, this.#end) < 0);
   }
 
   seek(key: Uint8Array): void {
-    this.#view.forget(this);
+    this.#view.invalidatePosition(this);
     this.#from = key;
   }
 
   async close(): Promise<void> {
-    this.#view.forget(this);
+    this.#view.invalidatePosition(this);
   }
 }

@@ -7,58 +7,60 @@
 /** Records are split into fragments that never cross a block boundary. */
 const BLOCK_BYTES = 32 * 1024;
 /** Checksum, length, kind. */
-const PIECE_HEADER = 7;
-const PIECE = { whole: 1, first: 2, middle: 3, last: 4 } as const;
+const FRAGMENT_HEADER_BYTES = 7;
+const FRAGMENT = { full: 1, first: 2, middle: 3, last: 4 } as const;
 
 /** The manifest is damaged or was written by a newer LevelDB. */
-class Unreadable extends Error {}
+class MalformedManifest extends Error {}
 
 /** Returns the file numbers of the live SSTables, or null if the manifest cannot be parsed. */
 export function liveTables(manifest: Buffer): ReadonlySet<number> | null {
   const live = new Set<number>();
   try {
-    for (const record of recordsOf(manifest)) applyEdit(record, live);
+    for (const record of readRecords(manifest)) applyEdit(record, live);
     return live;
   } catch (error) {
-    if (error instanceof Unreadable) return null;
+    if (error instanceof MalformedManifest) return null;
     throw error;
   }
 }
 
-function* recordsOf(file: Buffer): Iterable<Buffer> {
-  let begun: Buffer[] | null = null;
-  for (let at = 0; at < file.length; ) {
-    const left = BLOCK_BYTES - (at % BLOCK_BYTES);
-    if (left < PIECE_HEADER) {
-      at += left;
+function* readRecords(file: Buffer): Iterable<Buffer> {
+  let partial: Buffer[] | null = null;
+  for (let offset = 0; offset < file.length; ) {
+    const left = BLOCK_BYTES - (offset % BLOCK_BYTES);
+    if (left < FRAGMENT_HEADER_BYTES) {
+      offset += left;
       continue;
     }
     const end =
-      at + PIECE_HEADER + (at + PIECE_HEADER > file.length ? 0 : file.readUInt16LE(at + 4));
+      offset +
+      FRAGMENT_HEADER_BYTES +
+      (offset + FRAGMENT_HEADER_BYTES > file.length ? 0 : file.readUInt16LE(offset + 4));
     // The writer crashed in the middle of this record.
     if (end > file.length) return;
-    if (end - at > left) throw new Unreadable('fragment crosses a block boundary');
-    const kind = file[at + 6];
-    if (crc32c(file.subarray(at + 6, end)) !== unmasked(file.readUInt32LE(at))) {
-      throw new Unreadable('checksum mismatch');
+    if (end - offset > left) throw new MalformedManifest('fragment crosses a block boundary');
+    const kind = file[offset + 6];
+    if (crc32c(file.subarray(offset + 6, end)) !== unmaskCrc(file.readUInt32LE(offset))) {
+      throw new MalformedManifest('checksum mismatch');
     }
-    const bytes = file.subarray(at + PIECE_HEADER, end);
-    at = end;
-    const begins = kind === PIECE.whole || kind === PIECE.first;
-    if (begins !== (begun === null)) throw new Unreadable('fragments are out of order');
-    const pieces: Buffer[] = [...(begun ?? []), bytes];
-    if (kind === PIECE.first || kind === PIECE.middle) begun = pieces;
-    else if (kind === PIECE.whole || kind === PIECE.last) {
-      begun = null;
-      yield Buffer.concat(pieces);
-    } else throw new Unreadable(`unknown fragment type ${kind}`);
+    const bytes = file.subarray(offset + FRAGMENT_HEADER_BYTES, end);
+    offset = end;
+    const begins = kind === FRAGMENT.full || kind === FRAGMENT.first;
+    if (begins !== (partial === null)) throw new MalformedManifest('fragments are out of order');
+    const fragments: Buffer[] = [...(partial ?? []), bytes];
+    if (kind === FRAGMENT.first || kind === FRAGMENT.middle) partial = fragments;
+    else if (kind === FRAGMENT.full || kind === FRAGMENT.last) {
+      partial = null;
+      yield Buffer.concat(fragments);
+    } else throw new MalformedManifest(`unknown fragment type ${kind}`);
   }
 }
 
 function applyEdit(record: Buffer, live: Set<number>): void {
-  const fields = new Fields(record);
+  const fields = new FieldReader(record);
   while (!fields.atEnd) {
-    const tag = fields.number();
+    const tag = fields.varint();
     switch (tag) {
       case 1: // the comparator's name
         fields.skipBytes();
@@ -67,61 +69,61 @@ function applyEdit(record: Buffer, live: Set<number>): void {
       case 3:
       case 4:
       case 9:
-        fields.number();
+        fields.varint();
         break;
       case 5: // compaction pointer: level, key
-        fields.number();
+        fields.varint();
         fields.skipBytes();
         break;
       case 6: // deleted table: level, number
-        fields.number();
-        live.delete(fields.number());
+        fields.varint();
+        live.delete(fields.varint());
         break;
       case 7: // a new table: level, number, size, first and last key
-        fields.number();
-        live.add(fields.number());
-        fields.number();
+        fields.varint();
+        live.add(fields.varint());
+        fields.varint();
         fields.skipBytes();
         fields.skipBytes();
         break;
       default:
-        throw new Unreadable(`unknown tag ${tag}`);
+        throw new MalformedManifest(`unknown tag ${tag}`);
     }
   }
 }
 
-class Fields {
+class FieldReader {
   readonly #bytes: Buffer;
-  #at = 0;
+  #offset = 0;
 
   constructor(bytes: Buffer) {
     this.#bytes = bytes;
   }
 
   get atEnd(): boolean {
-    return this.#at === this.#bytes.length;
+    return this.#offset === this.#bytes.length;
   }
 
-  number(): number {
+  varint(): number {
     let value = 0;
     for (let factor = 1; ; factor *= 128) {
-      const byte = this.#bytes[this.#at++];
-      if (byte === undefined) throw new Unreadable('truncated field');
+      const byte = this.#bytes[this.#offset++];
+      if (byte === undefined) throw new MalformedManifest('truncated field');
       value += (byte & 127) * factor;
-      if (!Number.isSafeInteger(value)) throw new Unreadable('varint is too large');
+      if (!Number.isSafeInteger(value)) throw new MalformedManifest('varint is too large');
       if (byte < 128) return value;
     }
   }
 
   skipBytes(): void {
-    const length = this.number();
-    this.#at += length;
-    if (this.#at > this.#bytes.length) throw new Unreadable('truncated field');
+    const length = this.varint();
+    this.#offset += length;
+    if (this.#offset > this.#bytes.length) throw new MalformedManifest('truncated field');
   }
 }
 
 /** Lookup table for CRC-32C (Castagnoli), which zlib does not provide. */
-const TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
+const CRC_TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
   let crc = byte;
   for (let bit = 0; bit < 8; bit++) crc = (crc & 1 ? 0x82f63b78 : 0) ^ (crc >>> 1);
   return crc;
@@ -129,12 +131,12 @@ const TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
 
 function crc32c(bytes: Buffer): number {
   let crc = 0xffff_ffff;
-  for (const byte of bytes) crc = (TABLE[(crc ^ byte) & 255] as number) ^ (crc >>> 8);
+  for (const byte of bytes) crc = (CRC_TABLE[(crc ^ byte) & 255] as number) ^ (crc >>> 8);
   return (crc ^ 0xffff_ffff) >>> 0;
 }
 
 /** Reverses LevelDB's CRC masking (`util/crc32c.h`). */
-function unmasked(stored: number): number {
-  const turned = (stored - 0xa282ead8) >>> 0;
-  return ((turned >>> 17) | (turned << 15)) >>> 0;
+function unmaskCrc(stored: number): number {
+  const rotated = (stored - 0xa282ead8) >>> 0;
+  return ((rotated >>> 17) | (rotated << 15)) >>> 0;
 }

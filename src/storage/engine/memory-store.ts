@@ -3,7 +3,7 @@
  * `--engine memory` and for tests; passes the same suite as LevelDB.
  */
 import { MemoryLevel } from 'memory-level';
-import { type LevelDatabase, storeOver } from './abstract-store.js';
+import { type LevelDatabase, wrapLevelDatabase } from './abstract-store.js';
 import type { OrderedStore } from './ordered-store.js';
 import { createReadSlots } from './read-slots.js';
 
@@ -13,7 +13,7 @@ export async function openMemoryStore(): Promise<OrderedStore> {
     valueEncoding: 'buffer',
   }) as unknown as LevelDatabase & { open(): Promise<void> };
   await db.open();
-  const nothing = async (): Promise<void> => undefined;
+  const noop = async (): Promise<void> => undefined;
   const slots = createReadSlots(Number.MAX_SAFE_INTEGER);
-  return storeOver(db, slots, { settle: nothing, size: async () => 0, compact: nothing });
+  return wrapLevelDatabase(db, slots, { settle: noop, size: async () => 0, compact: noop });
 }

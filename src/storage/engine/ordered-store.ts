@@ -38,7 +38,7 @@ export interface StoreBatch {
    * Writes atomically, and syncs by default. Until `makeDurable`, a power failure can lose an
    * unsynced batch even if a later batch was synced.
    */
-  write(how?: { readonly sync: boolean }): Promise<void>;
+  write(options?: { readonly sync: boolean }): Promise<void>;
   abandon(): Promise<void>;
 }
 
@@ -53,7 +53,7 @@ export interface OrderedStore {
    * Moves all earlier writes into synced SSTables, where neither a power failure nor damage to the
    * engine's log can silently lose them. Other writes may run concurrently.
    */
-  settle(): Promise<void>;
+  makeDurable(): Promise<void>;
   /**
    * Approximate bytes on disk, including uncompacted deletes but not the memtable. Returns 0 for
    * engines that free deleted data immediately.

@@ -11,7 +11,7 @@ export function createReadSlots(slots: number): ReadSlots {
   const waiting: (() => void)[] = [];
   let free = slots;
 
-  const leave = (): void => {
+  const release = (): void => {
     const next = waiting.shift();
     if (next) next();
     else free++;
@@ -24,7 +24,7 @@ export function createReadSlots(slots: number): ReadSlots {
       try {
         return await read();
       } finally {
-        leave();
+        release();
       }
     },
   };

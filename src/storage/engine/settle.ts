@@ -7,54 +7,55 @@ import { readdir } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 /** LevelDB gives no notification when it deletes a log. */
-const LOOK_EVERY_MS = 5;
+const POLL_INTERVAL_MS = 5;
 /**
  * The flush request is an empty write, which LevelDB drops if it is grouped with an earlier write
  * (`DBImpl::BuildBatchGroup`). With concurrent writers, it may take several attempts.
  */
-const TRIES = 100;
+const MAX_ATTEMPTS = 100;
 
-export interface SettlerParts {
+export interface MemtableFlushDeps {
   /** The database directory. */
   readonly dir: string;
-  readonly compactNothing: () => Promise<void>;
+  readonly compactEmptyRange: () => Promise<void>;
   /** Throws LevelDB's background error, if it has one. */
-  readonly complain: () => Promise<void>;
+  readonly checkWritable: () => Promise<void>;
 }
 
-const logsIn = async (dir: string): Promise<string[]> =>
+const listLogFiles = async (dir: string): Promise<string[]> =>
   (await readdir(dir)).filter((name) => name.endsWith('.log'));
 
 /** Returns a function that resolves once all writes made before the call are in synced SSTables. */
-export function createSettler(parts: SettlerParts): () => Promise<void> {
-  const { dir, compactNothing, complain } = parts;
+export function createMemtableFlusher(deps: MemtableFlushDeps): () => Promise<void> {
+  const { dir, compactEmptyRange, checkWritable } = deps;
   /** Compactions are serialized because each occupies a thread pool thread. */
   let last: Promise<void> = Promise.resolve();
 
   /** Requests a flush. Returns the name of a log that survived the compaction, if any. */
-  const write = async (logs: readonly string[]): Promise<string | undefined> => {
-    let over = false;
+  const tryFlush = async (logs: readonly string[]): Promise<string | undefined> => {
+    let finished = false;
     const end = (): void => {
-      over = true;
+      finished = true;
     };
-    const compaction = last.then(compactNothing).then(end, end);
+    const compaction = last.then(compactEmptyRange).then(end, end);
     last = compaction;
     for (;;) {
-      const wasOver = over;
-      const left = (await logsIn(dir)).find((name) => logs.includes(name));
-      if (left === undefined || wasOver) return left;
-      await Promise.race([compaction, sleep(LOOK_EVERY_MS)]);
+      const wasFinished = finished;
+      const remainingLog = (await listLogFiles(dir)).find((name) => logs.includes(name));
+      if (remainingLog === undefined || wasFinished) return remainingLog;
+      await Promise.race([compaction, sleep(POLL_INTERVAL_MS)]);
     }
   };
 
   return async () => {
     await last;
-    const logs = await logsIn(dir);
-    for (let tries = 1; ; tries++) {
-      const left = await write(logs);
-      if (left === undefined) return;
-      await complain();
-      if (tries === TRIES) throw new Error(`LevelDB did not flush ${left} to an SSTable`);
+    const logs = await listLogFiles(dir);
+    for (let attempt = 1; ; attempt++) {
+      const remainingLog = await tryFlush(logs);
+      if (remainingLog === undefined) return;
+      await checkWritable();
+      if (attempt === MAX_ATTEMPTS)
+        throw new Error(`LevelDB did not flush ${remainingLog} to an SSTable`);
     }
   };
 }

@@ -14,7 +14,7 @@ export interface StoreLock {
 }
 
 const isFull = (error: unknown): boolean => ['ENOSPC', 'EDQUOT'].includes(storeErrorCode(error));
-const free: StoreLock = { release: () => Promise.resolve() };
+const NO_LOCK: StoreLock = { release: () => Promise.resolve() };
 
 /**
  * Prevents other processes from opening the store in `dir`. Returns null if another process holds
@@ -22,20 +22,20 @@ const free: StoreLock = { release: () => Promise.resolve() };
  */
 export async function lockStore(dir: string): Promise<StoreLock | null> {
   const lock = resolve(dir, 'LOCK');
-  if (!existsSync(lock)) return free;
-  const standIn = await makeStandIn(lock);
+  if (!existsSync(lock)) return NO_LOCK;
+  const proxyDir = await createProxyDir(lock);
   const remove = async (): Promise<void> => {
-    if (standIn !== null) await rm(standIn, { recursive: true, force: true });
+    if (proxyDir !== null) await rm(proxyDir, { recursive: true, force: true });
   };
   // Fall back to opening the store itself. LevelDB takes the lock before it writes.
-  const db = new Level(standIn ?? dir);
+  const db = new Level(proxyDir ?? dir);
   try {
     await db.open();
     return { release: () => db.close().finally(remove) };
   } catch (error) {
     await remove();
     if (storeErrorCode(error) === 'LEVEL_LOCKED') return null;
-    if (isFull(error)) return free;
+    if (isFull(error)) return NO_LOCK;
     throw new StoreOpenFailed(dir, error);
   }
 }
@@ -45,7 +45,7 @@ export async function lockStore(dir: string): Promise<StoreLock | null> {
  * symlink to the real one. Returns null if the directory cannot be created: a full disk must not
  * block the commands that free space.
  */
-async function makeStandIn(lock: string): Promise<string | null> {
+async function createProxyDir(lock: string): Promise<string | null> {
   let folder: string | null = null;
   try {
     folder = await mkdtemp(join(tmpdir(), 'rkv-lock-'));

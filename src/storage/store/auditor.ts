@@ -35,7 +35,7 @@ export class RecordVerifier {
   /** Sum of the CRCs of all records, across all tables. */
   digest = 0;
   /** Expiring keys minus expiry index records. The count and the sum must both end at zero. */
-  private expiryRows = 0;
+  private expiryRecords = 0;
   private expirySum = 0;
   /** Live elements minus the totals in their collections' stats. All three must end at zero. */
   private elementRecords = 0;
@@ -78,10 +78,10 @@ export class RecordVerifier {
   findMismatch(expected: BucketCounters, buckets?: BucketRange): string | null {
     const mismatch = expected.findMismatch(this.counts, buckets);
     if (mismatch !== null) return mismatch;
-    if (this.expiryRows !== 0 || this.expirySum !== 0) {
+    if (this.expiryRecords !== 0 || this.expirySum !== 0) {
       return (
         'expiry index does not match the keys (record count differs by ' +
-        `${Math.abs(this.expiryRows)})`
+        `${Math.abs(this.expiryRecords)})`
       );
     }
     if (this.elementRecords !== 0 || this.elementBytes !== 0 || this.elementSum !== 0) {
@@ -125,7 +125,7 @@ export class RecordVerifier {
   }
 
   private addExpiry(sign: 1 | -1, expiresAt: number): void {
-    this.expiryRows += sign;
+    this.expiryRecords += sign;
     const folded = expiresAt % DIGEST_MODULUS;
     this.expirySum = (this.expirySum + sign * folded) % DIGEST_MODULUS;
   }

@@ -83,7 +83,7 @@ export class BatchWriter {
   /** Makes all earlier writes durable, without blocking other writers. */
   async makeDurable(): Promise<void> {
     if (this.failed) throw this.failed.error;
-    await this.options.store.settle().catch((error: unknown) => this.fail(error));
+    await this.options.store.makeDurable().catch((error: unknown) => this.fail(error));
   }
 
   /** The error that stopped the writer, or null. */

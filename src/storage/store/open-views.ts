@@ -23,7 +23,7 @@ export class ReaderTracker {
           close: this.track(() => iterator.close(), onIdle),
         };
       },
-      settle: () => store.settle(),
+      makeDurable: () => store.makeDurable(),
       size: (range) => store.size(range),
       compact: (range) => store.compact(range),
       close: () => store.close(),

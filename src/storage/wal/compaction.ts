@@ -4,7 +4,7 @@
  * records may have been superseded by a frame that is still in flight.
  */
 import type { GroupLog } from './group-log.js';
-import type { Item, Unit } from './queue.js';
+import type { BatchItem, RecordBatch } from './queue.js';
 import type { EntryRef, MetaRecord, MetaRef, SegmentRef } from './refs.js';
 import type { Retention } from './retention.js';
 import type { Segments } from './segments.js';
@@ -18,7 +18,7 @@ export interface CompactionOptions {
   readonly segments: Segments;
   readonly retention: Retention;
   /** Queues a batch for the next frame without forcing a sync. */
-  readonly push: (unit: Unit) => void;
+  readonly push: (batch: RecordBatch) => void;
   /** Bytes of live entries, from memory or disk. */
   readonly load: (refs: readonly EntryRef[]) => Promise<readonly Uint8Array[]>;
   readonly onError: (error: unknown) => void;
@@ -44,7 +44,7 @@ export class Compactor {
 
   /** Starts compaction if there are too many segments. Call after a release or a rotation. */
   maybeRun(): void {
-    if (this.#running !== null || this.#stopped || !this.#tooMany()) return;
+    if (this.#running !== null || this.#stopped || !this.#hasExcessSegments()) return;
     this.#running = this.#run()
       .catch((error) => this.#options.onError(error))
       .finally(() => {
@@ -67,24 +67,24 @@ export class Compactor {
   }
 
   /** Resolves when the current step ends or is abandoned. */
-  async settled(): Promise<void> {
+  async waitForStep(): Promise<void> {
     if (this.#running !== null) await Promise.race([this.#running, this.#abandoned]);
   }
 
-  #tooMany(): boolean {
+  #hasExcessSegments(): boolean {
     const { segments, retention, state } = this.#options;
     if (segments.oldest === null || segments.count <= retention.keepSegments) return false;
     return segments.count > retention.maxSegments(state.groups.values());
   }
 
   async #run(): Promise<void> {
-    while (!this.#stopped && this.#tooMany()) {
+    while (!this.#stopped && this.#hasExcessSegments()) {
       const oldest = this.#options.segments.oldest;
       if (oldest === null) return;
       this.#raiseFloors(oldest);
-      while (!this.#stopped && (await this.#carrySome(oldest)));
+      while (!this.#stopped && (await this.#relocateLive(oldest)));
       if (this.#stopped) return;
-      await this.#pushed([]);
+      await this.#writeDurably([]);
       if (this.#stopped) return;
       await this.#options.segments.removeOldest();
     }
@@ -93,23 +93,23 @@ export class Compactor {
   #raiseFloors(oldest: SegmentRef): void {
     const { state, retention } = this.#options;
     for (const log of state.groups.values()) {
-      const floor = retention.outOf(log, oldest);
+      const floor = retention.floorToFreeSegment(log, oldest);
       const { group, replica } = log;
       if (floor !== null) this.#rewrite({ kind: 'floor', group, replica, ...floor }, false);
     }
   }
 
   /** Rewrites the segment's live records. Returns true if there were any. */
-  async #carrySome(oldest: SegmentRef): Promise<boolean> {
+  async #relocateLive(oldest: SegmentRef): Promise<boolean> {
     const metas = this.#liveMetas(oldest);
     for (const ref of metas) this.#rewrite(ref.record, ref.record.kind === 'snapshot');
     const live = this.#liveEntries(oldest);
-    for (let at = 0; at < live.length && !this.#stopped; ) {
-      const step = takeStep(live, at);
-      at += step.length;
+    for (let index = 0; index < live.length && !this.#stopped; ) {
+      const step = takeStep(live, index);
+      index += step.length;
       const bytes = await this.#options.load(step.map(({ ref }) => ref));
       if (this.#stopped) return false;
-      await this.#pushed(step.map((it, i) => copyItem(it, oldest, bytes[i] ?? null)));
+      await this.#writeDurably(step.map((entry, i) => copyItem(entry, oldest, bytes[i] ?? null)));
     }
     return metas.length > 0 || live.length > 0;
   }
@@ -117,18 +117,18 @@ export class Compactor {
   #liveMetas(oldest: SegmentRef): readonly MetaRef[] {
     const { state } = this.#options;
     const found = new Set<MetaRef>();
-    const look = (ref: MetaRef | null) => {
+    const collect = (ref: MetaRef | null) => {
       if (ref?.frame?.segment === oldest) found.add(ref);
     };
-    for (const ref of state.tombstones.values()) look(ref);
+    for (const ref of state.tombstones.values()) collect(ref);
     for (const log of state.groups.values()) {
-      look(log.hardState);
-      look(log.snapshotRef);
+      collect(log.hardState);
+      collect(log.snapshotRef);
       if (log.floorRef !== log.snapshotRef && log.floorRef?.frame?.segment === oldest) {
         const { group, replica, floor } = log;
         found.add({
           record: { kind: 'floor', group, replica, index: floor.index, term: floor.term },
-          carried: false,
+          relocated: false,
           frame: null,
         });
       }
@@ -144,14 +144,14 @@ export class Compactor {
     return found;
   }
 
-  #rewrite(record: MetaRecord, carried: boolean): void {
-    const ref: MetaRef = { record, carried, frame: null };
+  #rewrite(record: MetaRecord, relocated: boolean): void {
+    const ref: MetaRef = { record, relocated, frame: null };
     this.#options.state.meta(ref);
     this.#options.push({ items: [{ kind: 'meta', ref }], onDurable: null });
   }
 
   /** Queues each item as its own batch. Resolves when they and all earlier writes are durable. */
-  #pushed(items: readonly (Item | null)[]): Promise<void> {
+  #writeDurably(items: readonly (BatchItem | null)[]): Promise<void> {
     for (const item of items) {
       if (item !== null) this.#options.push({ items: [item], onDurable: null });
     }
@@ -169,7 +169,11 @@ function takeStep(live: readonly LiveEntry[], from: number): readonly LiveEntry[
   return live.slice(from, to);
 }
 
-function copyItem({ log, ref }: LiveEntry, oldest: SegmentRef, bytes: Uint8Array | null): Item {
+function copyItem(
+  { log, ref }: LiveEntry,
+  oldest: SegmentRef,
+  bytes: Uint8Array | null,
+): BatchItem {
   return {
     kind: 'copy',
     owner: log,

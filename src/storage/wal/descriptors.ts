@@ -4,11 +4,11 @@
  * except during shutdown.
  */
 import type { Clock } from '../../common/clock.js';
-import { isOutOfDescriptors, systemCodeOf } from './errors.js';
+import { isOutOfDescriptors, systemErrorCode } from './errors.js';
 
 const RETRY_MS = 200;
 
-export class Descriptors {
+export class FdRetry {
   readonly #clock: Clock;
   readonly #logger: (line: string) => void;
   readonly #waiting = new Set<() => void>();
@@ -23,13 +23,13 @@ export class Descriptors {
    * Retries `operation` until it gets a descriptor. It must have no side effects before opening
    * one.
    */
-  async use<T>(run: () => Promise<T>): Promise<T> {
-    for (let told = false; ; told = true) {
+  async run<T>(operation: () => Promise<T>): Promise<T> {
+    for (let logged = false; ; logged = true) {
       try {
-        return await run();
+        return await operation();
       } catch (thrown) {
-        if (this.#isClosing || !isOutOfDescriptors(systemCodeOf(thrown))) throw thrown;
-        if (!told)
+        if (this.#isClosing || !isOutOfDescriptors(systemErrorCode(thrown))) throw thrown;
+        if (!logged)
           this.#logger(
             'write-ahead log is waiting for a free file descriptor; consider raising ulimit -n',
           );

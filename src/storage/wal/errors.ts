@@ -12,8 +12,8 @@ export class LogCorruption extends Error {
   /** Byte offset in the file. */
   readonly offset: number;
 
-  constructor(file: string, offset: number, what: string) {
-    super(`write-ahead log corrupted: ${file} at byte ${offset}: ${what}`);
+  constructor(file: string, offset: number, reason: string) {
+    super(`write-ahead log corrupted: ${file} at byte ${offset}: ${reason}`);
     this.file = file;
     this.offset = offset;
   }
@@ -26,10 +26,10 @@ export class LogFailure extends Error {
   /** The system's code (`EIO` …), empty when there is none. */
   readonly systemCode: string;
 
-  constructor(file: string, doing: string, cause: unknown) {
-    super(`write-ahead log failed: ${doing} ${file}: ${messageOf(cause)}`, { cause });
+  constructor(file: string, operation: string, cause: unknown) {
+    super(`write-ahead log failed: ${operation} ${file}: ${errorMessage(cause)}`, { cause });
     this.file = file;
-    this.systemCode = systemCodeOf(cause);
+    this.systemCode = systemErrorCode(cause);
   }
 }
 
@@ -38,8 +38,8 @@ export class LogMismatch extends Error {
   override readonly name = 'LogMismatch';
   readonly file: string;
 
-  constructor(file: string, what: string) {
-    super(`write-ahead log ${file}: ${what}`);
+  constructor(file: string, reason: string) {
+    super(`write-ahead log ${file}: ${reason}`);
     this.file = file;
   }
 }
@@ -50,16 +50,16 @@ export const isLogError = (thrown: unknown): thrown is LogError =>
   thrown instanceof LogCorruption || thrown instanceof LogFailure || thrown instanceof LogMismatch;
 
 /** `ENOSPC`, `EIO` … of a system error; empty for anything else. */
-export function systemCodeOf(thrown: unknown): string {
+export function systemErrorCode(thrown: unknown): string {
   const code = (thrown as { readonly code?: unknown } | null)?.code;
   return typeof code === 'string' ? code : '';
 }
 
 /** The disk or the user's quota is full, which may be temporary. */
-export const isNoRoom = (code: string): boolean => code === 'ENOSPC' || code === 'EDQUOT';
+export const isDiskFull = (code: string): boolean => code === 'ENOSPC' || code === 'EDQUOT';
 
 /** The process or the system has run out of file descriptors. */
 export const isOutOfDescriptors = (code: string): boolean => code === 'EMFILE' || code === 'ENFILE';
 
-const messageOf = (thrown: unknown): string =>
+const errorMessage = (thrown: unknown): string =>
   thrown instanceof Error ? thrown.message : String(thrown);

@@ -3,12 +3,12 @@
  * segments, truncates any torn tail, and rewrites the last frame into a new segment.
  */
 import path from 'node:path';
-import { LogFailure, systemCodeOf } from './errors.js';
+import { LogFailure, systemErrorCode } from './errors.js';
 import { type LogFs, nodeLogFs } from './fs.js';
 import type { Log } from './log.js';
 import type { FileLogOptions } from './options.js';
-import { mustBeWhole, Replayer } from './replay.js';
-import { RunningLog } from './running-log.js';
+import { Replayer, verifyNoGaps } from './replay.js';
+import { FileLog } from './running-log.js';
 import { listSegments, type Scan, scanLog } from './scan.js';
 import { checkIdentity, SPARE_NAME, segmentName } from './segment.js';
 import { LogState } from './state.js';
@@ -25,7 +25,7 @@ export async function openFileLog(options: FileLogOptions): Promise<Log> {
   try {
     return await open(options, files);
   } catch (thrown) {
-    if (!/^E[A-Z0-9]+$/.test(systemCodeOf(thrown))) throw thrown;
+    if (!/^E[A-Z0-9]+$/.test(systemErrorCode(thrown))) throw thrown;
     throw new LogFailure(options.dir, 'opening', thrown);
   }
 }
@@ -39,18 +39,18 @@ async function open(options: FileLogOptions, files: LogFs): Promise<Log> {
   const state = new LogState();
   const replayer = new Replayer(state);
   let tail: Buffer | null = null;
-  const pathOf = (number: number) => path.join(dir, segmentName(number));
+  const segmentPath = (number: number) => path.join(dir, segmentName(number));
   const numbers = await listSegments(files, dir);
-  const scan = await scanLog(files, numbers, pathOf, options, (segment, found, again) => {
+  const scan = await scanLog(files, numbers, segmentPath, options, (segment, found, isRepeat) => {
     const { offset, sequence, payload } = found;
     const frame = { segment, offset, length: payload.length, sequence, payload: null };
-    replayer.frame(frame, payload, again);
+    replayer.frame(frame, payload, isRepeat);
     tail = payload;
   });
-  mustBeWhole(state, dir);
-  await cutTail(files, scan, options.logger);
+  verifyNoGaps(state, dir);
+  await truncateTail(files, scan, options.logger);
   const first = tail === null ? scan.nextSequence : scan.nextSequence - 1;
-  const log = new RunningLog(options, files, state, scan, first);
+  const log = new FileLog(options, files, state, scan, first);
   await log.begin(tail, replayer);
   return log;
 }
@@ -59,7 +59,11 @@ async function open(options: FileLogOptions, files: LogFs): Promise<Log> {
  * Truncates the last segment after its last valid frame; it is never appended to again. Always
  * syncs, because a killed process may have left data in the page cache.
  */
-async function cutTail(files: LogFs, scan: Scan, logger?: (line: string) => void): Promise<void> {
+async function truncateTail(
+  files: LogFs,
+  scan: Scan,
+  logger?: (line: string) => void,
+): Promise<void> {
   const last = scan.segments.at(-1);
   if (last === undefined) return;
   await files.truncate(last.ref.path, last.end);

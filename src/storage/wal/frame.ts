@@ -7,9 +7,9 @@ import { crc32 } from '../../common/checksum.js';
 import { readU64, writeU64 } from './bytes.js';
 import type { SegmentKey } from './segment.js';
 
-export const FRAME_HEADER = 24;
+export const FRAME_HEADER_BYTES = 24;
 const MAGIC = Buffer.from([0xf5, 0x72, 0x6b, 0x76]);
-const AT = { length: 4, sequence: 8, payloadCheck: 16, headerCheck: 20 } as const;
+const OFFSETS = { length: 4, sequence: 8, payloadCrc: 16, headerCrc: 20 } as const;
 
 export interface FoundFrame {
   readonly offset: number;
@@ -24,27 +24,27 @@ function seedAt(key: SegmentKey, offset: number): number {
   return crc32(scratch, key.seed);
 }
 
-function payloadCheck(payload: Uint8Array, seed: number, sequence: number): number {
+function payloadCrc(payload: Uint8Array, seed: number, sequence: number): number {
   writeU64(scratch, sequence, 0);
   return crc32(payload, crc32(scratch, seed));
 }
 
 /** Writes the header at `at` for the payload of `length` bytes that follows it there. */
-export function sealFrame(
+export function writeFrameHeader(
   buffer: Buffer,
   at: number,
   length: number,
   key: SegmentKey,
-  place: { readonly offset: number; readonly sequence: number },
+  position: { readonly offset: number; readonly sequence: number },
 ): void {
-  const seed = seedAt(key, place.offset);
-  const payload = buffer.subarray(at + FRAME_HEADER, at + FRAME_HEADER + length);
+  const seed = seedAt(key, position.offset);
+  const payload = buffer.subarray(at + FRAME_HEADER_BYTES, at + FRAME_HEADER_BYTES + length);
   MAGIC.copy(buffer, at);
-  buffer.writeUInt32LE(length, at + AT.length);
-  writeU64(buffer, place.sequence, at + AT.sequence);
-  buffer.writeUInt32LE(payloadCheck(payload, seed, place.sequence), at + AT.payloadCheck);
-  const head = buffer.subarray(at, at + AT.headerCheck);
-  buffer.writeUInt32LE(crc32(head, seed), at + AT.headerCheck);
+  buffer.writeUInt32LE(length, at + OFFSETS.length);
+  writeU64(buffer, position.sequence, at + OFFSETS.sequence);
+  buffer.writeUInt32LE(payloadCrc(payload, seed, position.sequence), at + OFFSETS.payloadCrc);
+  const header = buffer.subarray(at, at + OFFSETS.headerCrc);
+  buffer.writeUInt32LE(crc32(header, seed), at + OFFSETS.headerCrc);
 }
 
 /**
@@ -57,17 +57,17 @@ export function readFrame(
   key: SegmentKey,
   offset: number,
 ): FoundFrame | null {
-  const body = at + FRAME_HEADER;
+  const body = at + FRAME_HEADER_BYTES;
   if (body > bytes.length) return null;
   if (bytes.compare(MAGIC, 0, MAGIC.length, at, at + MAGIC.length) !== 0) return null;
   const seed = seedAt(key, offset);
-  const head = bytes.subarray(at, at + AT.headerCheck);
-  if (crc32(head, seed) !== bytes.readUInt32LE(at + AT.headerCheck)) return null;
-  const length = bytes.readUInt32LE(at + AT.length);
-  const sequence = readU64(bytes, at + AT.sequence);
+  const header = bytes.subarray(at, at + OFFSETS.headerCrc);
+  if (crc32(header, seed) !== bytes.readUInt32LE(at + OFFSETS.headerCrc)) return null;
+  const length = bytes.readUInt32LE(at + OFFSETS.length);
+  const sequence = readU64(bytes, at + OFFSETS.sequence);
   if (length === 0 || length > bytes.length - body || Number.isNaN(sequence)) return null;
   const payload = bytes.subarray(body, body + length);
-  if (payloadCheck(payload, seed, sequence) !== bytes.readUInt32LE(at + AT.payloadCheck)) {
+  if (payloadCrc(payload, seed, sequence) !== bytes.readUInt32LE(at + OFFSETS.payloadCrc)) {
     return null;
   }
   return { offset, sequence, payload };
@@ -84,10 +84,10 @@ export function searchFrame(segment: Buffer, from: number, key: SegmentKey): Fou
 
 const ZEROS = Buffer.alloc(65_536);
 
-export function zeroFrom(bytes: Buffer, from: number): boolean {
+export function isZeroFrom(bytes: Buffer, from: number): boolean {
   for (let at = from; at < bytes.length; at += ZEROS.length) {
-    const piece = bytes.subarray(at, at + ZEROS.length);
-    if (!piece.equals(ZEROS.subarray(0, piece.length))) return false;
+    const chunk = bytes.subarray(at, at + ZEROS.length);
+    if (!chunk.equals(ZEROS.subarray(0, chunk.length))) return false;
   }
   return true;
 }

@@ -6,8 +6,8 @@
 import fs from 'node:fs';
 import fsp from 'node:fs/promises';
 
-export type Done = (error: Error | null) => void;
-export type Written = (error: Error | null, bytes: number) => void;
+export type DoneCallback = (error: Error | null) => void;
+export type WriteCallback = (error: Error | null, bytes: number) => void;
 
 /**
  * - `read`: opens an existing file read-only.
@@ -26,9 +26,9 @@ export interface LogFs {
     at: number,
     length: number,
     position: number,
-    done: Written,
+    done: WriteCallback,
   ): void;
-  datasync(fd: number, done: Done): void;
+  datasync(fd: number, done: DoneCallback): void;
   /** May read fewer bytes than requested. Returns 0 at the end of the file. */
   read(
     fd: number,
@@ -66,7 +66,7 @@ const openFd = (path: string, flags: number, mode?: number): Promise<number> =>
     fs.open(path, flags, mode, (error, fd) => (error ? reject(error) : resolve(fd)));
   });
 
-const settle = (run: (done: (error: Error | null) => void) => void): Promise<void> =>
+const fromCallback = (run: (done: (error: Error | null) => void) => void): Promise<void> =>
   new Promise((resolve, reject) => {
     run((error) => (error ? reject(error) : resolve()));
   });
@@ -74,19 +74,19 @@ const settle = (run: (done: (error: Error | null) => void) => void): Promise<voi
 async function syncDirectory(dir: string): Promise<void> {
   const fd = await openFd(dir, fs.constants.O_RDONLY);
   try {
-    await settle((done) => fs.fsync(fd, done));
+    await fromCallback((done) => fs.fsync(fd, done));
   } finally {
-    await settle((done) => fs.close(fd, done));
+    await fromCallback((done) => fs.close(fd, done));
   }
 }
 
 async function truncateSynced(path: string, size: number): Promise<void> {
   const fd = await openFd(path, fs.constants.O_RDWR);
   try {
-    await settle((done) => fs.ftruncate(fd, size, done));
-    await settle((done) => fs.fsync(fd, done));
+    await fromCallback((done) => fs.ftruncate(fd, size, done));
+    await fromCallback((done) => fs.fsync(fd, done));
   } finally {
-    await settle((done) => fs.close(fd, done));
+    await fromCallback((done) => fs.close(fd, done));
   }
 }
 
@@ -106,7 +106,7 @@ export const nodeLogFs: LogFs = {
       );
     }),
   open: (path, mode) => openFd(path, FLAGS[mode], 0o600),
-  close: (fd) => settle((done) => fs.close(fd, done)),
+  close: (fd) => fromCallback((done) => fs.close(fd, done)),
   size: async (path) => (await fsp.stat(path)).size,
   truncate: truncateSynced,
   rename: (from, to) => fsp.rename(from, to),
@@ -124,7 +124,7 @@ export function writeAll(
   at: number,
   length: number,
   position: number,
-  done: Done,
+  done: DoneCallback,
 ): void {
   files.write(fd, buffer, at, length, position, (error, bytes) => {
     if (error) return done(error);
@@ -141,13 +141,19 @@ export async function readAll(
   buffer: Uint8Array,
   position: number,
 ): Promise<number> {
-  let got = 0;
-  while (got < buffer.length) {
-    const bytes = await files.read(fd, buffer, got, buffer.length - got, position + got);
+  let bytesRead = 0;
+  while (bytesRead < buffer.length) {
+    const bytes = await files.read(
+      fd,
+      buffer,
+      bytesRead,
+      buffer.length - bytesRead,
+      position + bytesRead,
+    );
     if (bytes === 0) break;
-    got += bytes;
+    bytesRead += bytes;
   }
-  return got;
+  return bytesRead;
 }
 
 /** Reads an entire file. Only for segments, whose size is bounded. */

@@ -21,7 +21,7 @@ export class GroupLog {
   snapshotRef: MetaRef | null = null;
   #released: LogIndex = ZERO_INDEX;
   #held: LogIndex | null = null;
-  #free: LogIndex = ZERO_INDEX;
+  #discardable: LogIndex = ZERO_INDEX;
   #bytesToKeep = 0;
   /** Index of the newest entry; the floor's when there is none. */
   last = 0;
@@ -45,8 +45,8 @@ export class GroupLog {
   }
 
   /** Entries up to this index are released and not held. */
-  get free(): LogIndex {
-    return this.#free;
+  get discardable(): LogIndex {
+    return this.#discardable;
   }
 
   /** Bytes of the entries above `discardable`. */
@@ -57,12 +57,12 @@ export class GroupLog {
   release(index: LogIndex): void {
     if (index <= this.#released) return;
     this.#released = index;
-    this.#setFree();
+    this.#updateDiscardable();
   }
 
   hold(index: LogIndex | null): void {
     this.#held = index;
-    this.#setFree();
+    this.#updateDiscardable();
   }
 
   get(index: number): EntryRef | undefined {
@@ -79,7 +79,7 @@ export class GroupLog {
   }
 
   /** The first missing index between floor and end; null when there is none. */
-  gap(): number | null {
+  firstMissingIndex(): number | null {
     if (this.#entries.size === this.last - this.floor.index) return null;
     for (let i = this.floor.index + 1; i <= this.last; i++) if (!this.#entries.has(i)) return i;
     return null;
@@ -109,7 +109,7 @@ export class GroupLog {
   installSnapshot(record: SnapshotRecord, ref: MetaRef): void {
     const { index, term } = record;
     this.snapshotRef = ref;
-    if (!record.keepsAbove && !ref.carried) {
+    if (!record.keepsAbove && !ref.relocated) {
       this.#dropFrom(0);
       this.floorRef = ref;
       this.floor = { index, term };
@@ -129,35 +129,35 @@ export class GroupLog {
     if (ref.index <= this.floor.index) return;
     this.#delete(ref.index);
     this.#entries.set(ref.index, ref);
-    this.#count(ref.index, ref.size);
+    this.#addBytes(ref.index, ref.size);
     if (ref.index > this.last) this.last = ref.index;
   }
 
   #delete(index: number): void {
     const ref = this.#entries.get(index);
     if (ref === undefined) return;
-    this.#count(index, -ref.size);
+    this.#addBytes(index, -ref.size);
     this.#entries.delete(index);
   }
 
-  #count(index: number, bytes: number): void {
+  #addBytes(index: number, bytes: number): void {
     this.bytes += bytes;
-    if (index > this.#free) this.#bytesToKeep += bytes;
+    if (index > this.#discardable) this.#bytesToKeep += bytes;
   }
 
   /**
    * Visits only entries between the old and new index: this runs on every flush, and logs can be
    * long.
    */
-  #setFree(): void {
-    const before = this.#free;
+  #updateDiscardable(): void {
+    const before = this.#discardable;
     const after = Math.min(this.#released, this.#held ?? this.#released) as LogIndex;
     const top = Math.min(Math.max(before, after), this.last);
     for (let i = Math.max(Math.min(before, after), this.floor.index) + 1; i <= top; i++) {
       const bytes = this.#entries.get(i)?.size ?? 0;
       this.#bytesToKeep += after > before ? -bytes : bytes;
     }
-    this.#free = after;
+    this.#discardable = after;
   }
 
   #dropFrom(index: number): void {

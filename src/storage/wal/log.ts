@@ -41,7 +41,7 @@ export type LogRecord =
       readonly replica: ReplicaId;
       readonly index: LogIndex;
       readonly term: Term;
-      readonly space: StoragePrefix;
+      readonly storagePrefix: StoragePrefix;
       /** Whether the entries above `index` stay in the log. */
       readonly keepsAbove: boolean;
       readonly descriptor: Uint8Array;
@@ -99,7 +99,7 @@ export interface Log {
    * Sets the single listener that runs after each frame's `onDurable` callbacks. It also runs for
    * frames that the WAL writes internally, so callers waiting on `busy` always resume.
    */
-  afterFrames(run: () => void): void;
+  setFrameListener(listener: () => void): void;
   /** Age of the in-flight frame in milliseconds, or 0 if there is none. */
   frameAgeMs(): number;
   /** Reads entries `from` to `to` inclusive, up to `maxBytes` (at least one). Null if compacted. */
@@ -113,7 +113,7 @@ export interface Log {
    * Like `entries`, but from memory only, for the hot path. Null if any entry is compacted or
    * uncached.
    */
-  recent(
+  cachedEntries(
     group: GroupId,
     from: LogIndex,
     to: LogIndex,
@@ -127,11 +127,11 @@ export interface Log {
   /**
    * While disk space is low, segments are not retained for slow followers, which get a snapshot.
    */
-  setSpaceLow(low: boolean): void;
+  setDiskLow(low: boolean): void;
   /** Retains released entries above `index` during a snapshot transfer. Null ends the hold. */
   hold(group: GroupId, index: LogIndex | null): void;
   /** The group's current state, including unsynced records, or null if unknown. O(log length). */
-  held(group: GroupId): RestoredGroup | null;
+  groupState(group: GroupId): RestoredGroup | null;
   /** The last compacted index and term, or null if the group is unknown. */
   floor(group: GroupId): { readonly index: LogIndex; readonly term: Term } | null;
   /** Bytes of live entries above the floor. */

@@ -34,7 +34,7 @@ export async function openMemoryLog(options: MemoryLogOptions): Promise<Log> {
   return new MemoryLog(options);
 }
 
-interface Waiting {
+interface PendingWrite {
   readonly records: readonly LogRecord[];
   readonly onDurable: () => void;
 }
@@ -45,7 +45,7 @@ class MemoryLog implements Log {
   readonly #disk: MemoryDisk;
   readonly #state: LogState;
   readonly #retention: Retention;
-  #waiting: Waiting[] = [];
+  #pending: PendingWrite[] = [];
   #since: number | null = null;
   #frames = 0;
   #closed = false;
@@ -69,8 +69,8 @@ class MemoryLog implements Log {
     return this.#since !== null;
   }
 
-  afterFrames(run: () => void): void {
-    this.#onFrame = run;
+  setFrameListener(listener: () => void): void {
+    this.#onFrame = listener;
   }
 
   frameAgeMs(): number {
@@ -79,15 +79,15 @@ class MemoryLog implements Log {
 
   write(records: readonly LogRecord[], _sync: boolean, onDurable: () => void): void {
     if (this.#closed) return;
-    const owned = records.map(ownRecord);
+    const owned = records.map(copyRecord);
     for (const record of owned) apply(this.#state, record);
-    this.#waiting.push({ records: owned, onDurable });
+    this.#pending.push({ records: owned, onDurable });
     if (this.#since !== null) return;
     this.#since = this.#clock.monotonic();
     this.#clock.defer(() => this.#complete());
   }
 
-  recent(group: GroupId, from: LogIndex, to: LogIndex, maxBytes: number): LogEntry[] | null {
+  cachedEntries(group: GroupId, from: LogIndex, to: LogIndex, maxBytes: number): LogEntry[] | null {
     const refs = this.#state.pick(group, { from, to, maxBytes });
     return refs === null ? null : fromMemory(refs);
   }
@@ -98,7 +98,7 @@ class MemoryLog implements Log {
     to: LogIndex,
     maxBytes: number,
   ): Promise<readonly LogEntry[] | null> {
-    return this.recent(group, from, to, maxBytes);
+    return this.cachedEntries(group, from, to, maxBytes);
   }
 
   release(group: GroupId, index: LogIndex): void {
@@ -106,20 +106,20 @@ class MemoryLog implements Log {
     if (log === undefined || this.#closed) return;
     log.release(index);
     this.#retention.maxSegments(this.#state.groups.values());
-    const floor = this.#retention.overBound(log);
+    const floor = this.#retention.floorForSizeLimit(log);
     if (floor !== null) {
       this.write([{ kind: 'floor', group, replica: log.replica, ...floor }], false, () => {});
     }
   }
 
-  setSpaceLow(): void {}
+  setDiskLow(): void {}
 
   hold(group: GroupId, index: LogIndex | null): void {
     this.#state.hold(group, index);
   }
 
-  held(group: GroupId): RestoredGroup | null {
-    return this.#state.held(group);
+  groupState(group: GroupId): RestoredGroup | null {
+    return this.#state.groupState(group);
   }
 
   floor(group: GroupId): EntryId | null {
@@ -143,21 +143,21 @@ class MemoryLog implements Log {
   }
 
   #complete(): void {
-    const waiting = this.#waiting;
-    if (waiting.length === 0 || this.#closed) return;
-    this.#waiting = [];
+    const pending = this.#pending;
+    if (pending.length === 0 || this.#closed) return;
+    this.#pending = [];
     this.#since = null;
     this.#frames += 1;
-    for (const { records } of waiting) {
+    for (const { records } of pending) {
       for (const record of records) apply(this.#disk.durable, record);
     }
-    for (const { onDurable } of waiting) onDurable();
+    for (const { onDurable } of pending) onDurable();
     this.#onFrame();
   }
 }
 
 /** Copies the payloads, which may be slices of a reusable receive buffer. */
-function ownRecord(record: LogRecord): LogRecord {
+function copyRecord(record: LogRecord): LogRecord {
   switch (record.kind) {
     case 'append': {
       const entries = record.entries.map((entry) => ({
@@ -175,7 +175,7 @@ function ownRecord(record: LogRecord): LogRecord {
 
 function apply(state: LogState, record: LogRecord): void {
   if (record.kind === 'append') state.append(record, record.entries.map(pendingRef));
-  else state.meta({ record, carried: false, frame: null });
+  else state.meta({ record, relocated: false, frame: null });
 }
 
 function cloneState(from: LogState): LogState {
@@ -186,7 +186,7 @@ function cloneState(from: LogState): LogState {
 }
 
 function cloneGroup(log: GroupLog, into: LogState): void {
-  const meta = (record: MetaRecord) => into.meta({ record, carried: true, frame: null });
+  const meta = (record: MetaRecord) => into.meta({ record, relocated: true, frame: null });
   const { group, replica, floor } = log;
   meta({ kind: 'floor', group, replica, ...floor });
   if (log.snapshotRef !== null) meta(log.snapshotRef.record);

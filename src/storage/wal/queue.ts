@@ -6,18 +6,18 @@
 import { must, unreachable } from '../../common/assert.js';
 import type { ByteWriter } from './bytes.js';
 import {
-  ENTRY_BOUND,
+  CONTINUATION_FLAG,
+  END_OF_BATCH_FLAG,
   encodeEntries,
   encodeMeta,
   encodeSeal,
-  HEAD_BOUND,
-  LAST,
-  metaBound,
-  RESUMES,
+  MAX_ENTRY_HEADER_BYTES,
+  MAX_RECORD_HEADER_BYTES,
+  maxMetaBytes,
 } from './records.js';
 import type { EntryRef, FrameRef, MetaRef, Owner } from './refs.js';
 
-export type Item =
+export type BatchItem =
   | { readonly kind: 'append'; readonly owner: Owner; readonly refs: readonly EntryRef[] }
   /** An entry relocated by compaction. Skipped if it is no longer live when the frame is built. */
   | {
@@ -30,51 +30,51 @@ export type Item =
   | { readonly kind: 'meta'; readonly ref: MetaRef }
   | { readonly kind: 'seal' };
 
-export interface Unit {
-  readonly items: readonly Item[];
+export interface RecordBatch {
+  readonly items: readonly BatchItem[];
   readonly onDurable: (() => void) | null;
 }
 
-interface Queued extends Unit {
+interface QueuedBatch extends RecordBatch {
   /** First item not yet in a frame, and its first entry not yet in a frame. */
   item: number;
   entry: number;
 }
 
 const FLAG_BYTE = 1;
-const entryBound = (ref: EntryRef): number => ENTRY_BOUND + ref.size;
+const maxEntryBytes = (ref: EntryRef): number => MAX_ENTRY_HEADER_BYTES + ref.size;
 
-function itemBound(item: Item, from: number): number {
+function maxItemBytes(item: BatchItem, from: number): number {
   switch (item.kind) {
     case 'append':
     case 'copy':
       return item.refs.reduce(
-        (sum, ref, i) => (i < from ? sum : sum + entryBound(ref)),
-        HEAD_BOUND,
+        (sum, ref, i) => (i < from ? sum : sum + maxEntryBytes(ref)),
+        MAX_RECORD_HEADER_BYTES,
       );
     case 'meta':
-      return metaBound(item.ref.record);
+      return maxMetaBytes(item.ref.record);
     case 'seal':
-      return HEAD_BOUND;
+      return MAX_RECORD_HEADER_BYTES;
     default:
       unreachable(item);
   }
 }
 
 /** The frame under construction. */
-export interface Filling {
+export interface FrameBuilder {
   readonly out: ByteWriter;
   /** Where the payload begins in `out`. */
   readonly start: number;
   /** Maximum payload size in bytes. */
-  readonly room: number;
+  readonly capacity: number;
   readonly frame: FrameRef;
 }
 
 export class FrameQueue {
   readonly #maxPayload: number;
-  #units: Queued[] = [];
-  #bound = 0;
+  #batches: QueuedBatch[] = [];
+  #maxBytes = 0;
 
   /**
    * @param maxPayload - Payload size limit in bytes. Only a single oversized entry may exceed it.
@@ -84,81 +84,87 @@ export class FrameQueue {
   }
 
   get empty(): boolean {
-    return this.#units.length === 0;
+    return this.#batches.length === 0;
   }
 
   /** Number of batches not yet fully packed. */
   get length(): number {
-    return this.#units.length;
+    return this.#batches.length;
   }
 
   /** Upper bound on the encoded size of the queue. */
   get bytes(): number {
-    return this.#bound;
+    return this.#maxBytes;
   }
 
   /** True if an earlier frame holds part of the first batch. */
   get resuming(): boolean {
-    const head = this.#units[0];
+    const head = this.#batches[0];
     return head !== undefined && (head.item > 0 || head.entry > 0);
   }
 
-  push(unit: Unit): void {
-    this.#units.push({ items: unit.items, onDurable: unit.onDurable, item: 0, entry: 0 });
-    for (const item of unit.items) this.#bound += itemBound(item, 0);
+  push(batch: RecordBatch): void {
+    this.#batches.push({ items: batch.items, onDurable: batch.onDurable, item: 0, entry: 0 });
+    for (const item of batch.items) this.#maxBytes += maxItemBytes(item, 0);
   }
 
   /**
    * The payload capacity to allocate for the next frame: everything queued, up to the frame limit.
    */
-  nextRoom(): number {
-    const shared = Math.min(this.#bound + FLAG_BYTE, this.#maxPayload);
-    return Math.max(shared, this.#firstStep() + FLAG_BYTE);
+  nextCapacity(): number {
+    const shared = Math.min(this.#maxBytes + FLAG_BYTE, this.#maxPayload);
+    return Math.max(shared, this.#minCapacity() + FLAG_BYTE);
   }
 
   /** Packs as much as fits, and adds the callbacks of completed batches to `done`. */
-  fill(into: Filling, done: (() => void)[]): void {
+  fill(into: FrameBuilder, done: (() => void)[]): void {
     const { out, start } = into;
-    out.u8(this.resuming ? RESUMES : 0);
-    const empty = out.at;
+    out.u8(this.resuming ? CONTINUATION_FLAG : 0);
+    const empty = out.offset;
     let taken = 0;
-    for (const unit of this.#units) {
-      if (!this.#fillUnit(unit, into, empty)) break;
-      if (unit.onDurable !== null) done.push(unit.onDurable);
+    for (const batch of this.#batches) {
+      if (!this.#fillBatch(batch, into, empty)) break;
+      if (batch.onDurable !== null) done.push(batch.onDurable);
       taken += 1;
     }
-    if (taken > 0) this.#units = this.#units.slice(taken);
-    if (out.at === empty) out.at = start;
+    if (taken > 0) this.#batches = this.#batches.slice(taken);
+    if (out.offset === empty) out.offset = start;
   }
 
   /** The capacity needed to make progress: one record, or one entry with its record header. */
-  #firstStep(): number {
-    const head = this.#units.find((unit) => unit.item < unit.items.length);
+  #minCapacity(): number {
+    const head = this.#batches.find((batch) => batch.item < batch.items.length);
     const item = head?.items[head.item];
     if (head === undefined || item === undefined) return 0;
-    if (item.kind !== 'append' && item.kind !== 'copy') return itemBound(item, 0);
+    if (item.kind !== 'append' && item.kind !== 'copy') return maxItemBytes(item, 0);
     const ref = item.refs[head.entry];
-    return HEAD_BOUND + (ref === undefined ? 0 : entryBound(ref));
+    return MAX_RECORD_HEADER_BYTES + (ref === undefined ? 0 : maxEntryBytes(ref));
   }
 
-  #fillUnit(unit: Queued, into: Filling, empty: number): boolean {
-    while (unit.item < unit.items.length) {
-      const item = must(unit.items[unit.item], 'item');
-      const last = unit.item === unit.items.length - 1 ? LAST : 0;
-      if (!this.#fillItem(unit, item, last, into, empty)) return false;
-      unit.item += 1;
-      unit.entry = 0;
+  #fillBatch(batch: QueuedBatch, into: FrameBuilder, empty: number): boolean {
+    while (batch.item < batch.items.length) {
+      const item = must(batch.items[batch.item], 'item');
+      const last = batch.item === batch.items.length - 1 ? END_OF_BATCH_FLAG : 0;
+      if (!this.#fillItem(batch, item, last, into, empty)) return false;
+      batch.item += 1;
+      batch.entry = 0;
     }
     return true;
   }
 
   /** Returns false if the item did not fit completely. */
-  #fillItem(unit: Queued, item: Item, last: number, into: Filling, empty: number): boolean {
+  #fillItem(
+    batch: QueuedBatch,
+    item: BatchItem,
+    last: number,
+    into: FrameBuilder,
+    empty: number,
+  ): boolean {
     const { out, frame } = into;
-    if (item.kind === 'append') return this.#fillAppend(unit, item, last, into, empty);
-    const bound = itemBound(item, 0);
-    if (!fits(into, bound)) return false;
-    this.#bound -= bound;
+    if (item.kind === 'append') return this.#fillAppend(batch, item, last, into, empty);
+    const maxBytes = maxItemBytes(item, 0);
+    if (!fits(into, maxBytes)) return false;
+    this.#maxBytes -= maxBytes;
     switch (item.kind) {
       case 'copy':
         if (!item.live()) return true;
@@ -169,7 +175,7 @@ export class FrameQueue {
           item.refs,
           () => item.bytes,
           { from: 0, to: 1, flags: last },
-          (ref, at) => place(ref, into, at),
+          (ref, at) => setLocation(ref, into, at),
         );
         return true;
       case 'meta':
@@ -185,47 +191,47 @@ export class FrameQueue {
   }
 
   #fillAppend(
-    unit: Queued,
-    item: Extract<Item, { kind: 'append' }>,
+    batch: QueuedBatch,
+    item: Extract<BatchItem, { kind: 'append' }>,
     last: number,
-    into: Filling,
+    into: FrameBuilder,
     empty: number,
   ): boolean {
     const { refs, owner } = item;
-    let bound = HEAD_BOUND;
-    let to = unit.entry;
+    let maxBytes = MAX_RECORD_HEADER_BYTES;
+    let to = batch.entry;
     for (; to < refs.length; to++) {
-      const more = entryBound(must(refs[to], 'entry'));
-      const alone = to === unit.entry && into.out.at === empty;
-      if (!fits(into, bound + more)) break;
-      bound += more;
-      if (alone && more > this.#maxPayload) {
+      const entryBytes = maxEntryBytes(must(refs[to], 'entry'));
+      const alone = to === batch.entry && into.out.offset === empty;
+      if (!fits(into, maxBytes + entryBytes)) break;
+      maxBytes += entryBytes;
+      if (alone && entryBytes > this.#maxPayload) {
         to += 1;
         break;
       }
     }
-    if (to === unit.entry) return false;
-    const whole = to === refs.length;
+    if (to === batch.entry) return false;
+    const isComplete = to === refs.length;
     encodeEntries(
       into.out,
       'append',
       owner,
       refs,
       (ref) => must(ref.bytes, 'the payload of a queued entry'),
-      { from: unit.entry, to, flags: whole ? last : 0 },
-      (ref, at) => place(ref, into, at),
+      { from: batch.entry, to, flags: isComplete ? last : 0 },
+      (ref, at) => setLocation(ref, into, at),
     );
-    this.#bound -= whole ? bound : bound - HEAD_BOUND;
-    unit.entry = to;
-    return whole;
+    this.#maxBytes -= isComplete ? maxBytes : maxBytes - MAX_RECORD_HEADER_BYTES;
+    batch.entry = to;
+    return isComplete;
   }
 }
 
 /** Checked even for a frame's first entry: the capacity may have been sized for a skipped copy. */
-const fits = ({ out, start, room }: Filling, bound: number): boolean =>
-  out.at - start + bound <= room;
+const fits = ({ out, start, capacity }: FrameBuilder, maxBytes: number): boolean =>
+  out.offset - start + maxBytes <= capacity;
 
-function place(ref: EntryRef, into: Filling, at: number): void {
+function setLocation(ref: EntryRef, into: FrameBuilder, at: number): void {
   ref.frame = into.frame;
   ref.position = at - into.start;
   ref.bytes = null;

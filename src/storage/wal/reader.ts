@@ -10,9 +10,9 @@ import type { LogEntry } from './log.js';
 import type { EntryRef, FrameRef, SegmentRef } from './refs.js';
 import type { Segments } from './segments.js';
 
-const NOTHING = Buffer.alloc(0);
+const EMPTY_PAYLOAD = Buffer.alloc(0);
 
-export interface Wanted {
+export interface EntryRange {
   readonly from: LogIndex;
   readonly to: LogIndex;
   /** At least one entry is returned regardless of size. */
@@ -20,15 +20,15 @@ export interface Wanted {
 }
 
 /** Selects the entries of a range, up to its byte limit. Returns null if any has been compacted. */
-export function pickRefs(log: GroupLog, wanted: Wanted): EntryRef[] | null {
-  if (wanted.from <= log.floor.index) return null;
+export function pickRefs(log: GroupLog, range: EntryRange): EntryRef[] | null {
+  if (range.from <= log.floor.index) return null;
   const refs: EntryRef[] = [];
-  const to = Math.min(wanted.to, log.last);
+  const to = Math.min(range.to, log.last);
   let bytes = 0;
-  for (let i: number = wanted.from; i <= to; i++) {
+  for (let i: number = range.from; i <= to; i++) {
     const ref = must(log.get(i), 'an entry between floor and end');
     bytes += ref.size;
-    if (refs.length > 0 && bytes > wanted.maxBytes) break;
+    if (refs.length > 0 && bytes > range.maxBytes) break;
     refs.push(ref);
   }
   return refs;
@@ -36,13 +36,13 @@ export function pickRefs(log: GroupLog, wanted: Wanted): EntryRef[] | null {
 
 /** The entry's bytes if they are in memory. */
 function bytesInMemory(ref: EntryRef): Uint8Array | null {
-  if (ref.size === 0) return NOTHING;
+  if (ref.size === 0) return EMPTY_PAYLOAD;
   if (ref.bytes !== null) return ref.bytes;
   const payload = ref.frame?.payload ?? null;
-  return payload === null ? null : cut(payload, ref);
+  return payload === null ? null : sliceEntry(payload, ref);
 }
 
-const cut = (payload: Buffer, ref: EntryRef): Buffer =>
+const sliceEntry = (payload: Buffer, ref: EntryRef): Buffer =>
   payload.subarray(ref.position, ref.position + ref.size);
 
 const withBytes = ({ index, term, kind }: EntryRef, bytes: Uint8Array): LogEntry => ({
@@ -63,7 +63,7 @@ export function fromMemory(refs: readonly EntryRef[]): LogEntry[] | null {
   return entries;
 }
 
-interface Place {
+interface EntryLocation {
   readonly ref: EntryRef;
   readonly frame: FrameRef;
   readonly position: number;
@@ -78,22 +78,22 @@ export async function fromDisk(
   segments: Segments,
   cache: FrameCache,
 ): Promise<LogEntry[]> {
-  const places: (Place | LogEntry)[] = refs.map((ref) => {
+  const locations: (EntryLocation | LogEntry)[] = refs.map((ref) => {
     const bytes = bytesInMemory(ref);
     if (bytes !== null) return withBytes(ref, bytes);
     return { ref, frame: must(ref.frame, 'a frame'), position: ref.position };
   });
   const pinned = new Set<SegmentRef>();
-  for (const place of places) if ('frame' in place) pinned.add(place.frame.segment);
+  for (const location of locations) if ('frame' in location) pinned.add(location.frame.segment);
   for (const segment of pinned) segments.pin(segment);
   try {
     const entries: LogEntry[] = [];
-    for (const place of places) {
-      if (!('frame' in place)) {
-        entries.push(place);
+    for (const location of locations) {
+      if (!('frame' in location)) {
+        entries.push(location);
         continue;
       }
-      const { ref, frame, position } = place;
+      const { ref, frame, position } = location;
       let payload = frame.payload;
       if (payload === null) {
         payload = await segments.readPayload(frame);

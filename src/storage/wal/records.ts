@@ -10,9 +10,9 @@ import { ByteReader, type ByteWriter, MalformedRecord } from './bytes.js';
 import type { EntryRef, MetaRecord, MetaRef, Owner } from './refs.js';
 
 /** Set in the payload's first byte if it continues a batch from the previous frame. */
-export const RESUMES = 1;
+export const CONTINUATION_FLAG = 1;
 /** Set in the kind byte of a batch's last record. */
-export const LAST = 0x80;
+export const END_OF_BATCH_FLAG = 0x80;
 
 const KIND = {
   append: 1,
@@ -26,16 +26,16 @@ const KIND = {
 } as const;
 const ENTRY_KINDS: readonly EntryKind[] = ['noop', 'normal', 'config'];
 const KEEPS_ABOVE = 1;
-const CARRIED = 2;
+const RELOCATED = 2;
 
 /** Upper bound on a record's size, excluding entries and the descriptor. */
-export const HEAD_BOUND = 64;
+export const MAX_RECORD_HEADER_BYTES = 64;
 /** Upper bound on an entry's size, excluding its payload. */
-export const ENTRY_BOUND = 24;
+export const MAX_ENTRY_HEADER_BYTES = 24;
 
 /** Upper bound on the record's encoded size. */
-export const metaBound = (record: MetaRecord): number =>
-  HEAD_BOUND + (record.kind === 'snapshot' ? record.descriptor.length : 0);
+export const maxMetaBytes = (record: MetaRecord): number =>
+  MAX_RECORD_HEADER_BYTES + (record.kind === 'snapshot' ? record.descriptor.length : 0);
 
 export interface DecodedEntry {
   readonly index: LogIndex;
@@ -46,9 +46,9 @@ export interface DecodedEntry {
   readonly position: number;
 }
 
-export type Decoded =
+export type DecodedRecord =
   | (Owner & { readonly kind: 'append' | 'copy'; readonly entries: readonly DecodedEntry[] })
-  | { readonly kind: 'meta'; readonly record: MetaRecord; readonly carried: boolean }
+  | { readonly kind: 'meta'; readonly record: MetaRecord; readonly relocated: boolean }
   | { readonly kind: 'seal' };
 
 /** Encodes `refs[from]` to `refs[to - 1]`, passing each entry's payload offset to `onEncoded`. */
@@ -57,9 +57,9 @@ export function encodeEntries(
   kind: 'append' | 'copy',
   owner: Owner,
   refs: readonly EntryRef[],
-  bytesOf: (ref: EntryRef) => Uint8Array,
+  getPayload: (ref: EntryRef) => Uint8Array,
   range: { readonly from: number; readonly to: number; readonly flags: number },
-  placed: (ref: EntryRef, at: number) => void,
+  onEncoded: (ref: EntryRef, at: number) => void,
 ): void {
   out.u8(KIND[kind] | range.flags);
   out.varint(owner.group);
@@ -71,14 +71,14 @@ export function encodeEntries(
     out.varint(ref.term);
     out.u8(ENTRY_KINDS.indexOf(ref.kind));
     out.varint(ref.size);
-    const at = out.at;
-    out.bytes(bytesOf(ref));
-    placed(ref, at);
+    const at = out.offset;
+    out.bytes(getPayload(ref));
+    onEncoded(ref, at);
   }
 }
 
 export function encodeSeal(out: ByteWriter): void {
-  out.u8(KIND.seal | LAST);
+  out.u8(KIND.seal | END_OF_BATCH_FLAG);
 }
 
 export function encodeMeta(out: ByteWriter, ref: MetaRef, flags: number): void {
@@ -99,8 +99,8 @@ export function encodeMeta(out: ByteWriter, ref: MetaRef, flags: number): void {
     case 'snapshot':
       out.varint(record.index);
       out.varint(record.term);
-      out.varint(record.space);
-      out.u8((record.keepsAbove ? KEEPS_ABOVE : 0) | (ref.carried ? CARRIED : 0));
+      out.varint(record.storagePrefix);
+      out.u8((record.keepsAbove ? KEEPS_ABOVE : 0) | (ref.relocated ? RELOCATED : 0));
       out.varint(record.descriptor.length);
       out.bytes(record.descriptor);
       return;
@@ -115,16 +115,20 @@ export function encodeMeta(out: ByteWriter, ref: MetaRef, flags: number): void {
 }
 
 /** Whether the payload continues a batch from the previous frame. */
-export const resumes = (payload: Buffer): boolean => ((payload[0] ?? 0) & RESUMES) !== 0;
+export const isContinuation = (payload: Buffer): boolean =>
+  ((payload[0] ?? 0) & CONTINUATION_FLAG) !== 0;
 
 /** Visits the records in order. `last` marks the end of a batch. Throws `MalformedRecord`. */
-export function decodePayload(payload: Buffer, visit: (it: Decoded, last: boolean) => void): void {
+export function decodePayload(
+  payload: Buffer,
+  visit: (record: DecodedRecord, last: boolean) => void,
+): void {
   const input = new ByteReader(payload, 0);
-  if ((input.u8() & ~RESUMES) !== 0) throw new MalformedRecord('unknown flags');
+  if ((input.u8() & ~CONTINUATION_FLAG) !== 0) throw new MalformedRecord('unknown flags');
   try {
     while (!input.done) {
       const byte = input.u8();
-      visit(decodeRecord(input, byte & ~LAST), (byte & LAST) !== 0);
+      visit(decodeRecord(input, byte & ~END_OF_BATCH_FLAG), (byte & END_OF_BATCH_FLAG) !== 0);
     }
   } catch (thrown) {
     if (thrown instanceof RangeError) throw new MalformedRecord(thrown.message);
@@ -132,7 +136,7 @@ export function decodePayload(payload: Buffer, visit: (it: Decoded, last: boolea
   }
 }
 
-function decodeRecord(input: ByteReader, kind: number): Decoded {
+function decodeRecord(input: ByteReader, kind: number): DecodedRecord {
   if (kind === KIND.seal) return { kind: 'seal' };
   const owner: Owner = { group: groupId(input.varint()), replica: replicaId(input.varint()) };
   if (kind === KIND.append || kind === KIND.copy) {
@@ -140,7 +144,7 @@ function decodeRecord(input: ByteReader, kind: number): Decoded {
     return { kind: kind === KIND.append ? 'append' : 'copy', ...owner, entries };
   }
   if (kind === KIND.snapshot) return decodeSnapshot(input, owner);
-  return { kind: 'meta', record: decodeSmall(input, kind, owner), carried: false };
+  return { kind: 'meta', record: decodeSimpleMeta(input, kind, owner), relocated: false };
 }
 
 function decodeEntries(input: ByteReader): DecodedEntry[] {
@@ -158,7 +162,7 @@ function decodeEntries(input: ByteReader): DecodedEntry[] {
   return entries;
 }
 
-function decodeSnapshot(input: ByteReader, owner: Owner): Decoded {
+function decodeSnapshot(input: ByteReader, owner: Owner): DecodedRecord {
   const index = logIndex(input.varint());
   const snapshotTerm = term(input.varint());
   const space: StoragePrefix = storagePrefix(input.varint());
@@ -170,14 +174,14 @@ function decodeSnapshot(input: ByteReader, owner: Owner): Decoded {
     ...owner,
     index,
     term: snapshotTerm,
-    space,
+    storagePrefix: space,
     keepsAbove: (flags & KEEPS_ABOVE) !== 0,
     descriptor: Buffer.from(input.buffer.subarray(at, at + length)),
   };
-  return { kind: 'meta', record, carried: (flags & CARRIED) !== 0 };
+  return { kind: 'meta', record, relocated: (flags & RELOCATED) !== 0 };
 }
 
-function decodeSmall(input: ByteReader, kind: number, owner: Owner): MetaRecord {
+function decodeSimpleMeta(input: ByteReader, kind: number, owner: Owner): MetaRecord {
   switch (kind) {
     case KIND['hard-state']: {
       const current = term(input.varint());

@@ -47,7 +47,7 @@ export interface MetaRef {
   /**
    * True for a snapshot record rewritten by compaction, which must not truncate the log on replay.
    */
-  readonly carried: boolean;
+  readonly relocated: boolean;
   frame: FrameRef | null;
 }
 

@@ -7,19 +7,19 @@ import { unreachable } from '../../common/assert.js';
 import { MalformedRecord } from './bytes.js';
 import { LogCorruption } from './errors.js';
 import type { GroupLog } from './group-log.js';
-import type { Decoded } from './records.js';
-import { decodePayload, resumes } from './records.js';
+import type { DecodedRecord } from './records.js';
+import { decodePayload, isContinuation } from './records.js';
 import type { EntryRef, FrameRef } from './refs.js';
 import type { LogState } from './state.js';
 
-interface Waiting {
-  readonly decoded: Decoded;
+interface PendingRecord {
+  readonly decoded: DecodedRecord;
   readonly frame: FrameRef;
 }
 
 export class Replayer {
   readonly #state: LogState;
-  #unit: Waiting[] = [];
+  #batch: PendingRecord[] = [];
 
   constructor(state: LogState) {
     this.#state = state;
@@ -31,12 +31,12 @@ export class Replayer {
    *
    * @throws {LogCorruption} If the frame contains a malformed record.
    */
-  frame(frame: FrameRef, payload: Buffer, again: boolean): void {
-    if (again || !resumes(payload)) this.#unit = [];
+  frame(frame: FrameRef, payload: Buffer, isRepeat: boolean): void {
+    if (isRepeat || !isContinuation(payload)) this.#batch = [];
     try {
       decodePayload(payload, (decoded, last) => {
-        this.#unit.push({ decoded, frame });
-        if (last) this.#applyUnit();
+        this.#batch.push({ decoded, frame });
+        if (last) this.#applyBatch();
       });
     } catch (thrown) {
       if (!(thrown instanceof MalformedRecord)) throw thrown;
@@ -44,40 +44,40 @@ export class Replayer {
     }
   }
 
-  #applyUnit(): void {
-    for (const { decoded, frame } of this.#unit) applyDecoded(this.#state, decoded, frame);
-    this.#unit = [];
+  #applyBatch(): void {
+    for (const { decoded, frame } of this.#batch) applyDecoded(this.#state, decoded, frame);
+    this.#batch = [];
   }
 }
 
-function applyDecoded(state: LogState, it: Decoded, frame: FrameRef): void {
-  switch (it.kind) {
+function applyDecoded(state: LogState, decoded: DecodedRecord, frame: FrameRef): void {
+  switch (decoded.kind) {
     case 'append':
       state.append(
-        it,
-        it.entries.map((entry) => ({ ...entry, frame, bytes: null })),
+        decoded,
+        decoded.entries.map((entry) => ({ ...entry, frame, bytes: null })),
       );
       return;
     case 'copy':
-      for (const entry of it.entries) {
+      for (const entry of decoded.entries) {
         const ref: EntryRef = { ...entry, frame, bytes: null };
-        state.copy(it, ref);
+        state.copy(decoded, ref);
       }
       return;
     case 'meta':
-      state.meta({ record: it.record, carried: it.carried, frame });
+      state.meta({ record: decoded.record, relocated: decoded.relocated, frame });
       return;
     case 'seal':
       return;
     default:
-      unreachable(it);
+      unreachable(decoded);
   }
 }
 
 /** Throws `LogCorruption` if any group is missing an entry between its floor and its last index. */
-export function mustBeWhole(state: LogState, dir: string): void {
+export function verifyNoGaps(state: LogState, dir: string): void {
   for (const log of state.groups.values()) {
-    const missing = log.gap();
+    const missing = log.firstMissingIndex();
     if (missing !== null) throw new LogCorruption(dir, 0, describeGap(log, missing));
   }
 }

@@ -23,12 +23,12 @@ export interface RetentionLimits {
 }
 
 /** The active segment and its predecessor, since a write may span both. */
-const LOW_SEGMENTS = 2;
+const LOW_DISK_SEGMENTS = 2;
 
 export class Retention {
   readonly #limits: RetentionLimits;
   #ignoreHolds = false;
-  spaceLow = false;
+  diskLow = false;
 
   constructor(limits: RetentionLimits) {
     this.#limits = limits;
@@ -37,32 +37,32 @@ export class Retention {
   /** Number of segments allowed regardless of their contents. */
   get keepSegments(): number {
     const { keepSegments } = this.#limits;
-    return this.spaceLow ? Math.min(LOW_SEGMENTS, keepSegments) : keepSegments;
+    return this.diskLow ? Math.min(LOW_DISK_SEGMENTS, keepSegments) : keepSegments;
   }
 
   /** The highest index the group's floor may have. */
-  cut(log: GroupLog): LogIndex {
-    return Math.min(this.#ignoreHolds ? log.released : log.free, log.last) as LogIndex;
+  maxFloor(log: GroupLog): LogIndex {
+    return Math.min(this.#ignoreHolds ? log.released : log.discardable, log.last) as LogIndex;
   }
 
   /** The segment count above which the oldest segment is compacted. */
   maxSegments(groups: Iterable<GroupLog>): number {
-    let must = 0;
-    let held = 0;
+    let requiredBytes = 0;
+    let heldBytes = 0;
     for (const log of groups) {
-      must += log.bytesToKeep;
-      if (log.held !== null) held += log.bytesToKeep;
+      requiredBytes += log.bytesToKeep;
+      if (log.held !== null) heldBytes += log.bytesToKeep;
     }
-    this.#ignoreHolds = held > this.#limits.maxHeldBytes;
-    return this.keepSegments + Math.ceil((2 * must) / this.#limits.segmentBytes);
+    this.#ignoreHolds = heldBytes > this.#limits.maxHeldBytes;
+    return this.keepSegments + Math.ceil((2 * requiredBytes) / this.#limits.segmentBytes);
   }
 
   /** The floor that brings a group toward its size limit, or null if the floor should not move. */
-  overBound(log: GroupLog): EntryId | null {
-    const cut = this.cut(log);
+  floorForSizeLimit(log: GroupLog): EntryId | null {
+    const maxFloor = this.maxFloor(log);
     let bytes = log.bytes;
     let index: number = log.floor.index;
-    while (bytes > this.#limits.maxLogBytesPerGroup && index < cut) {
+    while (bytes > this.#limits.maxLogBytesPerGroup && index < maxFloor) {
       index += 1;
       bytes -= log.get(index)?.size ?? 0;
     }
@@ -70,8 +70,8 @@ export class Retention {
   }
 
   /** The floor that frees a group's released entries from a segment; null when none is there. */
-  outOf(log: GroupLog, segment: SegmentRef): EntryId | null {
-    for (let i: number = this.cut(log); i > log.floor.index; i--) {
+  floorToFreeSegment(log: GroupLog, segment: SegmentRef): EntryId | null {
+    for (let i: number = this.maxFloor(log); i > log.floor.index; i--) {
       if (log.get(i)?.frame?.segment === segment) return floorAt(log, i as LogIndex);
     }
     return null;

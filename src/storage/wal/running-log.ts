@@ -7,13 +7,13 @@ import type { GroupId, LogIndex } from '../../common/ids.js';
 import type { EntryId } from '../../raft/types.js';
 import { FrameCache } from './cache.js';
 import { Compactor } from './compaction.js';
-import { Descriptors } from './descriptors.js';
+import { FdRetry } from './descriptors.js';
 import { isLogError, isOutOfDescriptors, type LogError, LogFailure } from './errors.js';
-import { FRAME_HEADER } from './frame.js';
+import { FRAME_HEADER_BYTES } from './frame.js';
 import type { LogFs } from './fs.js';
 import type { Log, LogEntry, LogRecord, LogStats, RestoredGroup, RestoredLog } from './log.js';
 import type { FileLogOptions } from './options.js';
-import type { Item } from './queue.js';
+import type { BatchItem } from './queue.js';
 import { fromDisk, fromMemory } from './reader.js';
 import { type EntryRef, type MetaRecord, type MetaRef, pendingRef } from './refs.js';
 import type { Replayer } from './replay.js';
@@ -25,15 +25,15 @@ import { FrameWriter } from './writer.js';
 
 const MIB = 1 << 20;
 /** How long startup waits for space on a full disk. */
-const FIRST_SEGMENT_MS = 5_000;
+const FIRST_SEGMENT_TIMEOUT_MS = 5_000;
 
 /**
  * An open WAL. Connects the in-memory state, writer, reader and compactor. Any failure is fatal.
  */
-export class RunningLog implements Log {
+export class FileLog implements Log {
   restored: RestoredLog;
   readonly #state: LogState;
-  readonly #descriptors: Descriptors;
+  readonly #fdRetry: FdRetry;
   readonly #segments: Segments;
   readonly #retention: Retention;
   readonly #writer: FrameWriter;
@@ -41,11 +41,11 @@ export class RunningLog implements Log {
   /**
    * Frames read from disk for slow followers. Separate, so that they do not evict recent writes.
    */
-  readonly #reads: FrameCache;
+  readonly #readCache: FrameCache;
   readonly #options: FileLogOptions;
   readonly #firstSequence: number;
   #failure: LogError | null = null;
-  #tell: (error: LogError) => void;
+  #reportFatal: (error: LogError) => void;
   #onFrame: () => void = () => undefined;
   readonly #torn: RestoredLog['tornTail'];
   #closing: Promise<void> | null = null;
@@ -64,7 +64,7 @@ export class RunningLog implements Log {
     this.restored = state.restored(scan.torn);
     this.#options = options;
     this.#firstSequence = firstSequence;
-    this.#tell = options.onFatal;
+    this.#reportFatal = options.onFatal;
     const fail = (error: unknown) => this.#fail(error);
     this.#retention = new Retention({
       segmentBytes,
@@ -72,11 +72,19 @@ export class RunningLog implements Log {
       maxLogBytesPerGroup: options.maxLogBytesPerGroup ?? 16 * MIB,
       maxHeldBytes: options.maxHeldBytes ?? 1024 * MIB,
     });
-    const onStarved = () => this.#writer.onStarved();
-    this.#descriptors = new Descriptors(clock, logger);
-    const making = { files, dir, clock, logger, onStarved, segmentBytes, identity: options };
-    this.#segments = new Segments({ ...making, descriptors: this.#descriptors }, scan.segments);
-    this.#reads = new FrameCache(cacheBytes / 2);
+    const onDiskFull = () => this.#writer.onDiskFull();
+    this.#fdRetry = new FdRetry(clock, logger);
+    const segmentOptions = {
+      files,
+      dir,
+      clock,
+      logger,
+      onStarved: onDiskFull,
+      segmentBytes,
+      identity: options,
+    };
+    this.#segments = new Segments({ ...segmentOptions, fdRetry: this.#fdRetry }, scan.segments);
+    this.#readCache = new FrameCache(cacheBytes / 2);
     this.#writer = new FrameWriter({
       files,
       clock,
@@ -92,7 +100,7 @@ export class RunningLog implements Log {
       state,
       segments: this.#segments,
       retention: this.#retention,
-      push: (unit) => this.#writer.push(unit, false),
+      push: (batch) => this.#writer.push(batch, false),
       load: async (refs) => (await this.#load(refs)).map((entry) => entry.bytes),
       onError: fail,
     });
@@ -105,45 +113,47 @@ export class RunningLog implements Log {
   async begin(tail: Buffer | null, replayer: Replayer): Promise<void> {
     const { onFatal } = this.#options;
     try {
-      const bytes = FRAME_HEADER + (tail?.length ?? 0);
-      await this.#inTime(this.#segments.rotate(this.#firstSequence, bytes, tail !== null));
+      const bytes = FRAME_HEADER_BYTES + (tail?.length ?? 0);
+      await this.#withDiskFullTimeout(
+        this.#segments.rotate(this.#firstSequence, bytes, tail !== null),
+      );
       if (tail === null) return;
       const failed = new Promise<never>((_, reject) => {
-        this.#tell = reject;
+        this.#reportFatal = reject;
       });
       replayer.frame(await Promise.race([this.#writer.rewrite(tail), failed]), tail, true);
       this.restored = this.#state.restored(this.#torn);
     } catch (thrown) {
       this.#writer.stop();
-      this.#descriptors.close();
+      this.#fdRetry.close();
       await this.#segments.close().catch(() => {});
       throw thrown;
     } finally {
-      this.#tell = onFatal;
+      this.#reportFatal = onFatal;
     }
   }
 
   /** Fails startup on a full disk: waiting forever would block a later start from freeing space. */
-  async #inTime(made: Promise<void>): Promise<void> {
+  async #withDiskFullTimeout(rotation: Promise<void>): Promise<void> {
     const { clock, dir } = this.#options;
     let timer: Timer | null = null;
-    const late = new Promise<never>((_, reject) => {
-      timer = clock.after(FIRST_SEGMENT_MS, () => {
-        if (!this.#segments.starved) return;
+    const timeout = new Promise<never>((_, reject) => {
+      timer = clock.after(FIRST_SEGMENT_TIMEOUT_MS, () => {
+        if (!this.#segments.diskFull) return;
         const full = Object.assign(new Error('no space left'), { code: 'ENOSPC' });
         reject(new LogFailure(dir, 'creating the first segment in', full));
       });
     });
-    made.catch(() => undefined);
-    await Promise.race([made, late]).finally(() => timer?.cancel());
+    rotation.catch(() => undefined);
+    await Promise.race([rotation, timeout]).finally(() => timer?.cancel());
   }
 
   get busy(): boolean {
     return this.#writer.busy;
   }
 
-  afterFrames(run: () => void): void {
-    this.#onFrame = run;
+  setFrameListener(listener: () => void): void {
+    this.#onFrame = listener;
   }
 
   frameAgeMs(): number {
@@ -152,11 +162,11 @@ export class RunningLog implements Log {
 
   write(records: readonly LogRecord[], sync: boolean, onDurable: () => void): void {
     if (this.#closing !== null || this.#failure !== null) return;
-    const items = records.map((record) => this.#item(ownDescriptor(record)));
+    const items = records.map((record) => this.#applyRecord(copyDescriptor(record)));
     this.#writer.push({ items, onDurable }, sync);
   }
 
-  recent(group: GroupId, from: LogIndex, to: LogIndex, maxBytes: number): LogEntry[] | null {
+  cachedEntries(group: GroupId, from: LogIndex, to: LogIndex, maxBytes: number): LogEntry[] | null {
     const refs = this.#state.pick(group, { from, to, maxBytes });
     return refs === null ? null : fromMemory(refs);
   }
@@ -181,16 +191,16 @@ export class RunningLog implements Log {
     const log = this.#state.groups.get(group);
     if (log === undefined || this.#closing !== null) return;
     log.release(index);
-    const floor = this.#retention.overBound(log);
+    const floor = this.#retention.floorForSizeLimit(log);
     if (floor !== null) {
       const record: MetaRecord = { kind: 'floor', group, replica: log.replica, ...floor };
-      this.#writer.push({ items: [this.#item(record)], onDurable: null }, false);
+      this.#writer.push({ items: [this.#applyRecord(record)], onDurable: null }, false);
     }
     this.#compactor.maybeRun();
   }
 
-  setSpaceLow(low: boolean): void {
-    this.#retention.spaceLow = low;
+  setDiskLow(low: boolean): void {
+    this.#retention.diskLow = low;
     if (this.#closing === null) this.#compactor.maybeRun();
   }
 
@@ -198,8 +208,8 @@ export class RunningLog implements Log {
     this.#state.hold(group, index);
   }
 
-  held(group: GroupId): RestoredGroup | null {
-    return this.#state.held(group);
+  groupState(group: GroupId): RestoredGroup | null {
+    return this.#state.groupState(group);
   }
 
   floor(group: GroupId): EntryId | null {
@@ -226,19 +236,19 @@ export class RunningLog implements Log {
   }
 
   /** Applies a record to the in-memory state. Its location is set when its frame is built. */
-  #item(record: LogRecord): Item {
+  #applyRecord(record: LogRecord): BatchItem {
     if (record.kind === 'append') {
       const refs = record.entries.map(pendingRef);
       this.#state.append(record, refs);
       return { kind: 'append', owner: record, refs };
     }
-    const ref: MetaRef = { record, carried: false, frame: null };
+    const ref: MetaRef = { record, relocated: false, frame: null };
     this.#state.meta(ref);
     return { kind: 'meta', ref };
   }
 
   async #load(refs: readonly EntryRef[]): Promise<LogEntry[]> {
-    return fromMemory(refs) ?? fromDisk(refs, this.#segments, this.#reads);
+    return fromMemory(refs) ?? fromDisk(refs, this.#segments, this.#readCache);
   }
 
   #fail(thrown: unknown): void {
@@ -249,16 +259,16 @@ export class RunningLog implements Log {
     this.#writer.stop();
     this.#compactor.abandon();
     // Running out of file descriptors during shutdown loses no acknowledged write.
-    const isGivenUp =
+    const isHarmless =
       this.#closing !== null && error instanceof LogFailure && isOutOfDescriptors(error.systemCode);
-    if (!isGivenUp) this.#tell(error);
+    if (!isHarmless) this.#reportFatal(error);
   }
 
   async #close(): Promise<void> {
     this.#compactor.stop();
-    this.#descriptors.close();
+    this.#fdRetry.close();
     await this.#writer.seal();
-    if (this.#failure === null && !this.#segments.starved) await this.#compactor.settled();
+    if (this.#failure === null && !this.#segments.diskFull) await this.#compactor.waitForStep();
     this.#writer.stop();
     await this.#segments.close();
   }
@@ -267,5 +277,5 @@ export class RunningLog implements Log {
 /**
  * Copies a snapshot descriptor, which outlives the frame and may be a slice of a receive buffer.
  */
-const ownDescriptor = (record: LogRecord): LogRecord =>
+const copyDescriptor = (record: LogRecord): LogRecord =>
   record.kind === 'snapshot' ? { ...record, descriptor: Buffer.from(record.descriptor) } : record;

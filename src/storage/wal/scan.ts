@@ -13,18 +13,24 @@
  */
 import path from 'node:path';
 import { LogCorruption } from './errors.js';
-import { type FoundFrame, FRAME_HEADER, readFrame, searchFrame, zeroFrom } from './frame.js';
+import {
+  type FoundFrame,
+  FRAME_HEADER_BYTES,
+  isZeroFrom,
+  readFrame,
+  searchFrame,
+} from './frame.js';
 import type { LogFs } from './fs.js';
 import { readFile } from './fs.js';
 import type { SegmentRef } from './refs.js';
 import {
   decodeSegmentHeader,
   type Identity,
-  mustBelong,
-  SEGMENT_HEADER,
+  SEGMENT_HEADER_BYTES,
   type SegmentHeader,
   segmentKey,
   segmentNumber,
+  verifyIdentity,
 } from './segment.js';
 
 export interface ScannedSegment {
@@ -45,7 +51,7 @@ export interface Scan {
 }
 
 /** `isRepeat` is true if the same frame was visited in the previous segment. */
-export type VisitFrame = (segment: SegmentRef, frame: FoundFrame, again: boolean) => void;
+export type VisitFrame = (segment: SegmentRef, frame: FoundFrame, isRepeat: boolean) => void;
 
 /** Numbers of the segments in a directory, ascending; a missing one between them is corruption. */
 export async function listSegments(files: LogFs, dir: string): Promise<readonly number[]> {
@@ -69,7 +75,7 @@ export async function listSegments(files: LogFs, dir: string): Promise<readonly 
 export async function scanLog(
   files: LogFs,
   numbers: readonly number[],
-  pathOf: (number: number) => string,
+  segmentPath: (number: number) => string,
   identity: Identity | null,
   visit: VisitFrame,
 ): Promise<Scan> {
@@ -77,13 +83,13 @@ export async function scanLog(
   let torn: Scan['torn'] = null;
   let expected: number | null = null;
   for (const number of numbers) {
-    const file = pathOf(number);
+    const file = segmentPath(number);
     const bytes = await readFile(files, file);
     const header = decodeSegmentHeader(bytes, file);
-    if (identity !== null) mustBelong(header, identity, file);
+    if (identity !== null) verifyIdentity(header, identity, file);
     const first = header.firstSequence;
     const ref: SegmentRef = { number, path: file, key: segmentKey(header) };
-    if (expected !== null) mustFollow(header, expected, file);
+    if (expected !== null) verifySequence(header, expected, file);
     const walked = walkSegment(bytes, ref, first, (frame) => {
       visit(ref, frame, expected !== null && frame.sequence < expected);
     });
@@ -91,7 +97,7 @@ export async function scanLog(
     if (lost || (torn !== null && !header.repeats)) {
       const offset = torn?.offset ?? segments.at(-1)?.end ?? 0;
       throw new LogCorruption(
-        pathOf(number - 1),
+        segmentPath(number - 1),
         offset,
         'invalid frame followed by another segment',
       );
@@ -107,13 +113,13 @@ export async function scanLog(
  * A segment must start where the previous one ended. One created at startup repeats the last valid
  * frame, so it starts one frame earlier unless the original has since been lost.
  */
-function mustFollow(header: SegmentHeader, expected: number, file: string): void {
+function verifySequence(header: SegmentHeader, expected: number, file: string): void {
   const first = header.firstSequence;
   if (first === expected || (header.repeats && first === expected - 1)) return;
   throw new LogCorruption(file, 0, `begins at frame ${first}, expected ${expected}`);
 }
 
-interface Walked {
+interface SegmentWalk {
   readonly end: number;
   readonly next: number;
   readonly frames: number;
@@ -125,27 +131,27 @@ function walkSegment(
   ref: SegmentRef,
   first: number,
   visit: (frame: FoundFrame) => void,
-): Walked {
-  let at = SEGMENT_HEADER;
+): SegmentWalk {
+  let offset = SEGMENT_HEADER_BYTES;
   let next = first;
   for (;;) {
-    const frame = readFrame(bytes, at, ref.key, at);
+    const frame = readFrame(bytes, offset, ref.key, offset);
     if (frame === null) break;
     if (frame.sequence !== next) {
-      throw new LogCorruption(ref.path, at, `found frame ${frame.sequence}, expected ${next}`);
+      throw new LogCorruption(ref.path, offset, `found frame ${frame.sequence}, expected ${next}`);
     }
     visit(frame);
     next += 1;
-    at += FRAME_HEADER + frame.payload.length;
+    offset += FRAME_HEADER_BYTES + frame.payload.length;
   }
-  const torn = !zeroFrom(bytes, at);
-  const later = torn ? searchFrame(bytes, at + 1, ref.key) : null;
+  const torn = !isZeroFrom(bytes, offset);
+  const later = torn ? searchFrame(bytes, offset + 1, ref.key) : null;
   if (later !== null) {
     throw new LogCorruption(
       ref.path,
-      at,
+      offset,
       `invalid frame followed by a valid frame at byte ${later.offset}`,
     );
   }
-  return { end: at, next, frames: next - first, torn };
+  return { end: offset, next, frames: next - first, torn };
 }

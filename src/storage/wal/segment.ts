@@ -8,16 +8,23 @@ import { crc32 } from '../../common/checksum.js';
 import { readU64, writeU64 } from './bytes.js';
 import { LogCorruption, LogMismatch } from './errors.js';
 
-export const SEGMENT_HEADER = 128;
+export const SEGMENT_HEADER_BYTES = 128;
 export const FORMAT_VERSION = 1;
-export const CLUSTER_ID_MAX = 64;
+export const MAX_CLUSTER_ID_BYTES = 64;
 
 const MAGIC = Buffer.from('rkv.wal\n', 'latin1');
 const SALT_BYTES = 16;
-const AT = { version: 8, clusterLength: 10, node: 12, number: 16, first: 24, salt: 32 } as const;
-const AT_CLUSTER = 48;
-const AT_REPEATS = 112;
-const AT_CHECK = SEGMENT_HEADER - 4;
+const OFFSETS = {
+  version: 8,
+  clusterLength: 10,
+  node: 12,
+  number: 16,
+  first: 24,
+  salt: 32,
+} as const;
+const CLUSTER_ID_OFFSET = 48;
+const REPEATS_OFFSET = 112;
+const CRC_OFFSET = SEGMENT_HEADER_BYTES - 4;
 
 /** The next segment while it is being filled with zeros. */
 export const SPARE_NAME = 'next.spare';
@@ -35,7 +42,7 @@ export interface SegmentHeader {
 }
 
 /** A segment's position in the log. */
-export type SegmentPlace = Pick<SegmentHeader, 'number' | 'firstSequence' | 'repeats'>;
+export type SegmentPosition = Pick<SegmentHeader, 'number' | 'firstSequence' | 'repeats'>;
 
 /** The seed for a segment's frame checksums. */
 export interface SegmentKey {
@@ -60,15 +67,15 @@ export function segmentNumber(name: string): number | null {
 /** Throws `RangeError` if the cluster ID does not fit in a segment header. */
 export function checkIdentity(identity: Identity): void {
   const length = Buffer.byteLength(identity.clusterId);
-  if (length < 1 || length > CLUSTER_ID_MAX) {
-    throw new RangeError(`cluster id must have 1 to ${CLUSTER_ID_MAX} bytes, not ${length}`);
+  if (length < 1 || length > MAX_CLUSTER_ID_BYTES) {
+    throw new RangeError(`cluster id must have 1 to ${MAX_CLUSTER_ID_BYTES} bytes, not ${length}`);
   }
 }
 
-export function newHeader(identity: Identity, place: SegmentPlace): SegmentHeader {
+export function newHeader(identity: Identity, position: SegmentPosition): SegmentHeader {
   const { clusterId, nodeId } = identity;
   const salt = (identity.randomBytes ?? randomBytes)(SALT_BYTES);
-  return { version: FORMAT_VERSION, clusterId, nodeId, ...place, salt };
+  return { version: FORMAT_VERSION, clusterId, nodeId, ...position, salt };
 }
 
 export function segmentKey(header: SegmentHeader): SegmentKey {
@@ -78,50 +85,50 @@ export function segmentKey(header: SegmentHeader): SegmentKey {
 }
 
 export function encodeSegmentHeader(header: SegmentHeader): Buffer {
-  const bytes = Buffer.alloc(SEGMENT_HEADER);
+  const bytes = Buffer.alloc(SEGMENT_HEADER_BYTES);
   MAGIC.copy(bytes, 0);
-  bytes.writeUInt16LE(header.version, AT.version);
-  bytes.writeUInt16LE(Buffer.byteLength(header.clusterId), AT.clusterLength);
-  bytes.writeUInt32LE(header.nodeId, AT.node);
-  writeU64(bytes, header.number, AT.number);
-  writeU64(bytes, header.firstSequence, AT.first);
-  header.salt.copy(bytes, AT.salt);
-  bytes.write(header.clusterId, AT_CLUSTER);
-  bytes[AT_REPEATS] = header.repeats ? 1 : 0;
-  bytes.writeUInt32LE(crc32(bytes.subarray(0, AT_CHECK)), AT_CHECK);
+  bytes.writeUInt16LE(header.version, OFFSETS.version);
+  bytes.writeUInt16LE(Buffer.byteLength(header.clusterId), OFFSETS.clusterLength);
+  bytes.writeUInt32LE(header.nodeId, OFFSETS.node);
+  writeU64(bytes, header.number, OFFSETS.number);
+  writeU64(bytes, header.firstSequence, OFFSETS.first);
+  header.salt.copy(bytes, OFFSETS.salt);
+  bytes.write(header.clusterId, CLUSTER_ID_OFFSET);
+  bytes[REPEATS_OFFSET] = header.repeats ? 1 : 0;
+  bytes.writeUInt32LE(crc32(bytes.subarray(0, CRC_OFFSET)), CRC_OFFSET);
   return bytes;
 }
 
 /** Headers are synced before a segment gets its name, so an invalid header is always corruption. */
 export function decodeSegmentHeader(bytes: Buffer, file: string): SegmentHeader {
-  const bad = (what: string) => new LogCorruption(file, 0, what);
-  if (bytes.length < SEGMENT_HEADER) throw bad('segment header is truncated');
+  const corruption = (reason: string) => new LogCorruption(file, 0, reason);
+  if (bytes.length < SEGMENT_HEADER_BYTES) throw corruption('segment header is truncated');
   if (!bytes.subarray(0, MAGIC.length).equals(MAGIC))
-    throw bad('segment header has the wrong magic bytes');
-  if (bytes.readUInt32LE(AT_CHECK) !== crc32(bytes.subarray(0, AT_CHECK))) {
-    throw bad('segment header checksum mismatch');
+    throw corruption('segment header has the wrong magic bytes');
+  if (bytes.readUInt32LE(CRC_OFFSET) !== crc32(bytes.subarray(0, CRC_OFFSET))) {
+    throw corruption('segment header checksum mismatch');
   }
-  const version = bytes.readUInt16LE(AT.version);
+  const version = bytes.readUInt16LE(OFFSETS.version);
   if (version !== FORMAT_VERSION) {
     throw new LogMismatch(file, `format version ${version}, this build reads ${FORMAT_VERSION}`);
   }
-  const length = Math.min(bytes.readUInt16LE(AT.clusterLength), CLUSTER_ID_MAX);
-  const number = readU64(bytes, AT.number);
-  const named = segmentNumber(path.basename(file));
-  if (named !== null && named !== number)
-    throw bad(`file name does not match segment number ${number} in the header`);
+  const length = Math.min(bytes.readUInt16LE(OFFSETS.clusterLength), MAX_CLUSTER_ID_BYTES);
+  const number = readU64(bytes, OFFSETS.number);
+  const numberInName = segmentNumber(path.basename(file));
+  if (numberInName !== null && numberInName !== number)
+    throw corruption(`file name does not match segment number ${number} in the header`);
   return {
     version,
-    clusterId: bytes.toString('utf8', AT_CLUSTER, AT_CLUSTER + length),
-    nodeId: bytes.readUInt32LE(AT.node),
+    clusterId: bytes.toString('utf8', CLUSTER_ID_OFFSET, CLUSTER_ID_OFFSET + length),
+    nodeId: bytes.readUInt32LE(OFFSETS.node),
     number,
-    firstSequence: readU64(bytes, AT.first),
-    repeats: bytes[AT_REPEATS] === 1,
-    salt: Buffer.from(bytes.subarray(AT.salt, AT.salt + SALT_BYTES)),
+    firstSequence: readU64(bytes, OFFSETS.first),
+    repeats: bytes[REPEATS_OFFSET] === 1,
+    salt: Buffer.from(bytes.subarray(OFFSETS.salt, OFFSETS.salt + SALT_BYTES)),
   };
 }
 
-export function mustBelong(header: SegmentHeader, identity: Identity, file: string): void {
+export function verifyIdentity(header: SegmentHeader, identity: Identity, file: string): void {
   if (header.clusterId !== identity.clusterId) {
     throw new LogMismatch(file, `belongs to cluster ${header.clusterId}`);
   }

@@ -7,7 +7,7 @@
 import path from 'node:path';
 import { assert, must } from '../../common/assert.js';
 import { LogCorruption, LogFailure } from './errors.js';
-import { FRAME_HEADER, readFrame } from './frame.js';
+import { FRAME_HEADER_BYTES, readFrame } from './frame.js';
 import { readAll, writeAll } from './fs.js';
 import type { FrameRef, SegmentRef } from './refs.js';
 import type { ScannedSegment } from './scan.js';
@@ -15,11 +15,11 @@ import {
   encodeSegmentHeader,
   type Identity,
   newHeader,
-  SEGMENT_HEADER,
+  SEGMENT_HEADER_BYTES,
   segmentKey,
   segmentName,
 } from './segment.js';
-import { SpareFiller, type SpareOptions } from './spare.js';
+import { type PreallocatorOptions, SegmentPreallocator } from './spare.js';
 
 export interface LiveSegment {
   readonly ref: SegmentRef;
@@ -35,7 +35,7 @@ export interface LiveSegment {
   removed: boolean;
 }
 
-export interface SegmentsOptions extends SpareOptions {
+export interface SegmentsOptions extends PreallocatorOptions {
   readonly identity: Identity;
   readonly segmentBytes: number;
 }
@@ -45,7 +45,7 @@ export class Segments {
   /** Oldest first. After the first `rotate`, the last one is the active segment. */
   readonly #all: LiveSegment[] = [];
   readonly #byRef = new Map<SegmentRef, LiveSegment>();
-  #spare: SpareFiller;
+  #spare: SegmentPreallocator;
   #bytes = 0;
   /** Syncs of headers and directories, for the statistics. */
   syncs = 0;
@@ -53,7 +53,7 @@ export class Segments {
   constructor(options: SegmentsOptions, scanned: readonly ScannedSegment[]) {
     this.#options = options;
     for (const { ref, end } of scanned) this.#add(ref, end, end, null);
-    this.#spare = new SpareFiller(options, options.segmentBytes);
+    this.#spare = new SegmentPreallocator(options, options.segmentBytes);
   }
 
   get count(): number {
@@ -74,8 +74,8 @@ export class Segments {
   }
 
   /** True while preallocation of the next segment is blocked by a full disk. */
-  get starved(): boolean {
-    return this.#spare.starved;
+  get diskFull(): boolean {
+    return this.#spare.diskFull;
   }
 
   /** Whether a frame of `bytes`, including its header, fits in the active segment. */
@@ -87,7 +87,7 @@ export class Segments {
   /** Switches to a new active segment that can hold a frame of at least `frameBytes`. */
   async rotate(firstSequence: number, frameBytes: number, repeats = false): Promise<void> {
     const { files, dir, identity, segmentBytes } = this.#options;
-    const size = Math.max(segmentBytes, SEGMENT_HEADER + frameBytes);
+    const size = Math.max(segmentBytes, SEGMENT_HEADER_BYTES + frameBytes);
     const spare = await this.#spare.take(size);
     if (spare === null) throw new LogFailure(dir, 'closed while creating a segment in', null);
     const number = (this.#all.at(-1)?.ref.number ?? 0) + 1;
@@ -96,14 +96,14 @@ export class Segments {
     try {
       await this.#writeSynced(spare.fd, encodeSegmentHeader(header), 0);
       await files.rename(spare.path, file);
-      await this.#syncNames();
+      await this.#syncDirectory();
     } catch (thrown) {
       throw new LogFailure(file, 'creating', thrown);
     }
     this.syncs += 2;
     const ref = { number, path: file, key: segmentKey(header) };
-    this.#add(ref, spare.size, SEGMENT_HEADER, spare.fd);
-    this.#spare = new SpareFiller(this.#options, segmentBytes);
+    this.#add(ref, spare.size, SEGMENT_HEADER_BYTES, spare.fd);
+    this.#spare = new SegmentPreallocator(this.#options, segmentBytes);
   }
 
   /** Deletes the oldest segment, which must contain no live records. */
@@ -113,9 +113,9 @@ export class Segments {
     const oldest = must(this.#all[0], 'the oldest segment');
     try {
       // Open the file before unlinking it, for readers that have pinned it but not opened it yet.
-      if (oldest.readers > 0) await this.#opened(oldest);
+      if (oldest.readers > 0) await this.#ensureOpen(oldest);
       await files.unlink(oldest.ref.path);
-      await this.#syncNames();
+      await this.#syncDirectory();
     } catch (thrown) {
       throw new LogFailure(oldest.ref.path, 'removing', thrown);
     }
@@ -123,7 +123,7 @@ export class Segments {
     this.#all.shift();
     this.#bytes -= oldest.size;
     oldest.removed = true;
-    if (oldest.readers === 0) await this.#forget(oldest);
+    if (oldest.readers === 0) await this.#dispose(oldest);
   }
 
   /** Keeps the segment readable, even when it is removed, until `unpin`. */
@@ -134,15 +134,15 @@ export class Segments {
   async unpin(ref: SegmentRef): Promise<void> {
     const segment = must(this.#byRef.get(ref), 'a pinned segment');
     segment.readers -= 1;
-    if (segment.removed && segment.readers === 0) await this.#forget(segment);
+    if (segment.removed && segment.readers === 0) await this.#dispose(segment);
   }
 
   /** Reads and verifies a frame in a pinned segment. Rejects with a `LogError`. */
   async readPayload(frame: FrameRef): Promise<Buffer> {
     const segment = must(this.#byRef.get(frame.segment), 'the segment of a pinned frame');
-    const bytes = Buffer.allocUnsafeSlow(FRAME_HEADER + frame.length);
-    const got = await this.#readFrom(segment, bytes, frame.offset);
-    const found = readFrame(bytes.subarray(0, got), 0, frame.segment.key, frame.offset);
+    const bytes = Buffer.allocUnsafeSlow(FRAME_HEADER_BYTES + frame.length);
+    const bytesRead = await this.#readFrom(segment, bytes, frame.offset);
+    const found = readFrame(bytes.subarray(0, bytesRead), 0, frame.segment.key, frame.offset);
     if (found === null || found.sequence !== frame.sequence) {
       throw new LogCorruption(
         frame.segment.path,
@@ -167,30 +167,30 @@ export class Segments {
 
   async #readFrom(segment: LiveSegment, into: Buffer, position: number): Promise<number> {
     try {
-      const fd = await this.#opened(segment);
+      const fd = await this.#ensureOpen(segment);
       return await readAll(this.#options.files, fd, into, position);
     } catch (thrown) {
       throw new LogFailure(segment.ref.path, 'reading', thrown);
     }
   }
 
-  async #opened(segment: LiveSegment): Promise<number> {
+  async #ensureOpen(segment: LiveSegment): Promise<number> {
     if (segment.fd !== null) return segment.fd;
     segment.opening ??= this.#open(segment);
     return segment.opening;
   }
 
   async #open(segment: LiveSegment): Promise<number> {
-    const { descriptors, files } = this.#options;
+    const { fdRetry, files } = this.#options;
     try {
-      segment.fd = await descriptors.use(() => files.open(segment.ref.path, 'read'));
+      segment.fd = await fdRetry.run(() => files.open(segment.ref.path, 'read'));
       return segment.fd;
     } finally {
       segment.opening = null;
     }
   }
 
-  async #forget(segment: LiveSegment): Promise<void> {
+  async #dispose(segment: LiveSegment): Promise<void> {
     this.#byRef.delete(segment.ref);
     await this.#closeFd(segment);
   }
@@ -201,9 +201,9 @@ export class Segments {
     if (fd !== null) await this.#options.files.close(fd);
   }
 
-  #syncNames(): Promise<void> {
-    const { descriptors, files, dir } = this.#options;
-    return descriptors.use(() => files.dirsync(dir));
+  #syncDirectory(): Promise<void> {
+    const { fdRetry, files, dir } = this.#options;
+    return fdRetry.run(() => files.dirsync(dir));
   }
 
   #writeSynced(fd: number, bytes: Buffer, position: number): Promise<void> {

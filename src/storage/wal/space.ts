@@ -12,37 +12,37 @@ import fs from 'node:fs/promises';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import type { Clock, Timer } from '../../common/clock.js';
-import { isNoRoom, systemCodeOf } from './errors.js';
+import { isDiskFull, systemErrorCode } from './errors.js';
 
-export type SpaceLevel = 'ok' | 'low' | 'critical';
+export type DiskSpaceLevel = 'ok' | 'low' | 'critical';
 
 /** The file system operations that the monitor uses. */
-export interface SpaceFs {
+export interface DiskSpaceFs {
   /** Bytes an unprivileged process may still take. */
   freeBytes(dir: string): Promise<number>;
   /** Bytes of a file, 0 when there is none. */
-  sizeOf(file: string): Promise<number>;
+  fileSize(file: string): Promise<number>;
   /** Writes and syncs a non-sparse file of the given size. */
   fill(file: string, bytes: number): Promise<void>;
   remove(file: string): Promise<void>;
 }
 
-export interface SpaceOptions {
+export interface DiskSpaceOptions {
   readonly dir: string;
   /** The level is `low` below this. The server's default is 256 MiB. */
   readonly reserveBytes: number;
   /** Size of the ballast file, which is part of the reserve. The server's default is 32 MiB. */
   readonly ballastBytes: number;
   readonly clock: Clock;
-  readonly onChange: (level: SpaceLevel) => void;
+  readonly onChange: (level: DiskSpaceLevel) => void;
   readonly logger?: (line: string) => void;
-  readonly disk?: SpaceFs;
+  readonly disk?: DiskSpaceFs;
   /** Time between checks. Default: 1,000 ms. */
-  readonly everyMs?: number;
+  readonly intervalMs?: number;
 }
 
-export interface SpaceWatch {
-  readonly level: SpaceLevel;
+export interface DiskSpaceMonitor {
+  readonly level: DiskSpaceLevel;
   /** Free space at the last check, including the ballast. */
   readonly freeBytes: number;
   /**
@@ -50,11 +50,11 @@ export interface SpaceWatch {
    * level. A write that `shrinks` the data frees space only afterwards, so it may go down to a
    * quarter of the critical threshold.
    */
-  spareBytes(shrinks?: boolean): Promise<number>;
+  headroomBytes(shrinks?: boolean): Promise<number>;
   /** Checks now and returns the level. A failed check leaves it unchanged. */
-  check(): Promise<SpaceLevel>;
+  check(): Promise<DiskSpaceLevel>;
   /** Writes the ballast once the node is ready. If space is short, later checks retry. */
-  holdBallast(): Promise<void>;
+  createBallast(): Promise<void>;
   /** Deletes the ballast, to start or recover on a full disk. */
   dropBallast(): Promise<void>;
   stop(): void;
@@ -62,56 +62,61 @@ export interface SpaceWatch {
 
 export const BALLAST_NAME = 'ballast';
 /** Free space must exceed a threshold by this factor before the level improves. */
-const RECOVERY = 1.1;
+const HYSTERESIS = 1.1;
 
 /** Checks immediately and then every `intervalMs`. */
-export async function watchSpace(options: SpaceOptions): Promise<SpaceWatch> {
-  const watch = new Watch(options);
-  await watch.begin();
-  return watch;
+export async function monitorDiskSpace(options: DiskSpaceOptions): Promise<DiskSpaceMonitor> {
+  const monitor = new PollingMonitor(options);
+  await monitor.begin();
+  return monitor;
 }
 
-class Watch implements SpaceWatch {
-  readonly #options: SpaceOptions;
-  readonly #disk: SpaceFs;
+class PollingMonitor implements DiskSpaceMonitor {
+  readonly #options: DiskSpaceOptions;
+  readonly #disk: DiskSpaceFs;
   readonly #ballast: string;
-  level: SpaceLevel = 'ok';
+  level: DiskSpaceLevel = 'ok';
   freeBytes = 0;
-  #held = 0;
+  #ballastSize = 0;
   #wantsBallast = false;
   #timer: Timer | null = null;
   #stopped = false;
-  #told = false;
+  #logged = false;
 
-  constructor(options: SpaceOptions) {
+  constructor(options: DiskSpaceOptions) {
     this.#options = options;
-    this.#disk = options.disk ?? nodeSpaceFs;
+    this.#disk = options.disk ?? nodeDiskSpaceFs;
     this.#ballast = path.join(options.dir, BALLAST_NAME);
   }
 
   async begin(): Promise<void> {
-    this.#held = await this.#disk.sizeOf(this.#ballast);
+    this.#ballastSize = await this.#disk.fileSize(this.#ballast);
     await this.check();
-    this.#again();
+    this.#scheduleCheck();
   }
 
-  async spareBytes(shrinks = false): Promise<number> {
+  async headroomBytes(shrinks = false): Promise<number> {
     const { dir, reserveBytes } = this.#options;
-    const free = await this.#disk.freeBytes(dir).catch(() => this.freeBytes - this.#held);
-    return free - criticalOf(reserveBytes, this.#held) / (shrinks ? 4 : 1);
+    const free = await this.#disk.freeBytes(dir).catch(() => this.freeBytes - this.#ballastSize);
+    return free - criticalThreshold(reserveBytes, this.#ballastSize) / (shrinks ? 4 : 1);
   }
 
-  async check(): Promise<SpaceLevel> {
+  async check(): Promise<DiskSpaceLevel> {
     try {
       const free = await this.#disk.freeBytes(this.#options.dir);
-      this.freeBytes = free + this.#held;
-      this.#told = false;
+      this.freeBytes = free + this.#ballastSize;
+      this.#logged = false;
     } catch (thrown) {
-      if (!this.#told) this.#options.logger?.(`cannot determine free disk space: ${thrown}`);
-      this.#told = true;
+      if (!this.#logged) this.#options.logger?.(`cannot determine free disk space: ${thrown}`);
+      this.#logged = true;
       return this.level;
     }
-    const level = levelFor(this.freeBytes, this.#options.reserveBytes, this.level, this.#held);
+    const level = levelFor(
+      this.freeBytes,
+      this.#options.reserveBytes,
+      this.level,
+      this.#ballastSize,
+    );
     if (level !== this.level && !this.#stopped) {
       this.level = level;
       this.#options.onChange(level);
@@ -120,7 +125,7 @@ class Watch implements SpaceWatch {
     return this.level;
   }
 
-  async holdBallast(): Promise<void> {
+  async createBallast(): Promise<void> {
     this.#wantsBallast = true;
     await this.check();
   }
@@ -128,7 +133,7 @@ class Watch implements SpaceWatch {
   async dropBallast(): Promise<void> {
     this.#wantsBallast = false;
     await this.#disk.remove(this.#ballast);
-    this.#held = 0;
+    this.#ballastSize = 0;
   }
 
   stop(): void {
@@ -138,25 +143,26 @@ class Watch implements SpaceWatch {
 
   async #fillBallast(): Promise<void> {
     const { ballastBytes, logger } = this.#options;
-    if (this.#held >= ballastBytes) return;
+    if (this.#ballastSize >= ballastBytes) return;
     try {
       await this.#disk.fill(this.#ballast, ballastBytes);
-      this.#held = ballastBytes;
+      this.#ballastSize = ballastBytes;
     } catch (thrown) {
       await this.#disk.remove(this.#ballast);
-      this.#held = 0;
-      if (!isNoRoom(systemCodeOf(thrown))) logger?.(`cannot create the ballast file: ${thrown}`);
+      this.#ballastSize = 0;
+      if (!isDiskFull(systemErrorCode(thrown)))
+        logger?.(`cannot create the ballast file: ${thrown}`);
     }
   }
 
-  #again(): void {
+  #scheduleCheck(): void {
     if (this.#stopped) return;
-    this.#timer = this.#options.clock.after(this.#options.everyMs ?? 1000, () => {
+    this.#timer = this.#options.clock.after(this.#options.intervalMs ?? 1000, () => {
       this.check().then(
-        () => this.#again(),
+        () => this.#scheduleCheck(),
         (thrown) => {
           this.#options.logger?.(`disk space check failed: ${thrown}`);
-          this.#again();
+          this.#scheduleCheck();
         },
       );
     });
@@ -164,49 +170,55 @@ class Watch implements SpaceWatch {
 }
 
 /** Space needed by a large store compaction. */
-const MERGE_BYTES = 64 * 1024 * 1024;
+const COMPACTION_BYTES = 64 * 1024 * 1024;
 
 /**
  * A quarter of the reserve, or up to half of a small one. The cap keeps a large ballast from
  * eliminating the `low` range, in which deletes are still accepted.
  */
-const criticalOf = (reserve: number, held: number): number =>
-  Math.min(Math.max(reserve / 4, MERGE_BYTES), (reserve - held) / 2);
+const criticalThreshold = (reserve: number, ballastSize: number): number =>
+  Math.min(Math.max(reserve / 4, COMPACTION_BYTES), (reserve - ballastSize) / 2);
 
 /** Computes the level, with hysteresis to prevent flapping. `free` includes `ballastSize`. */
-export function levelFor(free: number, reserve: number, now: SpaceLevel, held = 0): SpaceLevel {
-  const critical = criticalOf(reserve, held);
-  const room = free - held;
-  if (room < critical || (now === 'critical' && room < critical * RECOVERY)) return 'critical';
-  if (free < reserve || (now !== 'ok' && free < reserve * RECOVERY)) return 'low';
+export function levelFor(
+  free: number,
+  reserve: number,
+  current: DiskSpaceLevel,
+  ballastSize = 0,
+): DiskSpaceLevel {
+  const critical = criticalThreshold(reserve, ballastSize);
+  const usable = free - ballastSize;
+  if (usable < critical || (current === 'critical' && usable < critical * HYSTERESIS))
+    return 'critical';
+  if (free < reserve || (current !== 'ok' && free < reserve * HYSTERESIS)) return 'low';
   return 'ok';
 }
 
-const PIECE_BYTES = 1 << 20;
+const CHUNK_BYTES = 1 << 20;
 const fillRandom = promisify(randomFill);
 
-export const nodeSpaceFs: SpaceFs = {
+export const nodeDiskSpaceFs: DiskSpaceFs = {
   async freeBytes(dir) {
     const { bavail, bsize } = await fs.statfs(dir);
     return bavail * bsize;
   },
-  async sizeOf(file) {
+  async fileSize(file) {
     try {
       return (await fs.stat(file)).size;
     } catch (thrown) {
-      if (systemCodeOf(thrown) === 'ENOENT') return 0;
+      if (systemErrorCode(thrown) === 'ENOENT') return 0;
       throw thrown;
     }
   },
   async fill(file, bytes) {
     const handle = await fs.open(file, 'w', 0o600);
-    const piece = Buffer.allocUnsafeSlow(PIECE_BYTES);
+    const chunk = Buffer.allocUnsafeSlow(CHUNK_BYTES);
     try {
-      for (let at = 0; at < bytes; at += PIECE_BYTES) {
+      for (let at = 0; at < bytes; at += CHUNK_BYTES) {
         // Use fresh random data, so that compressing or deduplicating file systems allocate the
         // space.
-        await fillRandom(piece);
-        await handle.writeFile(piece.subarray(0, Math.min(PIECE_BYTES, bytes - at)));
+        await fillRandom(chunk);
+        await handle.writeFile(chunk.subarray(0, Math.min(CHUNK_BYTES, bytes - at)));
       }
       await handle.sync();
     } finally {

@@ -5,13 +5,13 @@
  */
 import path from 'node:path';
 import type { Clock } from '../../common/clock.js';
-import type { Descriptors } from './descriptors.js';
-import { isNoRoom, LogFailure, systemCodeOf } from './errors.js';
+import type { FdRetry } from './descriptors.js';
+import { isDiskFull, LogFailure, systemErrorCode } from './errors.js';
 import { type LogFs, type OpenMode, writeAll } from './fs.js';
 import { SPARE_NAME } from './segment.js';
 
-const PIECE_BYTES = 1 << 20;
-const ZEROS = Buffer.alloc(PIECE_BYTES);
+const CHUNK_BYTES = 1 << 20;
+const ZEROS = Buffer.alloc(CHUNK_BYTES);
 /** Pause between chunks to leave disk bandwidth for frames. Skipped once the segment is needed. */
 const PAUSE_MS = 2;
 const RETRY_MS = 200;
@@ -23,58 +23,58 @@ export interface SpareFile {
   readonly size: number;
 }
 
-export interface SpareOptions {
+export interface PreallocatorOptions {
   readonly files: LogFs;
   readonly dir: string;
   readonly clock: Clock;
-  readonly descriptors: Descriptors;
+  readonly fdRetry: FdRetry;
   readonly logger: (line: string) => void;
   /** Called when the disk is full, so that callers can stop waiting for the segment. */
-  readonly onStarved: () => void;
+  readonly onDiskFull: () => void;
 }
 
-export class SpareFiller {
-  readonly #options: SpareOptions;
+export class SegmentPreallocator {
+  readonly #options: PreallocatorOptions;
   readonly #path: string;
   #size: number;
   /** True while blocked by a full disk. */
-  starved = false;
-  #hurried = false;
-  #cancelled = false;
+  diskFull = false;
+  #urgent = false;
+  #canceled = false;
   #wake: (() => void) | null = null;
-  #made: Promise<SpareFile | null>;
+  #ready: Promise<SpareFile | null>;
 
   /** Starts preallocating immediately. */
-  constructor(options: SpareOptions, size: number) {
+  constructor(options: PreallocatorOptions, size: number) {
     this.#options = options;
     this.#path = path.join(options.dir, SPARE_NAME);
     this.#size = size;
-    this.#made = this.#make();
-    this.#made.catch(() => {}); // `take` rethrows the error.
+    this.#ready = this.#prepare();
+    this.#ready.catch(() => {}); // `take` rethrows the error.
   }
 
   /** Returns a file of at least `size` bytes, or null if canceled. Rejects with `LogFailure`. */
   async take(size: number): Promise<SpareFile | null> {
-    this.#hurried = true;
+    this.#urgent = true;
     this.#wake?.();
-    const made = await this.#made;
-    if (made === null || made.size >= size) return made;
+    const file = await this.#ready;
+    if (file === null || file.size >= size) return file;
     this.#size = size;
     // Replace the promise before awaiting the close, or `cancel` could close the descriptor twice.
-    this.#made = this.#options.files.close(made.fd).then(() => this.#make());
-    return this.#made;
+    this.#ready = this.#options.files.close(file.fd).then(() => this.#prepare());
+    return this.#ready;
   }
 
   /** Stops preallocating and deletes the spare file. */
   async cancel(): Promise<void> {
-    this.#cancelled = true;
+    this.#canceled = true;
     this.#wake?.();
-    const made = await this.#made.catch(() => null);
-    if (made !== null) await this.#options.files.close(made.fd);
+    const file = await this.#ready.catch(() => null);
+    if (file !== null) await this.#options.files.close(file.fd);
     await this.#options.files.unlink(this.#path).catch(() => {});
   }
 
-  async #make(): Promise<SpareFile | null> {
+  async #prepare(): Promise<SpareFile | null> {
     try {
       if (!(await this.#fill())) return null;
       return { path: this.#path, fd: await this.#open('durable'), size: this.#size };
@@ -84,31 +84,31 @@ export class SpareFiller {
   }
 
   #open(mode: OpenMode): Promise<number> {
-    const { descriptors, files } = this.#options;
-    return descriptors.use(() => files.open(this.#path, mode));
+    const { fdRetry, files } = this.#options;
+    return fdRetry.run(() => files.open(this.#path, mode));
   }
 
   async #fill(): Promise<boolean> {
     const { files, logger } = this.#options;
-    const fd = await this.#untilRoom(() => this.#open('fill'));
+    const fd = await this.#retryWhileDiskFull(() => this.#open('fill'));
     if (fd === null) return false;
     try {
-      for (let at = 0; at < this.#size && !this.#cancelled; at += PIECE_BYTES) {
-        const length = Math.min(PIECE_BYTES, this.#size - at);
-        await this.#untilRoom(() => this.#piece(fd, at, length));
-        if (!this.#hurried) await this.#pause(PAUSE_MS);
+      for (let offset = 0; offset < this.#size && !this.#canceled; offset += CHUNK_BYTES) {
+        const length = Math.min(CHUNK_BYTES, this.#size - offset);
+        await this.#retryWhileDiskFull(() => this.#writeChunk(fd, offset, length));
+        if (!this.#urgent) await this.#pause(PAUSE_MS);
       }
     } finally {
       await files.close(fd).catch((error) => logger(`cannot close ${this.#path}: ${error}`));
     }
-    return !this.#cancelled;
+    return !this.#canceled;
   }
 
   /** Syncs each chunk separately, because one large sync would stall frame syncs. */
-  async #piece(fd: number, at: number, length: number): Promise<void> {
+  async #writeChunk(fd: number, offset: number, length: number): Promise<void> {
     const { files } = this.#options;
     await new Promise<void>((resolve, reject) => {
-      writeAll(files, fd, ZEROS, 0, length, at, (failed) => {
+      writeAll(files, fd, ZEROS, 0, length, offset, (failed) => {
         if (failed) return reject(failed);
         files.datasync(fd, (error) => (error ? reject(error) : resolve()));
       });
@@ -116,20 +116,20 @@ export class SpareFiller {
   }
 
   /** Returns null if canceled while waiting. */
-  async #untilRoom<T>(run: () => Promise<T>): Promise<T | null> {
-    for (let told = false; !this.#cancelled; told = true) {
+  async #retryWhileDiskFull<T>(run: () => Promise<T>): Promise<T | null> {
+    for (let logged = false; !this.#canceled; logged = true) {
       try {
         const result = await run();
-        this.starved = false;
+        this.diskFull = false;
         return result;
       } catch (thrown) {
-        if (!isNoRoom(systemCodeOf(thrown))) throw thrown;
-        if (!told)
+        if (!isDiskFull(systemErrorCode(thrown))) throw thrown;
+        if (!logged)
           this.#options.logger(
             `no space for the next segment ${this.#path}; waiting for disk space to be freed`,
           );
-        this.starved = true;
-        this.#options.onStarved();
+        this.diskFull = true;
+        this.#options.onDiskFull();
       }
       await this.#pause(RETRY_MS);
     }

@@ -8,7 +8,7 @@ import { ZERO_INDEX, ZERO_TERM } from '../../common/ids.js';
 import type { EntryId, HardState } from '../../raft/types.js';
 import { GroupLog } from './group-log.js';
 import type { RestoredGroup, RestoredLog } from './log.js';
-import { pickRefs, type Wanted } from './reader.js';
+import { type EntryRange, pickRefs } from './reader.js';
 import type { EntryRef, MetaRef, Owner } from './refs.js';
 
 const NO_HARD_STATE: HardState = { term: ZERO_TERM, vote: null, commit: ZERO_INDEX };
@@ -19,20 +19,20 @@ export class LogState {
   readonly tombstones = new Map<GroupId, MetaRef>();
 
   append(owner: Owner, refs: readonly EntryRef[]): void {
-    this.#living(owner)?.append(refs);
+    this.#getOrCreate(owner)?.append(refs);
   }
 
   copy(owner: Owner, ref: EntryRef): void {
-    this.#living(owner)?.copy(ref);
+    this.#getOrCreate(owner)?.copy(ref);
   }
 
   meta(ref: MetaRef): void {
     const { record } = ref;
     if (record.kind === 'tombstone') {
-      this.#bury(record, ref);
+      this.#applyTombstone(record, ref);
       return;
     }
-    const log = this.#living(record);
+    const log = this.#getOrCreate(record);
     if (log === null) return;
     switch (record.kind) {
       case 'hard-state':
@@ -62,7 +62,7 @@ export class LogState {
     this.groups.get(group)?.hold(index);
   }
 
-  held(group: GroupId): RestoredGroup | null {
+  groupState(group: GroupId): RestoredGroup | null {
     const log = this.groups.get(group);
     return log === undefined ? null : restoreGroup(log);
   }
@@ -76,9 +76,9 @@ export class LogState {
   }
 
   /** Returns null if the group is unknown or part of the range has been compacted. */
-  pick(group: GroupId, wanted: Wanted): EntryRef[] | null {
+  pick(group: GroupId, range: EntryRange): EntryRef[] | null {
     const log = this.groups.get(group);
-    return log === undefined ? null : pickRefs(log, wanted);
+    return log === undefined ? null : pickRefs(log, range);
   }
 
   restored(tornTail: RestoredLog['tornTail']): RestoredLog {
@@ -92,21 +92,21 @@ export class LogState {
   /**
    * A newer replica ID replaces the group's log. Returns null for an older or tombstoned replica.
    */
-  #living(owner: Owner): GroupLog | null {
+  #getOrCreate(owner: Owner): GroupLog | null {
     const { group, replica } = owner;
     const log = this.groups.get(group);
     if (log !== undefined && log.replica === replica) return log;
-    const buried = this.tombstones.get(group);
-    if (buried !== undefined && replica <= buried.record.replica) return null;
+    const tombstone = this.tombstones.get(group);
+    if (tombstone !== undefined && replica <= tombstone.record.replica) return null;
     if (log !== undefined && replica < log.replica) return null;
-    const born = new GroupLog(group, replica);
-    this.groups.set(group, born);
-    return born;
+    const created = new GroupLog(group, replica);
+    this.groups.set(group, created);
+    return created;
   }
 
-  #bury(owner: Owner, ref: MetaRef): void {
-    const buried = this.tombstones.get(owner.group);
-    if (buried !== undefined && buried.record.replica > owner.replica) return;
+  #applyTombstone(owner: Owner, ref: MetaRef): void {
+    const tombstone = this.tombstones.get(owner.group);
+    if (tombstone !== undefined && tombstone.record.replica > owner.replica) return;
     this.tombstones.set(owner.group, ref);
     const log = this.groups.get(owner.group);
     if (log !== undefined && log.replica <= owner.replica) this.groups.delete(owner.group);

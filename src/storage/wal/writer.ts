@@ -9,9 +9,9 @@ import type { Clock, Timer } from '../../common/clock.js';
 import { ByteWriter } from './bytes.js';
 import type { FrameCache } from './cache.js';
 import { type LogError, LogFailure } from './errors.js';
-import { FRAME_HEADER, sealFrame } from './frame.js';
+import { FRAME_HEADER_BYTES, writeFrameHeader } from './frame.js';
 import { type LogFs, writeAll } from './fs.js';
-import { FrameQueue, type Unit } from './queue.js';
+import { FrameQueue, type RecordBatch } from './queue.js';
 import type { FrameRef } from './refs.js';
 import type { Segments } from './segments.js';
 
@@ -36,8 +36,8 @@ export interface WriterOptions {
 }
 
 /** A frame write, or the segment rotation that precedes it. */
-interface Flight {
-  readonly since: number;
+interface InFlightWrite {
+  readonly startedAt: number;
   readonly done: readonly (() => void)[];
 }
 
@@ -46,7 +46,7 @@ export class FrameWriter {
   readonly #queue: FrameQueue;
   readonly #arena = new Arena(CHUNK_BYTES);
   #sequence: number;
-  #flight: Flight | null = null;
+  #inFlight: InFlightWrite | null = null;
   #scheduled = false;
   /** True if a queued write needs a frame without lingering. */
   #urgent = false;
@@ -56,18 +56,18 @@ export class FrameWriter {
   #lastFrameAt = 0;
   #lingerTimer: Timer | null = null;
   #sealTimer: Timer | null = null;
-  #drained: (() => void)[] = [];
+  #drainWaiters: (() => void)[] = [];
   frames = 0;
   syncs = 0;
 
   constructor(options: WriterOptions) {
     this.#options = options;
-    this.#queue = new FrameQueue(options.maxFrameBytes - FRAME_HEADER);
+    this.#queue = new FrameQueue(options.maxFrameBytes - FRAME_HEADER_BYTES);
     this.#sequence = options.nextSequence;
   }
 
   get busy(): boolean {
-    return this.#flight !== null || this.#scheduled;
+    return this.#inFlight !== null || this.#scheduled;
   }
 
   /** True if nothing is queued or in flight. */
@@ -76,22 +76,22 @@ export class FrameWriter {
   }
 
   frameAgeMs(): number {
-    return this.#flight === null ? 0 : this.#options.clock.monotonic() - this.#flight.since;
+    return this.#inFlight === null ? 0 : this.#options.clock.monotonic() - this.#inFlight.startedAt;
   }
 
-  push(unit: Unit, sync: boolean): void {
+  push(batch: RecordBatch, sync: boolean): void {
     if (this.#failed) return;
-    this.#queue.push(unit);
-    if (sync) this.#hurry();
-    else this.#lingerTimer ??= this.#options.clock.after(LINGER_MS, () => this.#lingered());
+    this.#queue.push(batch);
+    if (sync) this.#scheduleFrame();
+    else this.#lingerTimer ??= this.#options.clock.after(LINGER_MS, () => this.#onLingerTimeout());
   }
 
   /** Puts a payload that was read at start into a frame of its own. */
   rewrite(payload: Buffer): Promise<FrameRef> {
     return new Promise((resolve) => {
       const frame = this.#newFrame();
-      const buffer = Buffer.allocUnsafeSlow(FRAME_HEADER + payload.length);
-      payload.copy(buffer, FRAME_HEADER);
+      const buffer = Buffer.allocUnsafeSlow(FRAME_HEADER_BYTES + payload.length);
+      payload.copy(buffer, FRAME_HEADER_BYTES);
       this.#send(buffer, frame, payload.length, false, [() => resolve(frame)]);
     });
   }
@@ -100,9 +100,9 @@ export class FrameWriter {
    * Resolves when all queued writes are durable, or when a failure or a full disk prevents that.
    */
   drain(): Promise<void> {
-    if (!this.#queue.empty) this.#hurry();
+    if (!this.#queue.empty) this.#scheduleFrame();
     return new Promise((resolve) => {
-      this.#drained.push(resolve);
+      this.#drainWaiters.push(resolve);
       this.#maybeDrained();
     });
   }
@@ -113,12 +113,12 @@ export class FrameWriter {
    */
   async seal(): Promise<void> {
     await this.drain();
-    if (this.#failed || this.#sealed || this.#options.segments.starved) return;
+    if (this.#failed || this.#sealed || this.#options.segments.diskFull) return;
     this.#pushSeal();
     await this.drain();
   }
 
-  onStarved(): void {
+  onDiskFull(): void {
     this.#maybeDrained();
   }
 
@@ -136,14 +136,14 @@ export class FrameWriter {
     this.#options.onFail(error);
   }
 
-  #lingered(): void {
+  #onLingerTimeout(): void {
     this.#lingerTimer = null;
-    if (!this.#failed && !this.#queue.empty) this.#hurry();
+    if (!this.#failed && !this.#queue.empty) this.#scheduleFrame();
   }
 
-  #hurry(): void {
+  #scheduleFrame(): void {
     this.#urgent = true;
-    if (this.#flight !== null || this.#scheduled) return;
+    if (this.#inFlight !== null || this.#scheduled) return;
     this.#scheduled = true;
     queueMicrotask(() => {
       this.#scheduled = false;
@@ -153,19 +153,19 @@ export class FrameWriter {
 
   /** Starts the next frame, rotating the segment first if necessary. */
   #next(): void {
-    if (this.#failed || this.#flight !== null) return;
-    const room = this.#queue.nextRoom();
-    if (this.#queue.empty) this.#rest();
-    else if (this.#options.segments.fits(FRAME_HEADER + room)) this.#build(room);
-    else this.#rotate(room);
+    if (this.#failed || this.#inFlight !== null) return;
+    const capacity = this.#queue.nextCapacity();
+    if (this.#queue.empty) this.#becomeIdle();
+    else if (this.#options.segments.fits(FRAME_HEADER_BYTES + capacity)) this.#build(capacity);
+    else this.#rotate(capacity);
   }
 
-  #rotate(room: number): void {
+  #rotate(capacity: number): void {
     const { segments, clock } = this.#options;
-    this.#flight = { since: clock.monotonic(), done: [] };
-    segments.rotate(this.#sequence, FRAME_HEADER + room).then(
+    this.#inFlight = { startedAt: clock.monotonic(), done: [] };
+    segments.rotate(this.#sequence, FRAME_HEADER_BYTES + capacity).then(
       () => {
-        this.#flight = null;
+        this.#inFlight = null;
         this.#next();
         this.#options.onRotated();
       },
@@ -178,20 +178,20 @@ export class FrameWriter {
     return { segment: ref, offset: end, length: 0, sequence: this.#sequence, payload: null };
   }
 
-  #build(room: number): void {
-    const buffer = this.#arena.reserve(FRAME_HEADER + room);
+  #build(capacity: number): void {
+    const buffer = this.#arena.reserve(FRAME_HEADER_BYTES + capacity);
     const frame = this.#newFrame();
-    const out = new ByteWriter(buffer, FRAME_HEADER);
+    const out = new ByteWriter(buffer, FRAME_HEADER_BYTES);
     const done: (() => void)[] = [];
     const sealOnly = this.#sealQueued && this.#queue.length === 1;
-    this.#queue.fill({ out, start: FRAME_HEADER, room, frame }, done);
+    this.#queue.fill({ out, start: FRAME_HEADER_BYTES, capacity, frame }, done);
     if (this.#queue.empty) this.#urgent = false;
-    const length = out.at - FRAME_HEADER;
+    const length = out.offset - FRAME_HEADER_BYTES;
     if (length === 0) {
       this.#finish(done);
       return;
     }
-    this.#arena.commit(FRAME_HEADER + length);
+    this.#arena.commit(FRAME_HEADER_BYTES + length);
     this.#send(buffer, frame, length, sealOnly, done);
   }
 
@@ -205,12 +205,12 @@ export class FrameWriter {
     const { files, clock, segments, cache } = this.#options;
     const { current } = segments;
     frame.length = length;
-    sealFrame(buffer, 0, length, frame.segment.key, frame);
-    cache.add(frame, buffer.subarray(FRAME_HEADER, FRAME_HEADER + length));
+    writeFrameHeader(buffer, 0, length, frame.segment.key, frame);
+    cache.add(frame, buffer.subarray(FRAME_HEADER_BYTES, FRAME_HEADER_BYTES + length));
     this.#sequence += 1;
-    this.#flight = { since: clock.monotonic(), done };
+    this.#inFlight = { startedAt: clock.monotonic(), done };
     this.#sealQueued = false;
-    const total = FRAME_HEADER + length;
+    const total = FRAME_HEADER_BYTES + length;
     const fd = must(current.fd, 'the file descriptor of the active segment');
     const written = (error: Error | null): void => {
       if (error) {
@@ -233,15 +233,15 @@ export class FrameWriter {
   /** Starts the next frame before running callbacks, to keep the disk busy. */
   #finish(done: readonly (() => void)[]): void {
     if (this.#failed) return;
-    this.#flight = null;
-    if (this.#queue.empty) this.#rest();
+    this.#inFlight = null;
+    if (this.#queue.empty) this.#becomeIdle();
     else if (this.#urgent || this.#queue.resuming) this.#next();
-    for (const tell of done) tell();
+    for (const callback of done) callback();
     this.#options.onFrame();
     this.#maybeDrained();
   }
 
-  #rest(): void {
+  #becomeIdle(): void {
     this.#urgent = false;
     this.#lingerTimer?.cancel();
     this.#lingerTimer = null;
@@ -264,10 +264,10 @@ export class FrameWriter {
   }
 
   #maybeDrained(): void {
-    if (this.#drained.length === 0) return;
-    if (!this.#failed && !this.idle && !this.#options.segments.starved) return;
-    const waiting = this.#drained;
-    this.#drained = [];
+    if (this.#drainWaiters.length === 0) return;
+    if (!this.#failed && !this.idle && !this.#options.segments.diskFull) return;
+    const waiting = this.#drainWaiters;
+    this.#drainWaiters = [];
     for (const resolve of waiting) resolve();
   }
 }

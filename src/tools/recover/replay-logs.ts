@@ -96,8 +96,8 @@ function withForcedCommit(log: Log, hasQuorum: ReplayRequest['hasQuorum']): Log 
   const groups = new Map([...restored.groups].map(([group, held]) => [group, forceCommit(held)]));
   const overrides: Partial<Log> = {
     restored: { ...restored, groups },
-    held(group) {
-      const held = log.held(group);
+    groupState(group) {
+      const held = log.groupState(group);
       return held && forceCommit(held);
     },
   };

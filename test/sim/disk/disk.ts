@@ -4,7 +4,7 @@
  * cache behind. `files` is what one process sees of it.
  */
 import type { LogFs } from '../../../src/storage/wal/fs.js';
-import type { SpaceFs } from '../../../src/storage/wal/space.js';
+import type { DiskSpaceFs } from '../../../src/storage/wal/space.js';
 import type { Coverage } from '../coverage.js';
 import type { Chance } from '../world/chance.js';
 import type { Process } from '../world/process.js';
@@ -60,7 +60,7 @@ export class Disk {
     this.coverage = coverage;
   }
 
-  files(process: Process): LogFs & SpaceFs {
+  files(process: Process): LogFs & DiskSpaceFs {
     return new ProcessFiles(this, process);
   }
 

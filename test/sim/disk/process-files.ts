@@ -1,7 +1,7 @@
 /** A simulated disk as one process sees it: the log's file port and the watcher of free space. */
 import path from 'node:path';
-import type { Done, LogFs, OpenMode, Written } from '../../../src/storage/wal/fs.js';
-import type { SpaceFs } from '../../../src/storage/wal/space.js';
+import type { DoneCallback, LogFs, OpenMode, WriteCallback } from '../../../src/storage/wal/fs.js';
+import type { DiskSpaceFs } from '../../../src/storage/wal/space.js';
 import type { Process } from '../world/process.js';
 import type { Disk } from './disk.js';
 import { SimFile } from './file.js';
@@ -15,7 +15,7 @@ interface OpenFile {
 export const systemError = (code: string): Error =>
   Object.assign(new Error(`${code}: simulated`), { code });
 
-export class ProcessFiles implements LogFs, SpaceFs {
+export class ProcessFiles implements LogFs, DiskSpaceFs {
   readonly durableWrites: boolean;
   readonly #disk: Disk;
   readonly #process: Process;
@@ -34,7 +34,7 @@ export class ProcessFiles implements LogFs, SpaceFs {
     at: number,
     length: number,
     position: number,
-    done: Written,
+    done: WriteCallback,
   ): void {
     if (!this.#process.alive) return;
     const { file, mode } = this.#file(fd);
@@ -62,7 +62,7 @@ export class ProcessFiles implements LogFs, SpaceFs {
     });
   }
 
-  datasync(fd: number, done: Done): void {
+  datasync(fd: number, done: DoneCallback): void {
     if (!this.#process.acts()) return;
     const { file } = this.#file(fd);
     if (this.#disk.mood.fails) {
@@ -169,7 +169,7 @@ export class ProcessFiles implements LogFs, SpaceFs {
     return this.#disk.free;
   }
 
-  async sizeOf(name: string): Promise<number> {
+  async fileSize(name: string): Promise<number> {
     await this.#step('size');
     return this.#disk.names.get(name)?.cache.length ?? 0;
   }
@@ -193,7 +193,7 @@ export class ProcessFiles implements LogFs, SpaceFs {
     });
   }
 
-  #fail(what: string, file: SimFile, done: Done): void {
+  #fail(what: string, file: SimFile, done: DoneCallback): void {
     const { mood, coverage } = this.#disk;
     mood.fails = false;
     coverage.hit(`disk: a ${what} fails`);

@@ -179,7 +179,7 @@ export class ModelStore implements OrderedStore {
     };
   }
 
-  settle(): Promise<void> {
+  makeDurable(): Promise<void> {
     return this.#write([], 'in tables');
   }
 

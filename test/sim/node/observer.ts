@@ -195,17 +195,17 @@ function forwarding(
       return log.busy;
     },
     write,
-    afterFrames: (run) => log.afterFrames(run),
+    setFrameListener: (run) => log.setFrameListener(run),
     frameAgeMs: () => log.frameAgeMs(),
     entries: (group, from, to, bytes) => log.entries(group, from, to, bytes),
-    recent: (group, from, to, bytes) => log.recent?.(group, from, to, bytes) ?? null,
+    cachedEntries: (group, from, to, bytes) => log.cachedEntries?.(group, from, to, bytes) ?? null,
     release(group, index, term) {
       log.release(group, index, term);
       released(group, index);
     },
-    setSpaceLow: (low) => log.setSpaceLow(low),
+    setDiskLow: (low) => log.setDiskLow(low),
     hold: (group, index) => log.hold?.(group, index),
-    held: (group) => log.held(group),
+    groupState: (group) => log.groupState(group),
     floor: (group) => log.floor?.(group) ?? null,
     liveBytes: (group) => log.liveBytes(group),
     stats: () => log.stats(),

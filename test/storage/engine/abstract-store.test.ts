@@ -1,6 +1,9 @@
 /** What the adapter asks of an abstract-level database. */
 import { expect, it } from 'vitest';
-import { type LevelDatabase, storeOver } from '../../../src/storage/engine/abstract-store.js';
+import {
+  type LevelDatabase,
+  wrapLevelDatabase,
+} from '../../../src/storage/engine/abstract-store.js';
 import { createReadSlots } from '../../../src/storage/engine/read-slots.js';
 
 it('a batch is on disk when it is written: the database is told to sync, and waited for', async () => {
@@ -21,7 +24,7 @@ it('a batch is on disk when it is written: the database is told to sync, and wai
     }),
   } as unknown as LevelDatabase;
   const nothing = async (): Promise<void> => undefined;
-  const store = storeOver(database, createReadSlots(2), {
+  const store = wrapLevelDatabase(database, createReadSlots(2), {
     settle: nothing,
     size: async () => 0,
     compact: nothing,

@@ -2,7 +2,7 @@ import { copyFile, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/pro
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { deleteLeftovers } from '../../../src/storage/engine/leftovers.js';
+import { deleteOrphanTables } from '../../../src/storage/engine/leftovers.js';
 import { openLevelStore } from '../../../src/storage/engine/level-store.js';
 import { liveTables } from '../../../src/storage/engine/manifest.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
@@ -23,7 +23,7 @@ async function fill(store: OrderedStore, tables: number): Promise<void> {
     batch.put(keyOf(i), Buffer.alloc(1000, i));
     batch.put(Buffer.from('in each'), Buffer.alloc(1000, i));
     await batch.write();
-    await store.settle();
+    await store.makeDurable();
   }
 }
 
@@ -60,8 +60,8 @@ it('deletes what a merge has left, and nothing else', async () => {
   const tables = await tablesIn();
   await copyFile(join(dir, tables[0] as string), join(dir, '000998.ldb'));
   await writeFile(join(dir, '000999.ldb'), 'half a table');
-  expect(deleteLeftovers(dir)).toBeGreaterThanOrEqual(2);
-  expect(deleteLeftovers(dir)).toBe(0);
+  expect(deleteOrphanTables(dir)).toBeGreaterThanOrEqual(2);
+  expect(deleteOrphanTables(dir)).toBe(0);
   const store = await openLevelStore(dir);
   for (let i = 0; i < 12; i++) expect(store.getSync(keyOf(i))?.[0]).toBe(i);
   await store.close();
@@ -87,7 +87,7 @@ it('deletes nothing by a list that may be wrong', async () => {
   }
   const [table] = [...(liveTables(good) ?? [])];
   await rm(join(dir, `${String(table).padStart(6, '0')}.ldb`));
-  expect(deleteLeftovers(dir)).toBe(0);
+  expect(deleteOrphanTables(dir)).toBe(0);
   await rm(join(dir, 'CURRENT'));
-  expect(deleteLeftovers(dir)).toBe(0);
+  expect(deleteOrphanTables(dir)).toBe(0);
 });

@@ -36,7 +36,7 @@ describe('LevelDB store', () => {
       const batch = store.batch();
       change(batch);
       await batch.write();
-      await store.settle();
+      await store.makeDurable();
     };
     await write((batch) => batch.put(Buffer.from('k'), Buffer.alloc(1_000_000, 1)));
     await write((batch) => batch.del(Buffer.from('k')));
@@ -78,7 +78,7 @@ describe('LevelDB store', () => {
         const number = Number.parseInt(log, 10) + i;
         await mkdir(join(dir, `${String(number).padStart(6, '0')}.${kind}`));
       }
-      await expect(store.settle()).rejects.toThrow(
+      await expect(store.makeDurable()).rejects.toThrow(
         kind === 'ldb' ? 'Is a directory' : 'was not written into a table',
       );
       expect(await readdir(dir)).toContain(log);
@@ -97,7 +97,7 @@ describe('LevelDB store', () => {
       }
     };
     const writers = Promise.all([1, 2, 3].map(write));
-    for (let i = 0; i < 40; i++) await store.settle();
+    for (let i = 0; i < 40; i++) await store.makeDurable();
     stopped = true;
     await writers;
     await store.close();

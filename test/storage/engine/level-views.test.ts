@@ -83,7 +83,7 @@ it('a view shows the rows of its moment to all who read it, also late and by tur
   const backwards = view.iterate({ gte: keyOf(0), lt: keyOf(KEYS), reverse: true });
   for (let round = 1; round < 4; round++) {
     await write(round);
-    await store.settle();
+    await store.makeDurable();
     await store.compact({ gte: keyOf(0), lt: keyOf(KEYS) });
   }
   const left = view.iterate({ gte: keyOf(10), lt: keyOf(14) });

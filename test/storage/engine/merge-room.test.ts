@@ -19,7 +19,7 @@ it.each([
     const batch = store.batch();
     for (let i = 0; i < 50; i++) batch.put(Buffer.from(`k${i}`), Buffer.alloc(100_000, round));
     await batch.write();
-    await store.settle();
+    await store.makeDurable();
     await store.compact({ gte: Buffer.from('k'), lt: Buffer.from('l') });
   }
   const names = (await readdir(dir)).filter((name) => name.endsWith('.ldb'));

@@ -2,7 +2,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { createSettler } from '../../../src/storage/engine/settle.js';
+import { createMemtableFlusher } from '../../../src/storage/engine/settle.js';
 
 let dir = '';
 beforeEach(async () => {
@@ -16,10 +16,10 @@ const complain = async (): Promise<void> => undefined;
 it('does not wait for the compaction that LevelDB is busy with', async () => {
   let end = (): void => undefined;
   let asked = 0;
-  const settle = createSettler({
+  const settle = createMemtableFlusher({
     dir,
-    complain,
-    async compactNothing() {
+    checkWritable: complain,
+    async compactEmptyRange() {
       asked++;
       // As LevelDB does it: the new one is there before the old one goes.
       await writeFile(join(dir, '000009.log'), '');
@@ -42,6 +42,10 @@ it('does not wait for the compaction that LevelDB is busy with', async () => {
 });
 
 it('says so when a log has stayed', async () => {
-  const settle = createSettler({ dir, complain, compactNothing: async () => undefined });
+  const settle = createMemtableFlusher({
+    dir,
+    checkWritable: complain,
+    compactEmptyRange: async () => undefined,
+  });
   await expect(settle()).rejects.toThrow('000007.log was not written into a table');
 });

@@ -73,9 +73,9 @@ test('on a nearly full disk no segment stays for slow followers', async () => {
   await appendMany(opened, 1, 40);
   log.release(G(1), I(40), T(1));
   await until(() => log.stats().segments === 3, clock);
-  log.setSpaceLow(true);
+  log.setDiskLow(true);
   await until(() => log.stats().segments === 2, clock);
-  log.setSpaceLow(false);
+  log.setDiskLow(false);
   await appendMany(opened, 41, 80);
   log.release(G(1), I(80), T(1));
   await until(() => log.stats().segments === 3, clock);
@@ -100,7 +100,7 @@ test('who reads segments of an earlier run gets them, though they go meanwhile',
   };
   const reading = log.entries(G(1), I(1), I(60), 1e9);
   log.release(G(1), I(80), T(1));
-  log.setSpaceLow(true);
+  log.setDiskLow(true);
   await until(() => !files.names().includes(`${DIR}/${segmentName(3)}`), clock);
   goOn();
   expect((await ticking(clock, reading))?.length).toBe(60);

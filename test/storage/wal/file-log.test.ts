@@ -110,7 +110,7 @@ test('the tail is sealed after 100 ms and at close, never twice', async () => {
   expect(await kinds(files)).toEqual(['1 append']);
   clock.advance(1);
   let told = 0;
-  log.afterFrames(() => void told++);
+  log.setFrameListener(() => void told++);
   const frames = log.stats().frames;
   await until(() => log.stats().frames === frames + 1);
   expect(await kinds(files)).toEqual(['1 append', '2 seal']);
@@ -224,8 +224,8 @@ test('recent gives what is in memory, entries what is on disk, both cut at their
   const files = new CrashFs();
   const { log, clock } = await openOn(files, { cacheBytes: 2000 });
   for (let i = 1; i <= 20; i++) await written(log, [append(1, [entry(i, 1, `${i}`.repeat(150))])]);
-  expect(log.recent(G(1), I(20), I(20), 1e6)?.map((it) => it.index)).toEqual([20]);
-  expect(log.recent(G(1), I(1), I(20), 1e6)).toBeNull();
+  expect(log.cachedEntries(G(1), I(20), I(20), 1e6)?.map((it) => it.index)).toEqual([20]);
+  expect(log.cachedEntries(G(1), I(1), I(20), 1e6)).toBeNull();
   const all = await ticking(clock, log.entries(G(1), I(1), I(20), 1e6));
   expect(all?.map((it) => Buffer.from(it.bytes).toString())).toEqual(
     Array.from({ length: 20 }, (_, i) => `${i + 1}`.repeat(150)),
@@ -237,7 +237,7 @@ test('recent gives what is in memory, entries what is on disk, both cut at their
   expect(await log.entries(G(1), I(21), I(30), 1)).toEqual([]);
   expect(await log.entries(G(9), I(1), I(1), 1)).toBeNull();
   log.write([append(1, [entry(21, 1, 'not yet durable')])], true, () => {});
-  expect(log.recent(G(1), I(21), I(21), 1)?.length).toBe(1);
+  expect(log.cachedEntries(G(1), I(21), I(21), 1)?.length).toBe(1);
 });
 
 test('bytes that rot on the disk while the node runs are refused when read back', async () => {

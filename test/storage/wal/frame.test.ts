@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import {
-  FRAME_HEADER,
+  FRAME_HEADER_BYTES,
+  isZeroFrom,
   readFrame,
-  sealFrame,
   searchFrame,
-  zeroFrom,
+  writeFrameHeader,
 } from '../../../src/storage/wal/frame.js';
 import { newHeader, segmentKey } from '../../../src/storage/wal/segment.js';
 
@@ -16,9 +16,9 @@ const other = segmentKey(
 );
 
 function frame(payload: string, offset = 0, sequence = 7): Buffer {
-  const bytes = Buffer.alloc(FRAME_HEADER + payload.length);
-  bytes.write(payload, FRAME_HEADER);
-  sealFrame(bytes, 0, payload.length, key, { offset, sequence });
+  const bytes = Buffer.alloc(FRAME_HEADER_BYTES + payload.length);
+  bytes.write(payload, FRAME_HEADER_BYTES);
+  writeFrameHeader(bytes, 0, payload.length, key, { offset, sequence });
   return bytes;
 }
 
@@ -61,8 +61,8 @@ test('the search finds a frame behind garbage, and none among copies of frames e
 
 test('zeros to the end are told from a last byte that is none', () => {
   const bytes = Buffer.alloc(200_000);
-  expect(zeroFrom(bytes, 0)).toBe(true);
-  expect(zeroFrom(bytes, bytes.length)).toBe(true);
+  expect(isZeroFrom(bytes, 0)).toBe(true);
+  expect(isZeroFrom(bytes, bytes.length)).toBe(true);
   bytes[199_999] = 1;
-  expect(zeroFrom(bytes, 5)).toBe(false);
+  expect(isZeroFrom(bytes, 5)).toBe(false);
 });

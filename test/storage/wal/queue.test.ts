@@ -11,10 +11,10 @@ const frame = { payload: null } as unknown as FrameRef;
 
 /** Fills the next frame; gives its room and how much of it was used. */
 function next(queue: FrameQueue): { room: number; used: number } {
-  const room = queue.nextRoom();
-  const out = new ByteWriter(Buffer.alloc(room), 0);
-  queue.fill({ out, start: 0, room, frame }, []);
-  return { room, used: out.at };
+  const capacity = queue.nextCapacity();
+  const out = new ByteWriter(Buffer.alloc(capacity), 0);
+  queue.fill({ out, start: 0, capacity, frame }, []);
+  return { room: capacity, used: out.offset };
 }
 
 test('an entry larger than a frame waits for one of its own when the copies before it are dead', () => {

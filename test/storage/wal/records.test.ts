@@ -3,12 +3,12 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ByteReader, ByteWriter, MalformedRecord } from '../../../src/storage/wal/bytes.js';
 import type { LogRecord } from '../../../src/storage/wal/log.js';
-import { FrameQueue, type Item } from '../../../src/storage/wal/queue.js';
+import { type BatchItem, FrameQueue } from '../../../src/storage/wal/queue.js';
 import {
-  type Decoded,
+  type DecodedRecord,
   decodePayload,
-  metaBound,
-  resumes,
+  isContinuation,
+  maxMetaBytes,
 } from '../../../src/storage/wal/records.js';
 import { type FrameRef, type MetaRecord, pendingRef } from '../../../src/storage/wal/refs.js';
 import { newHeader, segmentKey } from '../../../src/storage/wal/segment.js';
@@ -71,10 +71,10 @@ function asRecord(drawn: Drawn): LogRecord {
   return { kind, group, replica, entries } as unknown as LogRecord;
 }
 
-const asItem = (it: LogRecord): Item =>
+const asItem = (it: LogRecord): BatchItem =>
   it.kind === 'append'
     ? { kind: 'append', owner: it, refs: it.entries.map(pendingRef) }
-    : { kind: 'meta', ref: { record: it, carried: false, frame: null } };
+    : { kind: 'meta', ref: { record: it, relocated: false, frame: null } };
 
 /** Payloads of all frames the units need. */
 function frames(units: readonly (readonly LogRecord[])[], maxPayload: number): Buffer[] {
@@ -82,11 +82,11 @@ function frames(units: readonly (readonly LogRecord[])[], maxPayload: number): B
   for (const records of units) queue.push({ items: records.map(asItem), onDurable: null });
   const payloads: Buffer[] = [];
   while (!queue.empty) {
-    const room = queue.nextRoom();
-    const out = new ByteWriter(Buffer.alloc(room + 1000), 0);
-    queue.fill({ out, start: 0, room, frame: frameRef() }, []);
-    expect(out.at).toBeLessThanOrEqual(room);
-    payloads.push(out.buffer.subarray(0, out.at));
+    const capacity = queue.nextCapacity();
+    const out = new ByteWriter(Buffer.alloc(capacity + 1000), 0);
+    queue.fill({ out, start: 0, capacity, frame: frameRef() }, []);
+    expect(out.offset).toBeLessThanOrEqual(capacity);
+    payloads.push(out.buffer.subarray(0, out.offset));
   }
   expect(queue.bytes).toBe(0);
   return payloads;
@@ -97,7 +97,7 @@ function decodeUnits(payloads: readonly Buffer[]): LogRecord[][] {
   const units: LogRecord[][] = [];
   let unit: LogRecord[] = [];
   for (const payload of payloads) {
-    expect(resumes(payload)).toBe(unit.length > 0);
+    expect(isContinuation(payload)).toBe(unit.length > 0);
     decodePayload(payload, (it, last) => {
       join(unit, it, payload);
       if (last) units.push(unit);
@@ -108,7 +108,7 @@ function decodeUnits(payloads: readonly Buffer[]): LogRecord[][] {
   return units;
 }
 
-function join(unit: LogRecord[], it: Decoded, payload: Buffer): void {
+function join(unit: LogRecord[], it: DecodedRecord, payload: Buffer): void {
   if (it.kind === 'meta') unit.push(it.record);
   if (it.kind !== 'append') return;
   const entries = it.entries.map(({ position, size, ...meta }) => ({
@@ -150,7 +150,7 @@ test('the bound of a record is above what it takes', () => {
     fc.property(record.map(asRecord), (it) => {
       if (it.kind === 'append') return;
       const [payload] = frames([[it]], 1e6);
-      expect(payload?.length).toBeLessThanOrEqual(metaBound(it as MetaRecord));
+      expect(payload?.length).toBeLessThanOrEqual(maxMetaBytes(it as MetaRecord));
     }),
   );
 });

@@ -6,9 +6,9 @@
 import fc from 'fast-check';
 import { beforeAll, expect, test } from 'vitest';
 import { LogCorruption, LogMismatch } from '../../../src/storage/wal/errors.js';
-import { FRAME_HEADER } from '../../../src/storage/wal/frame.js';
+import { FRAME_HEADER_BYTES } from '../../../src/storage/wal/frame.js';
 import { scanLog } from '../../../src/storage/wal/scan.js';
-import { SEGMENT_HEADER, segmentName } from '../../../src/storage/wal/segment.js';
+import { SEGMENT_HEADER_BYTES, segmentName } from '../../../src/storage/wal/segment.js';
 import { CrashFs } from './support/crash-fs.js';
 import {
   append,
@@ -41,7 +41,7 @@ async function reopened(files: CrashFs): Promise<{ opened: Opened; holds: unknow
 async function framesOf(files: CrashFs, number: number): Promise<typeof frames> {
   const found: typeof frames = [];
   await scanLog(files, [number], file, null, (_, { offset, payload }) => {
-    found.push({ offset, end: offset + FRAME_HEADER + payload.length });
+    found.push({ offset, end: offset + FRAME_HEADER_BYTES + payload.length });
   });
   return found;
 }
@@ -77,7 +77,7 @@ const framesBefore = (offset: number): number => frames.filter(({ end }) => end 
 
 test('cut at every byte: what lay in whole frames before the cut is there', async () => {
   const whole = disk.bytes(file(1));
-  const from = frames.at(-20)?.offset ?? SEGMENT_HEADER;
+  const from = frames.at(-20)?.offset ?? SEGMENT_HEADER_BYTES;
   const to = (frames.at(-1)?.end ?? 0) + 4;
   for (let cut = from; cut <= to; cut++) {
     for (const zeros of [0, 700]) {
@@ -87,7 +87,7 @@ test('cut at every byte: what lay in whole frames before the cut is there', asyn
       const kept = zeros > 0 ? skipZeros(whole, cut) : cut;
       const count = framesBefore(kept);
       expect(holds, `cut at ${cut}`).toEqual(states[count]);
-      const behind = whole.subarray(frames[count - 1]?.end ?? SEGMENT_HEADER, cut);
+      const behind = whole.subarray(frames[count - 1]?.end ?? SEGMENT_HEADER_BYTES, cut);
       const clean = behind.every((byte) => byte === 0);
       expect(opened.log.restored.tornTail === null, `cut at ${cut}`).toBe(clean);
       await ticking(opened.clock, opened.log.close());
@@ -145,7 +145,7 @@ test('the refusal names the offset of the bad frame', async () => {
   const files = disk.clone();
   const bad = disk.bytes(file(1));
   const { offset } = frames[7] ?? { offset: 0 };
-  bad[offset + FRAME_HEADER] = (bad[offset + FRAME_HEADER] ?? 0) ^ 1;
+  bad[offset + FRAME_HEADER_BYTES] = (bad[offset + FRAME_HEADER_BYTES] ?? 0) ^ 1;
   files.put(file(1), bad);
   await expect(openOn(files, OPTIONS)).rejects.toMatchObject({ file: file(1), offset });
 });
@@ -205,7 +205,7 @@ test('frames of another segment, or of an older copy of this one, are no frames 
   const mixed = disk.bytes(file(1));
   const at = frames.at(-1)?.offset ?? 0;
   theirs.copy(mixed, at, at);
-  theirs.copy(mixed, at, SEGMENT_HEADER, SEGMENT_HEADER + 300);
+  theirs.copy(mixed, at, SEGMENT_HEADER_BYTES, SEGMENT_HEADER_BYTES + 300);
   files.put(file(1), mixed);
   const { holds } = await reopened(files);
   expect(holds).toEqual(states.at(-2));

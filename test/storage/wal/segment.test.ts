@@ -5,11 +5,11 @@ import {
   decodeSegmentHeader,
   encodeSegmentHeader,
   FORMAT_VERSION,
-  mustBelong,
   newHeader,
   segmentKey,
   segmentName,
   segmentNumber,
+  verifyIdentity,
 } from '../../../src/storage/wal/segment.js';
 
 const identity = { clusterId: 'a-cluster', nodeId: 3 };
@@ -38,8 +38,8 @@ test('a header under another name, or cut short, is corruption', () => {
 });
 
 test('another cluster, node or version is a mismatch, not corruption', () => {
-  expect(() => mustBelong(header, { ...identity, clusterId: 'b' }, file)).toThrow(LogMismatch);
-  expect(() => mustBelong(header, { ...identity, nodeId: 4 }, file)).toThrow(LogMismatch);
+  expect(() => verifyIdentity(header, { ...identity, clusterId: 'b' }, file)).toThrow(LogMismatch);
+  expect(() => verifyIdentity(header, { ...identity, nodeId: 4 }, file)).toThrow(LogMismatch);
   const newer = encodeSegmentHeader({ ...header, version: FORMAT_VERSION + 1 });
   expect(() => decodeSegmentHeader(newer, file)).toThrow(LogMismatch);
 });

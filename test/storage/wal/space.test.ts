@@ -5,12 +5,12 @@ import { deflateSync } from 'node:zlib';
 import { afterEach, expect, test } from 'vitest';
 import {
   BALLAST_NAME,
+  type DiskSpaceFs,
+  type DiskSpaceLevel,
+  type DiskSpaceMonitor,
   levelFor,
-  nodeSpaceFs,
-  type SpaceFs,
-  type SpaceLevel,
-  type SpaceWatch,
-  watchSpace,
+  monitorDiskSpace,
+  nodeDiskSpaceFs,
 } from '../../../src/storage/wal/space.js';
 import type { ManualClock } from '../../support/manual-clock.js';
 import { systemError } from './support/crash-fs.js';
@@ -18,7 +18,7 @@ import { logClock, until } from './support/harness.js';
 
 const MIB = 1 << 20;
 
-class FakeDisk implements SpaceFs {
+class FakeDisk implements DiskSpaceFs {
   free = 1000 * MIB;
   failure: Error | null = null;
   readonly sizes = new Map<string, number>();
@@ -28,7 +28,7 @@ class FakeDisk implements SpaceFs {
     return this.free;
   }
 
-  async sizeOf(file: string): Promise<number> {
+  async fileSize(file: string): Promise<number> {
     return this.sizes.get(file) ?? 0;
   }
 
@@ -45,10 +45,10 @@ class FakeDisk implements SpaceFs {
 }
 
 interface Watched {
-  readonly watch: SpaceWatch;
+  readonly watch: DiskSpaceMonitor;
   readonly disk: FakeDisk;
   readonly clock: ManualClock;
-  readonly levels: SpaceLevel[];
+  readonly levels: DiskSpaceLevel[];
   readonly lines: string[];
 }
 
@@ -56,9 +56,9 @@ async function watched(free = 1000 * MIB): Promise<Watched> {
   const disk = new FakeDisk();
   disk.free = free;
   const clock = logClock();
-  const levels: SpaceLevel[] = [];
+  const levels: DiskSpaceLevel[] = [];
   const lines: string[] = [];
-  const watch = await watchSpace({
+  const watch = await monitorDiskSpace({
     dir: '/data',
     reserveBytes: 256 * MIB,
     ballastBytes: 32 * MIB,
@@ -71,7 +71,7 @@ async function watched(free = 1000 * MIB): Promise<Watched> {
 }
 
 test('levels fall at the reserve and a quarter of it, and come back with room to spare', () => {
-  const level = (free: number, now: SpaceLevel, held = 0, reserve = 256) =>
+  const level = (free: number, now: DiskSpaceLevel, held = 0, reserve = 256) =>
     levelFor(free * MIB, reserve * MIB, now, held * MIB);
   expect(level(256, 'ok')).toBe('ok');
   expect(level(255, 'ok')).toBe('low');
@@ -93,7 +93,7 @@ test('levels fall at the reserve and a quarter of it, and come back with room to
 
 test('a change is told once, and the node comes back unaided', async () => {
   const { watch, disk, clock, levels } = await watched();
-  const look = async (free: number, level: SpaceLevel) => {
+  const look = async (free: number, level: DiskSpaceLevel) => {
     disk.free = free;
     clock.advance(1000);
     await until(() => watch.level === level && clock.waiting === 1);
@@ -116,7 +116,7 @@ test('a start on a full disk knows it at once', async () => {
 
 test('the ballast is part of the reserve: holding it changes no level', async () => {
   const { watch, disk } = await watched(270 * MIB);
-  await watch.holdBallast();
+  await watch.createBallast();
   expect(disk.free).toBe(238 * MIB);
   expect(await watch.check()).toBe('ok');
   expect(watch.freeBytes).toBe(270 * MIB);
@@ -128,20 +128,20 @@ test('the ballast is part of the reserve: holding it changes no level', async ()
 
 test('what is spare is told as of now, without the ballast, and the level stays', async () => {
   const { watch, disk } = await watched(300 * MIB);
-  await watch.holdBallast();
-  expect(await watch.spareBytes()).toBe((300 - 32 - 64) * MIB);
+  await watch.createBallast();
+  expect(await watch.headroomBytes()).toBe((300 - 32 - 64) * MIB);
   disk.free = 8 * MIB;
-  expect(await watch.spareBytes()).toBe((8 - 64) * MIB);
+  expect(await watch.headroomBytes()).toBe((8 - 64) * MIB);
   // For what makes room there is more.
-  expect(await watch.spareBytes(true)).toBe((8 - 16) * MIB);
+  expect(await watch.headroomBytes(true)).toBe((8 - 16) * MIB);
   expect(watch.level).toBe('ok');
   disk.failure = systemError('EIO');
-  expect(await watch.spareBytes()).toBe((300 - 32 - 64) * MIB);
+  expect(await watch.headroomBytes()).toBe((300 - 32 - 64) * MIB);
 });
 
 test('without room the ballast waits until there is', async () => {
   const { watch, disk } = await watched(100 * MIB);
-  await watch.holdBallast();
+  await watch.createBallast();
   expect(disk.sizes.size).toBe(0);
   disk.free = 400 * MIB;
   await watch.check();
@@ -167,15 +167,15 @@ afterEach(async () => {
 test('on a real disk', async () => {
   dir = await fs.mkdtemp(path.join(os.tmpdir(), 'rkv-space-'));
   const file = path.join(dir, 'ballast');
-  expect(await nodeSpaceFs.freeBytes(dir)).toBeGreaterThan(0);
-  expect(await nodeSpaceFs.sizeOf(file)).toBe(0);
-  await nodeSpaceFs.fill(file, 3 * MIB + 5);
-  expect(await nodeSpaceFs.sizeOf(file)).toBe(3 * MIB + 5);
+  expect(await nodeDiskSpaceFs.freeBytes(dir)).toBeGreaterThan(0);
+  expect(await nodeDiskSpaceFs.fileSize(file)).toBe(0);
+  await nodeDiskSpaceFs.fill(file, 3 * MIB + 5);
+  expect(await nodeDiskSpaceFs.fileSize(file)).toBe(3 * MIB + 5);
   // It holds its room also where files are compressed, or equal blocks are stored once.
   const bytes = await fs.readFile(file);
   expect(deflateSync(bytes).length).toBeGreaterThan(3 * MIB);
   expect(bytes.subarray(0, MIB).equals(bytes.subarray(MIB, 2 * MIB))).toBe(false);
-  await nodeSpaceFs.remove(file);
-  await nodeSpaceFs.remove(file);
-  expect(await nodeSpaceFs.sizeOf(file)).toBe(0);
+  await nodeDiskSpaceFs.remove(file);
+  await nodeDiskSpaceFs.remove(file);
+  expect(await nodeDiskSpaceFs.fileSize(file)).toBe(0);
 });

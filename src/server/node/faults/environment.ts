@@ -73,9 +73,9 @@ export function faultyStore(store: OrderedStore, injector: FaultInjector): Order
     batch: () => faultyBatch(store.batch(), injector),
     iterate: (range) => store.iterate(range),
     snapshot: () => store.snapshot(),
-    async settle() {
+    async makeDurable() {
       await injectDiskFault(injector);
-      await store.settle();
+      await store.makeDurable();
     },
     size: (range) => store.size(range),
     compact: (range) => store.compact(range),

@@ -105,7 +105,7 @@ export class Follower {
           group: GROUP,
           replica: id(2),
           ...floor,
-          space: storagePrefix(9),
+          storagePrefix: storagePrefix(9),
           keepsAbove: false,
           descriptor: new Uint8Array(0),
         },

@@ -134,9 +134,9 @@ export function orderedStoreConformance(
     });
 
     it('settles whenever it is asked to, also while others write', async () => {
-      await store.settle();
+      await store.makeDurable();
       await fill(store, { a: '1' });
-      await Promise.all([store.settle(), fill(store, { b: '2' }), store.settle()]);
+      await Promise.all([store.makeDurable(), fill(store, { b: '2' }), store.makeDurable()]);
       expect(await drain(store.iterate(EVERYTHING))).toEqual([
         ['a', '1'],
         ['b', '2'],
@@ -149,7 +149,7 @@ export function orderedStoreConformance(
         batch.put(bytes(`k${i}`), bytes('v'));
         await batch.write({ sync: i % 4 === 0 });
       }
-      await store.settle();
+      await store.makeDurable();
       store = (await losePower?.(store)) ?? store;
       const keys = (await drain(store.iterate(EVERYTHING))).map(([key]) => key);
       expect(keys).toEqual(Array.from({ length: 9 }, (_, i) => `k${i}`));

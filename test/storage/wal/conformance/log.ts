@@ -57,7 +57,7 @@ export function logConformance(name: string, makeHarness: () => LogHarness): voi
     expect(log.floor(G(1))).toBeNull();
     expect(log.liveBytes(G(1))).toBe(0);
     expect(await log.entries(G(1), I(1), I(5), 100)).toBeNull();
-    expect(log.recent(G(1), I(1), I(5), 100)).toBeNull();
+    expect(log.cachedEntries(G(1), I(1), I(5), 100)).toBeNull();
   });
 
   test(`${name}: completions come in order, never inside the call`, async () => {
@@ -156,7 +156,7 @@ export function logConformance(name: string, makeHarness: () => LogHarness): voi
     ]);
     for (const read of [
       (from: number, max: number) => log.entries(G(1), I(from), I(4), max),
-      async (from: number, max: number) => log.recent(G(1), I(from), I(4), max),
+      async (from: number, max: number) => log.cachedEntries(G(1), I(from), I(4), max),
     ]) {
       expect((await read(1, 1e6))?.map((one) => one.index)).toEqual([1, 2, 3, 4]);
       expect((await read(2, 20))?.map((one) => one.index)).toEqual([2, 3]);
@@ -267,7 +267,7 @@ export function logConformance(name: string, makeHarness: () => LogHarness): voi
   test(`${name}: after each frame, its writers first, it is told that others may go`, async () => {
     const log = await begin().open();
     const told: string[] = [];
-    log.afterFrames(() => void told.push('frame'));
+    log.setFrameListener(() => void told.push('frame'));
     for (const index of [1, 2]) {
       log.write([append(1, [entry(index, 1, 'a')])], true, () => told.push(`writer ${index}`));
       await until(() => told.length === 2 * index);

@@ -6,7 +6,12 @@
  */
 import path from 'node:path';
 import { createPrng, type Prng } from '../../../../src/common/prng.js';
-import type { Done, LogFs, OpenMode, Written } from '../../../../src/storage/wal/fs.js';
+import type {
+  DoneCallback,
+  LogFs,
+  OpenMode,
+  WriteCallback,
+} from '../../../../src/storage/wal/fs.js';
 
 const SECTOR = 512;
 
@@ -82,7 +87,7 @@ export class CrashFs implements LogFs {
     at: number,
     length: number,
     position: number,
-    done: Written,
+    done: WriteCallback,
   ): void {
     const file = this.#file(fd);
     const fault = this.faults.write?.(file.path, position, length);
@@ -106,7 +111,7 @@ export class CrashFs implements LogFs {
     });
   }
 
-  datasync(fd: number, done: Done): void {
+  datasync(fd: number, done: DoneCallback): void {
     const file = this.#file(fd);
     const covered = [...file.inode.pending];
     this.#later('datasync', file.path, () => {

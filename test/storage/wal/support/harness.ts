@@ -126,7 +126,7 @@ export const snapshot = (
   replica: R(replica),
   index: I(index),
   term: T(term),
-  space: 7 as StoragePrefix,
+  storagePrefix: 7 as StoragePrefix,
   keepsAbove,
   descriptor: Buffer.from(`descriptor ${index}`),
 });

@@ -83,7 +83,7 @@ function applyTo(group: ModelGroup, record: LogRecord): void {
       raise(record.index, record.term);
       return;
     case 'snapshot':
-      group.snapshot = `${record.index} ${record.term} ${record.space} ${record.keepsAbove}`;
+      group.snapshot = `${record.index} ${record.term} ${record.storagePrefix} ${record.keepsAbove}`;
       group.snapshotIndex = record.index;
       if (record.keepsAbove) raise(record.index, record.term);
       else {
@@ -117,7 +117,7 @@ export async function observe(log: Log): Promise<Model> {
       replica: it.replica,
       hard: `${it.hardState.term} ${it.hardState.vote} ${it.hardState.commit}`,
       floor: { ...it.floor },
-      snapshot: snap ? `${snap.index} ${snap.term} ${snap.space} ${snap.keepsAbove}` : '',
+      snapshot: snap ? `${snap.index} ${snap.term} ${snap.storagePrefix} ${snap.keepsAbove}` : '',
       snapshotIndex: snap?.index ?? 0,
       entries,
     });
