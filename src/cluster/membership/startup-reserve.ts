@@ -5,8 +5,8 @@
  */
 import { rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { BALLAST_NAME, nodeDiskSpaceFs } from '../../storage/wal/disk-space.js';
 import { isDiskFull, systemErrorCode } from '../../storage/wal/errors.js';
-import { BALLAST_NAME, nodeDiskSpaceFs } from '../../storage/wal/space.js';
 
 /** Shares the ballast's prefix, so the data directory check accepts it. */
 const RESERVE_FILE = `${BALLAST_NAME}.first`;

@@ -4,7 +4,7 @@
  * working space, and restores it once the node is up.
  */
 import type { NodeStatus } from '../../common/status.js';
-import { monitorDiskSpace } from '../../storage/wal/space.js';
+import { monitorDiskSpace } from '../../storage/wal/disk-space.js';
 import type { NodeContext } from './context.js';
 
 export interface NodeDiskSpace {

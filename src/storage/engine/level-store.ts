@@ -3,11 +3,11 @@ import { statfs } from 'node:fs/promises';
 import { Level } from 'level';
 import { type LevelDatabase, wrapLevelDatabase } from './abstract-store.js';
 import { StoreOpenFailed, storeErrorCode } from './errors.js';
-import { deleteOrphanTables } from './leftovers.js';
-import { withIteratorSnapshots } from './level-views.js';
+import { withIteratorSnapshots } from './iterator-snapshots.js';
+import { createMemtableFlusher } from './memtable-flush.js';
 import type { OrderedStore } from './ordered-store.js';
+import { deleteOrphanTables } from './orphan-tables.js';
 import { createReadSlots } from './read-slots.js';
-import { createMemtableFlusher } from './settle.js';
 
 export interface LevelStoreOptions {
   /** Bytes of uncompressed blocks kept in memory. */

@@ -3,15 +3,27 @@
  * segments, truncates any torn tail, and rewrites the last frame into a new segment.
  */
 import path from 'node:path';
-import { LogFailure, systemErrorCode } from './errors.js';
+import type { Clock, Timer } from '../../common/clock.js';
+import type { GroupId, LogIndex } from '../../common/ids.js';
+import type { EntryId } from '../../raft/types.js';
+import { FrameCache } from './cache.js';
+import { Compactor } from './compaction.js';
+import type { LogError } from './errors.js';
+import { isLogError, isOutOfDescriptors, LogFailure, systemErrorCode } from './errors.js';
+import { FdRetry } from './fd-retry.js';
+import { FRAME_HEADER_BYTES } from './frame.js';
 import { type LogFs, nodeLogFs } from './fs.js';
-import type { Log } from './log.js';
-import type { FileLogOptions } from './options.js';
+import type { Log, LogEntry, LogRecord, LogStats, RestoredGroup, RestoredLog } from './log.js';
+import type { BatchItem } from './queue.js';
+import { fromDisk, fromMemory } from './reader.js';
+import { type EntryRef, type MetaRecord, type MetaRef, pendingRef } from './refs.js';
 import { Replayer, verifyNoGaps } from './replay.js';
-import { FileLog } from './running-log.js';
+import { Retention } from './retention.js';
 import { listSegments, type Scan, scanLog } from './scan.js';
 import { checkIdentity, SPARE_NAME, segmentName } from './segment.js';
+import { Segments } from './segments.js';
 import { LogState } from './state.js';
+import { FrameWriter } from './writer.js';
 
 /**
  * Opens or creates the WAL. On return, everything in `restored` is durable, even if it was read
@@ -71,3 +83,286 @@ async function truncateTail(
     logger?.(`write-ahead log: truncated torn tail of ${last.ref.path} at byte ${last.end}`);
   }
 }
+
+export interface FileLogOptions {
+  /** Created if missing. */
+  readonly dir: string;
+  readonly clusterId: string;
+  readonly nodeId: number;
+  readonly clock: Clock;
+  /** Called once when a write, sync or checksum fails. No write completes afterwards. */
+  readonly onFatal: (error: LogError) => void;
+  readonly logger?: (line: string) => void;
+  readonly files?: LogFs;
+  /** Source of segment salts. Default: `crypto.randomBytes`. */
+  readonly randomBytes?: (count: number) => Buffer;
+  /** Default: 16 MiB. */
+  readonly segmentBytes?: number;
+  /** Includes the header. A larger entry gets a frame of its own. Default: 1 MiB. */
+  readonly maxFrameBytes?: number;
+  /** Released entries beyond this size are discarded. Default: 16 MiB. */
+  readonly maxLogBytesPerGroup?: number;
+  /** Segments retained for slow followers. Default: 8. */
+  readonly keepSegments?: number;
+  /** Limit on entries retained for snapshot transfers. Default: 1 GiB. */
+  readonly maxHeldBytes?: number;
+  /** Size of the cache of recent frames. Default: 8 MiB. */
+  readonly cacheBytes?: number;
+}
+
+const MIB = 1 << 20;
+/** How long startup waits for space on a full disk. */
+const FIRST_SEGMENT_TIMEOUT_MS = 5_000;
+
+/**
+ * An open WAL. Connects the in-memory state, writer, reader and compactor. Any failure is fatal.
+ */
+export class FileLog implements Log {
+  restored: RestoredLog;
+  readonly #state: LogState;
+  readonly #fdRetry: FdRetry;
+  readonly #segments: Segments;
+  readonly #retention: Retention;
+  readonly #writer: FrameWriter;
+  readonly #compactor: Compactor;
+  /**
+   * Frames read from disk for slow followers. Separate, so that they do not evict recent writes.
+   */
+  readonly #readCache: FrameCache;
+  readonly #options: FileLogOptions;
+  readonly #firstSequence: number;
+  #failure: LogError | null = null;
+  #reportFatal: (error: LogError) => void;
+  #onFrame: () => void = () => undefined;
+  readonly #torn: RestoredLog['tornTail'];
+  #closing: Promise<void> | null = null;
+
+  constructor(
+    options: FileLogOptions,
+    files: LogFs,
+    state: LogState,
+    scan: Scan,
+    firstSequence: number,
+  ) {
+    const { dir, clock, logger = () => {}, segmentBytes = 16 * MIB } = options;
+    const cacheBytes = options.cacheBytes ?? 8 * MIB;
+    this.#state = state;
+    this.#torn = scan.torn;
+    this.restored = state.restored(scan.torn);
+    this.#options = options;
+    this.#firstSequence = firstSequence;
+    this.#reportFatal = options.onFatal;
+    const fail = (error: unknown) => this.#fail(error);
+    this.#retention = new Retention({
+      segmentBytes,
+      keepSegments: options.keepSegments ?? 8,
+      maxLogBytesPerGroup: options.maxLogBytesPerGroup ?? 16 * MIB,
+      maxHeldBytes: options.maxHeldBytes ?? 1024 * MIB,
+    });
+    const onDiskFull = () => this.#writer.onDiskFull();
+    this.#fdRetry = new FdRetry(clock, logger);
+    const segmentOptions = {
+      files,
+      dir,
+      clock,
+      logger,
+      onStarved: onDiskFull,
+      segmentBytes,
+      identity: options,
+    };
+    this.#segments = new Segments({ ...segmentOptions, fdRetry: this.#fdRetry }, scan.segments);
+    this.#readCache = new FrameCache(cacheBytes / 2);
+    this.#writer = new FrameWriter({
+      files,
+      clock,
+      segments: this.#segments,
+      cache: new FrameCache(cacheBytes),
+      maxFrameBytes: options.maxFrameBytes ?? MIB,
+      nextSequence: firstSequence,
+      onFail: fail,
+      onRotated: () => this.#compactor.maybeRun(),
+      onFrame: () => this.#onFrame(),
+    });
+    this.#compactor = new Compactor({
+      state,
+      segments: this.#segments,
+      retention: this.#retention,
+      push: (batch) => this.#writer.push(batch, false),
+      load: async (refs) => (await this.#load(refs)).map((entry) => entry.bytes),
+      onError: fail,
+    });
+  }
+
+  /**
+   * Creates a new segment and durably rewrites the last frame into it, before any write is
+   * accepted.
+   */
+  async begin(tail: Buffer | null, replayer: Replayer): Promise<void> {
+    const { onFatal } = this.#options;
+    try {
+      const bytes = FRAME_HEADER_BYTES + (tail?.length ?? 0);
+      await this.#withDiskFullTimeout(
+        this.#segments.rotate(this.#firstSequence, bytes, tail !== null),
+      );
+      if (tail === null) return;
+      const failed = new Promise<never>((_, reject) => {
+        this.#reportFatal = reject;
+      });
+      replayer.frame(await Promise.race([this.#writer.rewrite(tail), failed]), tail, true);
+      this.restored = this.#state.restored(this.#torn);
+    } catch (thrown) {
+      this.#writer.stop();
+      this.#fdRetry.close();
+      await this.#segments.close().catch(() => {});
+      throw thrown;
+    } finally {
+      this.#reportFatal = onFatal;
+    }
+  }
+
+  /** Fails startup on a full disk: waiting forever would block a later start from freeing space. */
+  async #withDiskFullTimeout(rotation: Promise<void>): Promise<void> {
+    const { clock, dir } = this.#options;
+    let timer: Timer | null = null;
+    const timeout = new Promise<never>((_, reject) => {
+      timer = clock.after(FIRST_SEGMENT_TIMEOUT_MS, () => {
+        if (!this.#segments.diskFull) return;
+        const full = Object.assign(new Error('no space left'), { code: 'ENOSPC' });
+        reject(new LogFailure(dir, 'creating the first segment in', full));
+      });
+    });
+    rotation.catch(() => undefined);
+    await Promise.race([rotation, timeout]).finally(() => timer?.cancel());
+  }
+
+  get busy(): boolean {
+    return this.#writer.busy;
+  }
+
+  setFrameListener(listener: () => void): void {
+    this.#onFrame = listener;
+  }
+
+  frameAgeMs(): number {
+    return this.#writer.frameAgeMs();
+  }
+
+  write(records: readonly LogRecord[], sync: boolean, onDurable: () => void): void {
+    if (this.#closing !== null || this.#failure !== null) return;
+    const items = records.map((record) => this.#applyRecord(copyDescriptor(record)));
+    this.#writer.push({ items, onDurable }, sync);
+  }
+
+  cachedEntries(group: GroupId, from: LogIndex, to: LogIndex, maxBytes: number): LogEntry[] | null {
+    const refs = this.#state.pick(group, { from, to, maxBytes });
+    return refs === null ? null : fromMemory(refs);
+  }
+
+  async entries(
+    group: GroupId,
+    from: LogIndex,
+    to: LogIndex,
+    maxBytes: number,
+  ): Promise<readonly LogEntry[] | null> {
+    const refs = this.#state.pick(group, { from, to, maxBytes });
+    if (refs === null) return null;
+    try {
+      return await this.#load(refs);
+    } catch (thrown) {
+      this.#fail(thrown);
+      throw thrown;
+    }
+  }
+
+  release(group: GroupId, index: LogIndex): void {
+    const log = this.#state.groups.get(group);
+    if (log === undefined || this.#closing !== null) return;
+    log.release(index);
+    const floor = this.#retention.floorForSizeLimit(log);
+    if (floor !== null) {
+      const record: MetaRecord = { kind: 'floor', group, replica: log.replica, ...floor };
+      this.#writer.push({ items: [this.#applyRecord(record)], onDurable: null }, false);
+    }
+    this.#compactor.maybeRun();
+  }
+
+  setDiskLow(low: boolean): void {
+    this.#retention.diskLow = low;
+    if (this.#closing === null) this.#compactor.maybeRun();
+  }
+
+  hold(group: GroupId, index: LogIndex | null): void {
+    this.#state.hold(group, index);
+  }
+
+  groupState(group: GroupId): RestoredGroup | null {
+    return this.#state.groupState(group);
+  }
+
+  floor(group: GroupId): EntryId | null {
+    return this.#state.floor(group);
+  }
+
+  liveBytes(group: GroupId): number {
+    return this.#state.liveBytes(group);
+  }
+
+  stats(): LogStats {
+    const { count, bytes, syncs } = this.#segments;
+    return {
+      segments: count,
+      bytes,
+      frames: this.#writer.frames,
+      syncs: this.#writer.syncs + syncs,
+    };
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  /** Applies a record to the in-memory state. Its location is set when its frame is built. */
+  #applyRecord(record: LogRecord): BatchItem {
+    if (record.kind === 'append') {
+      const refs = record.entries.map(pendingRef);
+      this.#state.append(record, refs);
+      return { kind: 'append', owner: record, refs };
+    }
+    const ref: MetaRef = { record, relocated: false, frame: null };
+    this.#state.meta(ref);
+    return { kind: 'meta', ref };
+  }
+
+  async #load(refs: readonly EntryRef[]): Promise<LogEntry[]> {
+    return fromMemory(refs) ?? fromDisk(refs, this.#segments, this.#readCache);
+  }
+
+  #fail(thrown: unknown): void {
+    if (this.#failure !== null) return;
+    const { dir } = this.#options;
+    const error = isLogError(thrown) ? thrown : new LogFailure(dir, 'accessing', thrown);
+    this.#failure = error;
+    this.#writer.stop();
+    this.#compactor.abandon();
+    // Running out of file descriptors during shutdown loses no acknowledged write.
+    const isHarmless =
+      this.#closing !== null && error instanceof LogFailure && isOutOfDescriptors(error.systemCode);
+    if (!isHarmless) this.#reportFatal(error);
+  }
+
+  async #close(): Promise<void> {
+    this.#compactor.stop();
+    this.#fdRetry.close();
+    await this.#writer.seal();
+    if (this.#failure === null && !this.#segments.diskFull) await this.#compactor.waitForStep();
+    this.#writer.stop();
+    await this.#segments.close();
+  }
+}
+
+/**
+ * Copies a snapshot descriptor, which outlives the frame and may be a slice of a receive buffer.
+ */
+const copyDescriptor = (record: LogRecord): LogRecord =>
+  record.kind === 'snapshot' ? { ...record, descriptor: Buffer.from(record.descriptor) } : record;

@@ -9,6 +9,7 @@ import { assert, must } from '../../common/assert.js';
 import { LogCorruption, LogFailure } from './errors.js';
 import { FRAME_HEADER_BYTES, readFrame } from './frame.js';
 import { readAll, writeAll } from './fs.js';
+import { type PreallocatorOptions, SegmentPreallocator } from './preallocator.js';
 import type { FrameRef, SegmentRef } from './refs.js';
 import type { ScannedSegment } from './scan.js';
 import {
@@ -19,7 +20,6 @@ import {
   segmentKey,
   segmentName,
 } from './segment.js';
-import { type PreallocatorOptions, SegmentPreallocator } from './spare.js';
 
 export interface LiveSegment {
   readonly ref: SegmentRef;

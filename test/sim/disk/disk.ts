@@ -3,8 +3,9 @@
  * was not synced is lost sector by sector when the power goes; a killed process leaves the page
  * cache behind. `files` is what one process sees of it.
  */
+
+import type { DiskSpaceFs } from '../../../src/storage/wal/disk-space.js';
 import type { LogFs } from '../../../src/storage/wal/fs.js';
-import type { DiskSpaceFs } from '../../../src/storage/wal/space.js';
 import type { Coverage } from '../coverage.js';
 import type { Chance } from '../world/chance.js';
 import type { Process } from '../world/process.js';

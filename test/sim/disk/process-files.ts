@@ -1,7 +1,7 @@
 /** A simulated disk as one process sees it: the log's file port and the watcher of free space. */
 import path from 'node:path';
+import type { DiskSpaceFs } from '../../../src/storage/wal/disk-space.js';
 import type { DoneCallback, LogFs, OpenMode, WriteCallback } from '../../../src/storage/wal/fs.js';
-import type { DiskSpaceFs } from '../../../src/storage/wal/space.js';
 import type { Process } from '../world/process.js';
 import type { Disk } from './disk.js';
 import { SimFile } from './file.js';

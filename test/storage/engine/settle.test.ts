@@ -2,7 +2,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { createMemtableFlusher } from '../../../src/storage/engine/settle.js';
+import { createMemtableFlusher } from '../../../src/storage/engine/memtable-flush.js';
 
 let dir = '';
 beforeEach(async () => {

@@ -11,7 +11,7 @@ import {
   levelFor,
   monitorDiskSpace,
   nodeDiskSpaceFs,
-} from '../../../src/storage/wal/space.js';
+} from '../../../src/storage/wal/disk-space.js';
 import type { ManualClock } from '../../support/manual-clock.js';
 import { systemError } from './support/crash-fs.js';
 import { logClock, until } from './support/harness.js';

@@ -8,9 +8,9 @@ import type {
   Term,
 } from '../../../../src/common/ids.js';
 import type { LogError } from '../../../../src/storage/wal/errors.js';
+import type { FileLogOptions } from '../../../../src/storage/wal/file-log.js';
 import { openFileLog } from '../../../../src/storage/wal/file-log.js';
 import type { Log, LogEntry, LogRecord } from '../../../../src/storage/wal/log.js';
-import type { FileLogOptions } from '../../../../src/storage/wal/options.js';
 import { type ManualClock, manualClock } from '../../../support/manual-clock.js';
 import type { CrashFs } from './crash-fs.js';
 

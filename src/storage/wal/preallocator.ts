@@ -5,8 +5,8 @@
  */
 import path from 'node:path';
 import type { Clock } from '../../common/clock.js';
-import type { FdRetry } from './descriptors.js';
 import { isDiskFull, LogFailure, systemErrorCode } from './errors.js';
+import type { FdRetry } from './fd-retry.js';
 import { type LogFs, type OpenMode, writeAll } from './fs.js';
 import { SPARE_NAME } from './segment.js';
 
