@@ -200,13 +200,13 @@ export class ShardStateMachine implements StateMachine {
         return { outcomes: NO_OUTCOMES, payload };
       case 'split':
         return { outcomes: NO_OUTCOMES, payload, ...this.#split(payload.request) };
-      case 'pact': {
+      case 'mergeStep': {
         const { index, term } = entry;
         const change = planMergeStep(this.state.descriptor, payload.request, { index, term });
         if (change !== null) this.state.update(change);
         return { outcomes: NO_OUTCOMES, payload };
       }
-      case 'takeover':
+      case 'commitMerge':
         return { outcomes: NO_OUTCOMES, payload, ...this.#commitMerge(payload.request) };
       case 'digest':
         return { outcomes: NO_OUTCOMES, payload, digest: this.state.digest() };

@@ -16,25 +16,25 @@ export {
 } from '../common/ids.js';
 export { createPrng, type Prng } from '../common/prng.js';
 export {
-  type ConfChangeResult as Changed,
+  type ConfChangeResult,
   isJoint,
-  nextConfState as changeMembers,
+  nextConfState,
 } from './confchange.js';
 export type { RaftConfig } from './config.js';
 export {
-  describeConfChange as describeChange,
-  describeConfState as describeMembers,
+  describeConfChange,
+  describeConfState,
   describeEntries,
   describeEntry,
-  describeEntryId as describeFloor,
+  describeEntryId,
   describeHardState,
   describeMessage,
-  describeProgress as describeMember,
+  describeProgress,
   describeProposal,
   describeRead,
   describeReady,
   describeSoftState,
-  describeStatus as describeView,
+  describeStatus,
   describeTrace,
 } from './describe.js';
 export { createRaft } from './raw-node.js';

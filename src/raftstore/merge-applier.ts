@@ -76,7 +76,7 @@ export class MergeApplier {
     const { shard: group } = target;
     const payload = entry.payload ?? decodeEntry(entry.bytes);
     const request =
-      payload.kind === 'takeover' && canCommitMerge(target, payload.request)
+      payload.kind === 'commitMerge' && canCommitMerge(target, payload.request)
         ? payload.request
         : null;
     if (request === null || this.#isSourceFrozen(request)) {

@@ -136,7 +136,7 @@ export class MergeProposer {
         if (!isAttemptFinished(pact, desired.attempt)) {
           const request = { step: 'release', attempt: desired.attempt } as const;
           this.#propose(replica, {
-            kind: 'pact',
+            kind: 'mergeStep',
             timestamp: this.#host.clusterClock.now(),
             request,
           });
@@ -146,7 +146,7 @@ export class MergeProposer {
         if (pact.kind === 'held' && pact.attempt === desired.attempt) {
           const { request } = desired;
           this.#propose(replica, {
-            kind: 'takeover',
+            kind: 'commitMerge',
             timestamp: this.#host.clusterClock.now(),
             request,
           });
@@ -177,7 +177,11 @@ export class MergeProposer {
     if (request === null) return;
     // The target may soon own these keys, so the source must stop serving lease reads.
     if (step === 'freeze') raft.setLeaseAllowed(false);
-    this.#propose(replica, { kind: 'pact', timestamp: this.#host.clusterClock.now(), request });
+    this.#propose(replica, {
+      kind: 'mergeStep',
+      timestamp: this.#host.clusterClock.now(),
+      request,
+    });
   }
 
   #maybeCommit(replica: Replica, { attempt }: DesiredMerge, waitedMs: number): void {

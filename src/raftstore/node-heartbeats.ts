@@ -153,7 +153,7 @@ export class NodeHeartbeats {
 
   onHeartbeat(from: NodeId, heartbeat: NodeHeartbeat): void {
     this.#lastSeenAt.set(from, this.#deps.clock.monotonic());
-    if (heartbeat.unfit) this.#ineligible.add(from);
+    if (heartbeat.ineligible) this.#ineligible.add(from);
     else this.#ineligible.delete(from);
     const { clusterClock } = this.#host;
     clusterClock.onHeartbeat(from, heartbeat.wallMs, heartbeat.clusterMs);
@@ -211,7 +211,7 @@ export class NodeHeartbeats {
       wallMs: this.#deps.clock.wall(),
       clusterMs: clusterClock.trusted ? clusterClock.now() : 0,
       leads: includeLeadership ? this.#ledGroups() : null,
-      ...(this.#isEligible ? {} : { unfit: true as const }),
+      ...(this.#isEligible ? {} : { ineligible: true as const }),
     };
     for (const peer of new Set([...this.#peers, ...this.#connected])) {
       this.#deps.transport.heartbeat(peer, heartbeat);

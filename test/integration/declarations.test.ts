@@ -39,7 +39,7 @@ export const start = () => startNode({ bootstrap: new Map([[nodeId(1), '127.0.0.
 `;
 
 const ON_RAFT = `
-import { changeMembers, createPrng, createRaft, logIndex, replicaId, term } from 'rkv/raft';
+import { nextConfState, createPrng, createRaft, logIndex, replicaId, term } from 'rkv/raft';
 import type { Raft, RaftConfig, TraceEvent } from 'rkv/raft';
 
 export const random = createPrng(1);
@@ -55,10 +55,10 @@ export const core = (config: RaftConfig) => {
   };
   return { state, raft: createRaft(config, state, random) };
 };
-export const change = changeMembers;
-export const changed = (...args: Parameters<typeof changeMembers>) => [changeMembers(...args)];
-export const view = (raft: Raft) => ({ ...raft.view() });
-export const leader = (raft: Raft) => raft.view().leader;
+export const change = nextConfState;
+export const changed = (...args: Parameters<typeof nextConfState>) => [nextConfState(...args)];
+export const view = (raft: Raft) => ({ ...raft.status() });
+export const leader = (raft: Raft) => raft.status().leader;
 export const at = (event: TraceEvent) => (event.kind === 'role' ? event.at : null);
 `;
 

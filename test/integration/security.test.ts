@@ -80,7 +80,7 @@ it('a peer of another cluster, version or number is told why it is refused', asy
     bootId: 'another boot',
     bootCount: 1_000,
     advertise: '',
-    link: 1,
+    dialAttempt: 1,
     metadataAt: 0,
     earlierBoots: [],
   };

@@ -11,7 +11,7 @@ const freeze = async (one: Driver, attempt: number): Promise<void> => {
     attempt,
     partner: 2 as ShardId,
   }) as MergeStepRequest;
-  await one.apply({ kind: 'pact', timestamp: at(one.time), request });
+  await one.apply({ kind: 'mergeStep', timestamp: at(one.time), request });
 };
 
 const effects = (one: Driver): EntryPayload => ({
@@ -55,7 +55,7 @@ describe('behind a freeze', () => {
     const lost = one.stamp();
     expect(await one.send(command('set', 'k', 'v'), lost)).toBe('moved');
     const release = (attempt: number): EntryPayload => ({
-      kind: 'pact',
+      kind: 'mergeStep',
       timestamp: at(one.time),
       request: { step: 'release', attempt },
     });

@@ -221,12 +221,14 @@ describe('Readys in flight', () => {
 
   it('completions come in order, each once, and only for what was handed out', () => {
     const solo = new Solo();
-    expect(() => solo.raft.advance({ kind: 'durable', number: 1 })).toThrow('handed out');
+    expect(() => solo.raft.advance({ kind: 'durable', number: 1 })).toThrow('not issued');
     solo.lead();
     const { number } = solo.raft.ready();
     solo.raft.advance({ kind: 'durable', number });
-    expect(() => solo.raft.advance({ kind: 'durable', number })).toThrow('each once');
-    expect(() => solo.raft.advance({ kind: 'applied', index: at(9) })).toThrow('handed out');
+    expect(() => solo.raft.advance({ kind: 'durable', number })).toThrow('once, in order');
+    expect(() => solo.raft.advance({ kind: 'applied', index: at(9) })).toThrow(
+      'applied index is beyond',
+    );
   });
 
   it('one turn, one message: proposals and commits share what a Ready sends', () => {

@@ -115,6 +115,6 @@ describe('describe', () => {
     expect(solo.traced).toEqual(['role candidate t1 at 0', 'role leader t1 at 0', 'commit 1/1']);
     expect(
       describeTrace({ kind: 'conflict', index: at(4), oldTerm: term(2), newTerm: term(3) }),
-    ).toBe('conflict at 4: t2 gives way to t3');
+    ).toBe('conflict at 4: t2 replaced by t3');
   });
 });

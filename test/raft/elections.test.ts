@@ -126,7 +126,7 @@ describe('elections', () => {
     solo.step('heartbeat', 2, 1, { commit: at(0), round: 0 });
     solo.step('vote-reply', 3, 1, { granted: true });
     expect(solo.raft.status().role).toBe('follower');
-    expect(solo.traced.at(-1)).toBe('ignored vote-reply as follower: this campaign is over');
+    expect(solo.traced.at(-1)).toBe('ignored vote-reply as follower: not campaigning');
   });
 
   it('LeaderMsgAppSelfAckAfterTermChange: a late completion counts for nobody', () => {
@@ -177,7 +177,7 @@ describe('pre-vote and check-quorum', () => {
     expect(active.raft.status().role).toBe('leader');
     const lost = new Solo({}, { checkQuorum: true }).lead().tick(20);
     expect(lost.raft.status()).toMatchObject({ role: 'follower', term: 1, leader: null });
-    expect(lost.traced).toContain('steps down: no quorum answered within an election timeout');
+    expect(lost.traced).toContain('steps down: quorum is not active');
   });
 
   it('LeaderSupersedingWithCheckQuorum: only when the others have lost the leader', () => {

@@ -46,7 +46,7 @@ describe('proposing a change', () => {
     expect(describeProposal(net.change(1, change('v2')))).toBe('config-invalid');
     expect(describeProposal(net.change(1, { kind: 'leave' }))).toBe('config-invalid');
     expect(describeProposal(net.change(2, change('v4')))).toBe('not-leader');
-    expect(() => net.raft(1).proposeConfChange(change('v4'), 0)).toThrow('size 0');
+    expect(() => net.raft(1).proposeConfChange(change('v4'), 0)).toThrow('size must be positive');
   });
 
   it('LearnerPromotion: only when caught up', () => {
@@ -74,7 +74,7 @@ describe('proposing a change', () => {
     solo.step('timeout-now', 2, 1, {});
     expect(solo.raft.status().role).toBe('follower');
     expect(solo.traced).toEqual(
-      Array(2).fill('does not campaign: a committed change is not applied'),
+      Array(2).fill('cannot campaign: a committed configuration change is not applied yet'),
     );
     solo.raft.ready();
     solo.raft.applyConfChange(change('v4'), at(2));
@@ -99,7 +99,9 @@ describe('a replica that stands on a snapshot of what its log holds', () => {
     solo.raft.advance({ kind: 'applied', index: at(2) });
     solo.raft.campaign();
     expect(solo.raft.status().role).toBe('follower');
-    expect(() => solo.raft.restoreConfState(members([1, 2, 3]), at(1))).toThrow('never go back');
+    expect(() => solo.raft.restoreConfState(members([1, 2, 3]), at(1))).toThrow(
+      'must not decrease',
+    );
   });
 });
 

@@ -178,7 +178,7 @@ describe('receiving a snapshot', () => {
     const solo = new Solo({ term: 3 });
     offer(solo, 11, 2);
     solo.raft.campaign();
-    expect(solo.traced).toContain('does not campaign: a snapshot is being installed');
+    expect(solo.traced).toContain('cannot campaign: a snapshot is being installed');
     solo.raft.advance({ kind: 'durable', number: 1 });
     solo.raft.campaign();
     expect(solo.raft.status().role).toBe('candidate');

@@ -76,28 +76,28 @@ function ignored(role: RoleName): string[] {
 describe('role × message', () => {
   it('what a follower ignores', () => {
     expect(ignored('follower')).toEqual([
-      'pre-vote-reply as follower: this campaign is over',
-      'vote-reply as follower: this campaign is over',
-      'append-reply as follower: only a leader counts acknowledgements',
-      'heartbeat-reply as follower: only a leader asks for signs of life',
-      'read-index as follower: only a leader knows the commit index; the asker asks again',
+      'pre-vote-reply as follower: not campaigning',
+      'vote-reply as follower: not campaigning',
+      'append-reply as follower: not the leader',
+      'heartbeat-reply as follower: not the leader',
+      'read-index as follower: not the leader',
     ]);
   });
 
   it('what candidates ignore', () => {
     expect(ignored('pre-candidate')).toEqual([
-      'vote-reply as pre-candidate: no vote was asked for yet',
-      'append-reply as pre-candidate: only a leader counts acknowledgements',
-      'heartbeat-reply as pre-candidate: only a leader asks for signs of life',
-      'read-index as pre-candidate: only a leader knows the commit index; the asker asks again',
-      'read-index-reply as pre-candidate: these reads were given back',
+      'vote-reply as pre-candidate: still in the pre-vote phase',
+      'append-reply as pre-candidate: not the leader',
+      'heartbeat-reply as pre-candidate: not the leader',
+      'read-index as pre-candidate: not the leader',
+      'read-index-reply as pre-candidate: no forwarded reads are pending',
     ]);
     expect(ignored('candidate')).toEqual([
-      'pre-vote-reply as candidate: the pre-vote is won already',
-      'append-reply as candidate: only a leader counts acknowledgements',
-      'heartbeat-reply as candidate: only a leader asks for signs of life',
-      'read-index as candidate: only a leader knows the commit index; the asker asks again',
-      'read-index-reply as candidate: these reads were given back',
+      'pre-vote-reply as candidate: pre-vote already won',
+      'append-reply as candidate: not the leader',
+      'heartbeat-reply as candidate: not the leader',
+      'read-index as candidate: not the leader',
+      'read-index-reply as candidate: no forwarded reads are pending',
       'timeout-now as candidate: already campaigning',
     ]);
   });
@@ -106,12 +106,12 @@ describe('role × message', () => {
     expect(ignored('leader')).toEqual([
       'pre-vote-reply as leader: already elected',
       'vote-reply as leader: already elected',
-      'append as leader: a term has one leader, and it is this one',
-      'heartbeat as leader: a term has one leader, and it is this one',
-      'read-index-reply as leader: these reads were given back',
-      'snapshot as leader: a term has one leader, and it is this one',
+      'append as leader: this replica is the leader of the term',
+      'heartbeat as leader: this replica is the leader of the term',
+      'read-index-reply as leader: no forwarded reads are pending',
+      'snapshot as leader: this replica is the leader of the term',
       'timeout-now as leader: already leading',
-      'quiesce as leader: a term has one leader, and it is this one',
+      'quiesce as leader: this replica is the leader of the term',
     ]);
   });
 
@@ -137,8 +137,8 @@ describe('role × message', () => {
     solo.raft.step({ ...sample('vote', 9), from: id(1) });
     expect(solo.raft.status().term).toBe(5);
     expect(solo.traced).toEqual([
-      'ignored vote as follower: meant for another replica',
-      'ignored vote as follower: from this replica itself',
+      'ignored vote as follower: addressed to another replica',
+      'ignored vote as follower: sent by this replica',
     ]);
   });
 });

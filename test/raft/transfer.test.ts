@@ -139,7 +139,7 @@ describe('transfer', () => {
     solo.step('timeout-now', 2, 1, {});
     solo.step('vote-reply', 2, 1, { granted: true });
     expect(solo.raft.status().role).toBe('follower');
-    expect(solo.traced).toContain('does not campaign: not a voter');
+    expect(solo.traced).toContain('cannot campaign: not a voter');
   });
 
   it('the order needs no disk: it leaves while a frame hangs', () => {
@@ -180,7 +180,9 @@ describe('a replica that must not lead', () => {
     const solo = new Solo({ members: members([1]) });
     solo.raft.campaign();
     solo.raft.setMayLead(false);
-    expect(solo.traced).toContain('steps down: may not lead, and nobody can take over');
+    expect(solo.traced).toContain(
+      'steps down: leadership is disabled and there is no transfer target',
+    );
   });
 
   it('ends the rest of its group: somebody else takes over although a member is dead', () => {
@@ -207,6 +209,6 @@ describe('a replica that must not lead', () => {
     net.raft(2).setMayLead(false);
     order(net, 1, 2);
     expect(net.leaders()).toEqual([1]);
-    expect(net.nodes.get(2)!.traced).toContain('does not campaign: may not lead');
+    expect(net.nodes.get(2)!.traced).toContain('cannot campaign: leadership is disabled');
   });
 });

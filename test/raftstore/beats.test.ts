@@ -45,7 +45,7 @@ function setup(nodes: number) {
   };
   const says = (): boolean => {
     clock.advance(HEARTBEAT_MS);
-    return sent.at(-1)?.unfit !== true;
+    return sent.at(-1)?.ineligible !== true;
   };
   return { clock, beats, duties, hear, says, sent, replicas: host.replicas };
 }

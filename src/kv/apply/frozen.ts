@@ -12,7 +12,7 @@ import { MOVED } from './write.js';
 export function staysFrozen(shard: Descriptor, payload: EntryPayload | null): boolean {
   const { pact, applied } = shard;
   if (pact.kind !== 'frozen') return false;
-  return payload?.kind !== 'pact' || planMergeStep(shard, payload.request, applied) === null;
+  return payload?.kind !== 'mergeStep' || planMergeStep(shard, payload.request, applied) === null;
 }
 
 /** Reports `moved` for every request, so the router retries at the keys' current owner. */

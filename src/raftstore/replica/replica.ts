@@ -316,7 +316,7 @@ export class Replica implements ReplicaStatus {
     const { index } = entry;
     this.#requests.onEntryApplied(entry, applied);
     if (entry.kind === 'config') this.#onConfig(index, applied.payload);
-    if (applied.payload?.kind === 'pact') this.#host.onPact(this.group);
+    if (applied.payload?.kind === 'mergeStep') this.#host.onPact(this.group);
     if (applied.payload?.kind === 'expire') this.#host.onExpired(this.group);
     if (applied.merge !== undefined) this.#host.onMerge(this.group, applied.merge);
     if (applied.split !== undefined) this.#host.onSplit(this.group, applied.split);

@@ -5,8 +5,8 @@
 import { rkv } from './generated/peer.js';
 import {
   decodeWith,
-  type PieceFrame,
-  pieceFrom,
+  type FragmentFrame,
+  fragmentFrom,
   type Received,
   readWelcome,
   WELCOME,
@@ -31,8 +31,8 @@ export interface CallFrame {
 
 const REQUESTS = bytesField(2);
 const RESPONSES = bytesField(3);
-const CALL_PIECE = bytesField(4);
-const CALL_PIECE_LAST = varintField(5);
+const CALL_FRAGMENT = bytesField(4);
+const CALL_FRAGMENT_LAST = varintField(5);
 const CALL_ID = varintField(1);
 const REQUEST_METHOD = varintField(2);
 const REQUEST_BODY = bytesField(3);
@@ -99,23 +99,23 @@ export function decodeCalls(bytes: Uint8Array): Received<CallFrame> {
   return decodeWith(bytes, (reader): Received<CallFrame> => {
     const requests: CallFrame['requests'][number][] = [];
     const responses: CallFrame['responses'][number][] = [];
-    let piece: Uint8Array = NO_BYTES;
+    let fragment: Uint8Array = NO_BYTES;
     let last = false;
     let welcome: Received<never> | null = null;
     for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
       if (tag === REQUESTS) requests.push(readRequest(reader));
       else if (tag === RESPONSES) responses.push(readResponse(reader));
-      else if (tag === CALL_PIECE) piece = reader.bytes();
-      else if (tag === CALL_PIECE_LAST) last = reader.bool();
+      else if (tag === CALL_FRAGMENT) fragment = reader.bytes();
+      else if (tag === CALL_FRAGMENT_LAST) last = reader.bool();
       else if (tag === WELCOME) welcome = readWelcome(reader);
       else reader.skip(tag);
     }
     if (welcome !== null) return welcome;
-    if (piece.length > 0) return pieceFrom(piece, last);
+    if (fragment.length > 0) return fragmentFrom(fragment, last);
     return { kind: 'frame', frame: { requests, responses } };
   });
 }
 
-export function encodeCallPiece({ piece, last }: PieceFrame): Buffer {
-  return finish(peer.CallEnvelope.encode({ piece, pieceLast: last }));
+export function encodeCallFragment({ fragment, last }: FragmentFrame): Buffer {
+  return finish(peer.CallEnvelope.encode({ fragment, fragmentLast: last }));
 }

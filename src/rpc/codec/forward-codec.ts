@@ -83,7 +83,7 @@ export function decodeForward(bytes: Uint8Array): { forward: ForwardRequest; tim
     case RELAYED_WRITE: {
       const requestId = new RequestIdReader(reader).read();
       const rangeEpoch = epoch(reader.varint());
-      const write = { stamp: requestId, rangeEpoch, command: readCommand(reader) };
+      const write = { requestId, rangeEpoch, command: readCommand(reader) };
       const relay = kind === RELAYED_WRITE ? { relay: true as const } : {};
       return { forward: { kind: 'write', group, write, ...relay }, timeoutMs };
     }

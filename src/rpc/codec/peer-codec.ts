@@ -27,7 +27,7 @@ export interface HelloFrame {
   readonly bootId: string;
   readonly bootCount: number;
   readonly advertise: string;
-  readonly link: number;
+  readonly dialAttempt: number;
   readonly metadataAt: number;
   readonly earlierBoots: readonly string[];
 }
@@ -40,7 +40,7 @@ export interface HeartbeatFrame {
   readonly node: NodeId;
   readonly wallMs: number;
   readonly clusterMs: number;
-  readonly unfit?: true;
+  readonly ineligible?: true;
   readonly leads:
     | readonly { readonly group: GroupId; readonly term: Term; readonly replica: ReplicaId }[]
     | null;
@@ -59,15 +59,15 @@ export interface AppendFrame {
 }
 
 /** A fragment of an envelope that is too large for one gRPC message. */
-export interface PieceFrame {
-  readonly piece: Uint8Array;
+export interface FragmentFrame {
+  readonly fragment: Uint8Array;
   readonly last: boolean;
 }
 
 /** One decoded stream message. */
 export type Received<Frame> =
   | { readonly kind: 'welcome'; readonly welcome: WelcomeFrame }
-  | { readonly kind: 'piece'; readonly piece: PieceFrame }
+  | { readonly kind: 'fragment'; readonly fragment: FragmentFrame }
   | { readonly kind: 'frame'; readonly frame: Frame };
 
 const NO_BYTES = Buffer.alloc(0);
@@ -98,7 +98,7 @@ export function helloFrom(wire: rkv.peer.Hello.$Properties): HelloFrame {
     bootId: wire.bootId,
     bootCount: validateCount('boot count', wire.bootCount),
     advertise: wire.advertise ?? '',
-    link: validateCount('link', wire.link),
+    dialAttempt: validateCount('dialAttempt', wire.dialAttempt),
     metadataAt: validateCount('metadata index', wire.metadataAt),
     earlierBoots: wire.earlierBoots ?? [],
   };
@@ -136,14 +136,14 @@ function heartbeatProperties({
   node,
   wallMs,
   clusterMs,
-  unfit,
+  ineligible,
   leads,
-}: HeartbeatFrame): rkv.peer.NodeBeat.$Properties {
+}: HeartbeatFrame): rkv.peer.NodeHeartbeat.$Properties {
   const leaderships = leads === null ? null : { leads: [...leads] };
-  return { node, wallMs, clusterMs, unfit: unfit ?? false, leads: leaderships };
+  return { node, wallMs, clusterMs, ineligible: ineligible ?? false, leads: leaderships };
 }
 
-function heartbeatFrom(wire: rkv.peer.NodeBeat.$Properties): HeartbeatFrame {
+function heartbeatFrom(wire: rkv.peer.NodeHeartbeat.$Properties): HeartbeatFrame {
   const wallMs = wire.wallMs ?? 0;
   const clusterMs = wire.clusterMs ?? 0;
   if (!Number.isFinite(wallMs) || !Number.isFinite(clusterMs))
@@ -153,7 +153,7 @@ function heartbeatFrom(wire: rkv.peer.NodeBeat.$Properties): HeartbeatFrame {
     node: validateField(nodeId, wire.node),
     wallMs,
     clusterMs,
-    ...(wire.unfit ? { unfit: true as const } : {}),
+    ...(wire.ineligible ? { ineligible: true as const } : {}),
     leads:
       leads?.map((lead) => ({
         group: validateField(groupId, lead.group),
@@ -171,8 +171,8 @@ const OFFERS = bytesField(4);
 const OFFER = varintField(4);
 const COUNTED = varintField(3);
 const ACKED = varintField(4);
-const PIECE = bytesField(5);
-const PIECE_LAST = varintField(6);
+const FRAGMENT = bytesField(5);
+const FRAGMENT_LAST = varintField(6);
 
 /** Scratch array that caches message sizes between the sizing and writing passes. */
 const sizes: number[] = [];
@@ -197,7 +197,9 @@ function writeMessages(out: ProtoWriter, messages: readonly GroupMessage[]): voi
 
 export function encodeControl({ messages, heartbeat, offers }: ControlFrame): Buffer {
   const heartbeatBytes =
-    heartbeat === null ? NO_BYTES : finish(peer.NodeBeat.encode(heartbeatProperties(heartbeat)));
+    heartbeat === null
+      ? NO_BYTES
+      : finish(peer.NodeHeartbeat.encode(heartbeatProperties(heartbeat)));
   let size =
     sizeOfMessages(messages) + (heartbeat === null ? 0 : sizeOfBytes(heartbeatBytes.length));
   for (const offer of offers) size += sizeOfOffer(offer);
@@ -238,7 +240,8 @@ export function decodeControl(bytes: Uint8Array): Received<ControlFrame> {
     let welcome: Received<never> | null = null;
     for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
       if (tag === MESSAGES) messages.push(readMessage(reader));
-      else if (tag === HEARTBEAT) heartbeat = heartbeatFrom(peer.NodeBeat.decode(reader.bytes()));
+      else if (tag === HEARTBEAT)
+        heartbeat = heartbeatFrom(peer.NodeHeartbeat.decode(reader.bytes()));
       else if (tag === OFFERS) readOffers(reader, offers);
       else if (tag === OFFER) offers.push(reader.varint());
       else if (tag === WELCOME) welcome = readWelcome(reader);
@@ -261,28 +264,31 @@ export function decodeAppends(bytes: Uint8Array): Received<AppendFrame> {
     const messages: GroupMessage[] = [];
     let counted = false;
     let acked = 0;
-    let piece: Uint8Array = NO_BYTES;
+    let fragment: Uint8Array = NO_BYTES;
     let last = false;
     let welcome: Received<never> | null = null;
     for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
       if (tag === MESSAGES) messages.push(readMessage(reader));
       else if (tag === COUNTED) counted = reader.bool();
       else if (tag === ACKED) acked = reader.varint();
-      else if (tag === PIECE) piece = reader.bytes();
-      else if (tag === PIECE_LAST) last = reader.bool();
+      else if (tag === FRAGMENT) fragment = reader.bytes();
+      else if (tag === FRAGMENT_LAST) last = reader.bool();
       else if (tag === WELCOME) welcome = readWelcome(reader);
       else reader.skip(tag);
     }
     if (welcome !== null) return welcome;
-    if (piece.length > 0) return pieceFrom(piece, last);
+    if (fragment.length > 0) return fragmentFrom(fragment, last);
     return { kind: 'frame', frame: { messages, counted, acked } };
   });
 }
 
-export function pieceFrom(piece: Uint8Array, last: boolean | null | undefined): Received<never> {
-  return { kind: 'piece', piece: { piece, last: last ?? false } };
+export function fragmentFrom(
+  fragment: Uint8Array,
+  last: boolean | null | undefined,
+): Received<never> {
+  return { kind: 'fragment', fragment: { fragment, last: last ?? false } };
 }
 
-export function encodeAppendPiece({ piece, last }: PieceFrame): Buffer {
-  return finish(peer.AppendEnvelope.encode({ piece, pieceLast: last }));
+export function encodeAppendFragment({ fragment, last }: FragmentFrame): Buffer {
+  return finish(peer.AppendEnvelope.encode({ fragment, fragmentLast: last }));
 }

@@ -29,7 +29,7 @@ export interface SnapshotHeaderFrame {
 
 export interface SnapshotTotals {
   readonly chunks: number;
-  readonly rows: number;
+  readonly records: number;
   readonly digest: number;
   /** Deletion revisions for the receiving store. Opaque to the transport. */
   readonly removals: Uint8Array;
@@ -47,7 +47,7 @@ export type SnapshotDown =
   /** `crc` covers the whole chunk and is set only on its last fragment. */
   | {
       readonly kind: 'chunk';
-      readonly piece: Uint8Array;
+      readonly fragment: Uint8Array;
       readonly last: boolean;
       readonly crc: number;
     }
@@ -108,8 +108,8 @@ export function encodeSnapshotDown(message: SnapshotDown): Buffer {
     case 'header':
       return finish(peer.SnapshotDown.encode({ header: headerProperties(message.header) }));
     case 'chunk': {
-      const { piece, last, crc } = message;
-      return finish(peer.SnapshotDown.encode({ chunk: { piece, pieceLast: last, crc } }));
+      const { fragment, last, crc } = message;
+      return finish(peer.SnapshotDown.encode({ chunk: { fragment, fragmentLast: last, crc } }));
     }
     case 'finish':
       return finish(peer.SnapshotDown.encode({ finish: message.totals }));
@@ -124,19 +124,19 @@ export function decodeSnapshotDown(bytes: Uint8Array): SnapshotDown {
   if (wire.welcome) return { kind: 'welcome', welcome: welcomeFrom(wire.welcome) };
   if (wire.header) return { kind: 'header', header: headerFrom(wire.header) };
   if (wire.chunk) {
-    const { piece, pieceLast, crc } = wire.chunk;
+    const { fragment, fragmentLast, crc } = wire.chunk;
     return {
       kind: 'chunk',
-      piece: piece ?? Buffer.alloc(0),
-      last: pieceLast ?? false,
+      fragment: fragment ?? Buffer.alloc(0),
+      last: fragmentLast ?? false,
       crc: crc ?? 0,
     };
   }
   if (wire.finish) {
-    const { chunks, rows, digest, removals } = wire.finish;
+    const { chunks, records, digest, removals } = wire.finish;
     const totals = {
       chunks: validateCount('chunks', chunks),
-      rows: validateCount('rows', rows),
+      records: validateCount('records', records),
       digest: validateCount('digest', digest),
       removals: removals ?? Buffer.alloc(0),
     };

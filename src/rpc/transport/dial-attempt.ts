@@ -70,7 +70,7 @@ class StreamReader<Frame> {
         throw new WireError('envelope received between fragments of another');
       return decoded;
     }
-    const assembled = this.assembler.add(decoded.piece.piece, decoded.piece.last);
+    const assembled = this.assembler.add(decoded.fragment.fragment, decoded.fragment.last);
     if (assembled === null) return null;
     const inner = this.decode(assembled);
     if (inner.kind !== 'frame') throw new WireError('reassembled fragments are not an envelope');

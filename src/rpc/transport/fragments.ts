@@ -7,15 +7,15 @@ import { WireError } from '../codec/wire.js';
 
 /** Splits `bytes` into views of at most `fragmentBytes`. */
 export function splitIntoFragments(bytes: Buffer, fragmentBytes: number): Buffer[] {
-  const pieces: Buffer[] = [];
+  const fragments: Buffer[] = [];
   for (let offset = 0; offset < bytes.length; offset += fragmentBytes) {
-    pieces.push(bytes.subarray(offset, offset + fragmentBytes));
+    fragments.push(bytes.subarray(offset, offset + fragmentBytes));
   }
-  return pieces;
+  return fragments;
 }
 
 /** Bounds the overhead of a flood of tiny fragments. */
-const MAX_PIECES = 4096;
+const MAX_FRAGMENTS = 4096;
 
 export interface Assembler {
   /** Whether an envelope is partially received. */
@@ -24,24 +24,26 @@ export interface Assembler {
    * Returns the reassembled bytes if `last`, otherwise null. Throws `WireError` if a limit is
    * exceeded.
    */
-  add(piece: Uint8Array, last: boolean): Buffer | null;
+  add(fragment: Uint8Array, last: boolean): Buffer | null;
 }
 
 export function createAssembler(maxBytes: number): Assembler {
-  let pieces: Uint8Array[] = [];
+  let fragments: Uint8Array[] = [];
   let total = 0;
   return {
     get busy() {
-      return pieces.length > 0;
+      return fragments.length > 0;
     },
-    add(piece, last) {
-      total += piece.length;
-      if (pieces.length >= MAX_PIECES) throw new WireError(`more than ${MAX_PIECES} pieces`);
+    add(fragment, last) {
+      total += fragment.length;
+      if (fragments.length >= MAX_FRAGMENTS)
+        throw new WireError(`more than ${MAX_FRAGMENTS} fragments`);
       if (total > maxBytes) throw new WireError(`envelope exceeds ${maxBytes} bytes`);
-      pieces.push(piece);
+      fragments.push(fragment);
       if (!last) return null;
-      const assembled = pieces.length === 1 ? asBuffer(piece) : Buffer.concat(pieces, total);
-      pieces = [];
+      const assembled =
+        fragments.length === 1 ? asBuffer(fragment) : Buffer.concat(fragments, total);
+      fragments = [];
       total = 0;
       return assembled;
     },

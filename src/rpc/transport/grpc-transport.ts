@@ -101,7 +101,7 @@ class GrpcNode implements PeerContext {
       node,
       to,
       advertise: this.advertise,
-      link: lastAttempt ?? this.lastAttempt,
+      dialAttempt: lastAttempt ?? this.lastAttempt,
     };
   }
 

@@ -23,7 +23,7 @@ export interface PeerContext {
   /**
    * Builds this node's hello. Pass 0 for a welcome, or null to allocate a new dial attempt number.
    */
-  hello(to: NodeId, link: 0 | null): HelloFrame;
+  hello(to: NodeId, dialAttempt: 0 | null): HelloFrame;
   checkHello(hello: HelloFrame, lastSeen: PeerProcess | null): RefusalReason | null;
   /** Requests a flush at the end of the event-loop iteration. */
   scheduleFlush(): void;
@@ -99,13 +99,14 @@ export class Peer {
     const existing = this.sendStreams;
     if (
       existing !== null &&
-      (hello.link < existing.link || (hello.link === existing.link && existing.has(name)))
+      (hello.dialAttempt < existing.dialAttempt ||
+        (hello.dialAttempt === existing.dialAttempt && existing.has(name)))
     ) {
       call.write(encodeWelcome({ kind: 'refused', reason: 'old-link' }));
       call.end();
       return;
     }
-    if (existing !== null && hello.link > existing.link) {
+    if (existing !== null && hello.dialAttempt > existing.dialAttempt) {
       // A newer attempt means the peer has abandoned both directions of the old connection.
       if (this.isUp) this.dialer.reconnect();
       this.disconnect('the peer reconnected');

@@ -2,16 +2,16 @@
  * The three streams opened by one dial attempt of a peer. This node sends to the peer on them,
  * fragmenting large envelopes.
  */
-import { type CallFrame, encodeCallPiece, encodeCalls } from '../codec/call-codec.js';
+import { type CallFrame, encodeCallFragment, encodeCalls } from '../codec/call-codec.js';
 import {
   type AppendFrame,
   type ControlFrame,
-  encodeAppendPiece,
+  encodeAppendFragment,
   encodeAppends,
   encodeControl,
   encodeWelcome,
+  type FragmentFrame,
   type HelloFrame,
-  type PieceFrame,
 } from '../codec/peer-codec.js';
 import { STREAM_NAMES, type StreamName } from './channel.js';
 import { splitIntoFragments } from './fragments.js';
@@ -26,14 +26,14 @@ export interface SendStreamsEvents {
 
 export class SendStreams {
   /** The peer's dial attempt number, unique within `bootId`. */
-  readonly link: number;
+  readonly dialAttempt: number;
   readonly bootId: string;
   private readonly limits: TransportLimits;
   private readonly events: SendStreamsEvents;
   private readonly writers = new Map<StreamName, StreamWriter>();
 
   constructor(hello: HelloFrame, limits: TransportLimits, events: SendStreamsEvents) {
-    this.link = hello.link;
+    this.dialAttempt = hello.dialAttempt;
     this.bootId = hello.bootId;
     this.limits = limits;
     this.events = events;
@@ -66,27 +66,31 @@ export class SendStreams {
   }
 
   appends(frame: AppendFrame): void {
-    this.write('append', encodeAppends(frame), encodeAppendPiece);
+    this.write('append', encodeAppends(frame), encodeAppendFragment);
   }
 
   calls(frame: CallFrame): void {
-    this.write('call', encodeCalls(frame), encodeCallPiece);
+    this.write('call', encodeCalls(frame), encodeCallFragment);
   }
 
   end(): void {
     for (const writer of this.writers.values()) writer.end();
   }
 
-  private write(name: StreamName, bytes: Buffer, encode: (piece: PieceFrame) => Buffer): void {
+  private write(
+    name: StreamName,
+    bytes: Buffer,
+    encode: (fragment: FragmentFrame) => Buffer,
+  ): void {
     const writer = this.writers.get(name);
     if (writer === undefined) return;
     if (bytes.length <= this.limits.fragmentBytes) {
       writer.write(bytes);
       return;
     }
-    const pieces = splitIntoFragments(bytes, this.limits.fragmentBytes);
-    for (const [i, piece] of pieces.entries()) {
-      writer.write(encode({ piece, last: i === pieces.length - 1 }));
+    const fragments = splitIntoFragments(bytes, this.limits.fragmentBytes);
+    for (const [i, fragment] of fragments.entries()) {
+      writer.write(encode({ fragment, last: i === fragments.length - 1 }));
     }
   }
 }

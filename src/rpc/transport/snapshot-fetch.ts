@@ -143,10 +143,10 @@ export class SnapshotFetch {
     }
   }
 
-  private onChunk({ piece, last, crc }: SenderMessage<'chunk'>): void {
+  private onChunk({ fragment, last, crc }: SenderMessage<'chunk'>): void {
     let assembled: Buffer | null;
     try {
-      assembled = this.assembler.add(piece, last);
+      assembled = this.assembler.add(fragment, last);
       if (assembled !== null && crc32(assembled) !== crc)
         throw new WireError('chunk checksum mismatch');
     } catch (error) {

@@ -145,10 +145,10 @@ async function sendChunk(
   chunk: Buffer,
 ): Promise<void> {
   const crc = crc32(chunk);
-  const pieces = chunk.length === 0 ? [chunk] : splitIntoFragments(chunk, limits.fragmentBytes);
-  for (const [i, piece] of pieces.entries()) {
-    await limiter.take(piece.length);
-    const last = i === pieces.length - 1;
-    call.write(encodeSnapshotDown({ kind: 'chunk', piece, last, crc: last ? crc : 0 }));
+  const fragments = chunk.length === 0 ? [chunk] : splitIntoFragments(chunk, limits.fragmentBytes);
+  for (const [i, fragment] of fragments.entries()) {
+    await limiter.take(fragment.length);
+    const last = i === fragments.length - 1;
+    call.write(encodeSnapshotDown({ kind: 'chunk', fragment, last, crc: last ? crc : 0 }));
   }
 }

@@ -21,7 +21,7 @@ export interface NodeHeartbeat {
   /** The sender's cluster time, or 0 if it is not synchronized yet. */
   readonly clusterMs: number;
   /** The sender's disk is stalled or nearly full, so it must not be given leadership. */
-  readonly unfit?: true;
+  readonly ineligible?: true;
   /** All groups the sender leads, or null if unchanged since the last heartbeat. */
   readonly leads:
     | readonly { readonly group: GroupId; readonly term: Term; readonly replica: ReplicaId }[]
@@ -81,7 +81,7 @@ export interface SnapshotHeader {
 
 export interface SnapshotSummary {
   readonly chunks: number;
-  readonly rows: number;
+  readonly records: number;
   readonly digest: number;
   /** Deletion revisions for the receiving store. Opaque to the transport. */
   readonly removals: Uint8Array;

@@ -48,7 +48,7 @@ export function forceSingleMember({
   const payloads: EntryPayload[] = [];
   if (pact.kind !== 'none') {
     const request = { step: 'release', attempt: pact.attempt } as const;
-    payloads.push({ kind: 'pact', timestamp, request });
+    payloads.push({ kind: 'mergeStep', timestamp, request });
     descriptor = { ...descriptor, ...planMergeStep(descriptor, request, descriptor.applied) };
   }
   let placed = [{ replica: replicaId(nextReplica + ID_SAFETY_GAP), node: localNode(descriptor) }];

@@ -20,7 +20,7 @@ import type { World } from './world.js';
 const SHOWN = new Set<TraceEvent['kind']>([
   'conflict',
   'transfer',
-  'rest',
+  'quiesce',
   'step-down',
   'campaign-refused',
   'ignored',

@@ -52,7 +52,7 @@ describe('the runner', () => {
 });
 
 describe('the judge', () => {
-  const NOTHING = { soft: null, hardState: null } as unknown as Ready;
+  const NOTHING = { softState: null, hardState: null } as unknown as Ready;
   const leads: Ready = { ...NOTHING, softState: { role: 'leader', leader: id(1), term: term(2) } };
   const votes = (vote: number): Ready => ({
     ...NOTHING,

@@ -221,11 +221,11 @@ describe('log', () => {
   it('what cannot be is fatal', () => {
     const log = fresh([1, 1], [0, 0], 2);
     expect(() => log.truncateAndAppend(entries([2], 2))).toThrow(
-      'committed entries are never replaced',
+      'cannot overwrite a committed entry',
     );
-    expect(() => log.commitTo(at(3))).toThrow('only entries that are here can commit');
-    expect(() => log.appliedTo(at(1))).toThrow('only what was handed out');
-    expect(() => log.compact(at(2))).toThrow('only applied entries are released');
+    expect(() => log.commitTo(at(3))).toThrow('commit index is beyond the last index');
+    expect(() => log.appliedTo(at(1))).toThrow('applied index is beyond');
+    expect(() => log.compact(at(2))).toThrow('cannot compact beyond the applied index');
     expect(() => fresh([1], [0, 0], 2)).toThrow('committed ≤ last');
   });
 });

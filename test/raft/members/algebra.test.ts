@@ -63,7 +63,7 @@ describe('membership algebra', () => {
         expect(left.ok).toBe(true);
         if (!left.ok) return;
         const again = nextConfState(left.members, { kind: 'change', steps: list, autoLeave });
-        expect(again).toEqual({ ok: false, why: 'nothing would change' });
+        expect(again).toEqual({ ok: false, reason: 'nothing would change' });
       }),
     );
   });
@@ -105,17 +105,19 @@ describe('membership algebra', () => {
     const joint = nextConfState(start, parse('v4 l3', true));
     expect(joint.ok && describeConfState(joint.members)).toBe('(1 2 4)&(1 2 3) next=(3) auto');
     if (!joint.ok) return;
-    expect(changed(joint.members, parse('v5'))).toBe('the joint configuration must be left first');
+    expect(changed(joint.members, parse('v5'))).toBe('already in a joint configuration');
     expect(changed(joint.members, { kind: 'leave' })).toBe('(1 2 4) learners=(3)');
   });
 
   it('zero: what makes no sense is refused', () => {
-    expect(changed(members([1]), parse('r1'))).toBe('no voter would be left');
+    expect(changed(members([1]), parse('r1'))).toBe('cannot remove all voters');
     expect(changed(members([1]), parse('v1'))).toBe('nothing would change');
     expect(changed(members([1]), parse('r2'))).toBe('nothing would change');
-    expect(changed(members([1]), parse('v2 r2'))).toBe('a replica is named twice');
+    expect(changed(members([1]), parse('v2 r2'))).toBe('a replica appears more than once');
     expect(changed(members([1]), { kind: 'leave' })).toBe('not in a joint configuration');
-    expect(changed(members([]), parse('v4'))).toBe('the members are not known');
-    expect(changed(members([]), parse('v1 v2 v3', true))).toBe('the members are not known');
+    expect(changed(members([]), parse('v4'))).toBe('the configuration is not initialized');
+    expect(changed(members([]), parse('v1 v2 v3', true))).toBe(
+      'the configuration is not initialized',
+    );
   });
 });

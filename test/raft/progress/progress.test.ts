@@ -25,7 +25,7 @@ describe('inflight', () => {
     window.add(at(3), 10);
     window.add(at(7), 10);
     expect(window.full).toBe(true);
-    expect(() => window.add(at(8), 1)).toThrow('a full window takes no message');
+    expect(() => window.add(at(8), 1)).toThrow('cannot add to a full inflight window');
     window.freeTo(at(5));
     expect([window.count, window.bytes, window.full]).toEqual([1, 10, false]);
     window.freeTo(at(9));
@@ -43,7 +43,7 @@ describe('inflight', () => {
   it('messages run upwards', () => {
     const window = new Inflights({ maxMessages: 9, maxBytes: 100 });
     window.add(at(4), 1);
-    expect(() => window.add(at(4), 1)).toThrow('messages run upwards');
+    expect(() => window.add(at(4), 1)).toThrow('inflight indexes must increase');
   });
 });
 

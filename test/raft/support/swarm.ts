@@ -84,7 +84,7 @@ export class Swarm {
         maxUncommittedBytes: 400,
         quiesceTicks: 0,
         promoteLag: 10,
-        commitBroadcast: this.options.seed % 2 === 0 ? 'heartbeat' : 'at-once',
+        commitBroadcast: this.options.seed % 2 === 0 ? 'heartbeat' : 'immediate',
         ...this.options.config,
       },
       { ...disk, members: disk.members, entries: disk.entries },

@@ -47,7 +47,7 @@ describe('a snapshot whose record is on its way to the disk', () => {
     range: { first: 0, last: 0 },
     rangeEpoch: epoch(1),
   };
-  const TAKEOVER = encodeEntry({ kind: 'takeover', timestamp: epochMs(0), request });
+  const TAKEOVER = encodeEntry({ kind: 'commitMerge', timestamp: epochMs(0), request });
 
   it('is not overtaken by a replica that waited for a takeover', async () => {
     const follower = new Follower();

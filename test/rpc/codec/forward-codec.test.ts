@@ -37,12 +37,12 @@ const forward: fc.Arbitrary<ForwardRequest> = fc.oneof(
     group,
     write: fc.record({
       command,
-      stamp: fc.record({
+      requestId: fc.record({
         session: fc
           .uint8Array({ minLength: 16, maxLength: 16 })
           .map((id) => Buffer.from(id).toString('latin1')),
         sequence: natural,
-        mark: natural,
+        ackWatermark: natural,
         firstAttempt: natural.map(epochMs),
       }),
       rangeEpoch: natural.map(epoch),

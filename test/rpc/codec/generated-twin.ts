@@ -22,9 +22,9 @@ function encodeAppend(
   payloads: readonly Uint8Array[],
 ): rkv.raft.Append.$Properties {
   const { prevIndex, prevTerm, commit, round } = message;
-  assert(payloads.length === message.entries.length, 'an append carries the bytes of its entries');
+  assert(payloads.length === message.entries.length, 'an append needs one payload per entry');
   const entries = message.entries.map((entry, at) => {
-    assert(entry.index === prevIndex + 1 + at, 'entries of an append follow its previous index');
+    assert(entry.index === prevIndex + 1 + at, 'entries must follow prevIndex contiguously');
     return { term: entry.term, kind: KIND[entry.kind], payload: must(payloads[at], 'payload') };
   });
   return { prevIndex, prevTerm, entries, commit, round };
@@ -37,7 +37,7 @@ function encodeAppendReply(message: MessageOf<'append-reply'>): rkv.raft.AppendR
   return { rejection: { rejected, hintIndex, hintTerm }, round };
 }
 
-function encodeMembers(members: ConfState): rkv.raft.Members.$Properties {
+function encodeMembers(members: ConfState): rkv.raft.ConfState.$Properties {
   return {
     voters: [...members.voters],
     outgoing: [...members.outgoing],

@@ -26,7 +26,7 @@ const HELLO: HelloFrame = {
   bootId: 'b-1',
   bootCount: 7,
   advertise: '127.0.0.1:7000',
-  link: 4,
+  dialAttempt: 4,
   metadataAt: 31,
   earlierBoots: ['b-0', 'a-9'],
 };
@@ -60,7 +60,7 @@ describe('round trips', () => {
   test('control envelopes with beat and offers', () => {
     const frames = fc.record({
       messages: fc.array(anyMessage, { maxLength: 3 }),
-      beat: fc.option(BEAT),
+      heartbeat: fc.option(BEAT),
       offers: fc.array(fc.maxSafeNat(), { maxLength: 3 }),
     });
     fc.assert(
@@ -75,7 +75,7 @@ describe('round trips', () => {
     const body = fc.uint8Array({ maxLength: 30 }).map((bytes) => Buffer.from(bytes));
     const frames = fc.record({
       requests: fc.array(fc.record({ id: fc.maxSafeNat(), method: fc.nat(), body })),
-      answers: fc.array(fc.record({ id: fc.maxSafeNat(), body })),
+      responses: fc.array(fc.record({ id: fc.maxSafeNat(), body })),
     });
     fc.assert(
       fc.property(frames, (frame) => {
@@ -148,14 +148,14 @@ describe('what is refused', () => {
 
   test('a beat whose time is no number', () => {
     const beat = { node: 1, wallMs: Number.NaN, clusterMs: 0 };
-    const bytes = rkv.peer.ControlEnvelope.encode({ beat }).finish();
+    const bytes = rkv.peer.ControlEnvelope.encode({ heartbeat: beat }).finish();
     expect(() => decodeControl(bytes)).toThrow(WireError);
   });
 
   test('a beat says when its node may not be given leadership', () => {
     const beat = { node: nodeId(2), wallMs: 1, clusterMs: 2, leads: null };
-    for (const sent of [beat, { ...beat, unfit: true as const }]) {
-      const frame = { messages: [], beat: sent, offers: [] };
+    for (const sent of [beat, { ...beat, ineligible: true as const }]) {
+      const frame = { messages: [], heartbeat: sent, offers: [] };
       expect(decodeControl(encodeControl(frame))).toEqual({ kind: 'frame', frame });
     }
   });

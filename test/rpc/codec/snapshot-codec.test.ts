@@ -23,7 +23,7 @@ const HELLO: HelloFrame = {
   bootId: 'b',
   bootCount: 1,
   advertise: 'x:1',
-  link: 0,
+  dialAttempt: 0,
   metadataAt: 0,
   earlierBoots: [],
 };
@@ -64,7 +64,7 @@ const anyDown: fc.Arbitrary<SnapshotDown> = fc.oneof(
   fc.record({ kind: kindOf('chunk'), piece: bytes, last: fc.boolean(), crc: uint32 }),
   fc.record({
     kind: kindOf('finish'),
-    totals: fc.record({ chunks: safe, rows: safe, digest: safe, removals: bytes }),
+    totals: fc.record({ chunks: safe, records: safe, digest: safe, removals: bytes }),
   }),
   fc.record({ kind: kindOf('abort'), reason: text }),
 );

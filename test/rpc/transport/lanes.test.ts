@@ -166,7 +166,7 @@ describe('handshake', () => {
     bootCount: 5,
     versions: { min: 1, max: 2 },
     advertise: 'x:1',
-    link: 1,
+    dialAttempt: 1,
     metadataAt: 0,
     earlierBoots: [],
   };
@@ -213,14 +213,20 @@ describe('limits', () => {
   });
 
   test.each([
-    ['a piece fits into a gRPC message', { maxMessageBytes: LIMITS.fragmentBytes }],
-    ['an envelope is at least a piece', { maxEnvelopeBytes: 1000 }],
-    ['what gathers fits into one piece', { appendGatherBytes: 2 * LIMITS.fragmentBytes }],
-    ['the window takes a piece', { appendWindowBytes: 1000 }],
-    ['the queue can fill the window', { appendQueueBytes: LIMITS.fragmentBytes }],
-    ['the queue takes the largest request', { callQueueBytes: LIMITS.fragmentBytes }],
-    ['a piece fits into the flow-control window', { flowWindowBytes: 65_535 }],
-    ['backoff grows', { backoffMaxMs: 1 }],
+    ['a fragment must fit in maxMessageBytes', { maxMessageBytes: LIMITS.fragmentBytes }],
+    ['a fragment must fit in maxEnvelopeBytes', { maxEnvelopeBytes: 1000 }],
+    [
+      'appendBatchBytes must not exceed fragmentBytes',
+      { appendBatchBytes: 2 * LIMITS.fragmentBytes },
+    ],
+    ['a fragment must fit in appendWindowBytes', { appendWindowBytes: 1000 }],
+    [
+      'appendWindowBytes must not exceed appendQueueBytes',
+      { appendQueueBytes: LIMITS.fragmentBytes },
+    ],
+    ['maxEnvelopeBytes must not exceed callQueueBytes', { callQueueBytes: LIMITS.fragmentBytes }],
+    ['a fragment must fit in flowWindowBytes', { flowWindowBytes: 65_535 }],
+    ['backoffMinMs must not exceed backoffMaxMs', { backoffMaxMs: 1 }],
   ])('%s', (relation, change) => {
     expect(() => checkTransportLimits({ ...LIMITS, ...change })).toThrow(relation);
   });

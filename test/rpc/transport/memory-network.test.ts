@@ -68,5 +68,5 @@ test('a rule loses messages in silence', async () => {
 });
 
 test('a node cannot be opened twice', () => {
-  expect(() => open(1, recorder())).toThrow('open already');
+  expect(() => open(1, recorder())).toThrow('already open');
 });

@@ -239,7 +239,7 @@ describe('strangers', () => {
     bootId: 'boot-9',
     bootCount: 1,
     advertise: '',
-    link: 1,
+    dialAttempt: 1,
     metadataAt: 0,
     earlierBoots: [],
     ...over,
@@ -298,9 +298,9 @@ describe('strangers', () => {
     endings.push(async () => server.forceShutdown());
     const noise = fc.sample(fc.uint8Array({ minLength: 1, maxLength: 200 }), 20);
     let opened = 0;
-    let link = 0;
+    let dialAttempt = 0;
     const welcome = (): Buffer => {
-      const accepted = hello(a, { link: 0 });
+      const accepted = hello(a, { dialAttempt: 0 });
       return encodeWelcome({ kind: 'accepted', hello: accepted });
     };
     const serve = (call: { write(bytes: Buffer): void; end(): void }): void => {
@@ -320,9 +320,9 @@ describe('strangers', () => {
     const client = createPeerClient(a.transport.address, DEFAULT_TRANSPORT_LIMITS);
     endings.push(async () => client.close());
     const dialBack = setInterval(() => {
-      link += 1;
+      dialAttempt += 1;
       for (const name of ['control', 'append', 'call'] as const) {
-        const stream = openStream(client, name, encodeHello(hello(a, { link })));
+        const stream = openStream(client, name, encodeHello(hello(a, { dialAttempt })));
         stream.on('error', () => undefined);
         stream.resume();
       }

@@ -64,7 +64,7 @@ async function* chunksOf(...sizes: readonly number[]): AsyncGenerator<Uint8Array
 }
 const summaryOf = (chunks: number) => () => ({
   chunks,
-  rows: 0,
+  records: 0,
   digest: 0,
   removals: Buffer.alloc(0),
 });
@@ -182,7 +182,7 @@ describe('a sender that is not honest', () => {
     bootId: 'boot-1',
     bootCount: 1,
     advertise: '',
-    link: 0,
+    dialAttempt: 0,
     metadataAt: 0,
     earlierBoots: [],
   };
@@ -193,7 +193,7 @@ describe('a sender that is not honest', () => {
   const part: SnapshotDown = { ...chunk, last: false };
   const finish: SnapshotDown = {
     kind: 'finish',
-    totals: { chunks: 1, rows: 0, digest: 0, removals: Buffer.alloc(0) },
+    totals: { chunks: 1, records: 0, digest: 0, removals: Buffer.alloc(0) },
   };
 
   /** What the sink is told when a server says this after the hello. */
@@ -243,7 +243,7 @@ describe('a sender that is not honest', () => {
   }
 
   test.each([
-    ['damage', [welcome, header, { ...chunk, crc: 1 }], 'a chunk was damaged'],
+    ['damage', [welcome, header, { ...chunk, crc: 1 }], 'chunk checksum mismatch'],
     ['garbage', [welcome, header, Buffer.from([0xff, 0xff, 0xff])], 'malformed'],
     ['two headers', [welcome, header, header], 'header out of order'],
     ['a hurry', [welcome, header, chunk, chunk], 'before the last chunk was acknowledged'],
@@ -252,9 +252,9 @@ describe('a sender that is not honest', () => {
       [
         welcome,
         header,
-        { ...finish, totals: { chunks: 2, rows: 0, digest: 0, removals: Buffer.alloc(0) } },
+        { ...finish, totals: { chunks: 2, records: 0, digest: 0, removals: Buffer.alloc(0) } },
       ],
-      '0 have come',
+      'received 0',
     ],
     ['half a chunk', [welcome, header, part, finish], 'in the middle of a chunk'],
   ] as const)('%s aborts the sink', async (_, script, said) => {

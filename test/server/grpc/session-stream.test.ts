@@ -193,7 +193,7 @@ describe('a frame of many requests', () => {
     stream.onFrame(Buffer.concat([whole, damaged, whole]));
     expect(broken).toEqual([]);
     settle();
-    expect(broken).toEqual(['number is cut off']);
+    expect(broken).toEqual(['truncated varint']);
     expect(seen).toEqual(upTo(100));
   });
 });

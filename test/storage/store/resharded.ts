@@ -179,7 +179,7 @@ export class ReshardedNode {
     const descriptor = this.machines.get(group)?.state.descriptor;
     if (descriptor === undefined) return false;
     const next = this.logs.get(group)?.[descriptor.applied.index - BORN_AT];
-    if (next?.kind !== 'takeover' || !canCommitMerge(descriptor, next.request))
+    if (next?.kind !== 'commitMerge' || !canCommitMerge(descriptor, next.request))
       return next !== undefined;
     const { pact } = this.machine(next.request.source).state.descriptor;
     return pact.kind === 'frozen' && pact.attempt === next.request.attempt;
@@ -236,7 +236,7 @@ export class Resharding {
         attempt,
         partner,
       }) as MergeStepRequest;
-      await this.append(group, { kind: 'pact', timestamp: 0 as never, request });
+      await this.append(group, { kind: 'mergeStep', timestamp: 0 as never, request });
     };
     await pact(target, 'hold', source);
     await pact(source, 'freeze', target);
@@ -248,6 +248,6 @@ export class Resharding {
     if (held === undefined || frozen === undefined) throw new Error('two shards');
     const request = createCommitMergeRequest({ ...frozen.descriptor, id: source });
     if (!canCommitMerge(held.descriptor, request)) throw new Error('no such takeover');
-    return this.append(target, { kind: 'takeover', timestamp: 0 as never, request });
+    return this.append(target, { kind: 'commitMerge', timestamp: 0 as never, request });
   }
 }

@@ -2,6 +2,7 @@
 import { RkvError } from '../../../common/errors.js';
 import type { Reply } from '../../../common/reply.js';
 import type { Topology } from '../../../common/status.js';
+import { rkv } from '../generated/client.js';
 import { ProtoReader } from '../proto/reader.js';
 import {
   bytesField,
@@ -10,10 +11,9 @@ import {
   sizeOfNumber,
   varintField,
 } from '../proto/writer.js';
-import { WireError } from '../wire.js';
+import { finish, parse, validateCount, WireError } from '../wire.js';
 import { readError, sizeOfError, writeError } from './error.js';
 import { readReply, sizeOfReply, writeReply } from './reply.js';
-import { readTopology, sizeOfTopology, writeTopology } from './topology.js';
 
 export type ReplyOrError = Reply | RkvError;
 
@@ -58,13 +58,24 @@ export function encodeResponses(responses: readonly WireResponse[]): Buffer {
 
 /** Pass 0 for `nowMs` if the cluster time is not known yet. */
 export function encodeTopologyFrame(topology: Topology, nowMs: number): Buffer {
-  const own = sizeOfTopology(topology);
-  const writer = new ProtoWriter(sizeOfBytes(own) + sizeOfNumber(nowMs));
-  writer.tag(TOPOLOGY);
-  writer.varint(own);
-  writeTopology(writer, topology);
-  writer.number(NOW, nowMs);
-  return writer.finish();
+  const wire = { ...topology, nodes: [...topology.nodes], shards: [...topology.shards] };
+  return finish(rkv.v1.ServerFrame.encode({ topology: wire, nowMs: nowMs || null }));
+}
+
+function decodeTopology(bytes: Uint8Array): Topology {
+  const { clusterId, version, nodes, shards } = parse(rkv.v1.Topology.decode, bytes);
+  return {
+    clusterId,
+    version: validateCount('version', version),
+    nodes: nodes.map((node) => ({ id: node.id ?? 0, grpc: node.grpc || null })),
+    shards: shards.map((shard) => ({
+      id: shard.id ?? 0,
+      firstBucket: shard.firstBucket ?? 0,
+      lastBucket: shard.lastBucket ?? 0,
+      rangeEpoch: validateCount('range epoch', shard.rangeEpoch),
+      leader: shard.leader || null,
+    })),
+  };
 }
 
 export interface ServerFrameHandler {
@@ -101,10 +112,7 @@ export function readServerFrame(bytes: Uint8Array, handler: ServerFrameHandler):
       readResponse(reader, handler);
       reader.leave(outer);
     } else if (tag === TOPOLOGY) {
-      const outer = reader.enter();
-      const topology = readTopology(reader);
-      reader.leave(outer);
-      handler.onTopology(topology);
+      handler.onTopology(decodeTopology(reader.bytes()));
     } else if (tag === NOW) handler.onClusterTime(reader.varint());
     else reader.skip(tag);
   }

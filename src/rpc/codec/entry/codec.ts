@@ -258,11 +258,11 @@ export function encodeEntry(payload: EntryPayload): Buffer {
       out.varint(payload.timestamp);
       writeSplit(out, payload.request);
       break;
-    case 'pact':
+    case 'mergeStep':
       out.varint(payload.timestamp);
       writeMergeStep(out, payload.request);
       break;
-    case 'takeover':
+    case 'commitMerge':
       out.varint(payload.timestamp);
       writeCommitMerge(out, payload.request);
       break;
@@ -294,10 +294,14 @@ function readBody(kind: number, reader: ByteReader): EntryPayload {
     case KIND.split:
       return { kind: 'split', timestamp: epochMs(reader.varint()), request: readSplit(reader) };
     case KIND.mergeStep:
-      return { kind: 'pact', timestamp: epochMs(reader.varint()), request: readMergeStep(reader) };
+      return {
+        kind: 'mergeStep',
+        timestamp: epochMs(reader.varint()),
+        request: readMergeStep(reader),
+      };
     case KIND.commitMerge:
       return {
-        kind: 'takeover',
+        kind: 'commitMerge',
         timestamp: epochMs(reader.varint()),
         request: readCommitMerge(reader),
       };

@@ -83,12 +83,16 @@ export type EntryPayload =
   /** Moves buckets to a new shard on the same nodes. Ignored if either epoch has changed. */
   | { readonly kind: 'split'; readonly timestamp: EpochMs; readonly request: SplitRequest }
   /** Prepares a shard for a merge, or rolls the preparation back. */
-  | { readonly kind: 'pact'; readonly timestamp: EpochMs; readonly request: MergeStepRequest }
+  | { readonly kind: 'mergeStep'; readonly timestamp: EpochMs; readonly request: MergeStepRequest }
   /**
    * Absorbs the buckets of a frozen adjacent shard. Ignored unless this shard is prepared for that
    * merge.
    */
-  | { readonly kind: 'takeover'; readonly timestamp: EpochMs; readonly request: CommitMergeRequest }
+  | {
+      readonly kind: 'commitMerge';
+      readonly timestamp: EpochMs;
+      readonly request: CommitMergeRequest;
+    }
   /** Cluster metadata commands, encoded by the metadata group. */
   | {
       readonly kind: 'meta';

@@ -1057,7 +1057,7 @@ export namespace rkv {
             floorTerm: number;
 
             /** Snapshot members. */
-            members?: (rkv.raft.Members.$Properties|null);
+            members?: (rkv.raft.ConfState.$Properties|null);
 
             /**
              * Creates a new Snapshot instance using the specified properties.
@@ -1098,7 +1098,7 @@ export namespace rkv {
                 floorTerm?: (number|null);
 
                 /** Snapshot members */
-                members?: (rkv.raft.Members.$Properties|null);
+                members?: (rkv.raft.ConfState.$Properties|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -1109,92 +1109,92 @@ export namespace rkv {
         }
 
         /**
-         * Properties of a Members.
-         * @deprecated Use rkv.raft.Members.$Properties instead.
+         * Properties of a ConfState.
+         * @deprecated Use rkv.raft.ConfState.$Properties instead.
          */
-        interface IMembers extends rkv.raft.Members.$Properties {
+        interface IConfState extends rkv.raft.ConfState.$Properties {
         }
 
-        /** Represents a Members. */
-        class Members {
+        /** Represents a ConfState. */
+        class ConfState {
 
             /**
-             * Constructs a new Members.
+             * Constructs a new ConfState.
              * @param [properties] Properties to set
              */
-            constructor(properties?: rkv.raft.Members.$Properties);
+            constructor(properties?: rkv.raft.ConfState.$Properties);
 
             /** Unknown fields preserved while decoding when enabled */
             $unknowns?: Uint8Array[];
 
-            /** Members voters. */
+            /** ConfState voters. */
             voters: number[];
 
-            /** Members outgoing. */
+            /** ConfState outgoing. */
             outgoing: number[];
 
-            /** Members learners. */
+            /** ConfState learners. */
             learners: number[];
 
-            /** Members learnersNext. */
+            /** ConfState learnersNext. */
             learnersNext: number[];
 
-            /** Members autoLeave. */
+            /** ConfState autoLeave. */
             autoLeave: boolean;
 
             /**
-             * Creates a new Members instance using the specified properties.
+             * Creates a new ConfState instance using the specified properties.
              * @param [properties] Properties to set
-             * @returns Members instance
+             * @returns ConfState instance
              */
-            static create(properties: rkv.raft.Members.$Shape): rkv.raft.Members & rkv.raft.Members.$Shape;
-            static create(properties?: rkv.raft.Members.$Properties): rkv.raft.Members;
+            static create(properties: rkv.raft.ConfState.$Shape): rkv.raft.ConfState & rkv.raft.ConfState.$Shape;
+            static create(properties?: rkv.raft.ConfState.$Properties): rkv.raft.ConfState;
 
             /**
-             * Encodes the specified Members message. Does not implicitly {@link rkv.raft.Members.verify|verify} messages.
-             * @param message Members message or plain object to encode
+             * Encodes the specified ConfState message. Does not implicitly {@link rkv.raft.ConfState.verify|verify} messages.
+             * @param message ConfState message or plain object to encode
              * @param [writer] Writer to encode to
              * @returns Writer
              */
-            static encode(message: rkv.raft.Members.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+            static encode(message: rkv.raft.ConfState.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
 
             /**
-             * Decodes a Members message from the specified reader or buffer.
+             * Decodes a ConfState message from the specified reader or buffer.
              * @param reader Reader or buffer to decode from
              * @param [length] Message length if known beforehand
-             * @returns {rkv.raft.Members & rkv.raft.Members.$Shape} Members
+             * @returns {rkv.raft.ConfState & rkv.raft.ConfState.$Shape} ConfState
              * @throws {Error} If the payload is not a reader or valid buffer
              * @throws {$protobuf.util.ProtocolError} If required fields are missing
              */
-            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.raft.Members & rkv.raft.Members.$Shape;
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.raft.ConfState & rkv.raft.ConfState.$Shape;
         }
 
-        namespace Members {
+        namespace ConfState {
 
-            /** Properties of a Members. */
+            /** Properties of a ConfState. */
             interface $Properties {
 
-                /** Members voters */
+                /** ConfState voters */
                 voters?: (number[]|null);
 
-                /** Members outgoing */
+                /** ConfState outgoing */
                 outgoing?: (number[]|null);
 
-                /** Members learners */
+                /** ConfState learners */
                 learners?: (number[]|null);
 
-                /** Members learnersNext */
+                /** ConfState learnersNext */
                 learnersNext?: (number[]|null);
 
-                /** Members autoLeave */
+                /** ConfState autoLeave */
                 autoLeave?: (boolean|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
             }
 
-            /** Shape of a Members. */
-            type $Shape = rkv.raft.Members.$Properties;
+            /** Shape of a ConfState. */
+            type $Shape = rkv.raft.ConfState.$Properties;
         }
 
         /**
@@ -1504,11 +1504,11 @@ export namespace rkv {
             /** Hello advertise. */
             advertise: string;
 
-            /** Hello link. */
-            link: number;
+            /** Hello dialAttempt. */
+            dialAttempt: number;
 
-            /** Hello catalogueAt. */
-            catalogueAt: number;
+            /** Hello metadataAt. */
+            metadataAt: number;
 
             /** Hello earlierBoots. */
             earlierBoots: string[];
@@ -1575,11 +1575,11 @@ export namespace rkv {
                 /** Hello advertise */
                 advertise?: (string|null);
 
-                /** Hello link */
-                link?: (number|null);
+                /** Hello dialAttempt */
+                dialAttempt?: (number|null);
 
-                /** Hello catalogueAt */
-                catalogueAt?: (number|null);
+                /** Hello metadataAt */
+                metadataAt?: (number|null);
 
                 /** Hello earlierBoots */
                 earlierBoots?: (string[]|null);
@@ -1707,8 +1707,8 @@ export namespace rkv {
             /** ControlEnvelope messages. */
             messages: rkv.raft.RaftMessage.$Properties[];
 
-            /** ControlEnvelope beat. */
-            beat?: (rkv.peer.NodeBeat.$Properties|null);
+            /** ControlEnvelope heartbeat. */
+            heartbeat?: (rkv.peer.NodeHeartbeat.$Properties|null);
 
             /** ControlEnvelope offers. */
             offers: number[];
@@ -1751,8 +1751,8 @@ export namespace rkv {
                 /** ControlEnvelope messages */
                 messages?: (rkv.raft.RaftMessage.$Properties[]|null);
 
-                /** ControlEnvelope beat */
-                beat?: (rkv.peer.NodeBeat.$Properties|null);
+                /** ControlEnvelope heartbeat */
+                heartbeat?: (rkv.peer.NodeHeartbeat.$Properties|null);
 
                 /** ControlEnvelope offers */
                 offers?: (number[]|null);
@@ -1765,99 +1765,99 @@ export namespace rkv {
             type $Shape = {
               welcome?: rkv.peer.Welcome.$Shape|null;
               messages?: rkv.raft.RaftMessage.$Shape[]|null;
-              beat?: rkv.peer.NodeBeat.$Shape|null;
+              heartbeat?: rkv.peer.NodeHeartbeat.$Shape|null;
               offers?: number[]|null;
               $unknowns?: Uint8Array[];
             };
         }
 
         /**
-         * Properties of a NodeBeat.
-         * @deprecated Use rkv.peer.NodeBeat.$Properties instead.
+         * Properties of a NodeHeartbeat.
+         * @deprecated Use rkv.peer.NodeHeartbeat.$Properties instead.
          */
-        interface INodeBeat extends rkv.peer.NodeBeat.$Properties {
+        interface INodeHeartbeat extends rkv.peer.NodeHeartbeat.$Properties {
         }
 
-        /** Represents a NodeBeat. */
-        class NodeBeat {
+        /** Represents a NodeHeartbeat. */
+        class NodeHeartbeat {
 
             /**
-             * Constructs a new NodeBeat.
+             * Constructs a new NodeHeartbeat.
              * @param [properties] Properties to set
              */
-            constructor(properties?: rkv.peer.NodeBeat.$Properties);
+            constructor(properties?: rkv.peer.NodeHeartbeat.$Properties);
 
             /** Unknown fields preserved while decoding when enabled */
             $unknowns?: Uint8Array[];
 
-            /** NodeBeat node. */
+            /** NodeHeartbeat node. */
             node: number;
 
-            /** NodeBeat wallMs. */
+            /** NodeHeartbeat wallMs. */
             wallMs: number;
 
-            /** NodeBeat clusterMs. */
+            /** NodeHeartbeat clusterMs. */
             clusterMs: number;
 
-            /** NodeBeat leads. */
+            /** NodeHeartbeat leads. */
             leads?: (rkv.peer.Leads.$Properties|null);
 
-            /** NodeBeat unfit. */
-            unfit: boolean;
+            /** NodeHeartbeat ineligible. */
+            ineligible: boolean;
 
             /**
-             * Creates a new NodeBeat instance using the specified properties.
+             * Creates a new NodeHeartbeat instance using the specified properties.
              * @param [properties] Properties to set
-             * @returns NodeBeat instance
+             * @returns NodeHeartbeat instance
              */
-            static create(properties: rkv.peer.NodeBeat.$Shape): rkv.peer.NodeBeat & rkv.peer.NodeBeat.$Shape;
-            static create(properties?: rkv.peer.NodeBeat.$Properties): rkv.peer.NodeBeat;
+            static create(properties: rkv.peer.NodeHeartbeat.$Shape): rkv.peer.NodeHeartbeat & rkv.peer.NodeHeartbeat.$Shape;
+            static create(properties?: rkv.peer.NodeHeartbeat.$Properties): rkv.peer.NodeHeartbeat;
 
             /**
-             * Encodes the specified NodeBeat message. Does not implicitly {@link rkv.peer.NodeBeat.verify|verify} messages.
-             * @param message NodeBeat message or plain object to encode
+             * Encodes the specified NodeHeartbeat message. Does not implicitly {@link rkv.peer.NodeHeartbeat.verify|verify} messages.
+             * @param message NodeHeartbeat message or plain object to encode
              * @param [writer] Writer to encode to
              * @returns Writer
              */
-            static encode(message: rkv.peer.NodeBeat.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+            static encode(message: rkv.peer.NodeHeartbeat.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
 
             /**
-             * Decodes a NodeBeat message from the specified reader or buffer.
+             * Decodes a NodeHeartbeat message from the specified reader or buffer.
              * @param reader Reader or buffer to decode from
              * @param [length] Message length if known beforehand
-             * @returns {rkv.peer.NodeBeat & rkv.peer.NodeBeat.$Shape} NodeBeat
+             * @returns {rkv.peer.NodeHeartbeat & rkv.peer.NodeHeartbeat.$Shape} NodeHeartbeat
              * @throws {Error} If the payload is not a reader or valid buffer
              * @throws {$protobuf.util.ProtocolError} If required fields are missing
              */
-            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.peer.NodeBeat & rkv.peer.NodeBeat.$Shape;
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.peer.NodeHeartbeat & rkv.peer.NodeHeartbeat.$Shape;
         }
 
-        namespace NodeBeat {
+        namespace NodeHeartbeat {
 
-            /** Properties of a NodeBeat. */
+            /** Properties of a NodeHeartbeat. */
             interface $Properties {
 
-                /** NodeBeat node */
+                /** NodeHeartbeat node */
                 node?: (number|null);
 
-                /** NodeBeat wallMs */
+                /** NodeHeartbeat wallMs */
                 wallMs?: (number|null);
 
-                /** NodeBeat clusterMs */
+                /** NodeHeartbeat clusterMs */
                 clusterMs?: (number|null);
 
-                /** NodeBeat leads */
+                /** NodeHeartbeat leads */
                 leads?: (rkv.peer.Leads.$Properties|null);
 
-                /** NodeBeat unfit */
-                unfit?: (boolean|null);
+                /** NodeHeartbeat ineligible */
+                ineligible?: (boolean|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
             }
 
-            /** Shape of a NodeBeat. */
-            type $Shape = rkv.peer.NodeBeat.$Properties;
+            /** Shape of a NodeHeartbeat. */
+            type $Shape = rkv.peer.NodeHeartbeat.$Properties;
         }
 
         /**
@@ -2033,11 +2033,11 @@ export namespace rkv {
             /** AppendEnvelope acked. */
             acked: number;
 
-            /** AppendEnvelope piece. */
-            piece: Uint8Array;
+            /** AppendEnvelope fragment. */
+            fragment: Uint8Array;
 
-            /** AppendEnvelope pieceLast. */
-            pieceLast: boolean;
+            /** AppendEnvelope fragmentLast. */
+            fragmentLast: boolean;
 
             /**
              * Creates a new AppendEnvelope instance using the specified properties.
@@ -2083,11 +2083,11 @@ export namespace rkv {
                 /** AppendEnvelope acked */
                 acked?: (number|null);
 
-                /** AppendEnvelope piece */
-                piece?: (Uint8Array|null);
+                /** AppendEnvelope fragment */
+                fragment?: (Uint8Array|null);
 
-                /** AppendEnvelope pieceLast */
-                pieceLast?: (boolean|null);
+                /** AppendEnvelope fragmentLast */
+                fragmentLast?: (boolean|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -2099,8 +2099,8 @@ export namespace rkv {
               messages?: rkv.raft.RaftMessage.$Shape[]|null;
               counted?: boolean|null;
               acked?: number|null;
-              piece?: Uint8Array|null;
-              pieceLast?: boolean|null;
+              fragment?: Uint8Array|null;
+              fragmentLast?: boolean|null;
               $unknowns?: Uint8Array[];
             };
         }
@@ -2130,14 +2130,14 @@ export namespace rkv {
             /** CallEnvelope requests. */
             requests: rkv.peer.Request.$Properties[];
 
-            /** CallEnvelope answers. */
-            answers: rkv.peer.Answer.$Properties[];
+            /** CallEnvelope responses. */
+            responses: rkv.peer.Response.$Properties[];
 
-            /** CallEnvelope piece. */
-            piece: Uint8Array;
+            /** CallEnvelope fragment. */
+            fragment: Uint8Array;
 
-            /** CallEnvelope pieceLast. */
-            pieceLast: boolean;
+            /** CallEnvelope fragmentLast. */
+            fragmentLast: boolean;
 
             /**
              * Creates a new CallEnvelope instance using the specified properties.
@@ -2177,14 +2177,14 @@ export namespace rkv {
                 /** CallEnvelope requests */
                 requests?: (rkv.peer.Request.$Properties[]|null);
 
-                /** CallEnvelope answers */
-                answers?: (rkv.peer.Answer.$Properties[]|null);
+                /** CallEnvelope responses */
+                responses?: (rkv.peer.Response.$Properties[]|null);
 
-                /** CallEnvelope piece */
-                piece?: (Uint8Array|null);
+                /** CallEnvelope fragment */
+                fragment?: (Uint8Array|null);
 
-                /** CallEnvelope pieceLast */
-                pieceLast?: (boolean|null);
+                /** CallEnvelope fragmentLast */
+                fragmentLast?: (boolean|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -2194,9 +2194,9 @@ export namespace rkv {
             type $Shape = {
               welcome?: rkv.peer.Welcome.$Shape|null;
               requests?: rkv.peer.Request.$Shape[]|null;
-              answers?: rkv.peer.Answer.$Shape[]|null;
-              piece?: Uint8Array|null;
-              pieceLast?: boolean|null;
+              responses?: rkv.peer.Response.$Shape[]|null;
+              fragment?: Uint8Array|null;
+              fragmentLast?: boolean|null;
               $unknowns?: Uint8Array[];
             };
         }
@@ -2279,74 +2279,74 @@ export namespace rkv {
         }
 
         /**
-         * Properties of an Answer.
-         * @deprecated Use rkv.peer.Answer.$Properties instead.
+         * Properties of a Response.
+         * @deprecated Use rkv.peer.Response.$Properties instead.
          */
-        interface IAnswer extends rkv.peer.Answer.$Properties {
+        interface IResponse extends rkv.peer.Response.$Properties {
         }
 
-        /** Represents an Answer. */
-        class Answer {
+        /** Represents a Response. */
+        class Response {
 
             /**
-             * Constructs a new Answer.
+             * Constructs a new Response.
              * @param [properties] Properties to set
              */
-            constructor(properties?: rkv.peer.Answer.$Properties);
+            constructor(properties?: rkv.peer.Response.$Properties);
 
             /** Unknown fields preserved while decoding when enabled */
             $unknowns?: Uint8Array[];
 
-            /** Answer id. */
+            /** Response id. */
             id: number;
 
-            /** Answer body. */
+            /** Response body. */
             body: Uint8Array;
 
             /**
-             * Creates a new Answer instance using the specified properties.
+             * Creates a new Response instance using the specified properties.
              * @param [properties] Properties to set
-             * @returns Answer instance
+             * @returns Response instance
              */
-            static create(properties: rkv.peer.Answer.$Shape): rkv.peer.Answer & rkv.peer.Answer.$Shape;
-            static create(properties?: rkv.peer.Answer.$Properties): rkv.peer.Answer;
+            static create(properties: rkv.peer.Response.$Shape): rkv.peer.Response & rkv.peer.Response.$Shape;
+            static create(properties?: rkv.peer.Response.$Properties): rkv.peer.Response;
 
             /**
-             * Encodes the specified Answer message. Does not implicitly {@link rkv.peer.Answer.verify|verify} messages.
-             * @param message Answer message or plain object to encode
+             * Encodes the specified Response message. Does not implicitly {@link rkv.peer.Response.verify|verify} messages.
+             * @param message Response message or plain object to encode
              * @param [writer] Writer to encode to
              * @returns Writer
              */
-            static encode(message: rkv.peer.Answer.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+            static encode(message: rkv.peer.Response.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
 
             /**
-             * Decodes an Answer message from the specified reader or buffer.
+             * Decodes a Response message from the specified reader or buffer.
              * @param reader Reader or buffer to decode from
              * @param [length] Message length if known beforehand
-             * @returns {rkv.peer.Answer & rkv.peer.Answer.$Shape} Answer
+             * @returns {rkv.peer.Response & rkv.peer.Response.$Shape} Response
              * @throws {Error} If the payload is not a reader or valid buffer
              * @throws {$protobuf.util.ProtocolError} If required fields are missing
              */
-            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.peer.Answer & rkv.peer.Answer.$Shape;
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.peer.Response & rkv.peer.Response.$Shape;
         }
 
-        namespace Answer {
+        namespace Response {
 
-            /** Properties of an Answer. */
+            /** Properties of a Response. */
             interface $Properties {
 
-                /** Answer id */
+                /** Response id */
                 id?: (number|null);
 
-                /** Answer body */
+                /** Response body */
                 body?: (Uint8Array|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
             }
 
-            /** Shape of an Answer. */
-            type $Shape = rkv.peer.Answer.$Properties;
+            /** Shape of a Response. */
+            type $Shape = rkv.peer.Response.$Properties;
         }
 
         /**
@@ -2666,11 +2666,11 @@ export namespace rkv {
             /** Unknown fields preserved while decoding when enabled */
             $unknowns?: Uint8Array[];
 
-            /** Chunk piece. */
-            piece: Uint8Array;
+            /** Chunk fragment. */
+            fragment: Uint8Array;
 
-            /** Chunk pieceLast. */
-            pieceLast: boolean;
+            /** Chunk fragmentLast. */
+            fragmentLast: boolean;
 
             /** Chunk crc. */
             crc: number;
@@ -2707,11 +2707,11 @@ export namespace rkv {
             /** Properties of a Chunk. */
             interface $Properties {
 
-                /** Chunk piece */
-                piece?: (Uint8Array|null);
+                /** Chunk fragment */
+                fragment?: (Uint8Array|null);
 
-                /** Chunk pieceLast */
-                pieceLast?: (boolean|null);
+                /** Chunk fragmentLast */
+                fragmentLast?: (boolean|null);
 
                 /** Chunk crc */
                 crc?: (number|null);
@@ -2746,8 +2746,8 @@ export namespace rkv {
             /** SnapshotSummary chunks. */
             chunks: number;
 
-            /** SnapshotSummary rows. */
-            rows: number;
+            /** SnapshotSummary records. */
+            records: number;
 
             /** SnapshotSummary digest. */
             digest: number;
@@ -2790,8 +2790,8 @@ export namespace rkv {
                 /** SnapshotSummary chunks */
                 chunks?: (number|null);
 
-                /** SnapshotSummary rows */
-                rows?: (number|null);
+                /** SnapshotSummary records */
+                records?: (number|null);
 
                 /** SnapshotSummary digest */
                 digest?: (number|null);

@@ -1452,7 +1452,7 @@ export const rkv = $root.rkv = (() => {
                 if (message.floorTerm != null && $Object.hasOwnProperty.call(message, "floorTerm") && (typeof message.floorTerm === "object" ? message.floorTerm.low || message.floorTerm.high : message.floorTerm !== 0))
                     writer.uint32(16).uint64(message.floorTerm);
                 if (message.members != null && $Object.hasOwnProperty.call(message, "members"))
-                    $root.rkv.raft.Members.encode(message.members, writer.uint32(26).fork(), _depth + 1).ldelim();
+                    $root.rkv.raft.ConfState.encode(message.members, writer.uint32(26).fork(), _depth + 1).ldelim();
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -1507,7 +1507,7 @@ export const rkv = $root.rkv = (() => {
                     case 3: {
                             if (wireType !== 2)
                                 break;
-                            message.members = $root.rkv.raft.Members.decode(reader, reader.size(), $undefined, _depth + 1, message.members);
+                            message.members = $root.rkv.raft.ConfState.decode(reader, reader.size(), $undefined, _depth + 1, message.members);
                             continue;
                         }
                     }
@@ -1530,9 +1530,9 @@ export const rkv = $root.rkv = (() => {
             return Snapshot;
         })();
 
-        raft.Members = (function() {
+        raft.ConfState = (function() {
 
-            const Members = function (properties) {
+            const ConfState = function (properties) {
                 this.voters = [];
                 this.outgoing = [];
                 this.learners = [];
@@ -1543,17 +1543,17 @@ export const rkv = $root.rkv = (() => {
                             this[keys[i]] = properties[keys[i]];
             };
 
-            Members.prototype.voters = $util.emptyArray;
-            Members.prototype.outgoing = $util.emptyArray;
-            Members.prototype.learners = $util.emptyArray;
-            Members.prototype.learnersNext = $util.emptyArray;
-            Members.prototype.autoLeave = false;
+            ConfState.prototype.voters = $util.emptyArray;
+            ConfState.prototype.outgoing = $util.emptyArray;
+            ConfState.prototype.learners = $util.emptyArray;
+            ConfState.prototype.learnersNext = $util.emptyArray;
+            ConfState.prototype.autoLeave = false;
 
-            Members.create = function(properties) {
-                return new Members(properties);
+            ConfState.create = function(properties) {
+                return new ConfState(properties);
             };
 
-            Members.encode = function (message, writer, _depth) {
+            ConfState.encode = function (message, writer, _depth) {
                 if (!writer)
                     writer = $Writer.create();
                 if (_depth === $undefined)
@@ -1576,7 +1576,7 @@ export const rkv = $root.rkv = (() => {
                 return writer;
             };
 
-            Members.decode = function (reader, length, _end, _depth, _target) {
+            ConfState.decode = function (reader, length, _end, _depth, _target) {
                 if (!(reader instanceof $Reader))
                     reader = $Reader.create(reader);
                 if (_depth === $undefined)
@@ -1593,7 +1593,7 @@ export const rkv = $root.rkv = (() => {
                     length = reader.len;
                     reader.len = end;
                 }
-                message = _target || new $root.rkv.raft.Members();
+                message = _target || new $root.rkv.raft.ConfState();
                 while (reader.pos < end) {
                     let start = reader.pos;
                     let tag = reader.tag();
@@ -1685,7 +1685,7 @@ export const rkv = $root.rkv = (() => {
                 return message;
             };
 
-            return Members;
+            return ConfState;
         })();
 
         raft.TimeoutNow = (function() {
@@ -2043,8 +2043,8 @@ export const rkv = $root.rkv = (() => {
             Hello.prototype.bootId = "";
             Hello.prototype.bootCount = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             Hello.prototype.advertise = "";
-            Hello.prototype.link = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
-            Hello.prototype.catalogueAt = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            Hello.prototype.dialAttempt = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            Hello.prototype.metadataAt = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             Hello.prototype.earlierBoots = $util.emptyArray;
 
             Hello.create = function(properties) {
@@ -2078,10 +2078,10 @@ export const rkv = $root.rkv = (() => {
                     writer.uint32(72).uint64(message.bootCount);
                 if (message.advertise != null && $Object.hasOwnProperty.call(message, "advertise") && message.advertise !== "")
                     writer.uint32(82).string(message.advertise);
-                if (message.link != null && $Object.hasOwnProperty.call(message, "link") && (typeof message.link === "object" ? message.link.low || message.link.high : message.link !== 0))
-                    writer.uint32(88).uint64(message.link);
-                if (message.catalogueAt != null && $Object.hasOwnProperty.call(message, "catalogueAt") && (typeof message.catalogueAt === "object" ? message.catalogueAt.low || message.catalogueAt.high : message.catalogueAt !== 0))
-                    writer.uint32(96).uint64(message.catalogueAt);
+                if (message.dialAttempt != null && $Object.hasOwnProperty.call(message, "dialAttempt") && (typeof message.dialAttempt === "object" ? message.dialAttempt.low || message.dialAttempt.high : message.dialAttempt !== 0))
+                    writer.uint32(88).uint64(message.dialAttempt);
+                if (message.metadataAt != null && $Object.hasOwnProperty.call(message, "metadataAt") && (typeof message.metadataAt === "object" ? message.metadataAt.low || message.metadataAt.high : message.metadataAt !== 0))
+                    writer.uint32(96).uint64(message.metadataAt);
                 if (message.earlierBoots != null && message.earlierBoots.length)
                     for (let i = 0; i < message.earlierBoots.length; ++i)
                         writer.uint32(106).string(message.earlierBoots[i]);
@@ -2212,18 +2212,18 @@ export const rkv = $root.rkv = (() => {
                             if (wireType !== 0)
                                 break;
                             if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
-                                message.link = value;
+                                message.dialAttempt = value;
                             else
-                                delete message.link;
+                                delete message.dialAttempt;
                             continue;
                         }
                     case 12: {
                             if (wireType !== 0)
                                 break;
                             if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
-                                message.catalogueAt = value;
+                                message.metadataAt = value;
                             else
-                                delete message.catalogueAt;
+                                delete message.metadataAt;
                             continue;
                         }
                     case 13: {
@@ -2377,7 +2377,7 @@ export const rkv = $root.rkv = (() => {
 
             ControlEnvelope.prototype.welcome = null;
             ControlEnvelope.prototype.messages = $util.emptyArray;
-            ControlEnvelope.prototype.beat = null;
+            ControlEnvelope.prototype.heartbeat = null;
             ControlEnvelope.prototype.offers = $util.emptyArray;
 
             ControlEnvelope.create = function(properties) {
@@ -2396,8 +2396,8 @@ export const rkv = $root.rkv = (() => {
                 if (message.messages != null && message.messages.length)
                     for (let i = 0; i < message.messages.length; ++i)
                         $root.rkv.raft.RaftMessage.encode(message.messages[i], writer.uint32(18).fork(), _depth + 1).ldelim();
-                if (message.beat != null && $Object.hasOwnProperty.call(message, "beat"))
-                    $root.rkv.peer.NodeBeat.encode(message.beat, writer.uint32(26).fork(), _depth + 1).ldelim();
+                if (message.heartbeat != null && $Object.hasOwnProperty.call(message, "heartbeat"))
+                    $root.rkv.peer.NodeHeartbeat.encode(message.heartbeat, writer.uint32(26).fork(), _depth + 1).ldelim();
                 if (message.offers != null && message.offers.length)
                     writer.uint32(34).uint64s(message.offers);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
@@ -2450,7 +2450,7 @@ export const rkv = $root.rkv = (() => {
                     case 3: {
                             if (wireType !== 2)
                                 break;
-                            message.beat = $root.rkv.peer.NodeBeat.decode(reader, reader.size(), $undefined, _depth + 1, message.beat);
+                            message.heartbeat = $root.rkv.peer.NodeHeartbeat.decode(reader, reader.size(), $undefined, _depth + 1, message.heartbeat);
                             continue;
                         }
                     case 4: {
@@ -2487,26 +2487,26 @@ export const rkv = $root.rkv = (() => {
             return ControlEnvelope;
         })();
 
-        peer.NodeBeat = (function() {
+        peer.NodeHeartbeat = (function() {
 
-            const NodeBeat = function (properties) {
+            const NodeHeartbeat = function (properties) {
                 if (properties)
                     for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
                         if (properties[keys[i]] != null && keys[i] !== "__proto__")
                             this[keys[i]] = properties[keys[i]];
             };
 
-            NodeBeat.prototype.node = 0;
-            NodeBeat.prototype.wallMs = 0;
-            NodeBeat.prototype.clusterMs = 0;
-            NodeBeat.prototype.leads = null;
-            NodeBeat.prototype.unfit = false;
+            NodeHeartbeat.prototype.node = 0;
+            NodeHeartbeat.prototype.wallMs = 0;
+            NodeHeartbeat.prototype.clusterMs = 0;
+            NodeHeartbeat.prototype.leads = null;
+            NodeHeartbeat.prototype.ineligible = false;
 
-            NodeBeat.create = function(properties) {
-                return new NodeBeat(properties);
+            NodeHeartbeat.create = function(properties) {
+                return new NodeHeartbeat(properties);
             };
 
-            NodeBeat.encode = function (message, writer, _depth) {
+            NodeHeartbeat.encode = function (message, writer, _depth) {
                 if (!writer)
                     writer = $Writer.create();
                 if (_depth === $undefined)
@@ -2521,15 +2521,15 @@ export const rkv = $root.rkv = (() => {
                     writer.uint32(25).double(message.clusterMs);
                 if (message.leads != null && $Object.hasOwnProperty.call(message, "leads"))
                     $root.rkv.peer.Leads.encode(message.leads, writer.uint32(34).fork(), _depth + 1).ldelim();
-                if (message.unfit != null && $Object.hasOwnProperty.call(message, "unfit") && message.unfit !== false)
-                    writer.uint32(40).bool(message.unfit);
+                if (message.ineligible != null && $Object.hasOwnProperty.call(message, "ineligible") && message.ineligible !== false)
+                    writer.uint32(40).bool(message.ineligible);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
                 return writer;
             };
 
-            NodeBeat.decode = function (reader, length, _end, _depth, _target) {
+            NodeHeartbeat.decode = function (reader, length, _end, _depth, _target) {
                 if (!(reader instanceof $Reader))
                     reader = $Reader.create(reader);
                 if (_depth === $undefined)
@@ -2546,7 +2546,7 @@ export const rkv = $root.rkv = (() => {
                     length = reader.len;
                     reader.len = end;
                 }
-                message = _target || new $root.rkv.peer.NodeBeat();
+                message = _target || new $root.rkv.peer.NodeHeartbeat();
                 while (reader.pos < end) {
                     let start = reader.pos;
                     let tag = reader.tag();
@@ -2593,9 +2593,9 @@ export const rkv = $root.rkv = (() => {
                             if (wireType !== 0)
                                 break;
                             if (value = reader.bool())
-                                message.unfit = value;
+                                message.ineligible = value;
                             else
-                                delete message.unfit;
+                                delete message.ineligible;
                             continue;
                         }
                     }
@@ -2615,7 +2615,7 @@ export const rkv = $root.rkv = (() => {
                 return message;
             };
 
-            return NodeBeat;
+            return NodeHeartbeat;
         })();
 
         peer.Leads = (function() {
@@ -2829,8 +2829,8 @@ export const rkv = $root.rkv = (() => {
             AppendEnvelope.prototype.messages = $util.emptyArray;
             AppendEnvelope.prototype.counted = false;
             AppendEnvelope.prototype.acked = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
-            AppendEnvelope.prototype.piece = $util.newBuffer([]);
-            AppendEnvelope.prototype.pieceLast = false;
+            AppendEnvelope.prototype.fragment = $util.newBuffer([]);
+            AppendEnvelope.prototype.fragmentLast = false;
 
             AppendEnvelope.create = function(properties) {
                 return new AppendEnvelope(properties);
@@ -2852,10 +2852,10 @@ export const rkv = $root.rkv = (() => {
                     writer.uint32(24).bool(message.counted);
                 if (message.acked != null && $Object.hasOwnProperty.call(message, "acked") && (typeof message.acked === "object" ? message.acked.low || message.acked.high : message.acked !== 0))
                     writer.uint32(32).uint64(message.acked);
-                if (message.piece != null && $Object.hasOwnProperty.call(message, "piece") && message.piece.length)
-                    writer.uint32(42).bytes(message.piece);
-                if (message.pieceLast != null && $Object.hasOwnProperty.call(message, "pieceLast") && message.pieceLast !== false)
-                    writer.uint32(48).bool(message.pieceLast);
+                if (message.fragment != null && $Object.hasOwnProperty.call(message, "fragment") && message.fragment.length)
+                    writer.uint32(42).bytes(message.fragment);
+                if (message.fragmentLast != null && $Object.hasOwnProperty.call(message, "fragmentLast") && message.fragmentLast !== false)
+                    writer.uint32(48).bool(message.fragmentLast);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -2925,18 +2925,18 @@ export const rkv = $root.rkv = (() => {
                             if (wireType !== 2)
                                 break;
                             if ((value = reader.bytes()).length)
-                                message.piece = value;
+                                message.fragment = value;
                             else
-                                delete message.piece;
+                                delete message.fragment;
                             continue;
                         }
                     case 6: {
                             if (wireType !== 0)
                                 break;
                             if (value = reader.bool())
-                                message.pieceLast = value;
+                                message.fragmentLast = value;
                             else
-                                delete message.pieceLast;
+                                delete message.fragmentLast;
                             continue;
                         }
                     }
@@ -2963,7 +2963,7 @@ export const rkv = $root.rkv = (() => {
 
             const CallEnvelope = function (properties) {
                 this.requests = [];
-                this.answers = [];
+                this.responses = [];
                 if (properties)
                     for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
                         if (properties[keys[i]] != null && keys[i] !== "__proto__")
@@ -2972,9 +2972,9 @@ export const rkv = $root.rkv = (() => {
 
             CallEnvelope.prototype.welcome = null;
             CallEnvelope.prototype.requests = $util.emptyArray;
-            CallEnvelope.prototype.answers = $util.emptyArray;
-            CallEnvelope.prototype.piece = $util.newBuffer([]);
-            CallEnvelope.prototype.pieceLast = false;
+            CallEnvelope.prototype.responses = $util.emptyArray;
+            CallEnvelope.prototype.fragment = $util.newBuffer([]);
+            CallEnvelope.prototype.fragmentLast = false;
 
             CallEnvelope.create = function(properties) {
                 return new CallEnvelope(properties);
@@ -2992,13 +2992,13 @@ export const rkv = $root.rkv = (() => {
                 if (message.requests != null && message.requests.length)
                     for (let i = 0; i < message.requests.length; ++i)
                         $root.rkv.peer.Request.encode(message.requests[i], writer.uint32(18).fork(), _depth + 1).ldelim();
-                if (message.answers != null && message.answers.length)
-                    for (let i = 0; i < message.answers.length; ++i)
-                        $root.rkv.peer.Answer.encode(message.answers[i], writer.uint32(26).fork(), _depth + 1).ldelim();
-                if (message.piece != null && $Object.hasOwnProperty.call(message, "piece") && message.piece.length)
-                    writer.uint32(34).bytes(message.piece);
-                if (message.pieceLast != null && $Object.hasOwnProperty.call(message, "pieceLast") && message.pieceLast !== false)
-                    writer.uint32(40).bool(message.pieceLast);
+                if (message.responses != null && message.responses.length)
+                    for (let i = 0; i < message.responses.length; ++i)
+                        $root.rkv.peer.Response.encode(message.responses[i], writer.uint32(26).fork(), _depth + 1).ldelim();
+                if (message.fragment != null && $Object.hasOwnProperty.call(message, "fragment") && message.fragment.length)
+                    writer.uint32(34).bytes(message.fragment);
+                if (message.fragmentLast != null && $Object.hasOwnProperty.call(message, "fragmentLast") && message.fragmentLast !== false)
+                    writer.uint32(40).bool(message.fragmentLast);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -3049,27 +3049,27 @@ export const rkv = $root.rkv = (() => {
                     case 3: {
                             if (wireType !== 2)
                                 break;
-                            if (!(message.answers && message.answers.length))
-                                message.answers = [];
-                            message.answers.push($root.rkv.peer.Answer.decode(reader, reader.size(), $undefined, _depth + 1));
+                            if (!(message.responses && message.responses.length))
+                                message.responses = [];
+                            message.responses.push($root.rkv.peer.Response.decode(reader, reader.size(), $undefined, _depth + 1));
                             continue;
                         }
                     case 4: {
                             if (wireType !== 2)
                                 break;
                             if ((value = reader.bytes()).length)
-                                message.piece = value;
+                                message.fragment = value;
                             else
-                                delete message.piece;
+                                delete message.fragment;
                             continue;
                         }
                     case 5: {
                             if (wireType !== 0)
                                 break;
                             if (value = reader.bool())
-                                message.pieceLast = value;
+                                message.fragmentLast = value;
                             else
-                                delete message.pieceLast;
+                                delete message.fragmentLast;
                             continue;
                         }
                     }
@@ -3202,23 +3202,23 @@ export const rkv = $root.rkv = (() => {
             return Request;
         })();
 
-        peer.Answer = (function() {
+        peer.Response = (function() {
 
-            const Answer = function (properties) {
+            const Response = function (properties) {
                 if (properties)
                     for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
                         if (properties[keys[i]] != null && keys[i] !== "__proto__")
                             this[keys[i]] = properties[keys[i]];
             };
 
-            Answer.prototype.id = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
-            Answer.prototype.body = $util.newBuffer([]);
+            Response.prototype.id = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            Response.prototype.body = $util.newBuffer([]);
 
-            Answer.create = function(properties) {
-                return new Answer(properties);
+            Response.create = function(properties) {
+                return new Response(properties);
             };
 
-            Answer.encode = function (message, writer, _depth) {
+            Response.encode = function (message, writer, _depth) {
                 if (!writer)
                     writer = $Writer.create();
                 if (_depth === $undefined)
@@ -3235,7 +3235,7 @@ export const rkv = $root.rkv = (() => {
                 return writer;
             };
 
-            Answer.decode = function (reader, length, _end, _depth, _target) {
+            Response.decode = function (reader, length, _end, _depth, _target) {
                 if (!(reader instanceof $Reader))
                     reader = $Reader.create(reader);
                 if (_depth === $undefined)
@@ -3252,7 +3252,7 @@ export const rkv = $root.rkv = (() => {
                     length = reader.len;
                     reader.len = end;
                 }
-                message = _target || new $root.rkv.peer.Answer();
+                message = _target || new $root.rkv.peer.Response();
                 while (reader.pos < end) {
                     let start = reader.pos;
                     let tag = reader.tag();
@@ -3297,7 +3297,7 @@ export const rkv = $root.rkv = (() => {
                 return message;
             };
 
-            return Answer;
+            return Response;
         })();
 
         peer.SnapshotUp = (function() {
@@ -3744,8 +3744,8 @@ export const rkv = $root.rkv = (() => {
                             this[keys[i]] = properties[keys[i]];
             };
 
-            Chunk.prototype.piece = $util.newBuffer([]);
-            Chunk.prototype.pieceLast = false;
+            Chunk.prototype.fragment = $util.newBuffer([]);
+            Chunk.prototype.fragmentLast = false;
             Chunk.prototype.crc = 0;
 
             Chunk.create = function(properties) {
@@ -3759,10 +3759,10 @@ export const rkv = $root.rkv = (() => {
                     _depth = 0;
                 if (_depth > $util.recursionLimit)
                     throw $Error("max depth exceeded");
-                if (message.piece != null && $Object.hasOwnProperty.call(message, "piece") && message.piece.length)
-                    writer.uint32(10).bytes(message.piece);
-                if (message.pieceLast != null && $Object.hasOwnProperty.call(message, "pieceLast") && message.pieceLast !== false)
-                    writer.uint32(16).bool(message.pieceLast);
+                if (message.fragment != null && $Object.hasOwnProperty.call(message, "fragment") && message.fragment.length)
+                    writer.uint32(10).bytes(message.fragment);
+                if (message.fragmentLast != null && $Object.hasOwnProperty.call(message, "fragmentLast") && message.fragmentLast !== false)
+                    writer.uint32(16).bool(message.fragmentLast);
                 if (message.crc != null && $Object.hasOwnProperty.call(message, "crc") && message.crc !== 0)
                     writer.uint32(29).fixed32(message.crc);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
@@ -3802,18 +3802,18 @@ export const rkv = $root.rkv = (() => {
                             if (wireType !== 2)
                                 break;
                             if ((value = reader.bytes()).length)
-                                message.piece = value;
+                                message.fragment = value;
                             else
-                                delete message.piece;
+                                delete message.fragment;
                             continue;
                         }
                     case 2: {
                             if (wireType !== 0)
                                 break;
                             if (value = reader.bool())
-                                message.pieceLast = value;
+                                message.fragmentLast = value;
                             else
-                                delete message.pieceLast;
+                                delete message.fragmentLast;
                             continue;
                         }
                     case 3: {
@@ -3855,7 +3855,7 @@ export const rkv = $root.rkv = (() => {
             };
 
             SnapshotSummary.prototype.chunks = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
-            SnapshotSummary.prototype.rows = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            SnapshotSummary.prototype.records = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             SnapshotSummary.prototype.digest = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             SnapshotSummary.prototype.removals = $util.newBuffer([]);
 
@@ -3872,8 +3872,8 @@ export const rkv = $root.rkv = (() => {
                     throw $Error("max depth exceeded");
                 if (message.chunks != null && $Object.hasOwnProperty.call(message, "chunks") && (typeof message.chunks === "object" ? message.chunks.low || message.chunks.high : message.chunks !== 0))
                     writer.uint32(8).uint64(message.chunks);
-                if (message.rows != null && $Object.hasOwnProperty.call(message, "rows") && (typeof message.rows === "object" ? message.rows.low || message.rows.high : message.rows !== 0))
-                    writer.uint32(16).uint64(message.rows);
+                if (message.records != null && $Object.hasOwnProperty.call(message, "records") && (typeof message.records === "object" ? message.records.low || message.records.high : message.records !== 0))
+                    writer.uint32(16).uint64(message.records);
                 if (message.digest != null && $Object.hasOwnProperty.call(message, "digest") && (typeof message.digest === "object" ? message.digest.low || message.digest.high : message.digest !== 0))
                     writer.uint32(24).uint64(message.digest);
                 if (message.removals != null && $Object.hasOwnProperty.call(message, "removals") && message.removals.length)
@@ -3924,9 +3924,9 @@ export const rkv = $root.rkv = (() => {
                             if (wireType !== 0)
                                 break;
                             if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
-                                message.rows = value;
+                                message.records = value;
                             else
-                                delete message.rows;
+                                delete message.records;
                             continue;
                         }
                     case 3: {

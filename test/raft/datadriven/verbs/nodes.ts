@@ -42,7 +42,7 @@ function configOf({ words, options }: Command, self: ReplicaId): RaftConfig {
     self,
     preVote: words.includes('pre-vote'),
     checkQuorum: words.includes('check-quorum'),
-    commitBroadcast: words.includes('late-commit-news') ? 'heartbeat' : 'at-once',
+    commitBroadcast: words.includes('late-commit-news') ? 'heartbeat' : 'immediate',
   };
 }
 

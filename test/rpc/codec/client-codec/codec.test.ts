@@ -41,7 +41,9 @@ const request: fc.Arbitrary<WireRequest> = fc
     code: uint32,
     database: uint32,
     args: fc.array(bytes(300), { maxLength: 5 }),
-    stamp: fc.option(fc.record({ sequence: fc.integer({ min: 1 }), mark: safe, first: safe })),
+    stamp: fc.option(
+      fc.record({ sequence: fc.integer({ min: 1 }), ackWatermark: safe, first: safe }),
+    ),
     timeoutMs: uint32,
     read: readMode,
   })
@@ -49,7 +51,7 @@ const request: fc.Arbitrary<WireRequest> = fc
     id,
     command: { code, database, args },
     sequence: stamp?.sequence ?? 0,
-    mark: stamp?.mark ?? 0,
+    ackWatermark: stamp?.ackWatermark ?? 0,
     firstAttempt: (stamp?.first ?? 0) as EpochMs,
     timeoutMs,
     read,
@@ -241,7 +243,7 @@ describe('server frames', () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(safe, answer), { maxLength: 6 }), (answers) => {
         const frame = encodeResponses(
-          answers.map(([id, one]) => ({ id, answer: one, size: sizeOfResult(one) })),
+          answers.map(([id, one]) => ({ id, result: one, size: sizeOfResult(one) })),
         );
         const found = readAnswers(frame).map(([id, one]) => [id, described(one)]);
         expect(found).toEqual(answers.map(([id, one]) => [id, described(one)]));

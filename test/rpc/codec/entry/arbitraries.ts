@@ -38,7 +38,7 @@ const stamp = (names: readonly string[]): fc.Arbitrary<RequestId> =>
   fc.record({
     session: fc.constantFrom(...names),
     sequence: whole(),
-    mark: whole(),
+    ackWatermark: whole(),
     firstAttempt: time,
   });
 
@@ -49,7 +49,7 @@ const write = (names: readonly string[]): fc.Arbitrary<ShardWrite> =>
       database,
       args: fc.array(bytes(), { maxLength: 4 }),
     }),
-    stamp: stamp(names),
+    requestId: stamp(names),
     rangeEpoch: whole<Epoch>(),
   });
 
@@ -111,7 +111,7 @@ const effect: fc.Arbitrary<Effect> = fc.record({
   database,
   key: bytes(),
   value: maybe(bytes()),
-  deadline: maybe(time),
+  expiresAt: maybe(time),
 });
 
 const placed = fc.record({
@@ -139,35 +139,35 @@ export const payload: fc.Arbitrary<EntryPayload> = fc
     fc.oneof<fc.Arbitrary<EntryPayload>[]>(
       fc.record({
         kind: fc.constant('commands'),
-        stamp: time,
+        timestamp: time,
         commands: fc.array(write(names), { maxLength: 6 }),
       }),
-      fc.record({ kind: fc.constantFrom('time', 'digest'), stamp: time }),
+      fc.record({ kind: fc.constantFrom('time', 'digest'), timestamp: time }),
       fc.record({
         kind: fc.constant('expireFields'),
-        stamp: time,
+        timestamp: time,
         hashes: fc.array(
           fc.record({
             database,
             key: bytes(),
             generation: whole<number>(),
-            seen: whole<Revision>(),
+            expiryRevision: whole<Revision>(),
             next: maybe(time),
-            fields: fc.array(fc.record({ field: bytes(), deadline: time }), { maxLength: 4 }),
+            fields: fc.array(fc.record({ field: bytes(), expiresAt: time }), { maxLength: 4 }),
           }),
           { maxLength: 3 },
         ),
       }),
       fc.record({
         kind: fc.constant('expire'),
-        stamp: time,
-        due: fc.array(fc.record({ database, key: bytes(), deadline: time }), { maxLength: 4 }),
+        timestamp: time,
+        expired: fc.array(fc.record({ database, key: bytes(), expiresAt: time }), { maxLength: 4 }),
       }),
       fc.record({
         kind: fc.constant('effects'),
-        stamp: time,
-        proposer: whole<Term>(),
-        session: stamp(names),
+        timestamp: time,
+        proposerTerm: whole<Term>(),
+        requestId: stamp(names),
         reads: fc.array(fc.record({ database, key: bytes(), revision: whole<Revision>() }), {
           maxLength: 3,
         }),
@@ -181,8 +181,8 @@ export const payload: fc.Arbitrary<EntryPayload> = fc
       }),
       fc.record({
         kind: fc.constant('split'),
-        stamp: time,
-        order: fc.record({
+        timestamp: time,
+        request: fc.record({
           at: bucket,
           child: shard,
           placed: fc.array(placed, { maxLength: 3 }),
@@ -190,11 +190,11 @@ export const payload: fc.Arbitrary<EntryPayload> = fc
           membersEpoch: whole<Epoch>(),
         }),
       }),
-      fc.record({ kind: fc.constant('pact'), stamp: time, order: pactOrder }),
+      fc.record({ kind: fc.constant('mergeStep'), timestamp: time, request: pactOrder }),
       fc.record({
-        kind: fc.constant('takeover'),
-        stamp: time,
-        order: fc.record({
+        kind: fc.constant('commitMerge'),
+        timestamp: time,
+        request: fc.record({
           attempt: whole<number>(),
           source: shard,
           placed: fc.array(placed, { maxLength: 3 }),
@@ -205,7 +205,7 @@ export const payload: fc.Arbitrary<EntryPayload> = fc
       }),
       fc.record({
         kind: fc.constant('meta'),
-        stamp: time,
+        timestamp: time,
         commands: fc.array(bytes(), { maxLength: 4 }),
       }),
     ),

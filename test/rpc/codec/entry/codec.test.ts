@@ -26,10 +26,10 @@ const oneSet = (sequence: number): EntryPayload => ({
   timestamp: 1_700_000_000_000 as EpochMs,
   commands: Array.from({ length: 64 }, () => ({
     command: { code: 2, database: 0, args: [Buffer.alloc(10, 1), Buffer.alloc(100, 2)] },
-    stamp: {
+    requestId: {
       session: 'x'.repeat(16),
       sequence,
-      mark: sequence,
+      ackWatermark: sequence,
       firstAttempt: 1_700_000_000_000 as EpochMs,
     },
     rangeEpoch: epoch(1),
@@ -71,7 +71,7 @@ describe('entry codec', () => {
 
   it('allocates nothing from a declared length', () => {
     const lies = Buffer.from([ENTRY_VERSION, 7, 0, 0xff, 0xff, 0xff, 0xff, 0x0f]);
-    expect(() => decodeEntry(lies)).toThrow(/list longer/);
+    expect(() => decodeEntry(lies)).toThrow(/list length exceeds/);
   });
 
   it('stops at a newer version and at an unknown kind', () => {

@@ -65,8 +65,8 @@ function sinkOf(header: SnapshotHeader, refused?: string): Sink {
       if (text === refused) throw new Error(`no ${text} here`);
       sink.chunks.push(text);
     },
-    async finish({ chunks, rows, digest, removals }) {
-      sink.ended = `${chunks} chunks, ${rows} rows, ${digest}, ${removals.length} more`;
+    async finish({ chunks, records, digest, removals }) {
+      sink.ended = `${chunks} chunks, ${records} records, ${digest}, ${removals.length} more`;
     },
     abort(reason) {
       sink.ended = `aborted: ${reason}`;
@@ -237,18 +237,18 @@ export function transportConformance(name: string, createWorld: () => World): vo
         sinks.push(sink);
         return sink;
       };
-      const summary = () => ({ chunks: 3, rows: 30, digest: 300, removals: Buffer.of(7) });
+      const summary = () => ({ chunks: 3, records: 30, digest: 300, removals: Buffer.of(7) });
       await a.sendSnapshot(two, HEADER, chunksOf('a', '', 'c'), summary);
       expect(sinks).toHaveLength(1);
       expect(sinks[0]).toMatchObject({
         chunks: ['a', '', 'c'],
-        ended: '3 chunks, 30 rows, 300, 1 more',
+        ended: '3 chunks, 30 records, 300, 1 more',
       });
       expect(JSON.stringify(sinks[0]?.header)).toBe(JSON.stringify(HEADER));
     });
 
     it('ends a snapshot that the receiver refuses, at its head or on the way', async () => {
-      const summary = () => ({ chunks: 2, rows: 0, digest: 0, removals: Buffer.alloc(0) });
+      const summary = () => ({ chunks: 2, records: 0, digest: 0, removals: Buffer.alloc(0) });
       const send = () => a.sendSnapshot(two, HEADER, chunksOf('a', 'b'), summary);
       await expect(send()).rejects.toMatchObject({
         name: 'SnapshotError',
@@ -272,7 +272,7 @@ export function transportConformance(name: string, createWorld: () => World): vo
         sinks.push(sink);
         return sink;
       };
-      const summary = () => ({ chunks: 2, rows: 0, digest: 0, removals: Buffer.alloc(0) });
+      const summary = () => ({ chunks: 2, records: 0, digest: 0, removals: Buffer.alloc(0) });
       const failing = a.sendSnapshot(two, HEADER, chunksOf('a', 'throw'), summary);
       await expect(failing).rejects.toThrow('the source failed');
       await until(() => sinks[0]?.ended != null, 'the abort');
@@ -298,7 +298,7 @@ export function transportConformance(name: string, createWorld: () => World): vo
     });
 
     it('does not send a snapshot to a peer that is not there', async () => {
-      const summary = () => ({ chunks: 0, rows: 0, digest: 0, removals: Buffer.alloc(0) });
+      const summary = () => ({ chunks: 0, records: 0, digest: 0, removals: Buffer.alloc(0) });
       const sent = a.sendSnapshot(nodeId(9), HEADER, chunksOf(), summary);
       await expect(sent).rejects.toMatchObject({ outcome: 'not-sent' });
     });
