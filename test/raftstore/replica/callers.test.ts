@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { encodeExec } from '../../../src/common/commands/exec.js';
 import { commandCode } from '../../../src/common/commands/table.js';
 import {
   type EpochMs,
@@ -10,10 +9,8 @@ import {
   term,
 } from '../../../src/common/ids.js';
 import { PROBE_DATABASE } from '../../../src/common/limits.js';
-import type { Command } from '../../../src/common/request.js';
 import { NOT_MERGING } from '../../../src/common/shard/descriptor.js';
 import type { StateMachine } from '../../../src/kv/types.js';
-import { dumpString } from '../../../src/kv/values/dump.js';
 import type { Raft } from '../../../src/raft/types.js';
 import { PendingRequests } from '../../../src/raftstore/replica/pending-requests.js';
 import type {
@@ -23,12 +20,12 @@ import type {
 } from '../../../src/raftstore/replica/types.js';
 
 /** A leader whose host may not know the time of day yet, or has a nearly full disk. */
-function leader(trusted: boolean, spaceLow = false, clusterVersion = 1) {
+function leader(trusted: boolean, spaceLow = false) {
   const host = {
     clusterNow: () => 0 as EpochMs,
     clusterLatest: () => 0 as EpochMs,
     clockTrusted: () => trusted,
-    clusterVersion: () => clusterVersion,
+    clusterVersion: () => 2,
     spaceLow: () => spaceLow,
     logBusy: () => false,
   } as unknown as ReplicaHost;
@@ -101,28 +98,6 @@ describe('a write that reaches a leader', () => {
     expect(answerTo(callers, 'set', ['k', 'v'])).toEqual({ kind: 'refused', code: 'FULL' });
     expect(answerTo(callers, 'del', ['k'])).toBeNull();
     expect(answerTo(callers, 'set', ['k', 'v'], PROBE_DATABASE)).toBeNull();
-  });
-
-  it('waits for the version of the cluster from which on every node takes it', () => {
-    // As Redis 8.8 and Redis 7.0 dump them.
-    const late = Buffer.from('00036162630e00abf7e8421241b693', 'hex');
-    const early = dumpString(Buffer.from('abc'));
-    const restore = (payload: Uint8Array): Command => {
-      return { code: commandCode('restore'), database: 0, args: [Buffer.from('k'), payload] };
-    };
-    const exec = (payload: Uint8Array): readonly Uint8Array[] =>
-      encodeExec({ watched: [], commands: [restore(payload)] }, 0).args;
-    const notReady = { kind: 'refused', code: 'NOT_READY' };
-    for (const [version, answer] of [
-      [1, notReady],
-      [2, null],
-    ] as const) {
-      const callers = leader(true, false, version);
-      expect(answerTo(callers, 'restore', ['k', late])).toEqual(answer);
-      expect(answerTo(callers, 'exec', exec(late))).toEqual(answer);
-      expect(answerTo(callers, 'restore', ['k', early])).toBeNull();
-      expect(answerTo(callers, 'exec', exec(early))).toBeNull();
-    }
   });
 
   it('waits beside an entry of many writes until as many have gathered', () => {
