@@ -80,7 +80,7 @@ export function routingBucket(spec: CommandSpec, command: Command): number {
     case 'keys':
       if (command.args.length > spec.positionals.length) return -1;
       return keyBucket(command.args[0] as Uint8Array);
-    case 'together': {
+    case 'atomic': {
       const [key] = commandKeys(spec, command.args);
       return key === undefined ? -1 : keyBucket(key);
     }

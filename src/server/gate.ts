@@ -1,16 +1,16 @@
 /**
- * The one gate behind every door: is the command known, do its arguments fit, are they small
- * enough, may this caller ask for it? What has passed here is trusted by everything behind it.
+ * Validates commands for every API: command code, arguments, size limits and database access. The
+ * layers below assume that commands have passed this check.
  */
 import { checkCommand, largestDatabase } from '../common/commands/grammar.js';
 import { RkvError } from '../common/errors.js';
 import type { Command } from '../common/request.js';
 
-/** Databases 0 to this are for users; the rest is reserved. */
+/** Higher database numbers are reserved for internal use. */
 export const MAX_USER_DATABASE = 15;
 
 export interface Gate {
-  /** Null: let it in. Else an error of kind usage, or NOT_ALLOWED. */
+  /** Returns a usage error or `NOT_ALLOWED`, or null if the command is valid. */
   check(command: Command): RkvError | null;
 }
 
@@ -22,7 +22,8 @@ export function createGate(): Gate {
       if (largestDatabase(command) > MAX_USER_DATABASE) {
         return new RkvError(
           'NOT_ALLOWED',
-          `database ${largestDatabase(command)} is reserved; 0 to ${MAX_USER_DATABASE} are yours`,
+          `database ${largestDatabase(command)} is reserved; use a database from 0 to ` +
+            `${MAX_USER_DATABASE}`,
         );
       }
       return null;

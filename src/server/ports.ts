@@ -1,19 +1,19 @@
-/** What the doors need from the node besides the router: administration and topology. */
+/** The administration and topology operations that a node provides to its API servers. */
 import type { BalanceStatus, BalanceVerb } from '../common/balance.js';
 import type { JobRequest, JobStatus } from '../common/jobs.js';
 import type { ClusterStatus, Topology } from '../common/status.js';
 
-/** Splits, moves and the like: each lives in the meta group, whoever asked for it. */
+/** Manages jobs such as splits and moves. Jobs are stored in the metadata group. */
 export interface JobsAdmin {
-  /** `request` is the caller's own word for it: sent twice it starts one job. */
+  /** Starts a job. Idempotent for the same client-chosen `requestId`. */
   start(request: string, job: JobRequest, timeoutMs: number): Promise<JobStatus>;
-  /** The job as it would be; nothing is begun. */
+  /** Dry run: returns the job without starting it. */
   preview(job: JobRequest): Promise<JobStatus>;
-  /** Takes back what is begun; rejects CONFLICT when it is too late. */
+  /** Rolls back a running job. Rejects with `CONFLICT` if it can no longer be canceled. */
   cancel(job: number, timeoutMs: number): Promise<JobStatus>;
-  /** Answers when the job is over, or after `waitMs` with how far it has come. */
+  /** Resolves when the job finishes, or with its current progress after `waitMs`. */
   watch(job: number, waitMs: number): Promise<JobStatus>;
-  /** Open ones and the last that are over. */
+  /** Lists running and recently finished jobs. */
   list(): Promise<readonly JobStatus[]>;
 }
 
@@ -21,19 +21,19 @@ export interface JobsAdmin {
 export interface Admin {
   status(timeoutMs: number): Promise<ClusterStatus>;
   topology(): Topology;
-  /** Calls back at once and whenever the topology changes; returns the way to stop that. */
+  /** Calls `onChange` immediately and on every change. Returns an unsubscribe function. */
   watchTopology(onChange: (topology: Topology) => void): () => void;
   transferLeader(shard: number, toNode: number, timeoutMs: number): Promise<void>;
   /** A linearizable write and read through every shard, in the reserved database. */
   probe(timeoutMs: number): Promise<{ readonly shards: readonly number[] }>;
   readonly jobs: JobsAdmin;
   balance(verb: BalanceVerb, timeoutMs: number): Promise<BalanceStatus>;
-  /** Takes back that it is drained. */
+  /** Returns a drained node to service. */
   serveNode(node: number, timeoutMs: number): Promise<void>;
-  /** For good; rejects CONFLICT while it serves. */
+  /** Removes a node permanently. Rejects with `CONFLICT` while it is still serving. */
   removeNode(node: number, timeoutMs: number): Promise<void>;
-  /** Effective options of this node, for the bench's printed configuration. */
+  /** This node's effective configuration. */
   options(): Readonly<Record<string, string | number | boolean | null>>;
-  /** Reads a key from this node's own replica at its applied index (kill-loop, verification). */
+  /** Reads the local replica's applied state without consensus. For verification tools. */
   localRead(database: number, key: Uint8Array): Promise<Uint8Array | null>;
 }

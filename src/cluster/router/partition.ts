@@ -62,7 +62,7 @@ export function partitionCommand(
     }
     case 'bucket':
       return [singlePart(decodePosition(command.args[0] as Uint8Array)?.bucket ?? 0, command)];
-    case 'together': {
+    case 'atomic': {
       const [first = 0, ...otherBuckets] = new Set<number>(
         commandKeys(spec, command.args).map(keyBucket),
       );

@@ -73,7 +73,7 @@ export const BIT_SPECS: readonly CommandSpec[] = [
     access: 'write',
     positionals: [key, { name: 'operation', type: 'word', words: BIT_OPERATIONS }],
     tail: [{ name: 'source', type: 'key' }],
-    routing: 'together',
+    routing: 'atomic',
     merge: 'only',
     reads: 'value',
     grows: true,

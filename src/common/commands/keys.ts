@@ -5,7 +5,7 @@ import { EXPIRY_OPTIONS } from './strings.js';
 
 const key = { name: 'key', type: 'key' } as const;
 const ONE = { routing: 'one', merge: 'only' } as const;
-const ATOMIC = { routing: 'together', merge: 'only' } as const;
+const ATOMIC = { routing: 'atomic', merge: 'only' } as const;
 const other = { name: 'other', type: 'key' } as const;
 const SUM = { repeats: true, routing: 'keys', merge: 'sum' } as const;
 

@@ -67,7 +67,7 @@ function atomicKeys(spec: CommandSpec, args: readonly Uint8Array[]): readonly Ui
 
 /** Returns the keys of a validated command, including duplicates. */
 export function commandKeys(spec: CommandSpec, args: readonly Uint8Array[]): readonly Uint8Array[] {
-  if (spec.routing === 'together') return atomicKeys(spec, args);
+  if (spec.routing === 'atomic') return atomicKeys(spec, args);
   const count = keyCount(spec, args);
   const keys: Uint8Array[] = [];
   for (let i = 0; i < count; i++) keys.push(keyAt(spec, args, i));

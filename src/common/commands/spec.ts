@@ -58,7 +58,7 @@ export interface CommandSpec {
    * one: a single key · keys: split by shard, merged · shards: asked of every shard in order ·
    * atomic: several keys of one shard, run once for all of them · bucket: a place in one bucket
    */
-  readonly routing: 'one' | 'keys' | 'shards' | 'together' | 'bucket';
+  readonly routing: 'one' | 'keys' | 'shards' | 'atomic' | 'bucket';
   readonly merge: 'only' | 'sum' | 'in-order' | 'pages' | 'random';
   /**
    * What must be in memory before apply may run it, beside the elements it names. `elements`: all

@@ -22,7 +22,7 @@ export const EXPIRY_OPTIONS: readonly OptionSpec[] = [
 const key = { name: 'key', type: 'key' } as const;
 const value = { name: 'value', type: 'bytes' } as const;
 const ONE = { routing: 'one', merge: 'only' } as const;
-const ATOMIC = { routing: 'together', merge: 'only' } as const;
+const ATOMIC = { routing: 'atomic', merge: 'only' } as const;
 
 /** Only if the value is, or is not, exactly this; or its digest (XXH3, 64 bits). */
 const COMPARISONS: readonly OptionSpec[] = [

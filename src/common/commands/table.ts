@@ -39,7 +39,7 @@ function keysFit({ routing, positionals, nests }: CommandSpec): boolean {
     case 'one':
     case 'keys':
       return isKey.every((one, i) => one === (i === 0));
-    case 'together':
+    case 'atomic':
       return nests === true || isKey[0] === true;
   }
 }

@@ -11,7 +11,7 @@ export const TRANSACTION_SPECS: readonly CommandSpec[] = [
     tail: [{ name: 'argument', type: 'bytes' }],
     tailMin: 0,
     nests: true,
-    routing: 'together',
+    routing: 'atomic',
     merge: 'only',
     reads: 'header',
     grows: true,

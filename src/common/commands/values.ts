@@ -53,7 +53,7 @@ export const VALUE_SPECS: readonly CommandSpec[] = [
     code: 37,
     access: 'write',
     positionals: [key, { name: 'target', type: 'key' }],
-    routing: 'together',
+    routing: 'atomic',
     merge: 'only',
     reads: 'header',
     grows: false,

@@ -81,7 +81,7 @@ export function prepareCall(command: Command): Call | null {
   if (spec.tail !== undefined && relativeTimeAt(command) >= 0) return null;
   if (spec.nests) return prepareTransaction(spec, command);
   const need = requiredData(spec, options);
-  if (spec.routing === 'together') return prepareAtomic(spec, command, options, need);
+  if (spec.routing === 'atomic') return prepareAtomic(spec, command, options, need);
   const count = keyCount(spec, args);
   if (count === 1) {
     const prefetch = prefetchKey(database, args[0] as Uint8Array, need);
@@ -145,7 +145,7 @@ function prepareTransaction(spec: CommandSpec, command: Command): Call | null {
 /** Returns null if the call needs no splitting: it is atomic or all its keys share a bucket. */
 export function splitByBucket(call: Call): readonly BucketCall[] | null {
   const { prefetches, spec, options } = call;
-  if (spec.routing === 'together') return null;
+  if (spec.routing === 'atomic') return null;
   const bucket = (prefetches[0] as PrefetchRequest).bucket;
   if (prefetches.length === 1 || prefetches.every((prefetch) => prefetch.bucket === bucket))
     return null;

@@ -130,7 +130,7 @@ function runDeduplicated(
   call: Call,
 ): Reply {
   const { routing } = call.spec;
-  if (routing === 'together') return runAtomic(shard, session, requestId, call);
+  if (routing === 'atomic') return runAtomic(shard, session, requestId, call);
   if (routing === 'shards') return runOnAllBuckets(shard, session, requestId, call);
   const parts = splitByBucket(call);
   if (parts === null) return runOnce(shard, session, requestId, call);

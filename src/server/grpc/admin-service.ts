@@ -1,4 +1,4 @@
-/** The unary calls of proto/admin.proto: rare, so each is a promise from end to end. */
+/** Implements the unary RPCs of proto/admin.proto. */
 import {
   type handleUnaryCall,
   Metadata,
@@ -22,7 +22,7 @@ import { encodeError } from '../../rpc/codec/client/error.js';
 import type { Admin, JobsAdmin } from '../ports.js';
 import type { GrpcDoorLimits } from './types.js';
 
-/** For clients that only know gRPC; ours reads the trailer. */
+/** Status codes for generic gRPC clients. The rkv client reads the error trailer instead. */
 const STATUS_OF: Partial<Record<ErrorCode, status>> = {
   USAGE: status.INVALID_ARGUMENT,
   SYNTAX: status.INVALID_ARGUMENT,
@@ -49,8 +49,8 @@ function statusOf(error: RkvError): {
 }
 
 /**
- * Requests stay bytes for gRPC: it would end a call whose message cannot be read, or is null, with
- * a status of its own and no trailer.
+ * Leaves decoding to the handler. Otherwise gRPC would fail a malformed or null request with its
+ * own status and no error trailer.
  */
 function definitionOf<Response>(
   call: UnaryMethod<unknown, Response>,
@@ -70,7 +70,9 @@ function read<Request>(codec: Codec<Request>, bytes: Buffer): Request {
   try {
     return codec.decode(bytes);
   } catch (cause) {
-    throw new RkvError('USAGE', 'the request is not what proto/admin.proto says', { cause });
+    throw new RkvError('USAGE', 'cannot decode the request; check it against proto/admin.proto', {
+      cause,
+    });
   }
 }
 
@@ -136,7 +138,10 @@ export function adminHandlers(admin: Admin, limits: GrpcDoorLimits): UntypedServ
       if (database <= 255 && key.length <= MAX_KEY_BYTES) {
         return { value: await admin.localRead(database, key) };
       }
-      throw new RkvError('LIMIT', 'no such database, or the key is too long');
+      throw new RkvError(
+        'LIMIT',
+        `the database must be at most 255 and the key at most ${MAX_KEY_BYTES} bytes`,
+      );
     }),
   };
 }

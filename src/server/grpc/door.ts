@@ -1,7 +1,4 @@
-/**
- * The gRPC door: where our own clients come in. One Session stream per client and node, and the
- * unary Admin calls beside it.
- */
+/** The gRPC server: one Session stream per connected client, plus the unary Admin service. */
 import type { Socket } from 'node:net';
 import {
   type MethodDefinition,
@@ -30,7 +27,7 @@ type SessionCall = ServerDuplexStream<Buffer, Buffer>;
 const asIs = (bytes: Buffer): Buffer => bytes;
 
 /**
- * Frames stay bytes for gRPC: a frame that cannot be read must not look like a broken transport.
+ * Frames are decoded by `SessionStream`, so a malformed one is not mistaken for a transport error.
  */
 const SESSION_METHOD: MethodDefinition<Buffer, Buffer> = {
   path: KV_SESSION_PATH,
@@ -42,13 +39,13 @@ const SESSION_METHOD: MethodDefinition<Buffer, Buffer> = {
   responseDeserialize: asIs,
 };
 
-/** How often a silent client is asked whether it is still there. */
+/** Interval between keepalive pings to an idle client. */
 const KEEPALIVE_MS = 10_000;
 const STREAMS_PER_CONNECTION = 100;
 const CLOSE_POLL_MS = 10;
 /**
- * Then the connection is closed: what else it has sent would hold the loop from others. Streams
- * that are reset at a high rate need no limit of ours, HTTP/2 in Node.js has one.
+ * A connection is closed after this many, so that it cannot monopolize the event loop. Node.js's
+ * HTTP/2 implementation already rate-limits stream resets.
  */
 const MAX_BROKEN_FRAMES = 16;
 
@@ -58,10 +55,9 @@ interface Connection {
 }
 
 /**
- * gRPC's own listener has no limit of connections, and its server tells of calls alone: a client
- * that asks nothing, but answers pings, would hold its descriptor unseen. So the door listens
- * itself and hands over what it takes; that is the one place of grpc-js where a connection can be
- * refused.
+ * Accepts sockets and injects them into grpc-js, which is the only way to limit connections. With
+ * its built-in listener, an idle client that acknowledges pings would hold a file descriptor
+ * unnoticed.
  */
 async function listenFor(server: Server, listen: string, sessions: Sessions): Promise<Listener> {
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
@@ -74,7 +70,7 @@ async function listenFor(server: Server, listen: string, sessions: Sessions): Pr
   }
 }
 
-/** Lets what has been written leave; cuts what has not left by then. */
+/** Waits up to `graceMs` for buffered output to be sent, then closes all connections. */
 async function shutDown(server: Server, clock: Clock, graceMs: number): Promise<void> {
   await new Promise<void>((resolve) => {
     const timer = clock.after(graceMs, resolve);
@@ -89,7 +85,7 @@ async function shutDown(server: Server, clock: Clock, graceMs: number): Promise<
 class Sessions {
   readonly #door: GrpcDoorOptions;
   readonly #limits: GrpcDoorLimits;
-  /** By the other end. */
+  /** Keyed by remote address. */
   readonly #connections = new Map<string, Connection>();
   readonly #streams = new Set<SessionStream>();
   readonly #strangers: RateLimitedLog;
@@ -101,7 +97,9 @@ class Sessions {
     this.#strangers = new RateLimitedLog(door.clock, door.logger);
   }
 
-  /** False: one too many, and closed. Clients take that for a node they cannot reach. */
+  /**
+   * Closes the socket and returns false at the connection limit. Clients see an unreachable node.
+   */
   admit(socket: Socket): boolean {
     const peer = peerAddress(socket);
     if (this.#connections.size >= this.#limits.connections) {
@@ -112,7 +110,7 @@ class Sessions {
     const connection = { socket, brokenFrames: 0 };
     this.#connections.set(peer, connection);
     socket.on('close', () => {
-      // Its port may be another's by now.
+      // A new connection may have reused the remote port.
       if (this.#connections.get(peer) === connection) this.#connections.delete(peer);
     });
     return true;
@@ -120,7 +118,7 @@ class Sessions {
 
   accept(call: SessionCall): void {
     if (this.#ending) {
-      // Before its first frame: the client takes all it has for this node to another.
+      // Failing before the first frame lets the client retry all its requests on another node.
       call.emit('error', { code: status.UNAVAILABLE, details: 'this node is stopping' });
       return;
     }
@@ -130,7 +128,7 @@ class Sessions {
     }
     const stream = new SessionStream(call, this.#door, this.#limits, ({ message }) => {
       const peer = call.getPeer();
-      this.#strangers.warn(peer, { peer, error: message }, 'client frame refused');
+      this.#strangers.warn(peer, { peer, error: message }, 'rejected malformed client frame');
       gone();
       call.emit('error', { code: status.INVALID_ARGUMENT, details: message });
       const connection = this.#connections.get(peer);

@@ -1,4 +1,4 @@
-/** Which buckets a scan of a client's is of: a scan in any order takes them part after part. */
+/** Supports unordered client scans, which read one bucket range at a time. */
 
 import type { RoutedRequest } from '../../cluster/router/types.js';
 import { specByCode } from '../../common/commands/table.js';
@@ -7,13 +7,13 @@ import { BUCKETS } from '../../common/shard/slot.js';
 const isBucket = (word: string): boolean => /^\d{1,3}$/.test(word) && Number(word) < BUCKETS;
 
 /**
- * The request as the router wants it: most are, and come back as they were. Shards refuse buckets
- * that are not theirs, so who names some (`FIRST 16 LAST 31`, at the end) means the router, which
- * knows whose they are.
+ * Moves a trailing `FIRST n LAST m` from the command's arguments to the request's `buckets`. The
+ * router must resolve the range, because a shard rejects buckets that it does not own. Other
+ * requests are returned unchanged.
  */
 export function withPart(request: RoutedRequest): RoutedRequest {
   const { command } = request;
-  // Elsewhere these words are keys and values.
+  // In other commands these tokens are ordinary keys or values.
   if (specByCode(command.code)?.routing !== 'shards') return request;
   const words = command.args.slice(-4).map((arg) => (arg.length > 5 ? '' : `${Buffer.from(arg)}`));
   const [first, from = '', last, to = ''] = words;

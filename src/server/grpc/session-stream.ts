@@ -1,9 +1,11 @@
 /**
- * One client's stream at the gRPC door: frames in, each request through the gate to the router;
- * answers gather until the turn ends and leave in one frame. No promise per request. A client that
- * does not read its answers is not read from. A frame runs in slices: what is too much for a turn,
- * or over the limits, waits in it, and the next frame behind. Arguments are views of the frame: the
- * router may hold them until it has answered, what it keeps longer it copies.
+ * One client's gRPC Session stream. Validates and routes each request, and batches the replies of
+ * one event-loop iteration into a frame. Uses callbacks to avoid a promise per request.
+ *
+ * Frames are processed in slices. The stream is paused while a frame is unfinished, too many
+ * requests are in flight, or the client is not reading its replies.
+ *
+ * Arguments are views into the frame. The router must copy any that it keeps after replying.
  */
 
 import { requestBytes } from '../../common/commands/grammar.js';
@@ -24,14 +26,14 @@ import { WireError } from '../../rpc/codec/wire.js';
 import { withPart } from './part.js';
 import type { GrpcDoorLimits, GrpcDoorOptions } from './types.js';
 
-/** All are read before the first runs: of a usual frame that is broken, nothing has run. */
+/** A slice is decoded in full before it runs, so a malformed slice has no effect. */
 const SLICE_REQUESTS = 256;
-/** A stream takes no further slice in a turn that it has had so much of. */
+/** A stream yields to the event loop after processing slices for this long. */
 const TURN_MS = 5;
 
-/** The side of gRPC that a stream needs. */
+/** The subset of a gRPC duplex call that the stream uses. */
 export interface FrameCall {
-  /** Calls back when the bytes have left this process, or the stream is gone. */
+  /** Calls `sent` when the frame has been flushed or the stream has closed. */
   write(frame: Buffer, sent: (error?: Error | null) => void): unknown;
   pause(): unknown;
   resume(): unknown;
@@ -43,7 +45,7 @@ export class SessionStream {
   readonly #door: GrpcDoorOptions;
   readonly #limits: GrpcDoorLimits;
   readonly #onBroken: (error: WireError) => void;
-  /** Has requests that have not run; the call is paused until they have. */
+  /** The partly processed frame. The call stays paused until it is finished. */
   #frame: ClientFrameReader | null = null;
   #arrived = 0;
   #outbox: WireResponse[] = [];
@@ -60,7 +62,7 @@ export class SessionStream {
   #topology: Topology | null = null;
   readonly #flush = (): void => this.#onEndOfTurn();
 
-  /** `onBroken`: what came is no frame. Nothing runs of the slice that shows it, nor after it. */
+  /** @param onMalformed - Called for an invalid frame. The bad slice and later ones do not run. */
   constructor(
     call: FrameCall,
     door: GrpcDoorOptions,
@@ -86,7 +88,7 @@ export class SessionStream {
     this.#maybeResume();
   }
 
-  /** Runs the frame until nothing is left of it, too much is under way, or others are due. */
+  /** Processes the frame until it ends, a limit is reached, or the time slice is used up. */
   #pump(now: number): void {
     try {
       while (this.#frame !== null && this.#isBelow(1)) {
@@ -106,7 +108,9 @@ export class SessionStream {
     const { session, requests } = frame.next(Math.min(room, SLICE_REQUESTS));
     for (const request of requests) {
       if (request.sequence !== 0 && (session === '' || request.ackWatermark > request.sequence)) {
-        throw new WireError('a sequence wants a session and a mark not above it');
+        throw new WireError(
+          'a sequence number requires a session and must not be below the ack watermark',
+        );
       }
     }
     for (const request of requests) this.#onRequest(session, request);
@@ -144,7 +148,7 @@ export class SessionStream {
 
   #onAnswer(id: number, code: number, result: ReplyOrError): void {
     if (this.#closed) return;
-    // The client's idea of our time is wrong (the cluster clock was stepped): tell it anew, first.
+    // The client's estimate of cluster time is off. A topology frame carries the current time.
     if (result instanceof RkvError && result.code === 'EXPIRED') {
       this.#topology ??= this.#door.admin.topology();
     }
@@ -155,12 +159,21 @@ export class SessionStream {
     const size = sizeOfResult(result);
     const isTooLarge = size > this.#limits.replyBytes;
     if (specByCode(code)?.access === 'write') {
-      // It ran, whatever becomes of the reply.
+      // The write was applied, so never report it as an error.
       this.#reply(id, isTooLarge ? { kind: 'applied' } : result);
     } else if (isTooLarge) {
-      this.#reply(id, new RkvError('LIMIT', `the reply has ${size} bytes: ask for fewer keys`));
+      this.#reply(
+        id,
+        new RkvError('LIMIT', `the reply is too large (${size} bytes); request fewer keys`),
+      );
     } else if (this.#unsentBytes > this.#limits.unsentBytes) {
-      this.#reply(id, new RkvError('OVERLOADED', 'this client does not take its answers'));
+      this.#reply(
+        id,
+        new RkvError(
+          'OVERLOADED',
+          'too many unsent replies; read pending replies before sending more requests',
+        ),
+      );
     } else this.#push({ id, result, size });
   }
 
@@ -176,7 +189,9 @@ export class SessionStream {
     this.#schedule();
   }
 
-  /** The first one opens the stream; later ones replace each other until there is room. */
+  /**
+   * Queues a topology frame, replacing any unsent one. The first serves as the stream's handshake.
+   */
   onTopology(topology: Topology): void {
     if (this.#closed) return;
     this.#topology = topology;
@@ -221,11 +236,11 @@ export class SessionStream {
     });
   }
 
-  /** Whether what this client has under way is below this share of every limit. */
+  /** Whether usage is below the given fraction of every flow-control limit. */
   #isBelow(share: number): boolean {
     const { inFlight, inFlightBytes, unsentBytes } = this.#limits;
     return (
-      // Refusals are answered at once, and cost as much as others until they have left.
+      // Rejected requests are never in flight, but their replies use memory until sent.
       this.#inFlight + this.#outbox.length < inFlight * share &&
       this.#inFlightBytes < inFlightBytes * share &&
       this.#unsentBytes < unsentBytes * share
@@ -238,7 +253,7 @@ export class SessionStream {
     this.#call.pause();
   }
 
-  /** At half of each limit, so that reading does not stop and start at every answer. */
+  /** Resumes at half of each limit, to avoid pausing and resuming on every reply. */
   #maybeResume(): void {
     if (!this.#paused || this.#closed || !this.#isBelow(1 / 2)) return;
     if (this.#frame !== null) {
@@ -249,18 +264,18 @@ export class SessionStream {
     this.#call.resume();
   }
 
-  /** From now on requests are refused as not run; what is in flight is still answered. */
+  /** Rejects new requests without running them. In-flight requests still get replies. */
   startEnding(): void {
     this.#ending = true;
   }
 
-  /** The client has said all it will say: the stream ends behind the last answer. */
+  /** The client has finished sending. The stream ends after the last reply. */
   onHalfClosed(): void {
     this.#halfClosed = true;
     this.#schedule();
   }
 
-  /** Sends what is there and ends the stream in order. */
+  /** Flushes queued replies and ends the stream gracefully. */
   finish(): void {
     if (this.#closed) return;
     this.#writeOutbox();
@@ -268,7 +283,7 @@ export class SessionStream {
     this.#call.end();
   }
 
-  /** The stream is gone: late answers fall to the ground. */
+  /** Discards queued work and any later replies. */
   onGone(): void {
     this.#closed = true;
     this.#frame = null;

@@ -1,33 +1,34 @@
-/** What the gRPC door is built from. */
+/** Options and limits of the gRPC server. */
 
 import type { Router } from '../../cluster/router/types.js';
 import type { Clock } from '../../common/clock.js';
 import type { Gate } from '../gate.js';
 import type { Admin } from '../ports.js';
 
-/** Bytes unless the name says otherwise. */
 export interface GrpcDoorLimits {
-  /** Largest message on the wire, either way: the largest request and its framing. */
+  /** Maximum message size: the largest request plus framing. */
   readonly messageBytes: number;
-  /** A reply above this is refused: the caller asked for too many keys at once. */
+  /** Maximum size of one reply. */
   readonly replyBytes: number;
   /**
-   * Requests of one stream that wait for their answer; above it the stream is not read. gRPC itself
-   * takes in up to 16 messages more, each of `messageBytes` at most, and has no option for it.
+   * In-flight requests at which a stream is paused. gRPC buffers up to 16 more messages of
+   * `messageBytes` each, which is not configurable.
    */
   readonly inFlight: number;
   readonly inFlightBytes: number;
-  /** Answers a client has not taken; above it its stream is not read and its reads are refused. */
+  /** Unsent reply bytes at which a stream is paused and its reads are rejected. */
   readonly unsentBytes: number;
-  /** Answers above this go out in another frame. */
+  /** Target size of a reply frame. */
   readonly frameBytes: number;
-  /** Client connections of the door, whatever they ask; one more is closed at once. */
+  /**
+   * Maximum client connections, including idle ones. Further connections are closed immediately.
+   */
   readonly connections: number;
-  /** Client streams of the door. */
+  /** Maximum Session streams across all connections. */
   readonly streams: number;
-  /** For a request that names no deadline. */
+  /** Used when a request specifies no timeout. */
   readonly defaultTimeoutMs: number;
-  /** No request may ask for more. */
+  /** Longer request timeouts are clamped to this. */
   readonly maxTimeoutMs: number;
 }
 
@@ -46,28 +47,27 @@ export const DEFAULT_GRPC_LIMITS: GrpcDoorLimits = {
   maxTimeoutMs: 5 * 60_000,
 };
 
-/** The part of the logger that the door uses. */
 export interface DoorLogger {
   warn(fields: Readonly<Record<string, unknown>>, message: string): void;
 }
 
 export interface GrpcDoorOptions {
-  /** host:port; port 0 takes a free one. */
+  /** host:port. Port 0 selects a free port. */
   readonly listen: string;
   readonly router: Router;
   readonly admin: Admin;
   readonly gate: Gate;
   readonly clock: Clock;
   readonly logger: DoorLogger;
-  /** Rows that differ from the defaults. */
+  /** Overrides of the default limits. */
   readonly limits?: Partial<GrpcDoorLimits>;
-  /** Cluster time, milliseconds since 1970; null: not known yet, and clients go by their own. */
+  /** Cluster time in Unix milliseconds. Null while unknown; clients then use their own clock. */
   readonly now: () => number | null;
 }
 
 export interface GrpcDoor {
-  /** host:port that is really bound. */
+  /** The bound host:port. */
   readonly address: string;
-  /** Answers what is in flight, at most `graceMs`, then ends every stream. */
+  /** Waits up to `graceMs` for in-flight requests, then ends every stream. */
   close(graceMs?: number): Promise<void>;
 }

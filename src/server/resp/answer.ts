@@ -1,4 +1,4 @@
-/** One routed answer as one RESP value: bad news in Redis's words, good news by its row. */
+/** Converts router results and handler exceptions to RESP replies. */
 
 import type { RoutedResponse } from '../../cluster/router/types.js';
 import { RkvError } from '../../common/errors.js';
@@ -9,20 +9,22 @@ import type { DoorContext } from './context.js';
 import { errorText, FAILURE_TEXT, REPLY_NOT_KEPT } from './errors.js';
 import type { Entry } from './registry.js';
 
-/** The error that is the answer, or null: it is good news. */
+/** Returns the RESP error text, or null if the command succeeded. */
 function problemOf(row: DataRow, answer: RoutedResponse): string | null {
   if (answer instanceof RkvError) return errorText(answer);
   if (answer.kind === 'failed') return row.failures?.[answer.code] ?? FAILURE_TEXT[answer.code];
   return answer.kind === 'applied' && row.whenApplied === undefined ? REPLY_NOT_KEPT : null;
 }
 
-/** Writes an answer of which `problemOf` says that it is good news. */
+/** Writes a successful reply. */
 function writeReply(row: DataRow, reply: Reply, out: ReplyOut, asked: Asked): void {
   if (reply.kind === 'applied') row.whenApplied?.(out);
   else if (reply.kind !== 'failed') row.answer(reply, out, asked);
 }
 
-/** Counts what went wrong and writes exactly one value; `out` null: nobody wants to read it. */
+/**
+ * Writes exactly one RESP value and updates the error counters. `out` is null if replies are off.
+ */
 export function writeAnswer(
   door: DoorContext,
   entry: Entry,
@@ -46,7 +48,7 @@ export function writeAnswer(
   }
 }
 
-/** Bytes that an answer keeps in memory until it is sent, roughly. */
+/** Approximate memory held by a result until it is sent. */
 export function answerBytes(answer: RoutedResponse): number {
   if (answer instanceof RkvError) return 64;
   switch (answer.kind) {

@@ -4,10 +4,13 @@ import type { DoorContext } from './context.js';
 import { errorText } from './errors.js';
 import type { Entry } from './registry.js';
 
-/** The error to answer with; it is counted. */
+/**
+ * Counts an exception from a handler, logs it if it indicates a bug, and returns the RESP error.
+ */
 export function brokenText({ logger, stats }: DoorContext, entry: Entry, thrown: unknown): string {
   const error = thrown instanceof RkvError ? thrown : null;
-  const text = error === null ? 'ERR internal error, see the log of this node' : errorText(error);
+  const text =
+    error === null ? "ERR internal error; see this node's log for details" : errorText(error);
   if (error === null || error.code === 'INTERNAL') {
     stats.unexpected++;
     logger.error({ command: entry.fullName, error: String(thrown) }, 'redis command failed');

@@ -2,11 +2,12 @@
 import type { Command } from './codec/command.js';
 
 /**
- * A web page can make a browser send a request here whose body is commands. So whoever begins like
- * HTTP is cut off, as Redis does (its processCommand).
+ * A web page can make a browser POST commands to this port (cross-protocol scripting). Like Redis's
+ * processCommand, close any connection that looks like HTTP.
  */
 const HTTP_WORDS: ReadonlySet<string> = new Set(['post', 'host:']);
-export const HTTP_REFUSED = 'HTTP spoken to the Redis door, closed: a web page may be behind it';
+const HTTP_REFUSED =
+  'closed a Redis connection that sent HTTP: possible cross-protocol scripting attack';
 
-export const speaksHttp = (parsed: Command): boolean =>
+const speaksHttp = (parsed: Command): boolean =>
   parsed.length(0) <= 5 && HTTP_WORDS.has(parsed.latin1(0).toLowerCase());

@@ -11,8 +11,8 @@ function flagsOf(client: Client): string {
   return flags === '' ? 'N' : flags;
 }
 
-/** `now` in monotonic milliseconds. */
-export function clientLine(client: Client, now: number): string {
+/** Formats one line of CLIENT LIST. `now` is in monotonic milliseconds. */
+function clientLine(client: Client, now: number): string {
   const seconds = (ms: number): number => Math.max(0, Math.floor((now - ms) / 1000));
   const { transaction, watched, control } = client;
   const fields: readonly (readonly [string, string | number])[] = [

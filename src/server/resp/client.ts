@@ -1,6 +1,4 @@
-/**
- * A connection as its commands see it: name, database, protocol, transaction, what it asked for.
- */
+/** Per-connection state visible to commands: name, database, protocol, transaction and flags. */
 import { LINEARIZABLE, type ReadMode } from '../../common/request.js';
 import type { Protocol } from './codec/reply-writer.js';
 import type { Transaction } from './transaction.js';
@@ -8,21 +6,20 @@ import type { RespLimits } from './types.js';
 
 export type Mode = 'standalone' | 'cluster';
 
-/** CLIENT REPLY; `skip` leaves out one answer. */
+/** Set by CLIENT REPLY; `skip` suppresses the next reply. */
 export type ReplyMode = 'on' | 'off' | 'skip';
 
 export interface ClientControl {
-  /** Ends the connection behind the answers that are written. */
+  /** Closes the connection after sending pending replies. */
   endWhenSent(): void;
-  /** Ends it at once. */
+  /** Closes the connection immediately. */
   destroy(): void;
   setProtocol(protocol: Protocol): void;
-  /** Everything asked is answered and handed to the socket. */
+  /** Whether all replies have been written to the socket. */
   readonly idle: boolean;
-  /** Bytes that came and are not parsed yet; bytes written and not sent. */
+  /** Bytes received but not yet parsed. */
   readonly unread: number;
   readonly unsent: number;
-  /** A line of MONITOR. */
   feed(line: string): void;
 }
 
@@ -43,9 +40,9 @@ export class Client {
   reply: ReplyMode = 'on';
   lastCommand = 'NULL';
   transaction: Transaction | null = null;
-  /** What WATCH saw: revision by `database:key`. */
+  /** Revisions recorded by WATCH, keyed by `database:key`. */
   watched: Map<string, Watched> | null = null;
-  /** What that takes, about. */
+  /** Approximate memory used by `watched`. */
   watchedBytes = 0;
   noEvict = false;
   noTouch = false;
@@ -70,7 +67,7 @@ export class Client {
     this.control = facts.control;
   }
 
-  /** What WATCH saw goes with it. */
+  /** Also clears the watched keys. */
   endTransaction(): void {
     this.transaction = null;
     this.unwatch();
@@ -81,7 +78,7 @@ export class Client {
     this.watchedBytes = 0;
   }
 
-  /** As a connection that has just come: RESET. */
+  /** Restores the state of a new connection (RESET). */
   reset(): void {
     this.name = '';
     this.database = 0;
@@ -97,13 +94,13 @@ export class Client {
 export interface Watched {
   readonly database: number;
   readonly key: Uint8Array;
-  /** 0: it was not there. */
+  /** See `Keyspace.watchRevision`. */
   readonly revision: number;
 }
 
 /**
- * How fresh what it reads must be. A transaction compares what WATCH saw with what is newest, so
- * reads beside it must be that, too.
+ * READONLY allows stale reads, except while keys are watched: EXEC validates the latest revisions,
+ * so the reads it depends on must be linearizable too.
  */
 export const readModeOf = (
   { readonlyReads, watched }: Client,

@@ -1,10 +1,11 @@
 /** All connections of the door's listeners, by number. */
 import type { Client } from './client.js';
 
+/** The clients of both listeners, indexed by ID. */
 export class Clients {
   readonly #byId = new Map<number, Client>();
   #nextId = 1;
-  /** Connections since the start, refused ones not counted. */
+  /** Total connections accepted since startup. */
   accepted = 0;
   rejected = 0;
 
@@ -29,7 +30,7 @@ export class Clients {
     return this.#byId.get(id);
   }
 
-  /** In the order in which they came. */
+  /** Returns the clients in connection order. */
   all(): Client[] {
     return [...this.#byId.values()];
   }

@@ -1,7 +1,9 @@
 /**
- * The socket of one Redis client: bytes into the parser, commands into the pipeline, answers out in
- * one write a turn. Bounded both ways: a client that has too much under way, or does not take its
- * answers, is not read from; one that lets its answers pile up beyond the limit is closed.
+ * One Redis client's socket. Feeds the parser and the pipeline, and flushes replies once per
+ * event-loop iteration.
+ *
+ * Applies back-pressure when too many commands are in flight or the client is not reading replies,
+ * and disconnects a client that exceeds the output buffer limit.
  */
 import type { Socket } from 'node:net';
 import { Client, type ClientControl, type Mode } from './client.js';
@@ -10,7 +12,7 @@ import { RequestParser } from './codec/request-parser.js';
 import type { DoorContext } from './context.js';
 import { Pipeline } from './pipeline.js';
 
-/** A connection whose next command has to wait is read on until so many bytes lie here. */
+/** While the pipeline is blocked, the socket is paused once this much input is buffered. */
 const UNREAD_BYTES = 64 * 1024;
 
 export class Connection implements ClientControl {
@@ -24,9 +26,9 @@ export class Connection implements ClientControl {
   #pumping = false;
   #flushing = false;
   #paused = false;
-  /** No further command is taken; the connection ends behind the answers under way. */
+  /** No more commands are accepted; the connection closes after the pending replies. */
   #ending = false;
-  /** The client has said all it will say; what it asked is still answered. */
+  /** The client has finished sending, but still receives its replies. */
   #halfClosed = false;
   #closed = false;
   readonly #flush = (): void => this.#onEndOfTurn();
@@ -56,7 +58,6 @@ export class Connection implements ClientControl {
     return this.#socket.writableLength + this.#out.pendingBytes + this.#pipeline.held;
   }
 
-  /** Everything asked is answered and handed to the socket. */
   get idle(): boolean {
     return this.#closed || (this.#pipeline.idle && this.#out.pendingBytes === 0);
   }
@@ -68,7 +69,7 @@ export class Connection implements ClientControl {
 
   feed(line: string): void {
     this.#out.simple(line);
-    // all of them are told the same, and all may be slow
+    // Monitors share one output limit, since all of them receive every line and may be slow.
     const share = this.#door.limits.outputBytes / this.#door.monitors.size;
     if (this.unsent > share) this.#tooSlow();
     this.#schedule();
@@ -83,18 +84,15 @@ export class Connection implements ClientControl {
     this.#pump();
   }
 
-  /** No further bytes will come. */
   onEnd(): void {
     this.#halfClosed = true;
     this.#pump();
   }
 
-  /** The socket takes bytes again. */
   onDrain(): void {
     this.#goOn();
   }
 
-  /** The socket is gone. */
   onClose(): void {
     this.#closed = true;
     this.#pipeline.close();
@@ -107,7 +105,7 @@ export class Connection implements ClientControl {
   }
 
   destroy(): void {
-    // what has come already is not run any more
+    // Do not run commands that are already buffered.
     this.#ending = true;
     this.#socket.destroy();
   }
@@ -118,7 +116,7 @@ export class Connection implements ClientControl {
     if (!this.#pumping) this.#pump();
   }
 
-  /** Starts commands until none is whole, or too much is under way. */
+  /** Starts buffered commands until the input runs out or a limit is reached. */
   #pump(): void {
     if (this.#pumping || this.#closed) return;
     const { unsentBytes } = this.#door.limits;
@@ -132,12 +130,16 @@ export class Connection implements ClientControl {
     const { error } = this.#parser;
     if (error !== null && !more && !this.#ending) {
       const { address } = this.client;
-      this.#door.strangers.warn(address, { client: address, error }, 'redis client refused');
+      this.#door.strangers.warn(
+        address,
+        { client: address, error },
+        'closing redis connection after a protocol error',
+      );
       this.endWhenSent();
       this.#pipeline.refuse(`ERR ${error}`);
     }
     if (this.#halfClosed && !more && this.#pipeline.idle && !this.#ending) this.endWhenSent();
-    // what is left to take waits in the socket, not here
+    // Leave further input in the socket's buffer.
     const blocked = more && !this.#ending && this.unread >= UNREAD_BYTES;
     if (blocked !== this.#paused) {
       this.#paused = blocked;
@@ -157,7 +159,7 @@ export class Connection implements ClientControl {
     if (this.#closed) return;
     const bytes = this.#out.pendingBytes;
     if (bytes > 0) this.#send(bytes);
-    // not only our half: a client that never hangs up would keep its place
+    // Close both directions, or a client that never disconnects would keep its connection slot.
     if (this.#ending && this.#pipeline.idle) this.#socket.destroySoon();
     else this.#goOn();
   }
@@ -189,7 +191,7 @@ export class Connection implements ClientControl {
     this.#door.strangers.warn(
       address,
       { client: address, unsent: this.unsent },
-      'redis client too slow, closed',
+      'closed redis connection: output buffer limit exceeded',
     );
     this.destroy();
   }

@@ -25,19 +25,20 @@ import {
   type RespLimits,
 } from './types.js';
 
+/** State shared by all connections of the RESP server. */
 export interface DoorContext {
   readonly router: Router;
   readonly gate: Gate;
   readonly clock: Clock;
   readonly logger: DoorLogger;
-  /** For lines that clients cause. */
+  /** Rate-limited log for warnings that clients can trigger. */
   readonly strangers: RateLimitedLog;
   readonly node: DoorNode;
   readonly limits: RespLimits;
   readonly registry: Registry;
   readonly clients: Clients;
   readonly stats: DoorStats;
-  /** Who is told every command. */
+  /** Clients in MONITOR mode. */
   readonly monitors: Set<Client>;
   readonly settings: Settings;
   readonly slowlog: Slowlog;
@@ -47,21 +48,18 @@ export interface DoorContext {
   readonly debugCommand: boolean;
   /** Monotonic milliseconds. */
   readonly startedAt: number;
-  /** Set when the door closes: what comes from now on is refused. */
+  /** Set during shutdown, to reject new connections. */
   ending: boolean;
-  /** One command through the router, outside the pipeline of its connection. */
+  /** Routes a command directly, bypassing the connection's pipeline. */
   execute(command: Command, part?: Pick<RoutedRequest, 'buckets'>): Promise<RoutedResponse>;
-  /**
-   * For a cluster client: MOVED or CROSSSLOT when its command must go elsewhere. Null: here is
-   * right.
-   */
+  /** Returns the redirection error for a cluster client, or null to serve the command here. */
   misdirected(client: Client, entry: Entry, args: readonly Uint8Array[]): string | null;
   onGone(client: Client): void;
-  /** Has `flush` called once at the end of this turn. */
+  /** Calls `flush` once at the end of this event-loop iteration. */
   atTurnEnd(flush: () => void): void;
 }
 
-export function createContext(options: RespDoorOptions): DoorContext {
+function createContext(options: RespDoorOptions): DoorContext {
   const { router, gate, clock, logger, node } = options;
   let waiting: (() => void)[] = [];
   const flushAll = (): void => {

@@ -1,11 +1,11 @@
-/** Which database SELECT means, also when it is queued and counts for what is queued behind it. */
+/** Validates database selection for SELECT, COPY and MOVE. */
 import { parseInteger } from '../../common/commands/integer.js';
 import type { Command } from '../../common/request.js';
 import { MAX_USER_DATABASE } from '../gate.js';
 import type { Mode } from './client.js';
 import { OUT_OF_INT_RANGE } from './commands/parse.js';
 
-/** Its number, or the error of Redis. */
+/** Returns the database number or Redis's error text. */
 export function databaseOf(arg: Uint8Array, mode: Mode): number | string {
   const number = parseInteger(arg);
   if (number === null) return 'ERR value is not an integer or out of range';
@@ -20,9 +20,9 @@ const LEAVES_DATABASE: ReadonlyMap<string, string> = new Map([
   ['move', 'ERR MOVE is not allowed in cluster mode'],
 ]);
 
-/** Cluster clients have database 0 alone: what would put a key elsewhere is refused to them. */
+/** Returns the command, or an error if a cluster client targets a database other than 0. */
 export function withinReach(command: Command | string, name: string, mode: Mode): Command | string {
   if (mode === 'standalone' || typeof command === 'string') return command;
-  // two keys, and behind them DB and its number
+  // A cross-database command has at least four arguments: source, destination, DB and a number.
   return (command.args.length < 4 ? undefined : LEAVES_DATABASE.get(name)) ?? command;
 }

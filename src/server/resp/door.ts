@@ -1,6 +1,6 @@
 /**
- * The Redis door: a listener for plain clients and one for cluster clients, both RESP2 and RESP3.
- * Connections are bounded; at the end what was asked is answered before anybody is cut off.
+ * The RESP server: one listener for standalone clients and one for cluster clients, both supporting
+ * RESP2 and RESP3. Limits the number of connections and drains them on shutdown.
  */
 
 import { createServer, type Server, type Socket } from 'node:net';
@@ -33,7 +33,7 @@ class Listener {
 
   #accept(socket: Socket): void {
     const { clients, limits } = this.#door;
-    // a client that resets its connection is no event; 'close' follows
+    // Connection resets are routine, and 'close' always follows.
     socket.on('error', () => undefined);
     if (clients.size >= limits.connections || this.#door.ending) {
       clients.rejected++;
@@ -53,7 +53,7 @@ class Listener {
     });
   }
 
-  /** host:port that is really bound. */
+  /** Resolves with the bound host:port. */
   listen(address: string, door: string): Promise<string> {
     const asked = splitAddress(address);
     return new Promise((resolve, reject) => {

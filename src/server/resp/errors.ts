@@ -1,7 +1,7 @@
 /**
- * Bad news in the words of Redis. Clients act on the first word: TRYAGAIN, CLUSTERDOWN and LOADING
- * are retried by cluster clients, so they stand only before what was surely not applied. A write
- * whose outcome is unknown gets a word of its own that nobody retries on.
+ * Maps rkv errors to Redis error replies. Cluster clients retry on TRYAGAIN, CLUSTERDOWN and
+ * LOADING, so those prefixes are used only if the command was definitely not applied. A write with
+ * an unknown outcome has its own prefix, which no client retries.
  */
 import type { ErrorCode, RkvError } from '../../common/errors.js';
 import type { FailureCode } from '../../common/reply.js';
@@ -9,12 +9,12 @@ import type { FailureCode } from '../../common/reply.js';
 export const UNKNOWN_OUTCOME = 'UNKNOWNOUTCOME';
 
 const TOO_LARGE = 'ERR string exceeds maximum allowed size (proto-max-bulk-len)';
-/** Of commands that a few bytes can make work for very long. */
+/** Error overrides for commands that can exceed the execution budget. */
 export const TOO_MUCH = {
-  TOO_LARGE: `${TOO_LARGE}, or the command asks for too much work: do it in parts`,
+  TOO_LARGE: `${TOO_LARGE}, or the command requires too much work; split it into smaller commands`,
 } as const;
 
-/** What a command answers that was wrong for the value it met. */
+/** Default error text for each execution failure. */
 export const FAILURE_TEXT: Readonly<Record<FailureCode, string>> = {
   NOT_INTEGER: 'ERR value is not an integer or out of range',
   OVERFLOW: 'ERR increment or decrement would overflow',
@@ -30,10 +30,11 @@ export const FAILURE_TEXT: Readonly<Record<FailureCode, string>> = {
   OUT_OF_RANGE: 'ERR offset is out of range',
   NOT_HLL: 'WRONGTYPE Key is not a valid HyperLogLog string value.',
   CORRUPT_HLL: 'INVALIDOBJ Corrupted HLL object detected',
-  REPLY_TOO_LARGE: 'ERR the reply would be over its limit: ask in parts (HSCAN, GETRANGE)',
+  REPLY_TOO_LARGE:
+    'ERR the reply would exceed the size limit; read it in parts with HSCAN or GETRANGE',
 };
 
-/** It ran, but a retry found only that: the reply itself was too large to keep. */
+/** A retry was deduplicated, but the original reply is no longer available. */
 export const REPLY_NOT_KEPT =
   'ERR the command was applied once, but its reply was too large to be kept for the retry';
 
@@ -52,7 +53,7 @@ const PREFIX: Partial<Record<ErrorCode, string>> = {
   OUTCOME_UNKNOWN: UNKNOWN_OUTCOME,
 };
 
-/** The text behind the `-` of an error reply. */
+/** Formats an error reply, without the leading `-`. */
 export function errorText(error: RkvError): string {
   const prefix = PREFIX[error.code] ?? 'ERR';
   const shard = error.details.shard === undefined ? '' : ` (shard ${error.details.shard})`;
@@ -69,7 +70,7 @@ export function errorText(error: RkvError): string {
 
 const PREVIEW_CHARACTERS = 128;
 
-/** As Redis previews the arguments of a command it does not know. */
+/** Formats the error with the same argument preview as Redis. */
 export function unknownCommand(name: string, args: readonly Uint8Array[]): string {
   let preview = '';
   for (const arg of args) {
@@ -84,7 +85,7 @@ export function unknownCommand(name: string, args: readonly Uint8Array[]): strin
 export const unknownSubcommand = (container: string, word: string): string =>
   `ERR unknown subcommand '${word.slice(0, PREVIEW_CHARACTERS)}'. Try ${container.toUpperCase()} HELP.`;
 
-/** `fullName`: `get`, `client|kill`. */
+/** @param fullName - For example, `get` or `client|kill`. */
 export const wrongArity = (fullName: string): string =>
   `ERR wrong number of arguments for '${fullName}' command`;
 

@@ -1,32 +1,28 @@
 /**
- * Patterns of Redis (`*`, `?`, `[a-z]`, `[^a]`, `\x`) on bytes, as its stringmatchlen has them. A
- * pattern is read once, however many names it meets, so a long one costs little; matching never
- * goes back behind the last star. A long piece behind a star can still be tried at every character
- * of a long name, so the steps of a pattern are bounded, over all names that it meets.
+ * Redis glob patterns (`*`, `?`, `[a-z]`, `[^a]`, `\x`) over bytes, compatible with stringmatchlen.
+ * A pattern is compiled once and backtracks only to its last star. That is still quadratic in the
+ * worst case, so each compiled pattern has a step budget shared by all its inputs.
  */
 import { EMPTY_BYTES, toByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import { MAX_KEY_BYTES } from '../../common/limits.js';
 
-/** What one character may be: exactly this code, any, or those marked in a table of 256. */
+/** A literal byte, `STAR`, `ANY`, or a character class as a 256-entry table. */
 type Element = number | Uint8Array;
 const STAR = -1;
 const ANY = -2;
-/** More than any name has characters: such a pattern matches nothing. */
+/** A pattern with more elements is too long to match any key. */
 const MAX_ELEMENTS = 2 * MAX_KEY_BYTES;
-/** Room for a class, or an escape, at every character of a name. */
+/** Allows a class or an escape for every byte of a key. */
 const MAX_PATTERN_BYTES = 4 * MAX_KEY_BYTES;
-/**
- * About 20 ms: a page has up to 1 MiB of names, and an ordinary pattern takes about a step for each
- * character.
- */
+/** About 20 ms. A page has up to 1 MiB of keys, and a typical pattern takes one step per byte. */
 const MAX_STEPS = 4 * 1024 * 1024;
 
 interface Steps {
   left: number;
 }
 
-/** The class that begins behind the bracket at `at`, and where it ends. */
+/** Parses the character class whose `[` is at `offset`. */
 function classAt(pattern: string, at: number): { readonly set: Uint8Array; readonly end: number } {
   let p = at + 1;
   const not = pattern[p] === '^';
@@ -43,13 +39,13 @@ function classAt(pattern: string, at: number): { readonly set: Uint8Array; reado
     }
     mark(pattern.charCodeAt(p), pattern.charCodeAt(p));
   }
-  // an open bracket ends with the pattern
+  // An unclosed class extends to the end of the pattern.
   return { set, end: Math.min(p + 1, pattern.length) };
 }
 
 function elementsOf(pattern: string): readonly Element[] {
   const elements: Element[] = [];
-  /** A pattern may have one class thousands of times. */
+  /** Intern classes, since a pattern may repeat one thousands of times. */
   const classes = new Map<string, Uint8Array>();
   for (let at = 0; at < pattern.length && elements.length <= MAX_ELEMENTS; ) {
     const c = pattern[at] as string;
@@ -79,7 +75,10 @@ function matches(elements: readonly Element[], text: string, steps: Steps): bool
   let starText = 0;
   while (t < text.length) {
     if (steps.left-- === 0) {
-      throw new RkvError('LIMIT', 'the pattern takes too long: fewer characters behind its stars');
+      throw new RkvError(
+        'LIMIT',
+        'the pattern takes too long to match; use fewer characters after each *',
+      );
     }
     const element = elements[p];
     if (element === STAR) {
@@ -101,14 +100,17 @@ function matches(elements: readonly Element[], text: string, steps: Steps): bool
   return p === elements.length;
 }
 
-/** Told by the first name: whoever reads the words of a command does not expect an error yet. */
+/** Throws on the first match attempt, because argument parsers do not expect exceptions. */
 function tooLong(): boolean {
-  throw new RkvError('LIMIT', `the pattern has over ${MAX_PATTERN_BYTES} bytes`);
+  throw new RkvError(
+    'LIMIT',
+    `the pattern is longer than ${MAX_PATTERN_BYTES} bytes; use a shorter one`,
+  );
 }
 
 /**
- * A pattern made ready for many names (one character a byte), those of one page: it throws when it
- * has taken too many steps over them.
+ * Compiles a pattern for matching one page of latin1 names. The matcher throws `LIMIT` when its
+ * step budget runs out.
  */
 export function glob(pattern: Uint8Array, ignoreCase = false): (text: string) => boolean {
   if (pattern.length > MAX_PATTERN_BYTES) return tooLong;
@@ -119,7 +121,7 @@ export function glob(pattern: Uint8Array, ignoreCase = false): (text: string) =>
   return (text) => matches(elements, ignoreCase ? text.toLowerCase() : text, steps);
 }
 
-/** What every name that fits the pattern begins with; no more of it than a key can have. */
+/** Returns the prefix shared by all matches, truncated to the maximum key length. */
 export function literalStart(pattern: Uint8Array): Uint8Array {
   if (pattern.length > MAX_PATTERN_BYTES) return EMPTY_BYTES;
   const elements = elementsOf(toByteKey(pattern)).slice(0, MAX_KEY_BYTES);

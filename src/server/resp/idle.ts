@@ -1,6 +1,4 @@
-/**
- * CONFIG SET timeout: connections that asked nothing for so many seconds are closed, as in Redis.
- */
+/** Closes connections that have been idle for longer than the `timeout` setting, as Redis does. */
 import type { Clock, Timer } from '../../common/clock.js';
 import type { Clients } from './clients.js';
 import { IDLE_TIMEOUT, type Settings } from './settings.js';
@@ -19,7 +17,7 @@ export class IdleSweeper {
     this.#settings = settings;
   }
 
-  /** CONFIG SET was called: nothing runs while no timeout is set. */
+  /** Reschedules the sweep after CONFIG SET. No timer runs while the timeout is 0. */
   onSettings(): void {
     this.stop();
     if (this.#settings.number(IDLE_TIMEOUT) > 0) {
@@ -35,7 +33,7 @@ export class IdleSweeper {
   #sweep(): void {
     const since = this.#clock.monotonic() - this.#settings.number(IDLE_TIMEOUT) * 1000;
     for (const client of this.#clients.all()) {
-      // who watches others is not idle
+      // Monitors never time out.
       if (client.lastUsed < since && !client.monitors && client.control.idle) {
         client.control.destroy();
       }

@@ -1,4 +1,4 @@
-/** INFO: sections of `name:value` lines. Numbers are measured, or constants of what rkv is. */
+/** Builds the INFO reply: sections of `name:value` lines. */
 import type { Client } from './client.js';
 import type { DoorContext } from './context.js';
 import type { OwnFigures } from './types.js';
@@ -16,9 +16,7 @@ type Section = (ask: InfoAsk) => Fields;
 
 const MIB = 1024 * 1024;
 
-/**
- * Node ids of Redis have 40 hexadecimal digits: the cluster's id and the node's number make one.
- */
+/** Derives a 40-digit hexadecimal Redis node ID from the cluster ID and the node ID. */
 export function redisNodeId(clusterId: string, nodeId: number): string {
   const hex = clusterId.replace(/[^0-9a-f]/gi, '').toLowerCase();
   return hex.padEnd(32, '0').slice(0, 32) + nodeId.toString(16).padStart(8, '0');
@@ -169,7 +167,7 @@ const cluster = ({ client }: InfoAsk): Fields => [
   ['cluster_enabled', client.mode === 'cluster' ? 1 : 0],
 ];
 
-/** Of the shards that have a replica on this node. */
+/** Counts only the shards that have a replica on this node. */
 function keyspace({ own }: InfoAsk): Fields {
   const fields: [string, string][] = [];
   const databases = own.shards[0]?.keys.length ?? 0;
@@ -184,7 +182,7 @@ function keyspace({ own }: InfoAsk): Fields {
 interface SectionRow {
   readonly title: string;
   readonly fields: Section;
-  /** Not shown unless asked for by name, or with `all`. */
+  /** Shown only if requested by name or with `all`. */
   readonly extra?: true;
 }
 
@@ -203,7 +201,7 @@ const SECTIONS: readonly SectionRow[] = [
   { title: 'Keyspace', fields: keyspace },
 ];
 
-/** `names` in lower case; none: the default sections. */
+/** @param names - Lowercase section names; empty for the default sections. */
 export function infoText(ask: InfoAsk, names: ReadonlySet<string>): string {
   const everything = names.has('all') || names.has('everything');
   const defaults = names.size === 0 || names.has('default');

@@ -1,17 +1,16 @@
 /**
- * The order of one connection's commands on one key. Commands run side by side, but one that writes
- * a key waits for every earlier one that touches it, and one that reads waits for the last writer.
- * Nothing else is waited for, not even between writes of one key that lie behind each other: the
- * router may try the first again while the second gets through.
+ * Orders one connection's concurrent commands per key. A write waits for all earlier commands on
+ * its keys, and a read waits for the last write. Consecutive writes cannot overlap, because the
+ * router might retry the first after the second has succeeded.
  */
 import type { Pending } from './pending.js';
 
 interface KeyUse {
-  /** The last write that was entered, while it is not done. */
+  /** The most recent write, until it completes. */
   writer: Pending | null;
-  /** Reads entered since, while they are not done. */
+  /** Unfinished reads issued after that write. */
   readers: Set<Pending> | null;
-  /** Pending commands that name the key. */
+  /** Number of pending commands that use the key. */
   uses: number;
 }
 
@@ -22,7 +21,7 @@ export class KeyOrder {
     return this.#uses.size;
   }
 
-  /** Counts in `pending.blockers` what it has to wait for. */
+  /** Registers a command and counts its dependencies in `pending.blockers`. */
   enter(pending: Pending, keys: readonly string[], writes: boolean): void {
     pending.keys = keys;
     for (const key of keys) {
@@ -32,7 +31,7 @@ export class KeyOrder {
         this.#uses.set(key, use);
       }
       use.uses++;
-      // a key named twice by one command does not make it wait for itself
+      // A command that repeats a key must not wait for itself.
       if (use.writer === pending) continue;
       if (!writes) {
         if (use.writer !== null) waitFor(pending, use.writer);
@@ -48,7 +47,7 @@ export class KeyOrder {
     }
   }
 
-  /** It is done: takes it out. Whoever waited for it is in `pending.dependents`. */
+  /** Unregisters a completed command. The caller unblocks `pending.dependents`. */
   leave(pending: Pending): void {
     const { keys } = pending;
     if (keys === null) return;

@@ -1,6 +1,6 @@
 /**
- * Cluster clients (base + 4) go to the leader of a key themselves: a key that is led elsewhere is
- * answered with MOVED. Keys of several slots are served here, as on the plain listener.
+ * Redirects cluster clients to a key's leader with MOVED. Cross-slot commands are served locally,
+ * as on the standalone listener.
  */
 import { keySlot, slotToBucket } from '../../common/shard/slot.js';
 import type { Client } from './client.js';
@@ -8,7 +8,7 @@ import { type Entry, keyIndexes } from './registry.js';
 import { endpointOf } from './topology.js';
 import type { DoorNode } from './types.js';
 
-/** The slot of all keys; null: none, or several. */
+/** Returns null if the command has no keys or spans several slots. */
 function slotOfAll(entry: Entry, args: readonly Uint8Array[]): ReturnType<typeof keySlot> | null {
   if (entry.onlyKey >= 0) return keySlot(args[entry.onlyKey] as Uint8Array);
   const indexes = keyIndexes(entry, args);
@@ -19,9 +19,8 @@ function slotOfAll(entry: Entry, args: readonly Uint8Array[]): ReturnType<typeof
 }
 
 /**
- * The text of the MOVED error, or null: here is right, or as right as anywhere. Who watches keys is
- * served here to the end of that: sent away, the client would go on at another connection, where
- * EXEC knows nothing of the watch.
+ * Returns the MOVED error, or null to serve the command here. A client with watched keys is never
+ * redirected: it would continue on another connection, whose EXEC would ignore the WATCH.
  */
 export function misdirected(
   node: DoorNode,
@@ -34,7 +33,7 @@ export function misdirected(
   if (slot === null) return null;
   const bucket = slotToBucket(slot);
   const leader = node.leaderOf(bucket);
-  // without a known leader the request waits for one inside its deadline
+  // If the leader is unknown, the router waits for one until the request's deadline.
   if (leader === null || leader === node.nodeId) return null;
   if (client.readonlyReads && !entry.writes && node.holds(bucket)) return null;
   const peer = node.nodes().find((one) => one.id === leader);

@@ -1,4 +1,4 @@
-/** MONITOR: every command of this node's Redis clients, told to those who asked. */
+/** Sends the commands of this node's Redis clients to MONITOR connections. */
 import { toByteKey } from '../../common/bytes.js';
 import type { Client } from './client.js';
 import type { Command as Parsed } from './codec/command.js';
@@ -16,16 +16,16 @@ const ESCAPES: Readonly<Record<string, string>> = {
   '\b': '\\b',
 };
 
-/** More of an argument is not shown: it would be written to every monitor, four times as long. */
+/** Arguments are truncated: escaping can quadruple their size, and each monitor gets a copy. */
 const MAX_SHOWN_BYTES = 64 * 1024;
 
-/** Nor more of a command, once its line is so long: there is no limit to its arguments. */
+/** Further arguments are omitted once a line is this long. */
 const MAX_LINE_CHARACTERS = 4 * MAX_SHOWN_BYTES;
 
 const escaped = (c: string): string =>
   ESCAPES[c] ?? `\\x${c.charCodeAt(0).toString(16).padStart(2, '0')}`;
 
-/** As Redis quotes bytes for people. */
+/** Quotes and escapes bytes as Redis does. */
 const quoted = (latin1: string): string => `"${latin1.replace(/[^ -~]|["\\]/g, escaped)}"`;
 
 function shown(arg: Uint8Array): string {

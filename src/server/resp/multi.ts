@@ -1,6 +1,4 @@
-/**
- * Inside MULTI: a command is looked at and put into the queue; EXEC runs it (rows/transactions).
- */
+/** Validates and queues commands inside MULTI. EXEC is in `commands/transactions.ts`. */
 import { MAX_REQUEST_BYTES } from '../../common/limits.js';
 import type { Client } from './client.js';
 import type { Command as Parsed } from './codec/command.js';
@@ -11,16 +9,17 @@ import type { Entry } from './registry.js';
 import type { Transaction } from './transaction.js';
 
 const ALL_KEYS =
-  'ERR this command touches the keys of every shard and cannot be part of a transaction before ' +
-  'the transaction layer';
+  'ERR this command touches the keys of every shard and cannot be part of a transaction; run ' +
+  'it outside MULTI';
 
-/** What a queued command takes besides its arguments, about. */
+/** Approximate memory per queued command, excluding its arguments. */
 const QUEUED_BYTES = 128;
 
 const BAD_EXEC = wrongArity('exec');
 
 /**
- * The answer to a command that was refused by its words: it spoils a transaction, and EXEC ends it.
+ * Aborts any open transaction after an invalid command, or discards it after an invalid EXEC.
+ * Returns the error to send.
  */
 export function spoil(client: Client, problem: string): string {
   if (problem === BAD_EXEC) {
@@ -31,7 +30,7 @@ export function spoil(client: Client, problem: string): string {
   return problem;
 }
 
-/** The error that refuses the command and spoils the transaction, or null: it is queued. */
+/** Queues a command and returns null, or aborts the transaction and returns the error. */
 export function enqueue(
   door: DoorContext,
   client: Client,
@@ -49,7 +48,10 @@ export function enqueue(
   for (const arg of args) transaction.bytes += arg.length + 8;
   if (transaction.bytes > MAX_REQUEST_BYTES) {
     transaction.aborted = true;
-    return `ERR the transaction has over ${MAX_REQUEST_BYTES} bytes`;
+    return (
+      `ERR the transaction exceeds ${MAX_REQUEST_BYTES} bytes; split it into smaller ` +
+      'transactions'
+    );
   }
   const { row } = entry;
   if (row.kind !== 'data') {
@@ -57,14 +59,14 @@ export function enqueue(
       const chosen = databaseOf(args[0] as Uint8Array, client.mode);
       if (typeof chosen === 'number') transaction.database = chosen;
     }
-    transaction.queued.push({ entry, args, command: null });
+    transaction.queued.push({ fullName: entry.fullName, args, command: null });
     return null;
   }
   const translated = row.translate(args, transaction.database);
   const command = withinReach(translated, entry.fullName, client.mode);
   const refused = typeof command === 'string' ? null : door.gate.check(command);
   transaction.queued.push({
-    entry,
+    fullName: entry.fullName,
     args,
     command: refused === null ? command : errorText(refused),
   });

@@ -1,21 +1,21 @@
-/** CLIENT PAUSE: commands of this node's Redis clients held back for a time. */
+/** Implements CLIENT PAUSE for this node's Redis clients. */
 import type { Clock, Timer } from '../../common/clock.js';
 import type { Client } from './client.js';
-import type { Entry } from './registry.js';
+import type { CommandInfo } from './commands/row.js';
 
 export class Pause {
   readonly #clock: Clock;
   #timer: Timer | null = null;
   #until = 0;
   #all = false;
-  /** A connection waits with one command; behind it nothing is taken. */
+  /** One resume callback per client, since a blocked command stalls its whole connection. */
   #held = new Map<Client, () => void>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** A longer or stricter pause replaces what is there, a shorter one does not. */
+  /** Starts a pause. An active pause can only be extended or made stricter. */
   begin(ms: number, all: boolean): void {
     const until = this.#clock.monotonic() + ms;
     if (this.#timer !== null) {
@@ -42,8 +42,8 @@ export class Pause {
     return this.#timer !== null;
   }
 
-  /** CLIENT itself always passes, or nobody could end the pause; EXEC counts as a write. */
-  holds({ writes, fullName }: Entry): boolean {
+  /** CLIENT is never blocked, so that CLIENT UNPAUSE works. EXEC counts as a write. */
+  holds({ writes, fullName }: CommandInfo): boolean {
     if (this.#timer === null || fullName.startsWith('client|')) return false;
     return this.#all || writes || fullName === 'exec';
   }
@@ -52,7 +52,7 @@ export class Pause {
     this.#held.set(client, run);
   }
 
-  /** It has gone: a pause can be longer than the memory for all that come and go meanwhile. */
+  /** Drops a disconnected client, so that a long pause does not leak memory. */
   forget(client: Client): void {
     this.#held.delete(client);
   }

@@ -1,4 +1,4 @@
-/** One request of a connection that has no answer on the wire yet: its place in the order. */
+/** A command in a connection's reply queue. */
 
 import type { RoutedResponse } from '../../cluster/router/types.js';
 import type { Command } from '../../common/request.js';
@@ -37,23 +37,23 @@ export class Pending implements Asked {
   readonly args: Args;
   command: Command = NO_COMMAND;
   next: Pending | null = null;
-  /** Earlier commands on its keys that are not done; it starts at 0. */
+  /** Number of unfinished commands that this one depends on. It can run when this reaches 0. */
   blockers = 0;
   dependents: Pending[] | null = null;
-  /** Its keys, once they are written down in the connection's order. */
+  /** Set once the command is registered in `KeyOrder`. */
   keys: readonly string[] | null = null;
-  /** On its way together with one that it waits for. */
+  /** Already sent in a batch with the command that it depends on. */
   started = false;
   answered = false;
-  /** Of a command for the shards. */
+  /** The result of a data command. */
   answer: RoutedResponse | null = null;
-  /** Of a command answered here: RESP already. */
+  /** The encoded reply of a local command. */
   bytes: readonly Buffer[] | null = null;
-  /** CLIENT REPLY OFF or SKIP: the answer is not written. */
+  /** The reply is suppressed by CLIENT REPLY OFF or SKIP. */
   silent = false;
-  /** Of the request, for what may be in flight. */
+  /** Request size in bytes, counted against the in-flight limit. */
   readonly size: number;
-  /** Of its answer, while it waits for its turn. */
+  /** Memory held by `result` until earlier replies have been written. */
   held = 0;
   /** Monotonic milliseconds. */
   readonly arrived: number;
@@ -65,7 +65,7 @@ export class Pending implements Asked {
     this.arrived = arrived;
   }
 
-  /** An answer that was there at once: it only waits for its turn. */
+  /** Wraps an immediate reply, such as an error, that must wait for earlier replies. */
   static said(bytes: readonly Buffer[]): Pending {
     const pending = new Pending(SAID, NO_ARGS, 0, 0);
     pending.bytes = bytes;

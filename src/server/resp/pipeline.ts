@@ -1,12 +1,11 @@
 /**
- * The commands of one connection between parser and socket: each is started when the order allows
- * it, and answered in the order in which it came.
+ * Schedules one connection's pipelined commands and writes their replies in request order.
  *
- * Commands for the shards run side by side; one that touches a key waits for earlier ones that
- * touch it when either writes (key-order.ts). A barrier (a command on all keys, or one that this
- * node answers with more than one step) waits for everything before it, and what comes after it
- * waits for the barrier. No promise per request: a command of the catalogue costs one `Pending` and
- * one closure.
+ * Data commands run concurrently unless they conflict on a key (see key-order.ts). A barrier (a
+ * keyspace-wide or multi-step local command) waits for all earlier commands and blocks later ones.
+ *
+ * To keep the hot path cheap, a data command allocates one `PendingCommand` and one closure, and no
+ * promise.
  */
 
 import type { RoutedResponse } from '../../cluster/router/types.js';
@@ -33,11 +32,13 @@ import { answersOf, commandOf, runFrom } from './together.js';
 import { RUNS_IN_MULTI } from './transaction.js';
 import { Window } from './window.js';
 
-/** Answers without a command behind them cost little: the clock is read for so many at once. */
+/** Immediate replies (errors, QUEUED) are cheap, so they are timed in groups. */
 const SAID_PER_LOOK = 64;
 
 export interface PipelineHost {
-  /** Something was answered: there may be bytes to send, and room for more commands. */
+  /**
+   * Called when a command completes: there may be output to flush and capacity for more commands.
+   */
   onProgress(): void;
 }
 
@@ -49,23 +50,24 @@ export class Pipeline {
   readonly #order = new KeyOrder();
   #head: Pending | null = null;
   #tail: Pending | null = null;
-  /** Commands under way at the shards, and the only one of them whose keys are not in the order. */
+  /** Number of unfinished data commands, excluding the barrier. */
   #running = 0;
+  /** A lone running command, which skips key tracking until a second one arrives. */
   #alone: Pending | null = null;
   #barrier: Pending | null = null;
   #barrierRuns = false;
-  /** The barrier waits for the end of CLIENT PAUSE too. */
+  /** Whether the barrier is blocked by CLIENT PAUSE. */
   #held = false;
   #closed = false;
-  /** Requests without an answer. */
+  /** Commands whose replies have not been written. */
   inFlight = 0;
   inFlightBytes = 0;
-  /** Bytes of answers that wait behind an earlier command. */
+  /** Size of the results queued behind an unfinished command. */
   held = 0;
   readonly #window: Window;
-  /** Refusals and the like since the clock was read for them. */
+  /** Immediate replies since the last clock check. */
   #said = 0;
-  /** It has had its share of this turn with them. */
+  /** Waiting for the next time slice. */
   #rests = false;
 
   constructor(door: DoorContext, client: Client, out: ReplyWriter, host: PipelineHost) {
@@ -76,7 +78,6 @@ export class Pipeline {
     this.#window = new Window(door.limits);
   }
 
-  /** False: the next command must wait. */
   get open(): boolean {
     if (this.#rests) return false;
     if (this.inFlight === 0) return true;
@@ -91,7 +92,7 @@ export class Pipeline {
     return this.#head === null;
   }
 
-  /** Late answers fall to the ground. */
+  /** Discards pending commands and any later results. */
   close(): void {
     this.#closed = true;
     this.#head = null;
@@ -130,7 +131,7 @@ export class Pipeline {
     }
     const size = parsed.end(parsed.argc - 1) - parsed.start(0);
     const pending = new Pending(entry, parsed.args(entry.words), size, arrived);
-    // Both may turn answers on again, and are answered then.
+    // These commands can turn replies back on, in which case they reply themselves.
     const speaks = entry.fullName === 'client|reply' || (off && entry.fullName === 'reset');
     pending.silent = silent && !speaks;
     if (this.#door.pause.active && this.#door.pause.holds(entry)) this.#hold();
@@ -147,7 +148,7 @@ export class Pipeline {
     });
   }
 
-  /** Answers with an error, in its place. */
+  /** Queues an error reply in request order. */
   refuse(text: string, silent = false): void {
     this.#door.stats.onError(text);
     this.#say((out) => out.error(text), silent);
@@ -230,7 +231,7 @@ export class Pipeline {
     this.#order.enter(pending, keys, entry.writes);
   }
 
-  /** Its turn has come; those that wait for nothing but it may go with it. */
+  /** Starts an unblocked command, batched with the writes that depend only on it. */
   #start(first: Pending): void {
     const run = runFrom(first);
     if (run.length === 1) {
@@ -246,7 +247,7 @@ export class Pipeline {
     const answers = answersOf(answer, run.length);
     for (const again of run.slice(answers.length)) again.started = false;
     for (const [i, one] of answers.entries()) this.#onAnswer(run[i] as Pending, one);
-    // Nobody was answered whose end would start the next.
+    // No command completed, so nothing else would restart the chain.
     if (answers.length === 0) this.#execute(run[0] as Pending);
   }
 
@@ -257,7 +258,7 @@ export class Pipeline {
 
   #route(command: Command, read: ReadMode, done: (answer: RoutedResponse) => void): void {
     const { router, clock, limits } = this.#door;
-    // counted from now: what waited for an earlier command of its client has its whole time
+    // The timeout starts now, so waiting for earlier commands does not count against it.
     const deadline = (clock.monotonic() + limits.timeoutMs) as MonoMs;
     router.execute({ command, requestId: null, read, deadline }, done);
   }
@@ -286,7 +287,7 @@ export class Pipeline {
   }
 
   #startLocal(pending: Pending, row: LocalRow): void {
-    // WATCH: whoever leads its keys is to know of it.
+    // WATCH must be redirected to the node that will run EXEC.
     const moved = this.#door.misdirected(this.#client, pending.entry, pending.args);
     if (moved !== null) {
       pending.entry.stats.rejected++;
@@ -304,7 +305,7 @@ export class Pipeline {
     this.#runLocal(pending, row, false);
   }
 
-  /** `queued`: it has its place in the order already, and is at its head. */
+  /** @param queued - Whether the command is already at the head of the reply queue. */
   #runLocal(pending: Pending, row: LocalRow, queued: boolean): void {
     const direct = (queued || this.#head === null) && !pending.silent;
     const out = direct ? this.#out : new ReplyWriter(this.#out.protocol);
@@ -373,14 +374,14 @@ export class Pipeline {
     this.#host.onProgress();
   }
 
-  /** Writes what is answered, in order, up to the first that is not. */
+  /** Writes replies in order, up to the first unfinished command. */
   #drain(): void {
     const first = this.#head;
     let head = first;
     while (head?.answered) {
       this.inFlight--;
       this.inFlightBytes -= head.size;
-      // the head itself never counted as held: it went out when its answer came
+      // The first result was never buffered: it is written as soon as it arrives.
       if (head !== first) this.held -= head.held;
       const { next } = head;
       this.#write(head);

@@ -1,9 +1,13 @@
-/** The rows of the door, found by the bytes of their names; beside each what it has done here. */
-import { assert } from '../../common/assert.js';
+/**
+ * The RESP command registry and the context passed to local command handlers. They share a file
+ * because their types are mutually recursive: handlers such as COMMAND and INFO inspect the
+ * registry.
+ */
+import { assert, must } from '../../common/assert.js';
 import { NameTable } from './codec/name-table.js';
 import type { DoorRow } from './commands/row.js';
 
-/** As INFO commandstats tells them; microseconds from arrival to answer. */
+/** Counters for INFO commandstats. Time is measured from arrival to completion. */
 export interface CommandStats {
   calls: number;
   microseconds: number;
@@ -13,19 +17,18 @@ export interface CommandStats {
 
 export interface Entry {
   readonly row: DoorRow;
-  /** `get`, `client|kill`. */
+  /** For example, `get` or `client|kill`. */
   readonly fullName: string;
-  /** Words before the arguments: 1, of a subcommand 2. */
+  /** Number of tokens before the arguments: 2 for a subcommand. */
   readonly words: 1 | 2;
   readonly writes: boolean;
-  /** Touches no key that can be named: all of them. */
   readonly touchesAll: boolean;
-  /** Index of the first key in the arguments when all keys are this one; −1: look closer. */
+  /** Argument index of the key of a single-key command; otherwise -1. */
   readonly onlyKey: number;
   readonly subcommands: NameTable<Entry> | null;
-  /** The same in the order of their rows. */
+  /** The subcommands in declaration order. */
   readonly subentries: readonly Entry[];
-  /** What the bare name of a container runs. */
+  /** Runs when a container command is called without a subcommand. */
   readonly bare: Entry | null;
   readonly stats: CommandStats;
 }
@@ -33,7 +36,7 @@ export interface Entry {
 function entryOf(row: DoorRow, container: string | null): Entry {
   const fullName = container === null ? row.name : `${container}|${row.name}`;
   const words = container === null ? 1 : 2;
-  assert(row.name === row.name.toLowerCase(), `${row.name}: names are in lower case`);
+  assert(row.name === row.name.toLowerCase(), `command name ${row.name} must be lowercase`);
   const { keys } = row;
   const single = keys !== undefined && keys.first === keys.last && row.movableKeys === undefined;
   const holds = row.kind === 'container';
@@ -61,12 +64,20 @@ function entryOf(row: DoorRow, container: string | null): Entry {
 export class Registry {
   readonly entries: readonly Entry[];
   readonly #byName: NameTable<Entry>;
+  readonly #runnable: ReadonlyMap<string, Entry>;
 
   constructor(rows: readonly DoorRow[]) {
     const names = new Set(rows.map((row) => row.name));
-    assert(names.size === rows.length, 'a command has one row');
+    assert(names.size === rows.length, 'command names must be unique');
     this.entries = rows.map((row) => entryOf(row, null));
     this.#byName = new NameTable(this.entries.map((entry) => [entry.row.name, entry] as const));
+    const runnable = this.entries.flatMap((entry) => [entry.bare ?? entry, ...entry.subentries]);
+    this.#runnable = new Map(runnable.map((entry) => [entry.fullName, entry]));
+  }
+
+  /** Returns a previously resolved command by its exact full name. */
+  getRunnable(fullName: string): Entry {
+    return must(this.#runnable.get(fullName), 'registered command');
   }
 
   find(bytes: Uint8Array, start: number, end: number): Entry | undefined {
@@ -82,7 +93,7 @@ export class Registry {
     }
   }
 
-  /** `get`, `client|kill`, in either case. */
+  /** Looks up a full name such as `get` or `client|kill`, ignoring case. */
   findText(name: string): Entry | undefined {
     const [first, second] = name.split('|', 2) as [string, string | undefined];
     const entry = findText(this.#byName, first);
@@ -96,7 +107,9 @@ function findText<T>(table: NameTable<T>, name: string): T | undefined {
   return table.find(bytes, 0, bytes.length);
 }
 
-/** Indexes of the keys in the arguments of a command whose arity fits; null: cannot be told. */
+/**
+ * Returns the argument indexes of the keys, or null if invalid. The arity must have been checked.
+ */
 export function keyIndexes(entry: Entry, args: readonly Uint8Array[]): readonly number[] | null {
   const { row, words } = entry;
   if (row.movableKeys !== undefined) return row.movableKeys(args);

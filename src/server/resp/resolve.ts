@@ -1,16 +1,16 @@
-/** From a parsed request to the row that runs it, or to the error Redis gives for its words. */
+/** Resolves a parsed request to a registered command, or to Redis's name or arity error. */
 import type { Command as Parsed } from './codec/command.js';
 import { tooManyWords, unknownCommand, unknownSubcommand, wrongArity } from './errors.js';
 import type { Entry, Registry } from './registry.js';
 
-/** Whether so many words, the name included, can be right. */
+/** `argc` includes the command name. A negative arity is a minimum. */
 export const fitsArity = (arity: number, words: number): boolean =>
   arity >= 0 ? words === arity : words >= -arity;
 
-/** Words that this node reads by itself, in one go; WATCH may have as many keys. */
+/** Local commands process their arguments without yielding. This also limits the keys per WATCH. */
 const MAX_LOCAL_WORDS = 64 * 1024;
 
-/** More arguments than the error about an unknown command has room for. */
+/** Enough to fill the argument preview of an unknown-command error. */
 const MAX_SHOWN = 64;
 
 function fitting(entry: Entry, words: number): Entry | string {

@@ -1,12 +1,11 @@
-/** What MONITOR and SLOWLOG show of arguments: all but passwords, right or wrong ones. */
+/** Redacts passwords from the arguments shown by MONITOR and SLOWLOG. */
 
-import type { Args } from './commands/row.js';
-import type { Entry } from './registry.js';
+import type { Args, CommandInfo } from './commands/row.js';
 
 const REDACTED = Buffer.from('(redacted)');
 
-export function withoutSecrets({ row }: Entry, args: Args): Args {
-  // a set: AUTH takes any number of words, and each is secret
+export function withoutSecrets({ row }: CommandInfo, args: Args): Args {
+  // A set keeps this linear: AUTH accepts any number of arguments, all of them secret.
   const secrets = new Set(row.secrets?.(args));
   return secrets.size === 0 ? args : args.map((arg, i) => (secrets.has(i) ? REDACTED : arg));
 }

@@ -1,7 +1,7 @@
 /**
- * CONFIG: what clients and frameworks ask for at start, as rows. Most say how rkv is and are not
- * changed from here (options of the node are); a value without an effect is accepted only when it
- * asks for what is so anyway.
+ * The CONFIG parameters that Redis clients and frameworks commonly use. Most are read-only
+ * descriptions of rkv's behavior. A parameter that has no effect can only be set to its current
+ * value.
  */
 import { MAX_VALUE_BYTES } from '../../common/limits.js';
 import { MAX_USER_DATABASE } from '../gate.js';
@@ -9,7 +9,7 @@ import type { RespLimits } from './types.js';
 
 interface Setting {
   value: string;
-  /** The value to keep, or why not; absent: it cannot be set. */
+  /** Returns the normalized value or an error. Absent for immutable settings. */
   readonly accept?: (value: string) => { readonly value: string } | { readonly why: string };
 }
 
@@ -20,26 +20,26 @@ export const IDLE_TIMEOUT = 'timeout';
 
 const fixed = (value: string | number): Setting => ({ value: String(value) });
 
-/** May be "set" to what it is; `known` are all that Redis takes. */
+/** A setting that accepts only its current value. `redisValues` lists what Redis would accept. */
 const constant = (value: string, known: readonly string[] = []): Setting => ({
   value,
   accept(asked) {
     const wanted = asked.toLowerCase();
     if (wanted === value) return { value };
     return known.length === 0 || known.includes(wanted)
-      ? { why: `only '${value}' is possible here` }
+      ? { why: `rkv supports only '${value}'` }
       : { why: `argument(s) must be one of the following: ${known.join(', ')}` };
   },
 });
 
-/** There is no limit here, and no other number is taken for one. */
+/** rkv has no memory limit, so only 0 is accepted. */
 const noMemoryLimit: Setting = {
   value: '0',
   accept: (asked) =>
     /^\d+(b|[kmg]b?)?$/i.test(asked)
       ? Number.parseInt(asked, 10) === 0
         ? { value: '0' }
-        : { why: "only '0' is possible here" }
+        : { why: "rkv supports only '0'" }
       : { why: 'argument must be a memory value' },
 };
 
@@ -63,7 +63,7 @@ const number = (value: number, min: number): Setting => ({
 
 const EVENT_CLASSES = 'Ag$lshzxetdmnKE';
 
-/** Kept and shown; events themselves come with pub/sub. */
+/** Stored and reported, but keyspace notifications are not implemented. */
 const events: Setting = {
   value: '',
   accept: (asked) =>
@@ -101,14 +101,14 @@ export class Settings {
     return Number(this.#rows.get(name)?.value ?? 0);
   }
 
-  /** Name and value of all that match. */
+  /** Returns the name and value of each matching setting. */
   find(matches: (name: string) => boolean): [string, string][] {
     const found: [string, string][] = [];
     for (const [name, { value }] of this.#rows) if (matches(name)) found.push([name, value]);
     return found;
   }
 
-  /** All or none; the text of Redis's error, or null. */
+  /** Applies all changes or none. Returns Redis's error text, or null on success. */
   set(pairs: readonly (readonly [string, string])[]): string | null {
     const changes: [Setting, string][] = [];
     const seen = new Set<string>();

@@ -1,12 +1,12 @@
 /**
- * The slowest commands of this node's Redis clients, from arrival to answer: here that includes the
- * way to a majority of disks. Beside it the worst times by second, for LATENCY.
+ * Collects this node's SLOWLOG entries and per-second LATENCY samples. Durations run from arrival
+ * to completion, so they include replication and fsync.
  */
 import { asBuffer } from '../../common/bytes.js';
 import type { Clock } from '../../common/clock.js';
 import type { Client } from './client.js';
-import type { Pending } from './pending.js';
-import type { Entry } from './registry.js';
+
+import type { CommandInfo } from './commands/row.js';
 import { withoutSecrets } from './secrets.js';
 import { LATENCY_THRESHOLD, type Settings, SLOWLOG_LENGTH, SLOWLOG_THRESHOLD } from './settings.js';
 
@@ -15,7 +15,7 @@ export interface SlowCommand {
   /** Unix time in seconds. */
   readonly at: number;
   readonly microseconds: number;
-  /** Name and arguments, cut as Redis cuts them. */
+  /** Command name and arguments, truncated as in Redis. */
   readonly words: readonly string[];
   readonly address: string;
   readonly name: string;
@@ -30,10 +30,10 @@ export interface LatencySample {
 const MAX_WORDS = 32;
 const MAX_WORD_CHARACTERS = 128;
 const MAX_SAMPLES = 160;
-/** The only event that is measured here. */
+/** The only LATENCY event that rkv reports. */
 export const COMMAND_EVENT = 'command';
 
-function cut(entry: Entry, args: readonly Uint8Array[]): string[] {
+function cut(entry: CommandInfo, args: readonly Uint8Array[]): string[] {
   const words = entry.fullName.includes('|') ? entry.fullName.split('|') : [entry.fullName];
   const room = MAX_WORDS - words.length;
   const shown = args.length > room ? room - 1 : args.length;
@@ -50,15 +50,15 @@ function cut(entry: Entry, args: readonly Uint8Array[]): string[] {
 export class Slowlog {
   readonly #clock: Clock;
   readonly #settings: Settings;
-  /** Oldest first; up to as many again as are shown, so that cutting costs little each. */
+  /** Oldest first. Grows to twice the configured length to amortize trimming. */
   #entries: SlowCommand[] = [];
   #nextId = 0;
   #samples: LatencySample[] = [];
-  /** The worst that was ever seen, since RESET. */
+  /** The maximum since LATENCY RESET. */
   worstMs = 0;
-  /** What took fewer microseconds is of no interest. */
+  /** The lower of the two thresholds. */
   #from = 0;
-  /** The settings, as numbers: under load every command may be slow. */
+  /** Settings are cached as numbers, since under load every command may be slow. */
   #threshold = 0;
   #latency = 0;
   #length = 0;
@@ -69,8 +69,11 @@ export class Slowlog {
     this.onSettings();
   }
 
-  /** A command has its answer: it is counted, and kept if it was slow. Says what time it is. */
-  onAnswered(client: Client, { entry, args, arrived }: Pending): number {
+  /** Updates the command's stats and logs it if it was slow. Returns the current monotonic time. */
+  onAnswered(
+    client: Client,
+    { entry, args, arrived }: { entry: CommandInfo; args: readonly Uint8Array[]; arrived: number },
+  ): number {
     const now = this.#clock.monotonic();
     const microseconds = (now - arrived) * 1000;
     entry.stats.calls++;
@@ -79,7 +82,7 @@ export class Slowlog {
     return now;
   }
 
-  /** CONFIG SET was called. */
+  /** Reloads the thresholds after CONFIG SET. */
   onSettings(): void {
     const slow = this.#settings.number(SLOWLOG_THRESHOLD);
     const latency = this.#settings.number(LATENCY_THRESHOLD);
@@ -101,7 +104,12 @@ export class Slowlog {
     return this.#samples;
   }
 
-  #onSlow(client: Client, entry: Entry, args: readonly Uint8Array[], microseconds: number): void {
+  #onSlow(
+    client: Client,
+    entry: CommandInfo,
+    args: readonly Uint8Array[],
+    microseconds: number,
+  ): void {
     const at = Math.floor(this.#clock.wall() / 1000);
     const latency = this.#latency;
     if (latency > 0 && microseconds >= latency * 1000) this.#sample(at, microseconds / 1000);

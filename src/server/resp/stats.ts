@@ -1,13 +1,12 @@
-/** What the door counts: for INFO, and for tests that ask what really happened. */
+/** Server-wide counters reported by INFO. */
 export class DoorStats {
   commands = 0;
   inputBytes = 0;
   outputBytes = 0;
-  /** Error replies, by their first word. */
+  /** Error reply counts by prefix. */
   readonly errors = new Map<string, number>();
   errorReplies = 0;
   unexpected = 0;
-  /** Connections closed because their answers piled up. */
   outputLimit = 0;
   since: number;
   #sampledAt: number;
@@ -19,7 +18,7 @@ export class DoorStats {
     this.#sampledAt = since;
   }
 
-  /** Commands a second between the last two questions that were a second apart. */
+  /** The command rate between the last two calls that were at least a second apart. */
   perSecond(now: number): number {
     const seconds = (now - this.#sampledAt) / 1000;
     if (seconds < 1) return this.#rate;

@@ -1,7 +1,6 @@
 /**
- * Writes of one connection to one key, each waiting for the one before it: pipelined INCRs, HSETs
- * into one hash. Those that wait when their turn comes go to the shard as one transaction. It runs
- * them in their order and answers each, for one entry of the log instead of one each.
+ * Batches a connection's pipelined writes to one key, such as repeated INCRs or HSETs. They would
+ * otherwise run one at a time; as a transaction they keep their order and need only one log entry.
  */
 
 import type { RoutedResponse } from '../../cluster/router/types.js';
@@ -11,16 +10,16 @@ import type { FailureCode } from '../../common/reply.js';
 import type { Command } from '../../common/request.js';
 import type { Pending } from './pending.js';
 
-/** Of one transaction, so that it never comes near the limits of an entry. */
+/** Keeps a batch well below the limits of a log entry. */
 const MAX_COMMANDS = 128;
 const MAX_BYTES = 64 * 1024;
 
-/** What a command in a transaction gets that did not run for what the others had taken. */
+/** Failures that may mean earlier commands used up the transaction's execution budget. */
 const NO_ROOM: ReadonlySet<FailureCode> = new Set(['TOO_LARGE', 'REPLY_TOO_LARGE']);
 
 /**
- * Commands of a transaction share what they may take. These take next to nothing, however large the
- * value is; another could be refused for what those before it took, and succeed alone.
+ * Commands in a transaction share one execution budget. These use almost none of it, regardless of
+ * value size. Others could fail in a batch although they would succeed alone.
  */
 const CHEAP: ReadonlySet<string> = new Set([
   'incr',
@@ -40,7 +39,7 @@ const CHEAP: ReadonlySet<string> = new Set([
 const mayGoTogether = ({ entry, keys }: Pending): boolean =>
   keys?.length === 1 && CHEAP.has(entry.fullName);
 
-/** `first`, whose turn it is, and those behind it that wait for nothing else. */
+/** Returns `first` and the chain of batchable commands blocked only by it. */
 export function runFrom(first: Pending): readonly Pending[] {
   const run = [first];
   if (!mayGoTogether(first)) return run;
@@ -61,9 +60,9 @@ export const commandOf = (run: readonly Pending[]): Command =>
   encodeExec({ watched: [], commands: run.map(({ command }) => command) }, 0);
 
 /**
- * What the first of `count` commands are answered; those behind have changed nothing and are to be
- * asked again. That is so at the end of a transaction that took too much, and for all of one that
- * was refused because the disk is full: some commands are let in alone then.
+ * Returns the results for a prefix of the batch. The remaining commands had no effect and must be
+ * retried: either the budget ran out, or the batch was rejected for low disk space, where deletes
+ * may still succeed alone.
  */
 export function answersOf(answer: RoutedResponse, count: number): readonly RoutedResponse[] {
   if (answer instanceof RkvError) {

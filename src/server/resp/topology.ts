@@ -1,7 +1,7 @@
 /**
- * The cluster as cluster clients see it: nodes by the ids and addresses Redis gives them, slots by
- * who leads them. A node is announced with its listener for cluster clients; a node that listens on
- * every address is announced with the one the asker came in on.
+ * Presents the topology in Redis Cluster terms, with each slot assigned to its shard's leader.
+ * Nodes are advertised by their cluster listener. A wildcard host is replaced by the node's peer
+ * host or the address that the client connected to.
  */
 import { isWildcard, splitAddress } from '../../common/address.js';
 import type { Buckets } from '../../common/commands/buckets.js';
@@ -24,10 +24,10 @@ export interface SlotRange {
   readonly endpoints: readonly Endpoint[];
 }
 
-/** An IPv4 address at a door of IPv6 has a prefix. */
+/** An IPv6 listener reports IPv4 addresses in mapped form. */
 const withoutPrefix = (host: string): string => host.replace(/^::ffff:/, '');
 
-/** Null: that node has no listener for cluster clients, or has not told of it yet. */
+/** Returns null if the node's cluster listener is disabled or not yet known. */
 export function endpointOf(node: DoorNode, peer: DoorPeer, asker: Client): Endpoint | null {
   if (peer.redisCluster === null) return null;
   const { host, port } = splitAddress(peer.redisCluster);
@@ -52,13 +52,12 @@ export function endpoints(node: DoorNode, asker: Client): Map<number, Endpoint> 
   return found;
 }
 
-/** Slots one behind the other. */
+/** An inclusive range of slots. */
 export interface SlotRun {
   readonly first: number;
   readonly last: number;
 }
 
-/** Neighbours become one, if `same` says so of what stands beside them. */
 export function joined<T extends SlotRun>(runs: readonly T[], same: (a: T, b: T) => boolean): T[] {
   const found: T[] = [];
   for (const run of runs) {
@@ -70,7 +69,7 @@ export function joined<T extends SlotRun>(runs: readonly T[], same: (a: T, b: T)
   return found;
 }
 
-/** Shards in the order of their slots; one without any announced node is left out. */
+/** Returns the shards in slot order, omitting those with no advertised node. */
 export function slotRanges(node: DoorNode, asker: Client): SlotRange[] {
   const known = endpoints(node, asker);
   const ranges: SlotRange[] = [];
@@ -88,9 +87,10 @@ export function slotRanges(node: DoorNode, asker: Client): SlotRange[] {
 export const EVERY_BUCKET: readonly Buckets[] = [{ first: 0, last: BUCKETS - 1 }];
 
 /**
- * Where this node looks for an asker that wants all keys. A cluster client asks every master and
- * adds up what they say, so each answers for the slots that are announced as its own. A range where
- * a walk is under way, at this bucket, is walked to its end, whoever leads it by then.
+ * Returns the buckets that a keyspace-wide command covers on this node. Cluster clients query every
+ * master and combine the replies, so each node covers only its advertised slots. The range
+ * containing `cursorBucket` is included even if its leader changed, so that a running SCAN finishes
+ * it.
  */
 export function bucketsFor(node: DoorNode, asker: Client, under?: number): readonly Buckets[] {
   if (asker.mode === 'standalone') return EVERY_BUCKET;

@@ -4,22 +4,20 @@ import type { Args } from './commands/row.js';
 import type { Entry } from './registry.js';
 
 export interface Queued {
-  readonly entry: Entry;
-  /** Copies: they may wait for long. */
+  readonly fullName: string;
+  /** Copied, so that a long-lived transaction does not pin socket buffers. */
   readonly args: Args;
-  /**
-   * The canonical command of a data row, or the error it gets in its place of the answer; null for
-   * what this node answers itself.
-   */
+  /** The translated data command, its error reply, or null for a local command. */
   readonly command: Command | string | null;
 }
 
+/** The state of an open MULTI block. */
 export class Transaction {
   readonly queued: Queued[] = [];
-  /** Of the commands still to be queued: a queued SELECT counts for those behind it. */
+  /** The database for subsequent commands, which a queued SELECT changes. */
   database: number;
   bytes = 0;
-  /** A command was refused while queueing: EXEC answers EXECABORT. */
+  /** A command was rejected while queueing, so EXEC replies with EXECABORT. */
   aborted = false;
 
   constructor(database: number) {
@@ -27,7 +25,7 @@ export class Transaction {
   }
 }
 
-/** What is run at once inside MULTI; all else is queued. */
+/** Commands that run immediately inside MULTI instead of being queued. */
 export const RUNS_IN_MULTI: ReadonlySet<string> = new Set([
   'multi',
   'exec',

@@ -1,16 +1,15 @@
 /**
- * What a node answers by itself (COMMAND, INFO, PING, errors) costs its client a few bytes and runs
- * where it arrives, so one write could keep the event loop from everybody else for seconds. All
- * connections together have some milliseconds of a turn for it. When these are spent, who wants
- * more waits in line and gets one command each time it comes to the front. Requests to the shards
- * are bounded by what may be in flight, and pass.
+ * Shares event-loop time among locally handled commands (COMMAND, INFO, PING, errors). Without it,
+ * one pipelined chunk could block the node for seconds.
  *
- * The clock is hardly read for this: whoever reads it anyway, when a chunk arrives or a command is
- * answered, says so.
+ * All connections share one time slice per iteration. Once it is used up, they queue and run one
+ * command each, round-robin. Data commands are exempt because the in-flight limits bound them.
+ *
+ * To save clock reads, callers pass in timestamps that they already have.
  */
 import type { Clock } from '../../common/clock.js';
 
-/** A leader whose turns are much longer is late with its heartbeats. */
+/** Much longer slices would delay Raft heartbeats. */
 const TURN_MS = 5;
 
 export class Turns {
@@ -27,24 +26,23 @@ export class Turns {
     this.#atTurnEnd = atTurnEnd;
   }
 
-  /** What comes now has to wait. */
   get full(): boolean {
     return this.#spentMs >= TURN_MS || this.#line.length > 0;
   }
 
-  /** It is `now`: what took the time until here is not counted. */
+  /** Starts a measurement. Time before `now` is not charged. */
   begin(now: number): void {
     this.#since = now;
   }
 
-  /** It is `now`: the time since the last look went into answers of this node. */
+  /** Charges the time since the last measurement to the current slice. */
   charge(now: number): void {
     this.#spentMs += now - this.#since;
     this.#since = now;
     this.#count();
   }
 
-  /** Runs it now, or when those before it have had their turn. */
+  /** Runs the task now if the slice allows it; otherwise queues it. */
   run(one: () => void): void {
     if (this.full) {
       this.#line.push(one);
@@ -52,7 +50,7 @@ export class Turns {
     } else one();
   }
 
-  /** As `run`, for work that takes long enough to be timed by itself. */
+  /** Like `run`, but measures and charges the task itself. */
   share<T>(work: () => T): Promise<T> {
     return new Promise((resolve, reject) => {
       this.run(() => {
@@ -67,7 +65,7 @@ export class Turns {
     });
   }
 
-  /** Resolves in a later turn, when its whole share is for who called this. */
+  /** Resolves in a later iteration, reserving its whole slice for the caller. */
   next(): Promise<void> {
     return new Promise((resolve) => {
       this.#line.push(() => {
@@ -90,7 +88,7 @@ export class Turns {
     this.#spentMs = 0;
     const line = this.#line;
     let served = 0;
-    // what one of them wants next goes to the end of the line, and may still be served here
+    // Tasks may enqueue more tasks, which can still run in this slice.
     while (served < line.length && this.#spentMs < TURN_MS) {
       this.begin(this.#clock.monotonic());
       line[served++]?.();

@@ -1,4 +1,4 @@
-/** What the Redis door is built from. */
+/** Options, limits and dependencies of the RESP server. */
 
 import type { Router } from '../../cluster/router/types.js';
 import type { Clock } from '../../common/clock.js';
@@ -6,21 +6,20 @@ import type { ClusterStatus } from '../../common/status.js';
 import type { Gate } from '../gate.js';
 import type { RequestLimits } from './codec/request-parser.js';
 
-/** Bytes unless the name says otherwise. */
 export interface RespLimits extends RequestLimits {
-  /** Connections of both listeners; one more is told so and closed. */
+  /** Maximum connections across both listeners. Further ones get an error and are closed. */
   readonly connections: number;
-  /** Requests of one connection without an answer; above it the connection is not read. */
+  /** In-flight requests at which a connection is paused. */
   readonly inFlight: number;
-  /** The same in bytes of the requests. */
+  /** In-flight request bytes at which a connection is paused. */
   readonly inFlightBytes: number;
-  /** Answers a client has not taken; above it its connection is not read. */
+  /** Unsent reply bytes at which a connection is paused. */
   readonly unsentBytes: number;
-  /** Above it the connection is closed: its client asks for more than it takes. */
+  /** Unsent reply bytes at which a connection is closed. */
   readonly outputBytes: number;
-  /** For every request. */
+  /** Timeout of each routed request. */
   readonly timeoutMs: number;
-  /** How old what a connection reads after READONLY may be. */
+  /** Maximum staleness of reads after READONLY. */
   readonly staleReadMs: number;
 }
 
@@ -41,23 +40,20 @@ export const DEFAULT_RESP_LIMITS: RespLimits = {
   staleReadMs: 1000,
 };
 
-/** Who this node is and what it knows of the others, for INFO and CLUSTER. */
+/** This node's identity and its view of the cluster, for INFO and CLUSTER. */
 export interface DoorNode {
   readonly nodeId: number;
   readonly clusterId: string;
   readonly release: string;
   shards(): readonly DoorShard[];
   nodes(): readonly DoorPeer[];
-  /** The node that leads the bucket's shard, as far as it is known here. */
+  /** The last known leader of the bucket's shard. */
   leaderOf(bucket: number): number | null;
-  /** Whether a voter of the bucket's shard is here. */
+  /** Whether this node hosts a voter of the bucket's shard. */
   holds(bucket: number): boolean;
   status(timeoutMs: number): Promise<ClusterStatus>;
-  /** Counts and states of the replicas here. */
   own(): OwnFigures;
-  /**
-   * Applied cluster time of the newest shard here, else the wall clock; milliseconds since 1970.
-   */
+  /** The latest log time of any local shard, or else the wall clock, in Unix milliseconds. */
   now(): number;
 }
 
@@ -73,24 +69,21 @@ export interface DoorShard {
 
 export interface DoorPeer {
   readonly id: number;
-  /** host:port, null: the door is off or not known yet. */
+  /** host:port, or null if the listener is disabled or not yet known. */
   readonly redis: string | null;
   readonly redisCluster: string | null;
-  /** Where its peers reach it, if that is known. */
+  /** The host of the node's peer address, if known. */
   readonly host: string | null;
   readonly alive: boolean;
   /**
-   * When the connection to it came up, milliseconds since 1970; null: there is none, or it is this
-   * node itself.
+   * When the peer connection was established, in Unix milliseconds. Null if disconnected or for
+   * this node.
    */
   readonly connectedAt: number | null;
 }
 
 export interface OwnFigures {
-  /**
-   * Shards with a replica here; `keys`, and of these those with a deadline (`expires`), by
-   * database, 0 to 15.
-   */
+  /** Shards with a local replica. `keys` and `expires` are counts indexed by database (0 to 15). */
   readonly shards: readonly {
     readonly id: number;
     readonly leads: boolean;
@@ -100,7 +93,7 @@ export interface OwnFigures {
     readonly applied: number;
     readonly members: number;
   }[];
-  /** Requests this node sent on to another one. */
+  /** Number of requests forwarded to other nodes. */
   readonly forwarded: number;
 }
 
@@ -111,25 +104,25 @@ export interface DoorLogger {
 }
 
 export interface RespDoorOptions {
-  /** host:port; port 0 takes a free one, null: this listener is off. */
+  /** host:port for standalone clients. Port 0 selects a free port; null disables the listener. */
   readonly listen: string | null;
-  /** For cluster clients; null: this listener is off. */
+  /** Like `listen`, for cluster clients. */
   readonly listenCluster: string | null;
   readonly router: Router;
   readonly gate: Gate;
   readonly clock: Clock;
   readonly logger: DoorLogger;
   readonly node: DoorNode;
-  /** DEBUG and its kin are there. */
+  /** Enables the DEBUG command. */
   readonly debugCommand: boolean;
-  /** Rows that differ from the defaults. */
+  /** Overrides of the default limits. */
   readonly limits?: Partial<RespLimits>;
 }
 
 export interface RespDoor {
-  /** host:port that is really bound; null: off. */
+  /** The bound host:port, or null if disabled. */
   readonly address: string | null;
   readonly clusterAddress: string | null;
-  /** Answers what is in flight, at most `graceMs`, then ends every connection. */
+  /** Waits up to `graceMs` for in-flight requests, then closes every connection. */
   close(graceMs?: number): Promise<void>;
 }

@@ -1,2 +1,2 @@
-/** The version of Redis whose behaviour this door has: clients and frameworks ask for it. */
+/** The Redis version that rkv emulates, reported by INFO and HELLO. */
 export const REDIS_VERSION = '7.4.0';

@@ -1,25 +1,24 @@
 /**
- * How many commands of one connection may be under way: few at first, more with every answer.
- * Large answers narrow it, so that what was asked for and not yet taken stays bounded.
+ * Limits a connection's in-flight commands. The window grows with each reply, like TCP slow start,
+ * and large replies narrow it to bound the buffered output.
  */
 import type { RespLimits } from './types.js';
 
-/** Before the size of the answers is known; so many of the largest fit. */
+/** Small enough that this many maximum-size replies fit in the output buffer. */
 const FIRST_WINDOW = 16;
-/** How much an answer counts in the size that is expected of the next. */
+/** Weight of the latest reply in the moving average of reply sizes. */
 const LAST_SHARE = 1 / 8;
 
 export class Window {
   readonly #limits: RespLimits;
   #window = FIRST_WINDOW;
-  /** Bytes, from the answers before. */
   #expectedAnswer = 0;
 
   constructor(limits: RespLimits) {
     this.#limits = limits;
   }
 
-  /** Whether one more may go beside so many. */
+  /** Whether another command may start. */
   allows(inFlight: number): boolean {
     const { inFlight: most, unsentBytes } = this.#limits;
     return inFlight < Math.min(this.#window, most) && inFlight * this.#expectedAnswer < unsentBytes;

@@ -1,4 +1,4 @@
-/** The bytes that RESP is made of (Redis serialization protocol specification, 2 and 3). */
+/** Type and delimiter bytes of RESP2 and RESP3. */
 export const LF = 0x0a;
 export const CR = 0x0d;
 export const ZERO = 0x30;

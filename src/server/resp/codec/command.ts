@@ -1,28 +1,28 @@
 /**
- * One request as the parser hands it on: an argument is a pair of offsets, and becomes a Buffer or
- * a string only when somebody asks, so that dispatch by name and refusal allocate nothing. The
- * parser fills the same Command again and again: it holds until the parser's next call; `keep`
- * makes one that lasts.
+ * A parsed request. Arguments are stored as offsets and materialized on demand, so dispatching or
+ * rejecting a command allocates nothing.
+ *
+ * The parser reuses one instance, which is valid until its next call. Use `clone` to retain it.
  */
 import { asBuffer } from '../../../common/bytes.js';
 
 const NO_BYTES = Buffer.alloc(0);
-/** Offsets of so many arguments stay allocated between commands; more is given back. */
+/** A larger offset array is released between commands. */
 const KEPT_ARGUMENTS = 1024;
 const FIRST_ARGUMENTS = 8;
 
 export class Command {
   /**
-   * What the offsets point into: the chunk, or a buffer of this command's own when it arrived in
-   * pieces. Never written to again by the codec.
+   * The socket chunk, or a dedicated buffer if the request spanned chunks. The codec never modifies
+   * it.
    */
   bytes: Buffer = NO_BYTES;
   argc = 0;
-  /** Where the request's first byte lies in `bytes`; offsets are relative to it. */
+  /** Start of the request in `bytes`. Offsets are relative to it. */
   #origin = 0;
   #offsets = new Int32Array(2 * FIRST_ARGUMENTS);
 
-  /** A command of its own, for queues, scripts and tests. Joins the arguments in a new buffer. */
+  /** Builds a standalone command by copying the arguments into a new buffer. */
   static of(args: readonly (Uint8Array | string)[]): Command {
     const parts = args.map((arg) => (typeof arg === 'string' ? Buffer.from(arg) : arg));
     const command = new Command();
@@ -40,7 +40,7 @@ export class Command {
     return this.#origin + this.#offsets[2 * i]!;
   }
 
-  /** The byte behind argument `i` in `bytes`. */
+  /** Exclusive end of argument `i` in `bytes`. */
   end(i: number): number {
     return this.#origin + this.#offsets[2 * i + 1]!;
   }
@@ -51,19 +51,19 @@ export class Command {
   }
 
   /**
-   * A view of argument `i`. It pins all of `bytes`, up to 64 KiB of a socket's slab: what is kept
-   * beyond the answer to this request is copied (`ownCopy` of base/bytes).
+   * Returns a view of argument `i`. It pins all of `bytes` (up to a 64 KiB socket slab), so copy it
+   * if it must outlive the request.
    */
   arg(i: number): Buffer {
     return this.bytes.subarray(this.start(i), this.end(i));
   }
 
-  /** Argument `i`, one character a byte (as a ByteKey); a copy by nature. */
+  /** Copies argument `i` to a latin1 string. */
   latin1(i: number): string {
     return this.bytes.toString('latin1', this.start(i), this.end(i));
   }
 
-  /** Views of all arguments from `from` on, or of `most` of them. */
+  /** Returns views of up to `limit` arguments, starting at `from`. */
   args(from = 0, most = this.argc): Buffer[] {
     const views: Buffer[] = [];
     const end = Math.min(this.argc, from + most);
@@ -86,7 +86,7 @@ export class Command {
     return this.#offsets.byteLength;
   }
 
-  /** For the parser: forgets the request before. */
+  /** Resets the command. Called by the parser. */
   clear(): void {
     this.bytes = NO_BYTES;
     this.argc = 0;
@@ -96,7 +96,9 @@ export class Command {
     }
   }
 
-  /** For the parser: one more argument, from `start` to `end` relative to the request's begin. */
+  /**
+   * Appends an argument, with offsets relative to the start of the request. Called by the parser.
+   */
   add(start: number, end: number): void {
     const at = 2 * this.argc;
     if (at === this.#offsets.length) this.#grow();
@@ -105,7 +107,7 @@ export class Command {
     this.argc++;
   }
 
-  /** For the parser: all arguments are there, and lie in `bytes` from `origin` on. */
+  /** Attaches the buffer once all arguments have been added. Called by the parser. */
   finish(bytes: Uint8Array, origin: number): void {
     this.bytes = asBuffer(bytes);
     this.#origin = origin;

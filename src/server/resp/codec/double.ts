@@ -1,12 +1,11 @@
 /**
- * Doubles as Redis 7.2 and later write them (d2string of util.c, fpconv_dtoa): the shortest digits
- * that read back as the same number; whole numbers up to 2^62 plain; an exponent, without leading
- * zeros, where the plain form would be long.
+ * Formats doubles like Redis 7.2 and later (d2string in util.c, fpconv_dtoa): the shortest digits
+ * that round-trip, with an exponent only where the plain form would be long.
  */
 
-/** Whole numbers up to here are written as integers. */
+/** Integers up to this magnitude never use an exponent. */
 const PLAIN_INTEGERS = 2 ** 62;
-/** So many zeros may follow the digits, or stand between point and digits, before `e` is used. */
+/** fpconv's thresholds for switching to exponent notation. */
 const TRAILING_ZEROS = 7;
 const SMALLEST_SCALE = -7;
 const SMALLEST_POINT = 4;
@@ -22,7 +21,7 @@ export function formatDouble(value: number): string {
   return sign + layOut(mantissa.replace('.', ''), Number(exponent));
 }
 
-/** `digits` with the point behind the first, times ten to the power of `exponent`. */
+/** Formats d.ddd × 10^exponent, given the digits without a decimal point. */
 function layOut(digits: string, exponent: number): string {
   const scale = exponent - digits.length + 1;
   if (scale >= 0 && Math.abs(exponent) < digits.length + TRAILING_ZEROS) {

@@ -1,11 +1,11 @@
-/** Requests as a client sends them; for tests, chaos and bench. */
+/** Client-side request encoding, for tests and tools. */
 
 export type Argument = string | number | bigint | Uint8Array;
 
 const bytesOf = (arg: Argument): Uint8Array =>
   typeof arg === 'object' ? arg : Buffer.from(String(arg));
 
-/** One command as an array of bulk strings; texts are UTF-8. */
+/** Encodes a command as an array of bulk strings. Strings are encoded as UTF-8. */
 export function encodeCommand(args: readonly Argument[]): Buffer {
   const parts: Uint8Array[] = [Buffer.from(`*${args.length}\r\n`)];
   for (const arg of args) {

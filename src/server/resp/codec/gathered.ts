@@ -1,7 +1,7 @@
 /**
- * Bytes of one request that arrived in several chunks, in one buffer. It grows with what has come,
- * never with what was announced: capacity is at most twice the bytes received, and all moves
- * together copy at most three bytes for each, however the request was cut.
+ * Reassembles a request that spans several chunks. Grows with the bytes received, never with a
+ * declared length: capacity is at most twice, and total copying at most three times, the bytes
+ * received.
  */
 const NO_BYTES = Buffer.alloc(0);
 
@@ -19,14 +19,14 @@ export class Gathered {
     return this.#bytes.length;
   }
 
-  /** Bytes moved since the begin, here and while growing; for tests of linear time. */
+  /** Total bytes copied. Tests use it to verify linear time. */
   get copied(): number {
     return this.#copied;
   }
 
   /**
-   * Takes chunk[from, to). `missing` is how many bytes are known to complete the request, or -1:
-   * the buffer is then made no larger than the request.
+   * Appends chunk[from, to). `missing` is the number of bytes left in the request, or -1 if
+   * unknown; it avoids over-allocating.
    */
   append(chunk: Uint8Array, from: number, to: number, missing: number): void {
     const length = this.#length + to - from;
@@ -42,7 +42,7 @@ export class Gathered {
     this.#length = length;
   }
 
-  /** Hands the buffer over and forgets it: it is never written to again. */
+  /** Transfers ownership of the buffer to the caller and resets. */
   take(): Buffer {
     const taken = this.#bytes.subarray(0, this.#length);
     this.#bytes = NO_BYTES;

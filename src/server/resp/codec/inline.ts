@@ -1,7 +1,8 @@
 /**
- * Inline requests: a line of words, as a person types it into telnet. Same rules as Redis's
- * `sdssplitargs`: words are separated by white space; "…" knows \n \r \t \b \a, \xHH and \ before
- * anything else; '…' knows only \'; a closing quote must be followed by white space or the end.
+ * Parses inline (telnet-style) requests with the rules of Redis's `sdssplitargs`. Whitespace
+ * separates tokens. Double quotes support \n \r \t \b \a, \xHH and escaping any other character;
+ * single quotes support only \'. A closing quote must be followed by whitespace or the end of the
+ * line.
  */
 import { CR, LF } from './ascii.js';
 import type { Command } from './command.js';
@@ -12,7 +13,7 @@ const DOUBLE_QUOTE = 0x22;
 const SINGLE_QUOTE = 0x27;
 const BACKSLASH = 0x5c;
 const SMALL_X = 0x78;
-/** What a letter behind a backslash stands for: n r t b a. */
+/** The escapes \n, \r, \t, \b and \a. */
 const ESCAPES = new Map([
   [0x6e, 0x0a],
   [0x72, 0x0d],
@@ -22,7 +23,7 @@ const ESCAPES = new Map([
 ]);
 
 const isSpace = (c: number): boolean => c === SPACE || (c >= TAB && c <= CR);
-/** Vertical tab and form feed are skipped between words, but do not end one. */
+/** Vertical tab and form feed are skipped between tokens, but do not end one. */
 const endsWord = (c: number): boolean => c === SPACE || c === TAB || c === LF || c === CR;
 
 function hexDigit(c: number | undefined): number {
@@ -33,8 +34,8 @@ function hexDigit(c: number | undefined): number {
 }
 
 /**
- * Fills `command` with the words of line[from, to), which holds no line feed. False: the quotes are
- * unbalanced. A line without quotes is not copied.
+ * Splits line[from, to), which excludes the line feed, into `command`. Returns false for unbalanced
+ * quotes. A line without quotes is not copied.
  */
 export function splitInline(line: Buffer, from: number, to: number, command: Command): boolean {
   for (let p = from; p < to; p++) {
@@ -54,7 +55,7 @@ export function splitInline(line: Buffer, from: number, to: number, command: Com
   return true;
 }
 
-/** Words whose bytes differ from what was typed go to a buffer of their own, never longer. */
+/** Unescapes tokens into a separate buffer, which never needs to be longer than the line. */
 class QuotedLine {
   readonly #line: Buffer;
   readonly #to: number;
@@ -81,7 +82,7 @@ class QuotedLine {
     return true;
   }
 
-  /** A closing quote ends the word; an opening one may stand in its middle. */
+  /** A quote may open in the middle of a token; closing it ends the token. */
   #word(): boolean {
     while (this.#at < this.#to) {
       const c = this.#line[this.#at++]!;

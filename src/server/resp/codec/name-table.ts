@@ -1,6 +1,6 @@
 /**
- * Names to things, looked up by the bytes of an argument, in any case, without allocating:
- * commands, their subcommands and options. Built once at start.
+ * An immutable, case-insensitive hash table that looks up command names by byte range, without
+ * allocating.
  */
 import { assert } from '../../../common/assert.js';
 import type { Command } from './command.js';
@@ -22,7 +22,7 @@ export class NameTable<T> {
   readonly #mask: number;
   #longest = 0;
 
-  /** Names in ASCII; two that differ only in case are an assertion error. */
+  /** Names must be ASCII and unique regardless of case. */
   constructor(entries: Iterable<readonly [string, T]>) {
     const rows = [...entries];
     let size = 8;
@@ -33,7 +33,7 @@ export class NameTable<T> {
       this.#insert(Buffer.from(name.toUpperCase(), 'latin1'), value);
   }
 
-  /** What bytes[start, end) names, or undefined. */
+  /** Looks up bytes[start, end). */
   find(bytes: Uint8Array, start: number, end: number): T | undefined {
     if (end - start > this.#longest) return undefined;
     let hash = SEED;
@@ -45,7 +45,7 @@ export class NameTable<T> {
     }
   }
 
-  /** What argument `i` of the command names, or undefined. */
+  /** Looks up argument `i` of the command. */
   findArgument(command: Command, i: number): T | undefined {
     return this.find(command.bytes, command.start(i), command.end(i));
   }
@@ -56,7 +56,7 @@ export class NameTable<T> {
     let at = fold(hash) & this.#mask;
     while (this.#slots[at] !== null) {
       const taken = isName(this.#slots[at]!.name, name, 0, name.length);
-      assert(!taken, `two entries are called ${String.fromCharCode(...name)}`);
+      assert(!taken, `duplicate name ${String.fromCharCode(...name)}`);
       at = (at + 1) & this.#mask;
     }
     this.#slots[at] = { name, value };

@@ -1,13 +1,12 @@
 /**
- * The number behind `*` or `$` and its CR LF, read byte by byte, for lines that may be cut
- * anywhere. The same numbers as Redis's `string2ll`: no plus sign, no leading zeros, no `-0`, 64
- * bits.
+ * Incrementally parses the number and CRLF after `*` or `$`. Accepts the same 64-bit integers as
+ * Redis's `string2ll`: no plus sign, leading zeros or `-0`.
  */
 import { CR, LF, MINUS, ZERO } from './ascii.js';
 
 export const MORE = -1;
 export const INVALID = -2;
-/** 2^63, and what rounding adds on the way there. */
+/** 2^63 plus a margin for floating-point rounding. */
 const LARGEST = 2 ** 63 + 2 ** 12;
 
 export class NumberLine {
@@ -16,12 +15,11 @@ export class NumberLine {
   #negative = false;
   #sawCr = false;
 
-  /** Exact below 2^53, and above every limit from there on. */
+  /** Exact below 2^53. Larger values exceed every limit anyway. */
   get value(): number {
     return this.#negative ? -this.#magnitude : this.#magnitude;
   }
 
-  /** A new line begins. */
   begin(): void {
     this.#magnitude = 0;
     this.#digits = 0;
@@ -29,7 +27,7 @@ export class NumberLine {
     this.#sawCr = false;
   }
 
-  /** Reads from `at`; the position behind the line, MORE at the chunk's end, or INVALID. */
+  /** Returns the position after the line, `INCOMPLETE` if the chunk ends first, or `INVALID`. */
   read(chunk: Uint8Array, at: number): number {
     for (let p = at; p < chunk.length; p++) {
       const c = chunk[p]!;

@@ -1,7 +1,6 @@
 /**
- * Where replies are written: one chunk per connection that is filled from front to back. What was
- * taken belongs to the socket and is never written to again, unless the connection says that it has
- * left (`rewind`). An idle connection that has never been answered owns nothing.
+ * A connection's output buffer, allocated on first use. Bytes returned by `take` belong to the
+ * socket and are not overwritten until `rewind` confirms that they were sent.
  */
 const NO_BYTES = Buffer.alloc(0);
 const FIRST_CHUNK_BYTES = 1024;
@@ -11,10 +10,10 @@ export class ReplyChunk {
   bytes: Buffer = NO_BYTES;
   /** The next byte to write. */
   at = 0;
-  /** Bytes before this one were taken. */
+  /** End of the bytes already moved to `#ready`. */
   #taken = 0;
   #size = FIRST_CHUNK_BYTES;
-  /** Full chunks and large values before what stands in `bytes`. */
+  /** Sealed chunks and large values that precede the current chunk. */
   #ready: Buffer[] = [];
   #readyBytes = 0;
 
@@ -22,9 +21,7 @@ export class ReplyChunk {
     return this.#readyBytes + this.at - this.#taken;
   }
 
-  /**
-   * Makes room for `size` more bytes behind `at`; what is larger than a chunk goes by reference.
-   */
+  /** Ensures capacity for `size` more bytes. Use `reference` for data larger than a chunk. */
   reserve(size: number): void {
     if (this.bytes.length - this.at >= size) return;
     this.#close();
@@ -35,7 +32,7 @@ export class ReplyChunk {
     this.#taken = 0;
   }
 
-  /** Puts bytes behind what is written without copying them; they must not change any more. */
+  /** Appends bytes without copying. The caller must not modify them afterward. */
   reference(bytes: Buffer): void {
     this.#close();
     this.#ready.push(bytes);

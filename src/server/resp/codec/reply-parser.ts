@@ -1,8 +1,6 @@
 /**
- * The client's side of the codec, for tests, chaos and bench: bytes of a server become values,
- * RESP2 and RESP3, cut anywhere. Linear in the bytes: what is finished is not read again, and the
- * rest is kept in one buffer that doubles. Trusts its server more than the server trusts its
- * clients: no limits but depth.
+ * An incremental client-side RESP2 and RESP3 parser, for tests and tools. Runs in linear time. It
+ * trusts the server and limits only the nesting depth.
  */
 
 import { must } from '../../../common/assert.js';
@@ -31,12 +29,12 @@ import { NULL, type RespValue } from './resp-value.js';
 const NO_BYTES = Buffer.alloc(0);
 const MAX_DEPTH = 128;
 
-/** The bytes are no RESP; nothing more can be read from this connection. */
+/** The input is not valid RESP. The connection is unusable. */
 export class RespProtocolError extends Error {
   override readonly name = 'RespProtocolError';
 }
 
-/** A collection whose items have not all come. */
+/** A partly parsed aggregate. */
 interface Frame {
   readonly kind: 'array' | 'set' | 'push' | 'map' | 'attribute';
   readonly items: RespValue[];
@@ -58,15 +56,15 @@ const SPECIAL_DOUBLES = new Map([
 
 export class ReplyParser {
   #bytes: Buffer = NO_BYTES;
-  /** Live bytes are bytes[at, end); before `scanned` there is no line feed among them. */
+  /** Unread bytes are bytes[offset, end). Those before `scanned` contain no line feed. */
   #at = 0;
   #end = 0;
   #scanned = 0;
-  /** `#bytes` is ours to append to, not the caller's chunk. */
+  /** Whether `#bytes` is the parser's own buffer rather than the caller's chunk. */
   #owned = false;
   readonly #open: Frame[] = [];
 
-  /** Takes the next bytes; they must not change until `next` has said undefined. */
+  /** Adds input, which must not be modified until `next` returns undefined. */
   push(chunk: Uint8Array): void {
     const live = this.#end - this.#at;
     if (live === 0) {
@@ -90,7 +88,7 @@ export class ReplyParser {
     this.#end += chunk.length;
   }
 
-  /** The next reply, or undefined: more bytes are needed. Throws RespProtocolError. */
+  /** Returns the next reply, or undefined if more input is needed. Throws `RespProtocolError`. */
   next(): RespValue | undefined {
     while (true) {
       let value = this.#readOne();
@@ -107,7 +105,9 @@ export class ReplyParser {
     }
   }
 
-  /** A value; null: a collection was opened, or an attribute passed; undefined: more is needed. */
+  /**
+   * Returns null after opening an aggregate or skipping an attribute, and undefined if incomplete.
+   */
   #readOne(): RespValue | null | undefined {
     const newline = this.#findLineFeed();
     if (newline < 0) return undefined;
@@ -121,7 +121,7 @@ export class ReplyParser {
     return kind === undefined ? lineValue(type, line) : this.#openCollection(kind, Number(line));
   }
 
-  /** Lines are short; -1 when there is none. Behind `#end` there may be bytes of old. */
+  /** Returns -1 if there is none. Stops at `#end`, since the bytes after it are stale. */
   #findLineFeed(): number {
     for (let p = Math.max(this.#at, this.#scanned); p < this.#end; p++) {
       if (this.#bytes[p] === LF) {
@@ -145,7 +145,7 @@ export class ReplyParser {
   }
 
   #readBulk(type: number, length: number, start: number): RespValue | undefined {
-    if (!Number.isInteger(length)) throw new RespProtocolError('a length that is no number');
+    if (!Number.isInteger(length)) throw new RespProtocolError('invalid bulk length');
     if (length < 0) {
       this.#at = start;
       return NULL;
@@ -159,7 +159,7 @@ export class ReplyParser {
   }
 
   #openCollection(kind: Frame['kind'], length: number): RespValue | null {
-    if (!Number.isInteger(length)) throw new RespProtocolError('a count that is no number');
+    if (!Number.isInteger(length)) throw new RespProtocolError('invalid aggregate length');
     if (length < 0) return { kind: 'null-array' };
     if (this.#open.length === MAX_DEPTH) throw new RespProtocolError('nested too deeply');
     const frame = {
@@ -173,7 +173,7 @@ export class ReplyParser {
   }
 }
 
-/** An attribute speaks of the value behind it, and is passed over. */
+/** Returns null for attributes, which only annotate the next value. */
 function closed({ kind, items }: Frame): RespValue | null {
   if (kind === 'attribute') return null;
   if (kind !== 'map') return { kind, items };
@@ -201,6 +201,6 @@ function lineValue(type: number, line: string): RespValue {
     case UNDERSCORE:
       return NULL;
     default:
-      throw new RespProtocolError(`no RESP type begins with byte ${type}`);
+      throw new RespProtocolError(`unknown RESP type byte ${type}`);
   }
 }

@@ -1,12 +1,9 @@
 /**
- * The last step of a Redis request: replies become bytes. One writer per connection; everything a
- * turn has to say is written here, and leaves in one go (`take`). HELLO switches `protocol`; what
- * RESP2 has no word for is lowered as Redis does (a map to a flat array, a double to a bulk string,
- * a boolean to 1 or 0). Headers of collections are written first and their items after them, so
- * nothing is built before it is sent.
+ * Encodes one connection's replies. RESP3 types are downgraded for RESP2 as in Redis: a map to a
+ * flat array, a double to a bulk string, a boolean to 1 or 0.
  *
- * Small bytes are copied, once; values of 8 KiB and more go by reference and must not change until
- * they are sent (the store's never do).
+ * Aggregates are streamed: write the header, then the items. Small values are copied once. Values
+ * of 8 KiB or more are referenced and must not change until sent (values from the store never do).
  */
 import { assert, unreachable } from '../../../common/assert.js';
 import { asBuffer } from '../../../common/bytes.js';
@@ -32,7 +29,7 @@ import type { Collection, RespValue } from './resp-value.js';
 
 export type Protocol = 2 | 3;
 
-/** From here on a value is worth a buffer of its own in the socket's list. */
+/** Values of at least this size are passed to the socket without copying. */
 export const REFERENCE_BYTES = 8 * 1024;
 /** A type byte, a sign, 16 digits of a safe integer, CR LF. */
 const INTEGER_LINE = 20;
@@ -46,7 +43,7 @@ const OK = Buffer.from('+OK\r\n');
 const PONG = Buffer.from('+PONG\r\n');
 const QUEUED = Buffer.from('+QUEUED\r\n');
 const LINE_ENDS = /[\r\n]/g;
-/** Cut to a byte, one of these could become a line end. */
+/** Truncating one of these characters to a byte could produce CR or LF. */
 const BEYOND_LATIN1 = /[\u0100-\uffff]/g;
 
 export class ReplyWriter {
@@ -62,22 +59,19 @@ export class ReplyWriter {
     return this.#out.pendingBytes;
   }
 
-  /** Bytes this writer has allocated and will write into. */
+  /** Capacity of the current chunk. */
   get ownBytes(): number {
     return this.#out.bytes.length;
   }
 
-  /**
-   * What was written since the last call, in order; often one buffer, none when there is nothing.
-   * The buffers are the socket's from here on.
-   */
+  /** Returns the output written since the last call and transfers ownership to the caller. */
   take(): Buffer[] {
     return this.#out.take();
   }
 
   /**
-   * Everything that was taken has left this process (after a write, `socket.writableLength === 0`):
-   * its memory is used again. Optional; without it new memory is taken as it is needed.
+   * Allows the current chunk to be reused. Optional; call only when all taken bytes have been sent
+   * (`socket.writableLength === 0`).
    */
   rewind(): void {
     this.#out.rewind();
@@ -95,7 +89,7 @@ export class ReplyWriter {
     this.raw(QUEUED);
   }
 
-  /** Line ends inside the text become spaces, here and in errors; user bytes are latin1. */
+  /** Writes latin1 text. As in `error`, CR and LF are replaced with spaces. */
   simple(text: string): void {
     this.#line(PLUS, oneLine(text));
   }
@@ -110,7 +104,7 @@ export class ReplyWriter {
     else this.#number(COLON, value);
   }
 
-  /** A value; null is RESP2's `$-1` and RESP3's `_`. */
+  /** Null is encoded as `$-1` in RESP2 and `_` in RESP3. */
   bulk(bytes: Uint8Array | null): void {
     if (bytes === null) {
       this.null();
@@ -120,7 +114,7 @@ export class ReplyWriter {
     this.#body(bytes);
   }
 
-  /** A text of our own as a bulk string, UTF-8. */
+  /** Writes a UTF-8 bulk string. */
   text(text: string): void {
     if (text.length >= REFERENCE_BYTES) {
       this.bulk(Buffer.from(text));
@@ -139,7 +133,7 @@ export class ReplyWriter {
     this.raw(this.protocol === 3 ? NULL_3 : NULL_BULK);
   }
 
-  /** Where RESP2 clients expect an array: EXEC that did not run, a blocking pop that timed out. */
+  /** The null that RESP2 uses in place of an array, for example after an aborted EXEC. */
   nullArray(): void {
     this.raw(this.protocol === 3 ? NULL_3 : NULL_ARRAY);
   }
@@ -149,7 +143,7 @@ export class ReplyWriter {
     this.#number(STAR, length);
   }
 
-  /** `length` keys follow, each with its value behind it. */
+  /** `length` key-value pairs follow. */
   map(length: number): void {
     if (this.protocol === 3) this.#number(PERCENT, length);
     else this.#number(STAR, 2 * length);
@@ -159,7 +153,7 @@ export class ReplyWriter {
     this.#number(this.protocol === 3 ? TILDE : STAR, length);
   }
 
-  /** Out of band; in RESP2, as Redis's subscribers know it, an array. */
+  /** Starts an out-of-band message, which is an array in RESP2. */
   push(length: number): void {
     this.#number(this.protocol === 3 ? GREATER : STAR, length);
   }
@@ -176,7 +170,7 @@ export class ReplyWriter {
 
   /** `format` has three letters: `txt`, `mkd`. */
   verbatim(format: string, bytes: Uint8Array): void {
-    assert(format.length === 3, 'the format of a verbatim string has three letters');
+    assert(format.length === 3, 'a verbatim format must have three letters');
     if (this.protocol === 2) {
       this.bulk(bytes);
       return;
@@ -192,7 +186,7 @@ export class ReplyWriter {
     else this.text(value.toString());
   }
 
-  /** Bytes that are RESP already, copied. */
+  /** Copies bytes that are already RESP-encoded. */
   raw(bytes: Uint8Array): void {
     const out = this.#out;
     if (bytes.length >= REFERENCE_BYTES) {
@@ -204,7 +198,7 @@ export class ReplyWriter {
     out.at += bytes.length;
   }
 
-  /** A reply that was built first, for handlers that are not hot. */
+  /** Writes a prebuilt value. Avoid on hot paths. */
   write(value: RespValue): void {
     switch (value.kind) {
       case 'array':
@@ -287,7 +281,7 @@ export class ReplyWriter {
     this.#lineEnd();
   }
 
-  /** Room for it is reserved. */
+  /** The caller must have reserved two bytes. */
   #lineEnd(): void {
     const out = this.#out;
     out.bytes[out.at] = CR;
@@ -310,16 +304,16 @@ export class ReplyWriter {
 
 const oneLine = (text: string): string => text.replace(LINE_ENDS, ' ').replace(BEYOND_LATIN1, '?');
 
-/** A loop is faster than the call for a few bytes. */
+/** For a few bytes, a loop is faster than `set`. */
 function copyInto(target: Buffer, at: number, bytes: Uint8Array): void {
   const length = bytes.length;
   if (length > SMALL_COPY) target.set(bytes, at);
   else for (let i = 0; i < length; i++) target[at + i] = bytes[i]!;
 }
 
-/** A safe integer in decimal at `at`; the position behind it. */
+/** Writes a safe integer in decimal and returns the position after it. */
 function writeDigits(bytes: Buffer, at: number, value: number): number {
-  assert(Number.isSafeInteger(value), 'an integer beyond 2^53 comes as a bigint');
+  assert(Number.isSafeInteger(value), 'integers beyond 2^53 must be passed as bigint');
   let rest = value;
   let from = at;
   if (rest < 0) {
@@ -330,7 +324,7 @@ function writeDigits(bytes: Buffer, at: number, value: number): number {
   for (let power = rest; power >= 1; power = Math.floor(power / 10)) end++;
   for (let p = end - 1; p >= from; p--) {
     const next = Math.floor(rest / 10);
-    // in this order: with ZERO first the sum would leave the safe integers
+    // Subtract first: adding ZERO first could exceed the safe integer range.
     bytes[p] = ZERO + (rest - 10 * next);
     rest = next;
   }

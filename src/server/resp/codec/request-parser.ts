@@ -1,21 +1,19 @@
 /**
- * The first step of a Redis request: bytes of a socket become commands. RESP arrays of bulk strings
- * and inline lines, pipelined at will.
+ * An incremental parser for pipelined Redis requests: arrays of bulk strings and inline commands.
  *
- * The way of the bytes. `push` takes a chunk as the socket gave it; `next` moves `command` to the
- * next complete request, and the caller stops taking whenever it has enough for this turn: what is
- * left stays where it is. A request that lies in one chunk is not copied, its arguments are offsets
- * into the chunk. A request that spans chunks is gathered in a buffer of its own (each of its bytes
- * copied once, and a bounded number of times more while the buffer grows); its offsets do not
- * change by that, because they count from the request's first byte. Nothing is scanned twice but
- * the length line of an argument that is cut, so the work is linear in the bytes however they come.
+ * `push` adds a socket chunk and `next` advances `command` to the next complete request. A request
+ * within one chunk is not copied. One that spans chunks is reassembled in its own buffer; its
+ * offsets stay valid because they are relative to the start of the request.
  *
- * Promises. Memory follows what has arrived, never a declared length. The same bytes give the same
- * commands and the same error for every cut. After an error the parser is dead: the connection
- * answers `-ERR ` and `error`, and closes. Errors are worded as Redis words them
- * (networking.c, processInlineBuffer and processMultibulkBuffer). Stricter than Redis: a length or
- * an argument must really be followed by CR LF (Redis skips two bytes unseen), and a byte that can
- * not continue a number is an error at once, not when its line ends.
+ * Guarantees:
+ * - Time is linear in the input. Only a length line split across chunks is scanned twice.
+ * - Memory depends on the bytes received, never on a declared length.
+ * - Commands and errors do not depend on chunk boundaries.
+ * - Errors are final: the connection sends the error and closes.
+ *
+ * Error texts match Redis (processInlineBuffer and processMultibulkBuffer in networking.c). Unlike
+ * Redis, the parser verifies the CRLF after each length and argument, and rejects an invalid digit
+ * without waiting for the end of the line.
  */
 import { assert } from '../../../common/assert.js';
 import { asBuffer } from '../../../common/bytes.js';
@@ -25,7 +23,7 @@ import { Gathered } from './gathered.js';
 import { splitInline } from './inline.js';
 import { INVALID, MORE, NumberLine } from './number-line.js';
 
-/** Read anew for each length, so that their owner may change them (CONFIG SET). */
+/** Read on every use, so they can be changed at runtime. */
 export interface RequestLimits {
   /** An inline line without its line feed. */
   readonly maxInlineBytes: number;
@@ -44,7 +42,7 @@ export const DEFAULT_REQUEST_LIMITS: RequestLimits = {
   maxRequestBytes: 128 * 1024 * 1024,
 };
 
-/** What comes next; the numbers are compared in the hottest loop of the server. */
+/** Parser states. Numeric because they are compared in the server's hottest loop. */
 const START = 0;
 const COUNT = 1;
 const ARGUMENT = 2;
@@ -60,7 +58,7 @@ const SHORT_LENGTH_LINE = SHORT_LENGTH_DIGITS + 3;
 const NO_BYTES = Buffer.alloc(0);
 
 export class RequestParser {
-  /** The request that `next` found; holds until the next call of `next`. */
+  /** The current request, valid until the next call to `next`. */
   readonly command = new Command();
   readonly #limits: RequestLimits;
   #error: string | null = null;
@@ -71,44 +69,43 @@ export class RequestParser {
   #waiting: Buffer[] = [];
   #waitingHead = 0;
   #waitingBytes = 0;
-  /** What was added to a position in the chunk gives the distance from the request's begin. */
+  /** Added to a chunk position to get the offset from the start of the request. */
   #bias = 0;
   readonly #gathered = new Gathered();
-  /** Arguments that are still to come. */
   #left = 0;
   #argumentStart = 0;
-  /** Bytes of the argument, then of its CR LF, that are still to come. */
+  /** Bytes still needed for the current argument, or for its CRLF. */
   #missing = 0;
   readonly #number = new NumberLine();
 
   constructor(limits: RequestLimits = DEFAULT_REQUEST_LIMITS) {
-    assert(limits.maxRequestBytes < 2 ** 30, 'offsets of a request are small integers');
+    assert(limits.maxRequestBytes < 2 ** 30, 'maxRequestBytes must be below 1 GiB');
     this.#limits = limits;
   }
 
-  /** Why the parser is dead, as Redis words it (`Protocol error: …`), or null. */
+  /** The protocol error that stopped the parser, or null. */
   get error(): string | null {
     return this.#error;
   }
 
-  /** Bytes that were pushed and do not belong to a request handed out: whole chunks and a part. */
+  /** Bytes pushed but not yet returned as a request. */
   get unreadBytes(): number {
     return this.#chunk.length - this.#at + this.#waitingBytes + this.#gathered.length;
   }
 
-  /** Bytes this parser has allocated; chunks are not its own. */
+  /** Memory allocated by the parser, excluding the caller's chunks. */
   get ownBytes(): number {
     return this.#gathered.capacity + this.command.offsetBytes;
   }
 
-  /** Bytes copied since the begin; for tests of linear time. */
+  /** Total bytes copied. Tests use it to verify linear time. */
   get copiedBytes(): number {
     return this.#gathered.copied;
   }
 
   /**
-   * Takes the next bytes. They must not change until `next` has said false, nor as long as a view
-   * of them is used. A dead parser drops them.
+   * Adds input, which must not be modified until `next` returns false and no argument view is in
+   * use. Ignored after an error.
    */
   push(chunk: Uint8Array): void {
     if (this.#phase === DEAD || chunk.length === 0) return;
@@ -117,8 +114,8 @@ export class RequestParser {
   }
 
   /**
-   * True: `command` is the next request (never without arguments). False: more bytes are needed, or
-   * `error` says why there will be none. Empty lines and empty arrays are passed over.
+   * Advances `command` to the next request, skipping empty lines and arrays. Returns false if more
+   * input is needed or `error` is set.
    */
   next(): boolean {
     if (this.#phase === START) this.command.clear();
@@ -128,7 +125,7 @@ export class RequestParser {
     return false;
   }
 
-  /** Goes on to the next chunk; what this one holds of an unfinished request is gathered. */
+  /** Saves any partial request and moves to the next chunk. */
   #takeChunk(): boolean {
     if (this.#phase !== START && this.#phase !== DEAD && this.#chunk.length > 0) {
       const from = this.#gathered.length === 0 ? -this.#bias : 0;
@@ -147,7 +144,7 @@ export class RequestParser {
     return this.#chunk.length > 0;
   }
 
-  /** Reads on in the chunk, which is not at its end; true: a request is complete. */
+  /** Runs one state on a non-empty chunk. Returns true when a request is complete. */
   #step(): boolean {
     switch (this.#phase) {
       case START:
@@ -193,7 +190,9 @@ export class RequestParser {
     return this.#at < this.#chunk.length && this.#onArguments();
   }
 
-  /** Arguments that lie whole in this chunk; another one goes through the single steps. */
+  /**
+   * Fast path for arguments that are entirely in this chunk. Others go through the state machine.
+   */
   #onArguments(): boolean {
     const { maxBulkBytes, maxRequestBytes } = this.#limits;
     const chunk = this.#chunk;
@@ -303,14 +302,14 @@ export class RequestParser {
     return true;
   }
 
-  /** The whole request in its own buffer, when it began in an earlier chunk. */
+  /** Returns the reassembled request, or null if it started in the current chunk. */
   #gatheredToHere(): Buffer | null {
     if (this.#gathered.length === 0) return null;
     this.#gathered.append(this.#chunk, 0, this.#at, 0);
     return this.#gathered.take();
   }
 
-  /** True: the line is complete, and its number stands in `#number`. */
+  /** Returns true once the length line is complete. */
   #readNumber(problem: string): boolean {
     const behind = this.#number.read(this.#chunk, this.#at);
     if (behind === INVALID) return this.#die(problem);
@@ -318,7 +317,6 @@ export class RequestParser {
     return behind !== MORE;
   }
 
-  /** The next byte begins a request. */
   #forget(): void {
     this.#phase = START;
     if (this.#gathered.length > 0) this.#gathered.take();
@@ -338,7 +336,7 @@ export class RequestParser {
   }
 }
 
-/** A byte inside an error's text: nothing in it may end the reply or steer a terminal. */
+/** Replaces control characters, which could end the error reply or affect a terminal. */
 function printable(c: number): string {
   return c < 0x20 || c === 0x7f ? ' ' : String.fromCharCode(c);
 }

@@ -1,19 +1,18 @@
 /**
- * A reply as a value: for handlers that are not hot, for tests and clients. The writer lowers what
- * RESP2 has no word for, as Redis does; `lowered` says how.
+ * An in-memory representation of RESP replies, for clients, tests and handlers off the hot path.
  */
 import { unreachable } from '../../../common/assert.js';
 import { formatDouble } from './double.js';
 
 export type RespValue =
   | { readonly kind: 'simple'; readonly text: string }
-  /** First word is the code (`ERR`, `WRONGTYPE`); user bytes inside it are latin1. */
+  /** Latin1 text that starts with the error code (`ERR`, `WRONGTYPE`). */
   | { readonly kind: 'error'; readonly text: string }
   /** 64 bits, signed. */
   | { readonly kind: 'integer'; readonly value: number | bigint }
   | { readonly kind: 'bulk'; readonly bytes: Uint8Array }
   | { readonly kind: 'null' }
-  /** RESP2 has another null where an array is expected. */
+  /** RESP2 distinguishes a null array from a null bulk string. */
   | { readonly kind: 'null-array' }
   | Collection
   | { readonly kind: 'double'; readonly value: number }
@@ -41,7 +40,7 @@ export const map = (entries: readonly (readonly [RespValue, RespValue])[]): Resp
 export const NULL: RespValue = { kind: 'null' };
 export const OK: RespValue = simple('OK');
 
-/** What a RESP2 client sees of a value. */
+/** Downgrades RESP3 types as Redis does for a RESP2 client. */
 export function lowered(value: RespValue): RespValue {
   switch (value.kind) {
     case 'simple':
@@ -70,10 +69,10 @@ export function lowered(value: RespValue): RespValue {
   }
 }
 
-/** An error reply of the server, in a plain value. */
+/** An error reply, as returned by `toPlain`. */
 export class RespError extends Error {
   override readonly name = 'RespError';
-  /** The first word. */
+  /** The error prefix, such as `WRONGTYPE`. */
   get code(): string {
     return this.message.split(' ', 1)[0] ?? '';
   }

@@ -1,10 +1,10 @@
-/** Parts that containers of the group "server" share: SLOWLOG, LATENCY, MEMORY. */
+/** Spec builders shared by SLOWLOG, LATENCY and MEMORY. */
 import { withHelp } from './help.js';
 import { localRowsWith } from './local-rows.js';
 import type { ContainerRow, RunnableRow } from './row.js';
 
 export const ADMIN_ACL = ['@admin', '@slow', '@dangerous'];
-export const HERE = 'Of this node alone.';
+export const HERE = 'Applies to this node only.';
 
 export const admin = localRowsWith({
   group: 'server',
@@ -17,7 +17,7 @@ export const admin = localRowsWith({
 interface Container {
   readonly name: string;
   readonly since: string;
-  /** What brought its HELP. */
+  /** The Redis version that added the HELP subcommand. */
   readonly helpSince: string;
   readonly summary: string;
   readonly subcommands: readonly RunnableRow[];

@@ -1,11 +1,11 @@
-/** Answers that many rows give, from the canonical reply to one RESP value. */
+/** Shared encoders from internal replies to RESP values. */
 import { unreachable } from '../../../common/assert.js';
 import { RkvError } from '../../../common/errors.js';
 import type { ProperReply, ReplyOut } from './row.js';
 
-/** A reply that this row's command cannot give: a bug, told as one. */
+/** Reports a reply kind that the command should never produce. */
 export function unexpected(reply: ProperReply): never {
-  throw new RkvError('INTERNAL', `a reply of kind ${reply.kind} was not expected here`);
+  throw new RkvError('INTERNAL', `unexpected reply kind ${reply.kind}`);
 }
 
 export const ok = (out: ReplyOut): void => out.simple('OK');
@@ -38,7 +38,7 @@ export function answerValue(reply: ProperReply, out: ReplyOut): void {
   }
 }
 
-/** Values or nulls in the order asked for. */
+/** Writes an array of values or nulls, in request order. */
 export function answerValues(reply: ProperReply, out: ReplyOut): void {
   if (reply.kind !== 'list') unexpected(reply);
   out.array(reply.items.length);
@@ -55,7 +55,7 @@ export function answerWritten(reply: ProperReply, out: ReplyOut): void {
   else out.null();
 }
 
-/** The value before, or null. */
+/** Writes the previous value, or null. */
 export function answerPrevious(reply: ProperReply, out: ReplyOut): void {
   if (reply.kind !== 'written') unexpected(reply);
   if (reply.previous === null) out.null();

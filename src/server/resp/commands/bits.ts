@@ -1,4 +1,4 @@
-/** Commands on the bits of strings (Redis documentation, group "bitmap"). */
+/** RESP bitmap commands. */
 
 import {
   type BitfieldProblem,
@@ -93,7 +93,7 @@ function bitPos(args: Args, database: number): Command | string {
 const OPERATIONS: readonly string[] = BIT_OPERATIONS;
 const NEEDS_TWO: ReadonlySet<string> = new Set(['DIFF', 'DIFF1', 'ANDOR']);
 
-/** BITOP operation destination key [key …]; the catalogue has the destination first. */
+/** BITOP operation destination key [key …]. The internal command takes the destination first. */
 function bitOp(args: Args, database: number): Command | string {
   const [word, target] = args as readonly [Uint8Array, Uint8Array];
   const sources = args.slice(2);

@@ -1,4 +1,4 @@
-/** CLIENT LIST, INFO and KILL: the connections of this node, looked at and ended. */
+/** CLIENT LIST, CLIENT INFO and CLIENT KILL, for this node's connections. */
 import { toByteKey } from '../../../common/bytes.js';
 import { parseInteger } from '../../../common/commands/integer.js';
 import { MAX_REPLY_BYTES } from '../../../common/limits.js';
@@ -13,7 +13,6 @@ const TYPES = ['normal', 'master', 'replica', 'slave', 'pubsub'];
 export const text = (arg: Uint8Array | undefined): string =>
   arg === undefined ? '' : toByteKey(arg);
 
-/** A client id, or null. */
 function idOf(arg: Uint8Array | undefined): number | null {
   const value = arg === undefined ? null : parseInteger(arg);
   return value === null || value <= 0n ? null : Number(value);
@@ -24,7 +23,7 @@ export function lines(call: LocalCall, clients: readonly Client[]): Buffer {
   return Buffer.from(clients.map((client) => `${clientLine(client, now)}\n`).join(''), 'latin1');
 }
 
-const TOO_MANY_LINES = 'ERR over 16 MiB of connections: use CLIENT LIST ID';
+const TOO_MANY_LINES = 'ERR the client list exceeds 16 MiB; use CLIENT LIST ID';
 
 export function list(call: LocalCall): void {
   const { args, door, out } = call;
@@ -57,8 +56,8 @@ export function list(call: LocalCall): void {
 type Filter = (client: Client) => boolean;
 
 /**
- * Filters of CLIENT KILL and whether it may end its own connection, or the error. Of a filter given
- * twice the last counts, as in Redis: there are few, however many words there are.
+ * Parses the filters of CLIENT KILL, or returns an error. As in Redis, a repeated filter replaces
+ * the earlier one, which also bounds their number.
  */
 function killFilters({
   args,

@@ -1,4 +1,4 @@
-/** CLIENT: connections looked at, named and ended (Redis documentation, group "connection"). */
+/** The CLIENT subcommands. */
 import { toByteKey } from '../../../common/bytes.js';
 import { parseInteger } from '../../../common/commands/integer.js';
 import type { Client } from '../client.js';
@@ -76,7 +76,8 @@ function onOff(set: (client: Client, on: boolean) => void) {
 function tracking({ args, out }: LocalCall): void {
   const word = optionWord(args[0]);
   if (word === 'OFF') ok(out);
-  else if (word === 'ON') out.error('ERR client tracking is not in this version of rkv');
+  else if (word === 'ON')
+    out.error('ERR client tracking is not supported; disable client-side caching');
   else out.error(SYNTAX_ERROR);
 }
 
@@ -91,7 +92,7 @@ function trackingInfo({ out }: LocalCall): void {
   out.array(0);
 }
 
-/** Nothing blocks yet, so nobody can be woken. */
+/** There are no blocking commands, so no client can be unblocked. */
 function unblock({ args, out }: LocalCall): void {
   const how = optionWord(args[1]);
   if (args.length > 2) out.error(SYNTAX_ERROR);
@@ -125,7 +126,7 @@ const ADMIN: Pick<LocalRow, 'flags' | 'acl' | 'complexity'> = {
   acl: ['@admin', '@slow', '@dangerous', '@connection'],
   complexity: 'O(N) with N connections',
 };
-const HERE = 'Connections of this node alone.';
+const HERE = "Applies to this node's connections only.";
 
 const CLIENT: ContainerRow = {
   kind: 'container',
@@ -136,13 +137,13 @@ const CLIENT: ContainerRow = {
   acl: ['@slow'],
   since: '2.4.0',
   complexity: 'Depends on the subcommand',
-  summary: 'A container for commands about connections.',
+  summary: 'A container for client connection commands.',
   subcommands: [
     sub({
       name: 'id',
       arity: 2,
       since: '5.0.0',
-      summary: 'Returns the number of this connection.',
+      summary: 'Returns the ID of this connection.',
       handle: ({ client, out }) => out.integer(client.id),
     }),
     sub({
@@ -159,7 +160,7 @@ const CLIENT: ContainerRow = {
       arity: -2,
       since: '2.4.0',
       summary: 'Lists connections.',
-      differs: `${HERE} Over 16 MiB of lines are refused: use ID.`,
+      differs: `${HERE} Replies over 16 MiB are rejected; filter by ID.`,
       handle: list,
     }),
     sub({
@@ -169,7 +170,7 @@ const CLIENT: ContainerRow = {
         '<ip:port> | [ID <id>] [ADDR <ip:port>] [LADDR <ip:port>] [TYPE <type>] [USER <name>] [SKIPME (YES|NO)]',
       arity: -3,
       since: '2.4.0',
-      summary: 'Ends connections.',
+      summary: 'Closes connections.',
       differs: HERE,
       handle: kill,
     }),
@@ -178,7 +179,7 @@ const CLIENT: ContainerRow = {
       usage: '<name>',
       arity: 3,
       since: '2.6.9',
-      summary: 'Names this connection.',
+      summary: 'Sets the name of this connection.',
       differs: LABEL_LIMIT,
       handle: setName,
     }),
@@ -194,7 +195,7 @@ const CLIENT: ContainerRow = {
       usage: '(LIB-NAME|LIB-VER) <value>',
       arity: 4,
       since: '7.2.0',
-      summary: 'Tells which library this connection is of.',
+      summary: 'Sets the client library name or version.',
       differs: LABEL_LIMIT,
       handle: setInfo,
     }),
@@ -203,7 +204,7 @@ const CLIENT: ContainerRow = {
       usage: '(ON|OFF|SKIP)',
       arity: 3,
       since: '3.2.0',
-      summary: 'Switches answers on and off, or leaves one out.',
+      summary: 'Enables, disables or skips replies.',
       handle: reply,
     }),
     sub({
@@ -211,7 +212,7 @@ const CLIENT: ContainerRow = {
       usage: '(ON|OFF)',
       arity: 3,
       since: '7.0.0',
-      summary: 'Accepted: no connection is ended to save memory.',
+      summary: 'Has no effect: clients are never evicted.',
       handle: onOff((client, on) => {
         client.noEvict = on;
       }),
@@ -221,7 +222,7 @@ const CLIENT: ContainerRow = {
       usage: '(ON|OFF)',
       arity: 3,
       since: '7.2.0',
-      summary: 'Accepted: access times are not kept.',
+      summary: 'Has no effect: access times are not tracked.',
       handle: onOff((client, on) => {
         client.noTouch = on;
       }),
@@ -231,22 +232,22 @@ const CLIENT: ContainerRow = {
       usage: 'OFF',
       arity: -3,
       since: '6.0.0',
-      summary: 'Client-side caching, off only.',
-      differs: 'ON is refused: tracking comes with a later issue.',
+      summary: 'Disables client-side caching.',
+      differs: 'ON is not supported.',
       handle: tracking,
     }),
     sub({
       name: 'trackinginfo',
       arity: 2,
       since: '6.2.0',
-      summary: 'Says that tracking is off.',
+      summary: 'Reports that tracking is off.',
       handle: trackingInfo,
     }),
     sub({
       name: 'getredir',
       arity: 2,
       since: '6.0.0',
-      summary: 'Says that tracking is off.',
+      summary: 'Reports that tracking is off.',
       handle: ({ out }) => out.integer(-1),
     }),
     sub({
@@ -254,7 +255,7 @@ const CLIENT: ContainerRow = {
       usage: '(YES|NO)',
       arity: 3,
       since: '6.0.0',
-      summary: 'Wants tracking, which is off.',
+      summary: 'Always fails, because it requires tracking.',
       handle: ({ out }) =>
         out.error(
           'ERR CLIENT CACHING can be called only when the client is in tracking mode with ' +
@@ -266,7 +267,7 @@ const CLIENT: ContainerRow = {
       usage: '<id> [TIMEOUT|ERROR]',
       arity: -3,
       since: '5.0.0',
-      summary: 'Wakes a connection that blocks; none does yet.',
+      summary: 'Always returns 0: there are no blocking commands.',
       handle: unblock,
     }),
     sub({
@@ -275,7 +276,7 @@ const CLIENT: ContainerRow = {
       usage: '<milliseconds> [WRITE|ALL]',
       arity: -3,
       since: '3.0.0',
-      summary: 'Holds commands of all connections, or writes alone, for a time.',
+      summary: 'Suspends all commands, or only writes, for a given time.',
       differs: HERE,
       handle: pause,
     }),
@@ -284,7 +285,7 @@ const CLIENT: ContainerRow = {
       name: 'unpause',
       arity: 2,
       since: '6.2.0',
-      summary: 'Ends a pause.',
+      summary: 'Resumes paused clients.',
       differs: HERE,
       handle: ({ door, out }) => {
         door.pause.end();

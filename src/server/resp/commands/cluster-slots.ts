@@ -1,4 +1,4 @@
-/** CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT: a walk over the slot's bucket, page by page. */
+/** CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT, implemented by scanning the slot's bucket. */
 
 import { formatInteger, parseInteger } from '../../../common/commands/integer.js';
 import {
@@ -17,13 +17,12 @@ const LIMIT = Buffer.from('LIMIT');
 const SLOT = Buffer.from('SLOT');
 const PAGE = 1000;
 
-/** A slot number, or null. */
 function slotOfArgument(arg: Uint8Array | undefined): number | null {
   const value = arg === undefined ? null : parseInteger(arg);
   return value === null || value < 0n || value >= BigInt(SLOTS) ? null : Number(value);
 }
 
-/** At most `most` keys of the slot in database 0, as in Redis Cluster. */
+/** Returns up to `limit` keys of the slot. Uses database 0, as Redis Cluster does. */
 async function keysIn(call: LocalCall, slot: number, most: number): Promise<Uint8Array[]> {
   const bucket = Math.floor(slot / SLOTS_PER_BUCKET);
   const found: Uint8Array[] = [];
@@ -32,7 +31,8 @@ async function keysIn(call: LocalCall, slot: number, most: number): Promise<Uint
     const args = [encodePosition(from), LIMIT, formatInteger(PAGE), SLOT, formatInteger(slot)];
     const answer = await call.execute({ code: WALK, database: 0, args });
     if (answer instanceof RkvError) throw answer;
-    if (answer.kind !== 'page') throw new RkvError('INTERNAL', 'a walk answers a page');
+    if (answer.kind !== 'page')
+      throw new RkvError('INTERNAL', 'expected a page reply from the bucket scan');
     for (const { key } of answer.items) found.push(key);
     from = answer.next === null ? null : decodePosition(answer.next);
   }

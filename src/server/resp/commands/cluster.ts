@@ -1,6 +1,6 @@
 /**
- * CLUSTER, READONLY, READWRITE, ASKING (Redis documentation, group "cluster"). Answered alike on
- * both listeners; only the one for cluster clients ever redirects.
+ * CLUSTER, READONLY, READWRITE and ASKING. Available on both listeners, though only the cluster
+ * listener redirects.
  */
 import { toByteKey } from '../../../common/bytes.js';
 import { keySlot } from '../../../common/shard/slot.js';
@@ -14,7 +14,7 @@ import { type LocalFacts, localRowsWith } from './local-rows.js';
 import type { ContainerRow, DoorRow, LocalRow, ReplyOut } from './row.js';
 
 const ACL = ['@slow'];
-/** Redis Cluster's own bus; announced because the format asks for a port. */
+/** rkv has no cluster bus, but the CLUSTER NODES format requires its port. */
 const BUS_PORT_STEP = 10_000;
 
 function writeEndpoint({ host, port, id }: Endpoint, out: ReplyOut): void {
@@ -28,10 +28,12 @@ function writeEndpoint({ host, port, id }: Endpoint, out: ReplyOut): void {
 const nodesOf = (members: readonly Endpoint[]): number[] => members.map(({ node }) => node);
 
 /**
- * A node is a master or a replica here, never both, as in Redis Cluster: redis-py and node-redis
- * keep one role for each, the first they read, and ask masters alone for DBSIZE, KEYS and SCAN.
- * redis-py also takes a master for a replica as soon as one of its own replicas leads a slot. So
- * replicas are told only while one node leads everything: who knew that one alone is lost with it.
+ * Reports each node as a master or a replica, never both. redis-py and node-redis keep the first
+ * role they see and send DBSIZE, KEYS and SCAN only to masters. redis-py also demotes a master when
+ * one of its replicas leads a slot.
+ *
+ * Replicas are therefore listed only while one node leads every shard, since clients would
+ * otherwise know no other node to fail over to.
  */
 function slots({ door, client, out }: LocalCall): void {
   const known = slotRanges(door.node, client);
@@ -133,7 +135,7 @@ const DIRECTIONS = [
   ['from', 'r'],
 ] as const;
 
-/** Peers are connected both ways or not at all: two links each. */
+/** Peer connections are bidirectional, so each is reported as two links. */
 function links({ door, out }: LocalCall): void {
   const { clusterId } = door.node;
   const connected = door.node.nodes().filter(({ connectedAt }) => connectedAt !== null);
@@ -153,7 +155,7 @@ function links({ door, out }: LocalCall): void {
   }
 }
 
-/** Of a node that is known by its id; else Redis's error. */
+/** Wraps a handler to reject unknown node IDs. */
 const ofNode =
   (answer: (out: ReplyOut) => void) =>
   ({ args, door, out }: LocalCall): void => {
@@ -189,7 +191,7 @@ const OF_NODES: readonly LocalFacts[] = [
     ...BY_ID,
     name: 'replicas',
     since: '5.0.0',
-    summary: 'Returns nothing: every node is a master; SHARDS tells who holds what.',
+    summary: 'Returns an empty list: every node is a master. See CLUSTER SHARDS.',
     differs: 'Always empty.',
     handle: noReplicas,
   },
@@ -197,7 +199,7 @@ const OF_NODES: readonly LocalFacts[] = [
     ...BY_ID,
     name: 'slaves',
     since: '3.0.0',
-    summary: 'Returns nothing: every node is a master; SHARDS tells who holds what.',
+    summary: 'Returns an empty list: every node is a master. See CLUSTER SHARDS.',
     differs: 'Always empty.',
     handle: noReplicas,
   },
@@ -205,13 +207,13 @@ const OF_NODES: readonly LocalFacts[] = [
     ...BY_ID,
     name: 'count-failure-reports',
     since: '3.0.0',
-    summary: 'Returns 0: no node reports another, leaders are voted for.',
+    summary: 'Returns 0: failover uses Raft elections, not failure reports.',
     differs: 'Always 0.',
     handle: ofNode((out) => out.integer(0)),
   },
 ];
 
-/** What Redis lets clients do to a cluster by hand, and the way it is done here. */
+/** Manual cluster management commands: name, Redis version, and the rkv alternative. */
 const BY_HAND: readonly (readonly [string, string, string])[] = [
   ['addslots', '3.0.0', 'rkv shard split, rkv shard move'],
   ['addslotsrange', '7.0.0', 'rkv shard split, rkv shard move'],
@@ -238,11 +240,12 @@ const byHand = ([name, since, instead]: readonly [string, string, string]): Loca
     flags: ['admin', 'stale'],
     acl: ['@admin', '@slow', '@dangerous'],
     complexity: 'O(1)',
-    summary: `Refused: the cluster looks after itself; see ${instead}.`,
-    differs: `Always an error; instead: ${instead}.`,
+    summary: `Not supported; use ${instead}.`,
+    differs: `Always returns an error; use ${instead}.`,
     handle: ({ out }) =>
       out.error(
-        `ERR CLUSTER ${name.toUpperCase()} is not for rkv, its cluster looks after itself: see ${instead}`,
+        `ERR CLUSTER ${name.toUpperCase()} is not supported because rkv manages its own ` +
+          `cluster; use ${instead}`,
       ),
   });
 
@@ -262,7 +265,7 @@ function flag(
     since,
     complexity: 'O(1)',
     summary,
-    // reads that came before may still wait for their turn
+    // Earlier reads may still be queued and must use the previous mode.
     waits: true,
     handle: (call) => {
       set(call);
@@ -280,21 +283,21 @@ const CLUSTER: ContainerRow = {
   acl: ACL,
   since: '3.0.0',
   complexity: 'Depends on the subcommand',
-  summary: 'A container for commands about the cluster.',
+  summary: 'A container for cluster commands.',
   subcommands: [
     sub({
       name: 'slots',
       arity: 2,
       since: '3.0.0',
-      summary: 'Tells who serves which slots; the leader of a range first.',
-      differs: 'Replicas only while one node leads everything; SHARDS tells all.',
+      summary: 'Returns the nodes serving each slot range, leader first.',
+      differs: 'Lists replicas only while one node leads every shard. SHARDS always lists them.',
       handle: slots,
     }),
     sub({
       name: 'shards',
       arity: 2,
       since: '7.0.0',
-      summary: 'Tells the shards with their nodes.',
+      summary: 'Returns the shards and their nodes.',
       differs: 'A node can lead one shard and follow in another.',
       handle: shards,
     }),
@@ -302,8 +305,8 @@ const CLUSTER: ContainerRow = {
       name: 'nodes',
       arity: 2,
       since: '3.0.0',
-      summary: 'Tells the nodes with the slots they lead.',
-      differs: 'Every node is a master; replicas of shards are told by SHARDS.',
+      summary: 'Returns the nodes and the slots they lead.',
+      differs: 'Every node is a master. SHARDS lists the replicas.',
       handle: nodes,
     }),
     sub({
@@ -311,7 +314,7 @@ const CLUSTER: ContainerRow = {
       arity: 2,
       since: '3.0.0',
       complexity: 'O(1)',
-      summary: 'Tells how the cluster is.',
+      summary: 'Returns the state of the cluster.',
       handle: info,
     }),
     sub({
@@ -327,16 +330,16 @@ const CLUSTER: ContainerRow = {
       arity: 2,
       since: '7.2.0',
       complexity: 'O(1)',
-      summary: 'Returns the id of this node: it can be part of many shards.',
-      differs: 'The id of the node.',
+      summary: 'Returns the node ID, since a node can host many shards.',
+      differs: 'Returns the node ID.',
       handle: myId,
     }),
     sub({
       name: 'links',
       arity: 2,
       since: '7.0.0',
-      summary: 'Tells the connections of this node to the others.',
-      differs: 'Without the sizes of buffers.',
+      summary: "Returns this node's peer connections.",
+      differs: 'Omits buffer sizes.',
       handle: links,
     }),
     sub({
@@ -344,7 +347,7 @@ const CLUSTER: ContainerRow = {
       usage: '<key>',
       arity: 3,
       since: '3.0.0',
-      complexity: 'O(N) with the bytes of the key',
+      complexity: 'O(N) where N is the key length',
       summary: 'Returns the slot of a key.',
       handle: ({ args, out }) => out.integer(keySlot(args[0] as Uint8Array)),
     }),
@@ -353,9 +356,9 @@ const CLUSTER: ContainerRow = {
       usage: '<slot>',
       arity: 3,
       since: '3.0.0',
-      complexity: 'O(N) with N keys of 64 slots',
+      complexity: 'O(N) where N is the number of keys in the bucket (64 slots)',
       summary: 'Counts the keys of a slot.',
-      differs: 'Of the whole cluster, whichever node is asked.',
+      differs: 'Works for any slot on any node.',
       waits: true,
       walks: true,
       handle: countKeysInSlot,
@@ -365,9 +368,9 @@ const CLUSTER: ContainerRow = {
       usage: '<slot> <count>',
       arity: 4,
       since: '3.0.0',
-      complexity: 'O(N) with N keys of 64 slots',
+      complexity: 'O(N) where N is the number of keys in the bucket (64 slots)',
       summary: 'Lists keys of a slot.',
-      differs: 'Of the whole cluster, whichever node is asked.',
+      differs: 'Works for any slot on any node.',
       waits: true,
       walks: true,
       handle: getKeysInSlot,
@@ -382,13 +385,13 @@ export const CLUSTER_DOOR_ROWS: readonly DoorRow[] = [
   flag(
     'readonly',
     '3.0.0',
-    'Lets this connection read from replicas: what they answer is at most redisStaleReadMs old.',
+    'Allows replica reads that are at most redisStaleReadMs old.',
     ({ client }) => {
       client.readonlyReads = true;
     },
   ),
-  flag('readwrite', '3.0.0', 'Ends what READONLY began.', ({ client }) => {
+  flag('readwrite', '3.0.0', 'Restores linearizable reads after READONLY.', ({ client }) => {
     client.readonlyReads = false;
   }),
-  flag('asking', '3.0.0', 'Accepted: no slot is ever asked for with ASK.', () => undefined),
+  flag('asking', '3.0.0', 'Has no effect: rkv never sends ASK redirects.', () => undefined),
 ];

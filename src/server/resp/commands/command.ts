@@ -1,4 +1,4 @@
-/** COMMAND: the rows of this door, told to clients (redis-cli, cluster clients, proxies). */
+/** The COMMAND subcommands, which describe the command table to clients and proxies. */
 import { toByteKey } from '../../../common/bytes.js';
 import { ReplyWriter } from '../codec/reply-writer.js';
 import { glob } from '../glob.js';
@@ -27,10 +27,10 @@ function writeFlags(row: DoorRow, out: ReplyOut): void {
   for (const flag of flags) out.simple(flag);
 }
 
-/** Redis writes what is done with the key in capitals, and what for in small letters. */
+/** Redis prints RO, RW, OW and RM in uppercase and the other key flags in lowercase. */
 const flagText = (flag: KeyFlag): string => (flag.length === 2 ? flag : flag.toLowerCase());
 
-/** One key specification of Redis 7: by index and range. */
+/** Writes a Redis 7 key specification of the index and range type. */
 function writeKeySpec({ first, last, step, flags }: KeyPositions, out: ReplyOut): void {
   out.map(3);
   out.text('flags');
@@ -58,7 +58,7 @@ function writeKeySpec({ first, last, step, flags }: KeyPositions, out: ReplyOut)
   out.integer(0);
 }
 
-/** One for all keys, or one for the first and one for the others. */
+/** Returns two key specs if the first key's flags differ from the others. */
 function specsOf({ others, ...keys }: KeyPositions): readonly KeyPositions[] {
   const { first, last, step } = keys;
   if (others === undefined || first === last) return [keys];
@@ -88,7 +88,7 @@ function writeInfo(entry: Entry, out: ReplyOut): void {
   const specs = row.keys === undefined ? [] : specsOf(row.keys);
   out.set(specs.length);
   for (const spec of specs) writeKeySpec(spec, out);
-  // no subcommands are a set to Redis, some are not
+  // Redis encodes an empty subcommand list as a set and a non-empty one as an array.
   if (children.length === 0) out.set(0);
   else out.array(children.length);
   for (const child of children) writeInfo(child, out);
@@ -115,7 +115,7 @@ function writeDocs(entry: Entry, out: ReplyOut): void {
   }
 }
 
-/** What tells of all commands never changes: it is written once for each protocol. */
+/** The command table is immutable, so replies that list it are encoded once per protocol. */
 function kept(write: (entries: readonly Entry[], out: ReplyOut) => void) {
   const known = new WeakMap<Registry, Map<number, readonly Buffer[]>>();
   return ({ door: { registry }, out }: LocalCall): void => {
@@ -212,12 +212,12 @@ function list({ args, door, out }: LocalCall): void {
 
 interface Found {
   readonly entry: Entry;
-  /** Arguments behind the name, and the indexes of the keys among them. */
+  /** The arguments after the command name. `keys` indexes into them. */
   readonly args: readonly Uint8Array[];
   readonly keys: readonly number[];
 }
 
-/** The keys of a whole command given as arguments, or the error Redis gives. */
+/** Finds the keys of a full command line, or returns Redis's error text. */
 function findKeys(registry: Registry, words: readonly Uint8Array[]): Found | string {
   const [name, second] = words.map(toByteKey);
   let entry = registry.findText(name ?? '');
@@ -300,7 +300,7 @@ const COMMAND: ContainerRow = {
       usage: '[<command> ...]',
       arity: -2,
       since: '2.8.13',
-      summary: 'Describes some commands, or all.',
+      summary: 'Describes the given commands, or all of them.',
       differs: NAMES_LIMIT,
       handle: info,
     }),
@@ -309,7 +309,7 @@ const COMMAND: ContainerRow = {
       usage: '[<command> ...]',
       arity: -2,
       since: '7.0.0',
-      summary: 'Documents some commands, or all.',
+      summary: 'Returns documentation for the given commands, or all of them.',
       differs: NAMES_LIMIT,
       handle: docs,
     }),
@@ -318,7 +318,7 @@ const COMMAND: ContainerRow = {
       usage: '[FILTERBY (MODULE <name>|ACLCAT <category>|PATTERN <pattern>)]',
       arity: -2,
       since: '7.0.0',
-      summary: 'Names the commands, all or by a filter.',
+      summary: 'Lists command names, optionally filtered.',
       handle: list,
     }),
     sub({
@@ -326,7 +326,7 @@ const COMMAND: ContainerRow = {
       usage: '<full-command>',
       arity: -3,
       since: '2.8.13',
-      summary: 'Finds the keys in a whole command.',
+      summary: 'Extracts the keys from a command.',
       handle: getKeys,
     }),
     sub({
@@ -334,7 +334,7 @@ const COMMAND: ContainerRow = {
       usage: '<full-command>',
       arity: -3,
       since: '7.0.0',
-      summary: 'Finds the keys in a whole command, and what it does with each.',
+      summary: 'Extracts the keys and their access flags from a command.',
       handle: getKeysAndFlags,
     }),
   ],

@@ -1,4 +1,4 @@
-/** Commands of the connection itself (Redis documentation, group "connection"), but CLIENT. */
+/** Connection commands other than CLIENT. */
 import { toByteKey } from '../../../common/bytes.js';
 import { parseInteger } from '../../../common/commands/integer.js';
 import { databaseOf } from '../database.js';
@@ -17,14 +17,11 @@ const NO_PASSWORD =
   'Are you sure your configuration is correct?';
 const WRONG_PASSWORD = 'WRONGPASS invalid username-password pair or user is disabled.';
 
-/** Each connection keeps three of them. */
+/** Limit on each of a client's name, library name and library version. */
 const MAX_LABEL_BYTES = 512;
-export const LABEL_LIMIT = `A name or version has at most ${MAX_LABEL_BYTES} bytes.`;
+export const LABEL_LIMIT = `Names and versions are limited to ${MAX_LABEL_BYTES} bytes.`;
 
-/**
- * Names and library fields: what fits a line of CLIENT LIST. `what` they are begins the error;
- * null: the label is right.
- */
+/** Checks that a label can appear in CLIENT LIST. Returns an error about `subject`, or null. */
 export function labelProblem(label: Uint8Array, what: string): string | null {
   if (label.length > MAX_LABEL_BYTES) {
     return `ERR ${what} cannot be longer than ${MAX_LABEL_BYTES} bytes.`;
@@ -42,7 +39,7 @@ function ping({ args, out }: LocalCall): void {
   else out.bulk(message);
 }
 
-/** The default user has no password: any will do for it, as in Redis; others do not exist. */
+/** The only user is `default`. It has no password, so any password is accepted, as in Redis. */
 function auth({ args, out }: LocalCall): void {
   const [first] = args;
   if (args.length > 2) out.error('ERR syntax error');
@@ -56,7 +53,7 @@ interface Greeting {
   name: string | null;
 }
 
-/** HELLO [version [AUTH user password] [SETNAME name]]: what it asks for, or its error. */
+/** Parses HELLO [version [AUTH user password] [SETNAME name]], or returns an error. */
 function readHello({ args }: LocalCall): Greeting | string {
   const asked: Greeting = { protocol: null, name: null };
   const [version, ...options] = args;
@@ -93,7 +90,7 @@ function hello(call: LocalCall): void {
   if (asked.name !== null) client.name = asked.name;
   if (asked.protocol !== null) {
     client.control.setProtocol(asked.protocol);
-    // Inside of EXEC, or behind other answers, this one is written apart.
+    // Inside EXEC or behind pending replies, `out` is not the connection's own writer.
     out.protocol = asked.protocol;
   }
   out.map(7);
@@ -138,7 +135,7 @@ export const CONNECTION_DOOR_ROWS: readonly LocalRow[] = [
     flags: ['fast'],
     acl: ACL,
     since: '1.0.0',
-    summary: 'Answers PONG, or what it is given.',
+    summary: 'Returns PONG or the given message.',
     handle: ping,
   },
   {
@@ -158,7 +155,7 @@ export const CONNECTION_DOOR_ROWS: readonly LocalRow[] = [
     flags: OPEN,
     acl: ACL,
     since: '1.0.0',
-    summary: 'Closes the connection behind the answers under way.',
+    summary: 'Closes the connection after sending pending replies.',
     waits: true,
     handle: ({ client, out }) => {
       ok(out);
@@ -184,7 +181,7 @@ export const CONNECTION_DOOR_ROWS: readonly LocalRow[] = [
     flags: OPEN,
     acl: ACL,
     since: '6.0.0',
-    summary: 'Greets the server and chooses the protocol, RESP2 or RESP3.',
+    summary: 'Performs the handshake and selects RESP2 or RESP3.',
     differs: LABEL_LIMIT,
     secrets: (args) => args.flatMap((arg, i) => (optionWord(arg) === 'AUTH' ? [i + 1, i + 2] : [])),
     waits: true,
@@ -197,7 +194,7 @@ export const CONNECTION_DOOR_ROWS: readonly LocalRow[] = [
     flags: ['loading', 'stale', 'fast'],
     acl: ACL,
     since: '1.0.0',
-    summary: 'Chooses the database of the connection, 0 to 15.',
+    summary: 'Selects a database from 0 to 15.',
     handle: select,
   },
   {
@@ -207,7 +204,7 @@ export const CONNECTION_DOOR_ROWS: readonly LocalRow[] = [
     flags: OPEN,
     acl: ACL,
     since: '6.2.0',
-    summary: 'Makes the connection as it was when it came.',
+    summary: 'Resets the connection to its initial state.',
     waits: true,
     handle: reset,
   },

@@ -1,4 +1,4 @@
-/** DEBUG, as far as test suites of Redis need it, and only when the node was started for it. */
+/** The subset of DEBUG that Redis test suites need. Requires --enable-debug-command. */
 import { toByteKey } from '../../../common/bytes.js';
 import { commandCode } from '../../../common/commands/table.js';
 import { RkvError } from '../../../common/errors.js';
@@ -44,7 +44,7 @@ async function object({ args, client, execute, out }: LocalCall): Promise<void> 
   );
 }
 
-/** A pattern with many stars against a long text: it ends soon, or the matcher is broken. */
+/** Runs the glob matcher on a long string, to check that it terminates quickly. */
 function stringMatch({ args, out }: LocalCall): void {
   const length = Math.min(Number(toByteKey(args[1] ?? new Uint8Array(0))) || 0, 1024 * 1024);
   glob(args[2] ?? new Uint8Array(0))('a'.repeat(length));
@@ -63,12 +63,12 @@ const accepted = (name: string, usage?: string): Subcommand => ({
 });
 
 const SUBCOMMANDS: readonly Subcommand[] = [
-  { name: 'sleep', usage: '<seconds>', summary: 'Holds this connection.', run: sleep },
+  { name: 'sleep', usage: '<seconds>', summary: 'Blocks this connection.', run: sleep },
   { name: 'object', usage: '<key>', summary: 'Describes a value.', run: object },
   {
     name: 'stringmatch-len',
     usage: '<length> <pattern>',
-    summary: 'Matches a pattern with a long text.',
+    summary: 'Matches a pattern against a long string.',
     run: stringMatch,
   },
   accepted('set-active-expire', '(0|1)'),
@@ -104,9 +104,9 @@ export const DEBUG_DOOR_ROWS: readonly LocalRow[] = [
     acl: ['@admin', '@slow', '@dangerous'],
     since: '1.0.0',
     complexity: 'Depends on the subcommand',
-    summary: 'What test suites need, with --enable-debug-command alone.',
+    summary: 'Testing commands. Requires --enable-debug-command.',
     differs:
-      'SLEEP holds this connection, not the node. SET-ACTIVE-EXPIRE, ' +
+      'SLEEP blocks this connection, not the node. SET-ACTIVE-EXPIRE, ' +
       'RELOAD, JMAP, CHANGE-REPL-ID and QUICKLIST-PACKED-THRESHOLD are accepted without effect.',
     handle: debug,
   },

@@ -1,4 +1,4 @@
-/** Commands on deadlines of single fields (Redis 7.4), and those that read, set and end them. */
+/** RESP commands for hash field expiry (Redis 7.4), plus HGETEX, HSETEX and HGETDEL. */
 
 import { formatInteger, parseInteger } from '../../../common/commands/integer.js';
 import { commandCode } from '../../../common/commands/table.js';

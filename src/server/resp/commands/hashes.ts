@@ -1,4 +1,4 @@
-/** Commands on hashes (Redis documentation, group "hash"); those on field deadlines stand apart. */
+/** RESP hash commands. Field expiry is in `hash-expiry.ts`. */
 
 import { toByteKey } from '../../../common/bytes.js';
 import { formatInteger, INT64_MIN, parseInteger } from '../../../common/commands/integer.js';

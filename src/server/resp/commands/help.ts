@@ -1,10 +1,6 @@
-/**
- * HELP of containers, in the form Redis gives it: a heading, then two lines for each subcommand,
- * made from the rows, so that nothing is listed that is not there.
- */
+/** Generates a container command's HELP subcommand from its specs, in Redis's format. */
 import type { ContainerRow, LocalRow, ReplyOut } from './row.js';
 
-/** What a line of HELP is made from. */
 export interface Helped {
   readonly name: string;
   readonly usage?: string;
@@ -28,7 +24,7 @@ export function writeHelp(container: string, subcommands: readonly Helped[], out
   for (const line of lines) out.simple(line);
 }
 
-/** `since`: the version of Redis that brought this HELP. */
+/** @param since - The Redis version that added this HELP subcommand. */
 export function withHelp(
   container: ContainerRow,
   since: string,

@@ -10,9 +10,12 @@ import { MAX_NAMES, optionWord, SYNTAX_ERROR, TOO_MANY_NAMES } from './parse.js'
 import type { ContainerRow, DoorRow } from './row.js';
 
 const ACL = ['@admin', '@slow', '@dangerous'];
-/** Tools for replicas set both. The second is no setting here; its value is a password still. */
+/**
+ * Replication tools set both. rkv has no `masterauth` setting, but its value must still be
+ * redacted.
+ */
 const PASSWORDS = ['REQUIREPASS', 'MASTERAUTH'];
-const HERE = 'Of this node alone.';
+const HERE = 'Applies to this node only.';
 
 function info({ args, door, client, out }: LocalCall): void {
   const names = new Set(args.map((arg) => toByteKey(arg).toLowerCase()));
@@ -76,7 +79,7 @@ const CONFIG: ContainerRow = {
   acl: ['@slow'],
   since: '2.0.0',
   complexity: 'Depends on the subcommand',
-  summary: 'A container for settings of this node.',
+  summary: 'A container for configuration commands.',
   subcommands: [
     sub({
       name: 'get',
@@ -94,8 +97,8 @@ const CONFIG: ContainerRow = {
       arity: -4,
       since: '2.0.0',
       complexity: 'O(N) with N settings',
-      summary: 'Changes settings until the node ends.',
-      differs: 'Of this node alone, until it ends; options of rkv are not changed from here.',
+      summary: 'Changes settings until the node restarts.',
+      differs: 'Applies to this node until it restarts. Cannot change rkv options.',
       secrets: (args) =>
         args.flatMap((arg, i) => (PASSWORDS.includes(optionWord(arg)) ? [i + 1] : [])),
       handle: configSet,
@@ -104,14 +107,14 @@ const CONFIG: ContainerRow = {
       name: 'resetstat',
       arity: 2,
       since: '2.0.0',
-      summary: 'Sets the counters of INFO to 0.',
+      summary: 'Resets the INFO counters.',
       handle: resetStat,
     }),
     sub({
       name: 'rewrite',
       arity: 2,
       since: '2.8.0',
-      summary: 'Refused: this server runs without a config file of Redis.',
+      summary: 'Always fails: rkv has no Redis configuration file.',
       handle: ({ out }) => out.error('ERR The server is running without a config file'),
     }),
   ],
@@ -127,11 +130,10 @@ export const INFO_DOOR_ROWS: readonly DoorRow[] = [
     acl: ['@slow', '@dangerous'],
     since: '1.0.0',
     complexity: 'O(1)',
-    summary: 'Tells how this node is, in sections.',
+    summary: 'Returns information and statistics about this node.',
     differs:
-      'Of this node alone; the keyspace section counts keys of shards with a replica here, where ' +
-      'it follows about a tenth of a second late, and ' +
-      'says 0 for avg_ttl, which is not kept.',
+      'Describes this node only. The keyspace section counts local replicas (followers lag ' +
+      'by about 100 ms), and avg_ttl is always 0.',
     handle: info,
   },
   withHelp(CONFIG, '5.0.0'),

@@ -1,4 +1,4 @@
-/** Commands that say what a key holds, or give its value another key. */
+/** RESP commands that report a key's type, or rename, copy or move it. */
 
 import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';

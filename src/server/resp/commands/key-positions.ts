@@ -1,14 +1,14 @@
-/** Keys of the commands that have one, behind the name, and what is done with its value. */
+/** Key positions and access flags of single-key commands. */
 import type { KeyPositions } from './row.js';
 
 export const ONE_KEY = { first: 1, last: 1, step: 1 } as const;
 
-/** The answer tells the value, or is made from it. */
+/** The reply contains or is derived from the value. */
 export const READ: KeyPositions = { ...ONE_KEY, flags: ['RO', 'ACCESS'] };
-/** The answer tells of the key, its kind or its size, and nothing of the value. */
+/** The reply reveals only metadata, such as existence, type or size. */
 export const LOOK: KeyPositions = { ...ONE_KEY, flags: ['RO'] };
-/** The value changes, and the answer tells nothing of it. */
+/** Modifies the value without returning it. */
 export const UPDATE: KeyPositions = { ...ONE_KEY, flags: ['RW', 'UPDATE'] };
 export const READ_AND_UPDATE: KeyPositions = { ...ONE_KEY, flags: ['RW', 'ACCESS', 'UPDATE'] };
-/** What the value was does not matter. */
+/** Replaces the value without reading it. */
 export const OVERWRITE: KeyPositions = { ...ONE_KEY, flags: ['OW', 'UPDATE'] };

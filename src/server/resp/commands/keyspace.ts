@@ -1,7 +1,7 @@
 /**
- * Commands on all keys of a database: SCAN, KEYS, RANDOMKEY, DBSIZE. SCAN and KEYS walk the shards
- * one after the other in the order of buckets, so no page needs more than one shard; what the
- * cursor means is in `kv/catalog/walk` and docs/redis.md.
+ * Keyspace-wide commands: SCAN, KEYS, RANDOMKEY, DBSIZE, FLUSHDB and FLUSHALL. SCAN and KEYS
+ * proceed in bucket order, so each page involves one shard. The cursor format is in
+ * `common/commands/scan-cursor.ts`.
  */
 import { copyBytes, EMPTY_BYTES, toByteKey } from '../../../common/bytes.js';
 import type { Buckets } from '../../../common/commands/buckets.js';
@@ -57,11 +57,11 @@ const READ_ACL = ['@keyspace', '@read', '@slow'];
 
 interface Found {
   readonly keys: readonly Uint8Array[];
-  /** Null: that was all. */
+  /** Null at the end of the scan. */
   readonly next: ScanPosition | null;
 }
 
-/** What a command looks at: fixed as it begins, or a range that moves meanwhile would be missed. */
+/** `buckets` is fixed when the command starts, so that a leader change cannot skip a range. */
 interface Walk extends LocalCall {
   readonly buckets: readonly Buckets[];
 }
@@ -71,11 +71,11 @@ const ANY_KEY: Wanted = { type: null, prefix: EMPTY_BYTES };
 
 interface Start {
   readonly position: ScanPosition;
-  /** Of the last key seen, when it is not known itself; 0: none. */
+  /** Hash of the last key returned, if the key itself is unknown; otherwise 0. */
   readonly hash: number;
 }
 
-/** Where a cursor goes on: behind the key it names if this node remembers it, else by its hash. */
+/** Resumes after the cursor's key if it is cached; otherwise the shard searches by hash. */
 function startOf(cursor: number): Start | null {
   const place = decodeCursor(cursor);
   if (place === null) return null;
@@ -84,7 +84,7 @@ function startOf(cursor: number): Start | null {
   return { position, hash: after === null ? place.hash : 0 };
 }
 
-/** The place itself, or the next one in these buckets; null: they are all behind it. */
+/** Returns the first position in `buckets` at or after `position`, or null if there is none. */
 function placeIn(buckets: readonly Buckets[], position: ScanPosition): ScanPosition | null {
   const { bucket } = position;
   const range = buckets.find(({ last }) => bucket <= last);
@@ -111,20 +111,21 @@ async function pageOf(
   const command: Command = { code: WALK, database: client.database, args };
   const answer = await execute(command);
   if (answer instanceof RkvError) throw answer;
-  if (answer.kind !== 'page') throw new RkvError('INTERNAL', 'a walk answers a page');
+  if (answer.kind !== 'page')
+    throw new RkvError('INTERNAL', 'expected a page reply from the bucket scan');
   const next = answer.next === null ? null : decodePosition(answer.next);
-  // The shard may have others by now.
+  // The shard may have gained buckets since the command started.
   const keys = answer.items.map(({ key }) => key).filter((key) => isIn(buckets, key));
   return { keys, next: next && placeIn(buckets, next) };
 }
 
-/** An unsigned number of 64 bits, rounded where none of ours is; null for anything else. */
+/** Parses an unsigned 64-bit integer, or returns null. Valid cursors are below 2^53, so exact. */
 function cursorArg(arg: Uint8Array): number | null {
   const text = arg.length > 20 ? '' : toByteKey(arg);
   return /^\d+$/.test(text) && BigInt(text) < 2n ** 64n ? Number(text) : null;
 }
 
-/** A page is matched in one go; other pages and other commands have their turns before it. */
+/** Matching a page can be slow, so it goes through the scheduler. */
 const matching = (
   { door }: LocalCall,
   keys: readonly Uint8Array[],
@@ -149,7 +150,7 @@ async function scan(call: LocalCall): Promise<void> {
 
 async function pageFrom(call: LocalCall, cursor: number, words: ScanWords): Promise<Found> {
   const start = startOf(cursor);
-  // Not one of ours: there is nothing behind it.
+  // Treat a cursor that rkv cannot have issued as the end of the scan.
   if (start === null) return NOTHING;
   const under = cursor === 0 ? undefined : start.position.bucket;
   const walk = { ...call, buckets: bucketsFor(call.door.node, call.client, under) };
@@ -158,7 +159,7 @@ async function pageFrom(call: LocalCall, cursor: number, words: ScanWords): Prom
   const hash = position === start.position ? start.hash : 0;
   const { keys, next } = await pageOf(walk, { position, hash }, words.count, words);
   let found: Found = { keys, next };
-  // Two keys of a bucket can have one hash, and so one cursor: a page never ends at the second.
+  // Two keys in a bucket can hash to the same cursor. Never end a page on the second one.
   while (
     found.next !== null &&
     (isTaken(found.next) || (hash !== 0 && (await leadsBack(walk, found.next))))
@@ -169,7 +170,7 @@ async function pageFrom(call: LocalCall, cursor: number, words: ScanWords): Prom
   return found;
 }
 
-/** Whether a node that does not remember the cursor of this place would begin before it. */
+/** Whether a node without this cursor in its cache would resume at an earlier key. */
 async function leadsBack(walk: Walk, { bucket, after }: ScanPosition): Promise<boolean> {
   if (after === null) return false;
   const start = { position: { bucket, after: null }, hash: keyHash(after) };
@@ -179,7 +180,7 @@ async function leadsBack(walk: Walk, { bucket, after }: ScanPosition): Promise<b
 
 async function keys(call: LocalCall): Promise<void> {
   const { args, client, door, out } = call;
-  // Written as they are found, so that little more is held than the answer.
+  // Encode keys as they arrive, so that memory use stays close to the reply size.
   const found = new ReplyWriter(out.protocol);
   let count = 0;
   const walk = { ...call, buckets: bucketsFor(door.node, client) };
@@ -197,7 +198,6 @@ async function keys(call: LocalCall): Promise<void> {
   for (const part of found.take()) out.raw(part);
 }
 
-/** Each range of buckets is counted by its shards. */
 async function dbsize({ client, door, out }: LocalCall): Promise<void> {
   const command: Command = { code: DBSIZE, database: client.database, args: [] };
   const ranges = bucketsFor(door.node, client);
@@ -205,13 +205,14 @@ async function dbsize({ client, door, out }: LocalCall): Promise<void> {
   let sum = 0n;
   for (const answer of answers) {
     if (answer instanceof RkvError) throw answer;
-    if (answer.kind !== 'integer') throw new RkvError('INTERNAL', 'a count is an integer');
+    if (answer.kind !== 'integer')
+      throw new RkvError('INTERNAL', 'expected an integer reply from DBSIZE');
     sum += answer.value;
   }
   out.integer(sum);
 }
 
-/** FLUSHDB, FLUSHALL [ASYNC | SYNC]: at once either way, cleaned up behind. */
+/** ASYNC and SYNC behave the same: keys disappear at once and are reclaimed in the background. */
 function flushRow(name: string, all: boolean, summary: string): DoorRow {
   return {
     ...DATA,
@@ -219,9 +220,9 @@ function flushRow(name: string, all: boolean, summary: string): DoorRow {
     arity: -1,
     flags: ['write'],
     acl: ['@keyspace', '@write', '@slow', '@dangerous'],
-    complexity: 'O(1), and the keys in memory; the others are cleaned up behind',
+    complexity: 'O(N) with N cached keys; disk space is reclaimed in the background',
     summary,
-    differs: 'One entry per shard: each is flushed at an instant of its own.',
+    differs: 'Atomic per shard, not across shards.',
     translate: (args, database) => {
       const word = args.length === 0 ? 'SYNC' : optionWord(args[0]);
       if (args.length > 1 || (word !== 'SYNC' && word !== 'ASYNC')) return SYNTAX_ERROR;
@@ -240,10 +241,10 @@ export const KEYSPACE_DOOR_ROWS: readonly DoorRow[] = [
     acl: READ_ACL,
     since: '2.8.0',
     complexity: 'O(1) for each call',
-    summary: 'Goes through the keys of a database, some at each call.',
+    summary: 'Iterates over the keys of a database.',
     differs:
-      'Cursors outlive nodes, splits and leaders, in any order of calls; see "SCAN". A page looks ' +
-      'at 128 keys without COUNT, and at 1000 at most.',
+      'Cursors stay valid across nodes, splits and leader changes, in any call order. A page ' +
+      'examines 128 keys by default and at most 1000.',
     handle: scan,
   },
   {
@@ -254,7 +255,7 @@ export const KEYSPACE_DOOR_ROWS: readonly DoorRow[] = [
     acl: ['@keyspace', '@read', '@slow', '@dangerous'],
     complexity: 'O(N) with N keys',
     summary: 'Lists the keys that match a pattern.',
-    differs: 'Read page by page: no snapshot. Over 16 MiB of keys are refused: use SCAN.',
+    differs: 'Not a point-in-time snapshot. Replies over 16 MiB are rejected; use SCAN.',
     handle: keys,
   },
   {
@@ -266,7 +267,8 @@ export const KEYSPACE_DOOR_ROWS: readonly DoorRow[] = [
     acl: READ_ACL,
     complexity: 'O(N) with N keys of a bucket, at most 4096',
     summary: 'Returns a key at random.',
-    differs: 'Of a bucket with over 4096 keys (a million in all) one of the first 4096.',
+    differs:
+      'Picks among the first 4096 keys of a bucket, so it is biased above about a million keys.',
     translate: (_args, database) => ({
       code: RANDOMKEY,
       database,
@@ -285,7 +287,7 @@ export const KEYSPACE_DOOR_ROWS: readonly DoorRow[] = [
     acl: ['@keyspace', '@read', '@fast'],
     complexity: 'O(1)',
     summary: 'Counts the keys of a database.',
-    differs: 'Each shard is counted at an instant of its own.',
+    differs: 'Shards are counted independently, not at a single point in time.',
     handle: dbsize,
   },
 ];

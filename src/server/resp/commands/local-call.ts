@@ -6,13 +6,13 @@ import type { Client } from '../client.js';
 import type { DoorContext } from '../context.js';
 import type { Args, ReplyOut } from './row.js';
 
+/** The argument of a local command's handler. */
 export interface LocalCall {
   readonly args: Args;
-  /** The connection; `database` is the one chosen with SELECT, 0 to 15. */
   readonly client: Client;
   readonly door: DoorContext;
-  /** Where the answer goes; in MULTI the place of this command in the answer to EXEC. */
+  /** Receives the reply. Inside MULTI, this becomes one element of the EXEC reply. */
   readonly out: ReplyOut;
-  /** One command of the catalogue through the router, with the door's deadline. */
+  /** Routes an internal command with the server's request timeout. */
   execute(command: Command): Promise<RoutedResponse>;
 }

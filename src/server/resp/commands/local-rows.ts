@@ -1,7 +1,7 @@
-/** For the subcommands of a container: what is alike in all of them is said once. */
+/** Builds subcommand specs from shared defaults. */
 import type { LocalRow } from './row.js';
 
-/** What a row says itself; of what it shares with its neighbours only where it differs. */
+/** A subcommand's required fields, plus any overrides of the defaults. */
 export type LocalFacts = Pick<LocalRow, 'name' | 'arity' | 'since' | 'summary' | 'handle'> &
   Partial<LocalRow>;
 

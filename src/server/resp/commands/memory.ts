@@ -1,4 +1,4 @@
-/** MEMORY: what a key takes in the store, and what this process takes. */
+/** The MEMORY subcommands: stored size per key and process memory use. */
 import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
 import { admin, container } from './admin.js';
@@ -9,7 +9,7 @@ import { NOT_AN_INTEGER, optionWord, SYNTAX_ERROR, safeInteger } from './parse.j
 import type { Args, ContainerRow, DataRow, ProperReply, ReplyOut } from './row.js';
 
 const OBJECT = commandCode('object');
-/** Where `object` says how many bytes the key takes. */
+/** Position of the stored size in the reply of the internal `object` command. */
 const STORED_AT = 3;
 
 function memoryStats({ door, out }: LocalCall): void {
@@ -34,7 +34,7 @@ function memoryStats({ door, out }: LocalCall): void {
   }
 }
 
-/** MEMORY USAGE key [SAMPLES n]: nothing is sampled, all elements are counted by their head. */
+/** SAMPLES is validated but ignored, since the key metadata has the exact size. */
 function translateUsage(args: Args, database: number): Command | string {
   for (let i = 1; i < args.length; i += 2) {
     const samples = args[i + 1];
@@ -67,10 +67,8 @@ const USAGE: DataRow = {
   acl: ['@read', '@slow'],
   since: '4.0.0',
   complexity: 'O(1)',
-  summary: 'Returns the bytes that a key takes in the store of each of its replicas.',
-  differs:
-    'Bytes of its rows in the store, of all elements whatever SAMPLES says; not compressed, and ' +
-    'without what memory holds of it besides.',
+  summary: 'Returns the stored size of a key per replica, in bytes.',
+  differs: 'Reports the uncompressed size on disk, excluding caches. SAMPLES is ignored.',
   translate: translateUsage,
   answer: answerUsage,
 };
@@ -80,16 +78,16 @@ export const MEMORY_DOOR_ROWS: readonly ContainerRow[] = [
     name: 'memory',
     since: '4.0.0',
     helpSince: '4.0.0',
-    summary: 'A container for memory.',
+    summary: 'A container for memory diagnostics commands.',
     subcommands: [
       admin({
         name: 'doctor',
         arity: 2,
         since: '4.0.0',
-        summary: 'Says whether memory is as planned.',
+        summary: 'Summarizes memory use.',
         handle: ({ out }) => {
           const mib = Math.round(process.memoryUsage().rss / 1024 / 1024);
-          const text = `This node has ${mib} MiB of memory; nothing is evicted.\n`;
+          const text = `This node uses ${mib} MiB of memory. Keys are never evicted.\n`;
           out.verbatim('txt', Buffer.from(text));
         },
       }),
@@ -97,7 +95,7 @@ export const MEMORY_DOOR_ROWS: readonly ContainerRow[] = [
         name: 'stats',
         arity: 2,
         since: '4.0.0',
-        summary: 'Returns figures of memory.',
+        summary: 'Returns memory statistics.',
         handle: memoryStats,
       }),
       USAGE,

@@ -1,20 +1,20 @@
-/** Words of Redis commands: numbers and option words, and the errors Redis gives for wrong ones. */
+/** Parses numeric and option arguments, with Redis's error texts. */
 import { toByteKey } from '../../../common/bytes.js';
 import { formatInteger, INT64_MAX, parseInteger } from '../../../common/commands/integer.js';
 
-/** What a node tells of each name is much longer than the name. */
+/** Limits amplification in COMMAND and CONFIG GET, where each name produces a much larger reply. */
 export const MAX_NAMES = 512;
 export const TOO_MANY_NAMES = `ERR at most ${MAX_NAMES} names in one command`;
 
 export const SYNTAX_ERROR = 'ERR syntax error';
 export const NOT_AN_INTEGER = 'ERR value is not an integer or out of range';
 
-/** Of what C keeps in an int. */
+/** For arguments that Redis stores in a C int. */
 export const OUT_OF_INT_RANGE = `ERR value is out of range, value must between ${-(2 ** 31)} and ${2 ** 31 - 1}`;
 
 const LONGEST_WORD = 32;
 
-/** An option word in capitals; the empty string for what is too long to be one. */
+/** Returns the argument in uppercase, or an empty string if it is too long to be an option. */
 export const optionWord = (arg: Uint8Array | undefined): string =>
   arg === undefined || arg.length > LONGEST_WORD ? '' : toByteKey(arg).toUpperCase();
 
@@ -29,7 +29,7 @@ export const isRelative = (unit: TimeUnit): boolean => unit === 'EX' || unit ===
 const NOW_AT_LEAST_MS = BigInt(Date.UTC(2020, 0, 1));
 const LATEST_MS = BigInt(Number.MAX_SAFE_INTEGER);
 
-/** A time as Redis takes it, in milliseconds (at most 2^53 − 1), or the text of its error. */
+/** Returns the time in milliseconds, clamped to 2^53 − 1, or Redis's error text. */
 export function parseTime(arg: Uint8Array, unit: TimeUnit, name: string): bigint | string {
   const value = parseInteger(arg);
   if (value === null) return NOT_AN_INTEGER;
@@ -39,14 +39,14 @@ export function parseTime(arg: Uint8Array, unit: TimeUnit, name: string): bigint
   return milliseconds > LATEST_MS ? LATEST_MS : milliseconds;
 }
 
-/** The same where a key must live on: SET, SETEX, GETEX. */
+/** Like `parseTime`, but requires a positive time (SET, SETEX, GETEX). */
 export function parseExpiry(arg: Uint8Array, unit: TimeUnit, name: string): Uint8Array | string {
   const milliseconds = parseTime(arg, unit, name);
   if (typeof milliseconds === 'string') return milliseconds;
   return milliseconds <= 0n ? invalidExpire(name) : formatInteger(milliseconds);
 }
 
-/** An integer of 64 bits as a number, at most ±(2^53 − 1); null: it is none. */
+/** Parses a 64-bit integer and clamps it to the safe integer range. Returns null if invalid. */
 export function safeInteger(arg: Uint8Array): number | null {
   const value = parseInteger(arg);
   if (value === null) return null;

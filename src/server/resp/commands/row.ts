@@ -1,15 +1,17 @@
 /**
- * What the Redis door knows of a command: a row of data (name, arity, flags, keys, documentation,
- * as `COMMAND` tells them) and how it runs. `data` rows become one command of the catalogue and
- * travel to their shard; `local` rows are answered by this node; `container` rows (CLIENT, CONFIG)
- * only hold subcommands. Dispatch, COMMAND, ordering, MOVED and docs/redis.md read these rows.
+ * RESP command specs, which drive dispatch, ordering, redirects, COMMAND and the generated
+ * reference.
+ *
+ * A `data` command is translated to one internal command and routed to its shard. A `local` command
+ * is handled by this node, and a `container` (CLIENT, CONFIG) groups subcommands; those two are
+ * declared in `../registry.ts`.
  */
 import type { FailureCode, Reply } from '../../../common/reply.js';
 import type { Command } from '../../../common/request.js';
 import type { ReplyWriter } from '../codec/reply-writer.js';
 import type { LocalCall } from './local-call.js';
 
-/** Names as `COMMAND INFO` of Redis 7 has them. */
+/** Flags reported by COMMAND INFO in Redis 7. */
 export type CommandFlag =
   | 'write'
   | 'readonly'
@@ -29,7 +31,7 @@ export type CommandFlag =
   | 'movablekeys'
   | 'allow_busy';
 
-/** What a command does with a key, as `COMMAND GETKEYSANDFLAGS` tells it. */
+/** Key access flags reported by COMMAND GETKEYSANDFLAGS. */
 export type KeyFlag = 'RO' | 'RW' | 'OW' | 'RM' | 'ACCESS' | 'UPDATE' | 'INSERT' | 'DELETE';
 
 export type CommandGroup =
@@ -48,109 +50,110 @@ export type CommandGroup =
   | 'transactions';
 
 /**
- * As Redis counts, the name being 0: keys stand at `first`, `first + step` … up to `last`
- * (negative: from the end, −1 is the last word).
+ * Keys are at `first`, `first + step`, and so on up to `last`. As in Redis, the command name is
+ * position 0 and negative positions count from the end.
  */
 export interface KeyPositions {
   readonly first: number;
   readonly last: number;
   readonly step: number;
   readonly flags: readonly KeyFlag[];
-  /** Of the keys behind the first one, where they differ. */
+  /** Flags of the keys after the first, if different. */
   readonly others?: readonly KeyFlag[];
 }
 
-/**
- * The arguments as they came: what stands behind the name, of a subcommand behind its own word. So
- * the key at position 1 of `get` is `args[0]`.
- */
+/** The arguments after the command and subcommand names. The key of GET is `args[0]`. */
 export type Args = readonly Uint8Array[];
 
-interface RowFacts {
-  /** Lower case. Of a subcommand: its own word alone (`setname`). */
+export interface RowFacts {
+  /** Lowercase. For a subcommand, excludes the container (`setname`). */
   readonly name: string;
-  /** As Redis counts: with the name (and the container's); negative: at least so many. */
+  /** Includes the command and subcommand names. A negative arity is a minimum. */
   readonly arity: number;
   readonly flags: readonly CommandFlag[];
-  /** Absent: no keys. */
+  /** Absent if the command has no keys. */
   readonly keys?: KeyPositions;
   /**
-   * Indexes of the keys in `args` where `keys` cannot say it (a count, STORE); called with
-   * arguments whose arity fits. Null: they are wrong, `translate` says how.
+   * Finds keys whose positions depend on the arguments (a count, STORE). Called after the arity
+   * check. Returns null for invalid arguments, which `translate` then reports.
    */
   readonly movableKeys?: (args: Args) => readonly number[] | null;
-  /** What is done with the key, where that depends on the other words. */
+  /** Computes key flags that depend on the arguments. */
   readonly keyFlags?: (args: Args) => readonly KeyFlag[];
-  /** Indexes of passwords in `args`: never shown to others. */
+  /** Returns the indexes of the arguments to redact in MONITOR and SLOWLOG. */
   readonly secrets?: (args: Args) => readonly number[];
-  /** Categories with their @, as `COMMAND INFO` has them. */
+  /** ACL categories, including the `@`. */
   readonly acl: readonly string[];
   readonly group: CommandGroup;
-  /** Version of Redis that brought it. */
+  /** The Redis version that added the command. */
   readonly since: string;
   readonly complexity: string;
   readonly summary: string;
-  /** What stands behind the name, as HELP writes it; absent: nothing, or nobody asks. */
+  /** The argument synopsis shown by HELP. */
   readonly usage?: string;
-  /** How it differs from Redis, for docs/redis.md; absent: not at all. */
+  /** Differences from Redis, for the generated reference. */
   readonly differs?: string;
 }
 
-/** One request whose answer is written: what it was, for answers that depend on it. */
+/** The original request, for replies whose encoding depends on it. */
 export interface Asked {
   readonly args: Args;
   readonly command: Command;
 }
 
-/** Answers that `answer` never meets: the door writes them itself, alike for all rows. */
+/** Excludes the reply kinds that the server encodes the same way for all commands. */
 export type ProperReply = Exclude<Reply, { readonly kind: 'failed' | 'applied' }>;
 
 /**
- * A command on data. Without keys it touches all of them: it waits for every earlier command of
- * its connection, and later ones wait for it.
+ * A command routed to a shard. If it has no keys, it is keyspace-wide and acts as a pipeline
+ * barrier.
  */
 export interface DataRow extends RowFacts {
   readonly kind: 'data';
   /**
-   * The canonical command, or the text of the error Redis gives (`ERR syntax error`). Called with
-   * arguments whose arity fits; may hand them on as they are: they stay until the answer is
-   * written.
+   * Returns the internal command or Redis's error text. Called after the arity check. The arguments
+   * stay valid until the reply is written, so they need not be copied.
    */
   readonly translate: (args: Args, database: number) => Command | string;
   /** Writes exactly one RESP value. */
   readonly answer: (reply: ProperReply, out: ReplyOut, asked: Asked) => void;
-  /** Texts for failures of this command that differ from the door's usual ones. */
+  /** Overrides of the default error texts. */
   readonly failures?: Partial<Record<FailureCode, string>>;
-  /** The answer when it is known that it ran, but no longer what it replied. */
+  /** Writes the reply for a deduplicated retry whose original reply was not retained. */
   readonly whenApplied?: (out: ReplyOut) => void;
 }
 
 /**
- * A command that this node answers by itself or with more than one request to the shards. Later
- * commands of the connection wait until it has answered.
+ * A command handled by this node, possibly using several shard requests. It blocks later commands
+ * on its connection until it completes.
  */
 export interface LocalRow extends RowFacts {
   readonly kind: 'local';
-  /** Writes exactly one RESP value to `call.out`, unless it says otherwise to the connection. */
+  /** Writes exactly one RESP value to `call.out`, unless it turns replies off. */
   readonly handle: (call: LocalCall) => void | Promise<void>;
-  /** Runs only when every earlier command of its connection is answered. */
+  /** Waits for all earlier commands on the connection to complete. */
   readonly waits?: true;
-  /** It walks over keys of many shards, so no transaction can have it. */
+  /** Reads many shards, so it is not allowed inside MULTI. */
   readonly walks?: true;
 }
 
 export interface ContainerRow extends RowFacts {
   readonly kind: 'container';
   readonly subcommands: readonly RunnableRow[];
-  /** What the bare name runs (COMMAND); absent: its arity asks for a subcommand. */
+  /** Runs when no subcommand is given (COMMAND). If absent, a subcommand is required. */
   readonly bare?: RunnableRow;
 }
 
 export type RunnableRow = DataRow | LocalRow;
 export type DoorRow = RunnableRow | ContainerRow;
 
-/**
- * Where an answer is written, in the protocol of its connection (`protocol`). Aggregates are
- * headers: the caller then writes so many values (map: key and value each).
- */
+/** The destination of a reply. For an aggregate, write the header and then its items. */
 export type ReplyOut = ReplyWriter;
+
+/** A registered command without its handler, as needed by the slow log and CLIENT PAUSE. */
+export interface CommandInfo {
+  readonly row: RowFacts;
+  readonly fullName: string;
+  readonly writes: boolean;
+  readonly stats: CommandStats;
+}

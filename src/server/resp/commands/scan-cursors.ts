@@ -1,8 +1,7 @@
 /**
- * The keys behind the cursors given out lately: with them a SCAN goes on without a search. Only a
- * short cut: a cursor says by itself where it is (`kv/catalog/walk`), on any node and after any
- * restart. What a cursor names does not depend on who gave it out, so one memory serves all doors
- * of the process.
+ * Caches the keys of recent SCAN cursors, so that a scan can resume without searching by hash. This
+ * is only an optimization: cursors are self-contained and node-independent, which also lets all
+ * servers in the process share the cache.
  */
 import { asBuffer, copyBytes } from '../../../common/bytes.js';
 import { encodeCursor, type ScanPosition } from '../../../common/commands/scan-cursor.js';
@@ -19,7 +18,7 @@ function forget(cursor: number): void {
   keys.delete(cursor);
 }
 
-/** The cursor of this place. */
+/** Caches the position's key and returns its cursor. */
 export function rememberCursor(place: ScanPosition): number {
   const cursor = encodeCursor(place);
   const { after } = place;
@@ -34,7 +33,7 @@ export function rememberCursor(place: ScanPosition): number {
   return cursor;
 }
 
-/** Whether another key is remembered behind the cursor of this place. */
+/** Whether a different key is cached under this position's cursor. */
 export function isTaken(place: ScanPosition): boolean {
   const known = keys.get(encodeCursor(place));
   return known !== undefined && place.after !== null && !asBuffer(place.after).equals(known);

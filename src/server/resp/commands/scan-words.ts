@@ -1,29 +1,26 @@
-/** The words behind the cursor of SCAN and HSCAN, read as Redis reads those of all its scans. */
+/** Parses the options of SCAN and HSCAN. */
 import { EMPTY_BYTES, toByteKey } from '../../../common/bytes.js';
 import { glob, literalStart } from '../glob.js';
 import { NOT_AN_INTEGER, optionWord, SYNTAX_ERROR, safeInteger } from './parse.js';
 import type { Args } from './row.js';
 
 /**
- * Redis has 10, but gives hashes of up to 128 fields whole. Each page costs a round to a majority:
- * with 10 keys a walk over 100,000 took 7 s.
+ * Redis defaults to 10, but returns hashes of up to 128 fields in full. Here each page costs a
+ * quorum round trip: scanning 100,000 keys took 7 s with 10 per page.
  */
 const DEFAULT_COUNT = 128;
 
 export interface ScanWords {
   readonly count: number;
-  /** Of a name in latin1; null: every name does. */
+  /** Tests a latin1 name. Null matches everything. */
   readonly matches: ((name: string) => boolean) | null;
-  /** What all that `matches` begin with. */
+  /** The literal prefix of the MATCH pattern. */
   readonly prefix: Uint8Array;
   readonly type: Uint8Array | null;
   readonly noValues: boolean;
 }
 
-/**
- * MATCH pattern, COUNT n, and the word that only this scan has: TYPE name or NOVALUES. Or the text
- * of the error.
- */
+/** Parses MATCH, COUNT and the command's `extraOption`, or returns an error. */
 export function parseScan(args: Args, own: 'TYPE' | 'NOVALUES'): ScanWords | string {
   let count = DEFAULT_COUNT;
   let matches: ScanWords['matches'] = null;

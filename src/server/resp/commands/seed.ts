@@ -1,8 +1,11 @@
-/** Where chance comes from: the door draws a number, and every replica draws the same with it. */
+/**
+ * Randomized commands carry a seed chosen by the server, so that every replica gets the same
+ * result.
+ */
 import { randomInt } from 'node:crypto';
 import { formatInteger } from '../../../common/commands/integer.js';
 
 const SEEDS = 2 ** 47;
 
-/** As an argument of a command that chooses at random. */
+/** Returns a seed encoded as a command argument. */
 export const drawSeed = (): Uint8Array => formatInteger(randomInt(SEEDS));

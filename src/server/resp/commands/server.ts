@@ -1,4 +1,4 @@
-/** What clients ask of a server: time, role, waiting for replicas; and watching all commands. */
+/** TIME, LASTSAVE, ROLE, WAIT, WAITAOF and MONITOR. */
 import { parseInteger } from '../../../common/commands/integer.js';
 import { ADMIN_ACL, HERE } from './admin.js';
 import { ok } from './answers.js';
@@ -6,7 +6,7 @@ import type { LocalCall } from './local-call.js';
 import { NOT_AN_INTEGER } from './parse.js';
 import type { DoorRow } from './row.js';
 
-/** Cluster time: it never goes back, whichever node is asked. */
+/** Reports cluster time rather than this node's wall clock. */
 function time({ door, out }: LocalCall): void {
   const now = door.node.now();
   const seconds = Math.floor(now / 1000);
@@ -24,13 +24,13 @@ function role({ door, out }: LocalCall): void {
   out.array(0);
 }
 
-/** Copies besides the leader's that hold what was acknowledged: a majority's, less the leader. */
+/** The number of followers guaranteed to have an acknowledged write: a quorum minus the leader. */
 function sureCopies({ door }: LocalCall): number {
   const sizes = door.node.shards().map((shard) => shard.nodes.length);
   return sizes.length === 0 ? 0 : Math.floor(Math.min(...sizes) / 2);
 }
 
-/** Whether all are 64-bit integers and the time is not negative; else Redis's error. */
+/** Returns Redis's error unless all arguments are integers and the timeout is non-negative. */
 function problemOfWait(args: LocalCall['args']): string | null {
   const numbers = args.map(parseInteger);
   const timeout = numbers.pop() ?? null;
@@ -63,8 +63,8 @@ function waitAof(call: LocalCall): void {
 }
 
 const WAIT_DIFFERS =
-  'Answers at once: an acknowledged write is on a majority of disks already. The number is that ' +
-  'of the copies besides the leader’s which surely have it.';
+  'Returns immediately, since acknowledged writes are already durable on a quorum. Reports ' +
+  'the number of followers guaranteed to have them.';
 
 export const SERVER_DOOR_ROWS: readonly DoorRow[] = [
   {
@@ -88,8 +88,8 @@ export const SERVER_DOOR_ROWS: readonly DoorRow[] = [
     acl: ['@admin', '@fast', '@dangerous'],
     since: '1.0.0',
     complexity: 'O(1)',
-    summary: 'Returns the time: every acknowledged write is on disks already.',
-    differs: 'Always now.',
+    summary: 'Returns the current time, since acknowledged writes are already durable.',
+    differs: 'Always returns the current time.',
     handle: ({ door, out }) => out.integer(Math.floor(door.node.now() / 1000)),
   },
   {
@@ -102,7 +102,7 @@ export const SERVER_DOOR_ROWS: readonly DoorRow[] = [
     since: '2.8.12',
     complexity: 'O(1)',
     summary: 'Returns the role of this node: always master, it serves every key.',
-    differs: 'Replicas are not listed: clients have no use for them here.',
+    differs: 'Replicas are not listed.',
     handle: role,
   },
   {
@@ -114,7 +114,7 @@ export const SERVER_DOOR_ROWS: readonly DoorRow[] = [
     acl: ['@slow', '@blocking', '@connection'],
     since: '3.0.0',
     complexity: 'O(1)',
-    summary: 'Tells how many other copies have the writes of this connection.',
+    summary: "Returns the number of replicas that have this connection's writes.",
     differs: WAIT_DIFFERS,
     waits: true,
     handle: wait,
@@ -128,7 +128,7 @@ export const SERVER_DOOR_ROWS: readonly DoorRow[] = [
     acl: ['@slow', '@blocking', '@connection'],
     since: '7.2.0',
     complexity: 'O(1)',
-    summary: 'Tells on how many disks the writes of this connection are.',
+    summary: "Returns the number of nodes that have fsynced this connection's writes.",
     differs: WAIT_DIFFERS,
     waits: true,
     handle: waitAof,
@@ -143,7 +143,7 @@ export const SERVER_DOOR_ROWS: readonly DoorRow[] = [
     since: '1.0.0',
     complexity: 'O(1)',
     summary: 'Shows every command of this node’s Redis clients.',
-    differs: `${HERE} Of each argument the first 64 KiB, of a command the first arguments.`,
+    differs: `${HERE} Arguments are truncated to 64 KiB, and long argument lists are shortened.`,
     waits: true,
     handle: ({ client, door, out }) => {
       client.monitors = true;

@@ -1,6 +1,4 @@
-/**
- * The options of SET and GETEX: read whole before any of their values is looked at, as Redis does.
- */
+/** Parses the options of SET and GETEX. As in Redis, syntax is checked before option values. */
 import { toByteKey } from '../../../common/bytes.js';
 import { optionWord, parseExpiry, type TimeUnit } from './parse.js';
 

@@ -1,4 +1,4 @@
-/** SLOWLOG and LATENCY: which commands of this node were slow, from arrival to answer. */
+/** The SLOWLOG and LATENCY subcommands. */
 import { parseInteger } from '../../../common/commands/integer.js';
 import { COMMAND_EVENT } from '../slowlog.js';
 import { admin, container, HERE } from './admin.js';
@@ -54,17 +54,17 @@ export const SLOW_DOOR_ROWS: readonly ContainerRow[] = [
     name: 'slowlog',
     since: '2.2.12',
     helpSince: '6.2.0',
-    summary: 'A container for slow commands.',
+    summary: 'A container for slow log commands.',
     subcommands: [
       admin({
         name: 'get',
         usage: '[<count>]',
         arity: -2,
         since: '2.2.12',
-        summary: 'Returns the slowest commands, newest first.',
+        summary: 'Returns slow log entries, newest first.',
         differs:
-          `${HERE} Times are from arrival to answer, the way to the disks included. A transaction is ` +
-          'one of them, EXEC.',
+          `${HERE} Durations include replication and fsync. A transaction is logged as one ` +
+          'EXEC.',
         handle: slowlogGet,
       }),
       admin({
@@ -72,14 +72,14 @@ export const SLOW_DOOR_ROWS: readonly ContainerRow[] = [
         arity: 2,
         since: '2.2.12',
         complexity: 'O(1)',
-        summary: 'Counts the slow commands kept.',
+        summary: 'Returns the number of slow log entries.',
         handle: ({ door, out }) => out.integer(door.slowlog.entries.length),
       }),
       admin({
         name: 'reset',
         arity: 2,
         since: '2.2.12',
-        summary: 'Forgets the slow commands.',
+        summary: 'Clears the slow log.',
         handle: ({ door, out }) => {
           door.slowlog.reset();
           ok(out);
@@ -91,13 +91,13 @@ export const SLOW_DOOR_ROWS: readonly ContainerRow[] = [
     name: 'latency',
     since: '2.8.13',
     helpSince: '2.8.13',
-    summary: 'A container for latencies.',
+    summary: 'A container for latency diagnostics commands.',
     subcommands: [
       admin({
         name: 'latest',
         arity: 2,
         since: '2.8.13',
-        summary: 'Returns the newest spike above latency-monitor-threshold, and the worst.',
+        summary: 'Returns the latest and largest spikes above latency-monitor-threshold.',
         handle: latencyLatest,
       }),
       admin({
@@ -105,7 +105,7 @@ export const SLOW_DOOR_ROWS: readonly ContainerRow[] = [
         usage: '<event>',
         arity: 3,
         since: '2.8.13',
-        summary: 'Returns the worst time of each second with a spike.',
+        summary: 'Returns the maximum latency of each second with a spike.',
         differs: `${HERE} The only event is 'command'.`,
         handle: latencyHistory,
       }),
@@ -114,14 +114,14 @@ export const SLOW_DOOR_ROWS: readonly ContainerRow[] = [
         usage: '[<event> ...]',
         arity: -2,
         since: '2.8.13',
-        summary: 'Forgets the spikes.',
+        summary: 'Clears the latency samples.',
         handle: ({ door, out }) => out.integer(door.slowlog.resetLatency()),
       }),
       admin({
         name: 'doctor',
         arity: 2,
         since: '2.8.13',
-        summary: 'Says how many spikes there were.',
+        summary: 'Summarizes latency spikes.',
         handle: ({ door, out }) => {
           const { samples, worstMs } = door.slowlog;
           const text =

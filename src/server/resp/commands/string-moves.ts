@@ -1,4 +1,4 @@
-/** Commands that read a string and change or delete its key, and those that compare it first. */
+/** RESP commands that read or compare a string and then update or delete its key. */
 
 import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';

@@ -1,4 +1,4 @@
-/** Commands on parts of strings, and on what two of them have in common. */
+/** RESP substring commands and LCS. */
 
 import { parseInteger } from '../../../common/commands/integer.js';
 import { commandCode } from '../../../common/commands/table.js';

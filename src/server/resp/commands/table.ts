@@ -1,4 +1,4 @@
-/** Every row of the Redis door. A row stands here only when its command works. */
+/** The specs of all implemented RESP commands. */
 import { BIT_DOOR_ROWS } from './bits.js';
 import { CLIENT_DOOR_ROWS } from './client.js';
 import { CLUSTER_DOOR_ROWS } from './cluster.js';

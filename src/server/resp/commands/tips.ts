@@ -1,6 +1,6 @@
 /**
- * What COMMAND tells cluster clients besides the keys: which nodes a command is for, and how their
- * answers become one. By full name, as Redis 8 has them.
+ * Command tips, matching Redis 8. They tell cluster clients which nodes to send a command to and
+ * how to combine the replies.
  */
 const ANY_OUTPUT = 'nondeterministic_output';
 const ANY_ORDER = 'nondeterministic_output_order';

@@ -1,7 +1,6 @@
 /**
- * MULTI, EXEC, DISCARD, WATCH, UNWATCH. What was queued becomes one command of the catalogue
- * (`exec`), so one entry of one shard decides and does all of it; WATCH remembers revisions, and
- * the same entry compares them.
+ * MULTI, EXEC, DISCARD, WATCH and UNWATCH. The queued commands become one internal `exec` command,
+ * so a single log entry on one shard checks the watched revisions and runs them.
  */
 
 import { copyBytes, toByteKey } from '../../../common/bytes.js';
@@ -16,6 +15,7 @@ import { brokenText } from '../broken.js';
 import type { Watched } from '../client.js';
 import { ReplyWriter } from '../codec/reply-writer.js';
 import { errorText, FAILURE_TEXT, REPLY_NOT_KEPT } from '../errors.js';
+import type { Entry } from '../registry.js';
 import { type Queued, Transaction } from '../transaction.js';
 import { ok } from './answers.js';
 import type { LocalCall } from './local-call.js';
@@ -27,13 +27,15 @@ const LOCAL = { kind: 'local', group: 'transactions' } as const;
 const FLAGS = ['noscript', 'loading', 'stale', 'fast', 'allow_busy'] as const;
 const ACL = ['@fast', '@transaction'];
 
-/** What a watched key takes besides its bytes, about. */
+/** Approximate memory per watched key, excluding the key itself. */
 const WATCHED_BYTES = 128;
 
-/** So much of a turn, then others have theirs. */
+/** EXEC yields to the event loop after building its reply for this long. */
 const SLICE_MS = 5;
 
-const TOO_LONG = `ERR what this node answers in one transaction has over ${MAX_REPLY_BYTES} bytes`;
+const TOO_LONG =
+  `ERR replies to local commands in this transaction exceed ${MAX_REPLY_BYTES} bytes; run them ` +
+  'outside MULTI';
 
 const NO_MONITOR = "ERR MONITOR isn't allowed for DENY BLOCKING client";
 const ABORTED = 'EXECABORT Transaction discarded because of previous errors.';
@@ -56,7 +58,7 @@ function discard({ client, out }: LocalCall): void {
   ok(out);
 }
 
-/** Revisions of several databases' keys are asked for one database at a time: one is chosen. */
+/** Records the current revisions of keys in the selected database. */
 async function watch(call: LocalCall): Promise<void> {
   const { args, client, out } = call;
   if (client.transaction !== null) {
@@ -68,13 +70,13 @@ async function watch(call: LocalCall): Promise<void> {
   const fresh = args.filter((key) => !watched.has(`${database}:${toByteKey(key)}`));
   const bytes = fresh.reduce((sum, key) => sum + WATCHED_BYTES + key.length, client.watchedBytes);
   if (bytes > MAX_REQUEST_BYTES) {
-    out.error(`ERR the watched keys have over ${MAX_REQUEST_BYTES} bytes`);
+    out.error(`ERR the watched keys exceed ${MAX_REQUEST_BYTES} bytes; watch fewer keys`);
     return;
   }
   if (fresh.length > 0) {
     const answer = await call.execute({ code: REV, database, args: fresh });
     if (answer instanceof RkvError) throw answer;
-    if (answer.kind !== 'list') throw new RkvError('INTERNAL', 'revisions come as a list');
+    if (answer.kind !== 'list') throw new RkvError('INTERNAL', 'expected a list of revisions');
     fresh.forEach((key, i) => {
       const item = answer.items[i];
       const revision = item?.kind === 'integer' ? Number(item.value) : 0;
@@ -109,7 +111,7 @@ async function exec(call: LocalCall): Promise<void> {
   else await writeAll(call, transaction.queued, replies);
 }
 
-/** Replies in order; null: a watched key has changed; a text: why nothing, or what, was done. */
+/** Returns the replies in order, null if a watched key changed, or an error text. */
 async function runTogether(
   { door, client, execute }: LocalCall,
   commands: readonly Command[],
@@ -131,13 +133,13 @@ async function runTogether(
     case 'applied':
       return REPLY_NOT_KEPT;
     default:
-      throw new RkvError('INTERNAL', `exec answered ${answer.kind}`);
+      throw new RkvError('INTERNAL', `unexpected reply kind ${answer.kind} from exec`);
   }
 }
 
 /**
- * Answers of this node are made one by one, which can take long: others have their turns between.
- * What these do may be told to this client (MONITOR), so the answer is put together apart.
+ * Runs the queued local commands and assembles the EXEC reply, yielding periodically. Uses a
+ * separate writer, because MONITOR lines may be sent to this client in the meantime.
  */
 async function writeAll(
   call: LocalCall,
@@ -152,6 +154,7 @@ async function writeAll(
   let next = 0;
   let ownBytes = 0;
   for (const one of queued) {
+    const entry = door.registry.getRunnable(one.fullName);
     if (client.control.unsent + out.pendingBytes > limits.outputBytes) {
       client.control.destroy();
       return;
@@ -161,30 +164,27 @@ async function writeAll(
       if (door.clients.get(client.id) === undefined) return;
       turnEnds = clock.monotonic() + SLICE_MS;
     }
-    // HELLO may have been one of them.
+    // A queued HELLO may have changed the protocol.
     out.protocol = client.protocol;
-    // how long it took is not known: all of them took what EXEC did
-    if (typeof one.command !== 'string') one.entry.stats.calls++;
+    // Count the call only; its duration is attributed to EXEC.
+    if (typeof one.command !== 'string') entry.stats.calls++;
     if (one.command === null) {
       if (ownBytes > MAX_REPLY_BYTES) out.error(TOO_LONG);
-      else ownBytes += await runHere({ ...call, out }, one);
+      else ownBytes += await runHere({ ...call, out, args: one.args }, entry);
     } else if (typeof one.command === 'string') {
-      one.entry.stats.rejected++;
+      entry.stats.rejected++;
       door.stats.onError(one.command);
       out.error(one.command);
     } else {
-      const { entry, args, command } = one;
+      const { args, command } = one;
       writeAnswer(door, entry, replies[next++] as Reply, out, { args, command });
     }
   }
   for (const part of out.take()) call.out.raw(part);
 }
 
-/**
- * A command of this node inside the transaction: it runs when its turn to answer comes. How many
- * bytes it has answered.
- */
-async function runHere(call: LocalCall, { entry, args }: Queued): Promise<number> {
+/** Runs a queued local command and returns the size of its reply in bytes. */
+async function runHere(call: LocalCall, entry: Entry): Promise<number> {
   const { row } = entry;
   if (row.kind !== 'local') return 0;
   if (row.name === 'monitor') {
@@ -192,10 +192,10 @@ async function runHere(call: LocalCall, { entry, args }: Queued): Promise<number
     return 0;
   }
   const { client, door, out } = call;
-  // One that fails half-way must leave one answer all the same, or every later one is off by some.
+  // Buffer the reply: a handler that throws midway must still produce exactly one value.
   const own = new ReplyWriter(client.protocol);
   try {
-    await row.handle({ ...call, args, out: own });
+    await row.handle({ ...call, out: own });
     const bytes = own.pendingBytes;
     for (const part of own.take()) out.raw(part);
     return bytes;
@@ -214,7 +214,7 @@ export const TRANSACTION_DOOR_ROWS: readonly LocalRow[] = [
     acl: ACL,
     since: '1.2.0',
     complexity: 'O(1)',
-    summary: 'Begins a transaction: what follows is queued.',
+    summary: 'Starts a transaction.',
     handle: multi,
   },
   {
@@ -225,11 +225,11 @@ export const TRANSACTION_DOOR_ROWS: readonly LocalRow[] = [
     acl: ['@slow', '@transaction'],
     since: '1.2.0',
     complexity: 'Depends on the commands in the transaction',
-    summary: 'Runs all queued commands as one, if no watched key has changed.',
+    summary: 'Runs all queued commands atomically, unless a watched key has changed.',
     differs:
-      'All keys, watched ones too, must lie in one shard until the transaction layer (CROSSSLOT). ' +
-      'A command on all keys (KEYS, DBSIZE, FLUSHALL …) cannot be queued. All LCS and BITOP in it have ' +
-      'together what one alone may take.',
+      'All keys, including watched keys, must be in one shard (CROSSSLOT). Keyspace-wide ' +
+      'commands such as KEYS, DBSIZE and FLUSHALL cannot be queued. The commands share one ' +
+      'execution budget.',
     waits: true,
     handle: exec,
   },
@@ -241,7 +241,7 @@ export const TRANSACTION_DOOR_ROWS: readonly LocalRow[] = [
     acl: ACL,
     since: '2.0.0',
     complexity: 'O(N) with N queued commands',
-    summary: 'Drops the queued commands and what is watched.',
+    summary: 'Discards the transaction and unwatches all keys.',
     handle: discard,
   },
   {
@@ -253,11 +253,11 @@ export const TRANSACTION_DOOR_ROWS: readonly LocalRow[] = [
     acl: ACL,
     since: '2.2.0',
     complexity: 'O(N) with N keys',
-    summary: 'Makes the next EXEC depend on keys not changing.',
+    summary: 'Aborts the next EXEC if any of the keys changes.',
     differs:
-      'A key that was not there also counts as changed when another key of its bucket (one of 256) was ' +
-      'removed since: EXEC may answer null once more than Redis, never once less. What a connection ' +
-      'watches has 16 MiB together, 128 bytes a key counted in.',
+      'A missing key also counts as changed when another key in its bucket (one of 256) is ' +
+      'deleted, so EXEC may abort more often than in Redis, but never less. Watched keys are ' +
+      'limited to 16 MiB per connection, including 128 bytes of overhead each.',
     waits: true,
     handle: watch,
   },
@@ -269,7 +269,7 @@ export const TRANSACTION_DOOR_ROWS: readonly LocalRow[] = [
     acl: ACL,
     since: '2.2.0',
     complexity: 'O(1)',
-    summary: 'Forgets what is watched.',
+    summary: 'Unwatches all keys.',
     waits: true,
     handle: ({ client, out }) => {
       client.unwatch();
