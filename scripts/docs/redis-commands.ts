@@ -1,5 +1,5 @@
-import type { CommandGroup, DoorRow } from '../../src/server/resp/commands/row.js';
-import { ROWS } from '../../src/server/resp/commands/table.js';
+import type { CommandGroup, RespSpec } from '../../src/server/resp/commands/row.js';
+import { RESP_SPECS } from '../../src/server/resp/commands/table.js';
 import { markdownTable } from '../lib/markdown.js';
 import { DIFFERENCES } from '../redis/differences.js';
 import { MISSING } from '../redis/missing.js';
@@ -19,7 +19,7 @@ const GROUP_TITLES: Record<CommandGroup, string> = {
 const displayName = (name: string): string => name.toUpperCase().replace('|', ' ');
 
 /** Replaces a container command with its subcommands, named as in Redis (`client|list`). */
-function expandSubcommands(spec: DoorRow): DoorRow[] {
+function expandSubcommands(spec: RespSpec): RespSpec[] {
   if (spec.kind !== 'container') return [spec];
   const subcommands = spec.subcommands.map((sub) => ({
     ...sub,
@@ -29,7 +29,7 @@ function expandSubcommands(spec: DoorRow): DoorRow[] {
   return spec.bare === undefined ? subcommands : [spec, ...subcommands];
 }
 
-function describeDifferences(spec: DoorRow): string {
+function describeDifferences(spec: RespSpec): string {
   const known = DIFFERENCES.filter(({ commands }) => commands.includes(spec.name));
   const notes = new Set([spec.differs ?? '', ...known.map(({ description }) => description)]);
   return [...notes].join(' ').trim();
@@ -37,8 +37,8 @@ function describeDifferences(spec: DoorRow): string {
 
 /** Returns the Markdown blocks of docs/reference/redis-commands.md. */
 export function redisCommandReference(): string[] {
-  const specs = ROWS.flatMap(expandSubcommands);
-  const supported = new Set([...ROWS, ...specs].map(({ name }) => name));
+  const specs = RESP_SPECS.flatMap(expandSubcommands);
+  const supported = new Set([...RESP_SPECS, ...specs].map(({ name }) => name));
   const sections = Object.entries(GROUP_TITLES).flatMap(([group, title]) => {
     const rows = specs
       .filter((spec) => spec.group === group)

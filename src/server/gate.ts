@@ -9,16 +9,16 @@ import type { Command } from '../common/request.js';
 /** Higher database numbers are reserved for internal use. */
 export const MAX_USER_DATABASE = 15;
 
-export interface Gate {
+export interface CommandValidator {
   /** Returns a usage error or `NOT_ALLOWED`, or null if the command is valid. */
   check(command: Command): RkvError | null;
 }
 
-export function createGate(): Gate {
+export function createValidator(): CommandValidator {
   return {
     check(command) {
-      const problem = checkCommand(command);
-      if (problem !== null) return problem;
+      const error = checkCommand(command);
+      if (error !== null) return error;
       if (largestDatabase(command) > MAX_USER_DATABASE) {
         return new RkvError(
           'NOT_ALLOWED',

@@ -6,7 +6,7 @@ import type { ClusterStatus, Topology } from '../common/status.js';
 /** Manages jobs such as splits and moves. Jobs are stored in the metadata group. */
 export interface JobsAdmin {
   /** Starts a job. Idempotent for the same client-chosen `requestId`. */
-  start(request: string, job: JobRequest, timeoutMs: number): Promise<JobStatus>;
+  start(requestId: string, job: JobRequest, timeoutMs: number): Promise<JobStatus>;
   /** Dry run: returns the job without starting it. */
   preview(job: JobRequest): Promise<JobStatus>;
   /** Rolls back a running job. Rejects with `CONFLICT` if it can no longer be canceled. */

@@ -20,10 +20,10 @@ import {
 } from '../../rpc/codec/client/admin.js';
 import { encodeError } from '../../rpc/codec/client/error.js';
 import type { Admin, JobsAdmin } from '../ports.js';
-import type { GrpcDoorLimits } from './types.js';
+import type { GrpcServerLimits } from './types.js';
 
 /** Status codes for generic gRPC clients. The rkv client reads the error trailer instead. */
-const STATUS_OF: Partial<Record<ErrorCode, status>> = {
+const GRPC_STATUS: Partial<Record<ErrorCode, status>> = {
   USAGE: status.INVALID_ARGUMENT,
   SYNTAX: status.INVALID_ARGUMENT,
   LIMIT: status.INVALID_ARGUMENT,
@@ -38,21 +38,21 @@ const STATUS_OF: Partial<Record<ErrorCode, status>> = {
   CORRUPT: status.DATA_LOSS,
 };
 
-function statusOf(error: RkvError): {
+function toGrpcStatus(error: RkvError): {
   code: status;
   details: string;
   metadata: Metadata;
 } {
   const metadata = new Metadata();
   metadata.set(ERROR_TRAILER, encodeError(error));
-  return { code: STATUS_OF[error.code] ?? status.UNAVAILABLE, details: error.code, metadata };
+  return { code: GRPC_STATUS[error.code] ?? status.UNAVAILABLE, details: error.code, metadata };
 }
 
 /**
  * Leaves decoding to the handler. Otherwise gRPC would fail a malformed or null request with its
  * own status and no error trailer.
  */
-function definitionOf<Response>(
+function methodDefinition<Response>(
   call: UnaryMethod<unknown, Response>,
 ): MethodDefinition<Buffer, Response> {
   return {
@@ -66,7 +66,7 @@ function definitionOf<Response>(
   };
 }
 
-function read<Request>(codec: Codec<Request>, bytes: Buffer): Request {
+function decodeRequest<Request>(codec: Codec<Request>, bytes: Buffer): Request {
   try {
     return codec.decode(bytes);
   } catch (cause) {
@@ -76,65 +76,70 @@ function read<Request>(codec: Codec<Request>, bytes: Buffer): Request {
   }
 }
 
-function handlerOf<Request, Response>(
+function unaryHandler<Request, Response>(
   { request }: UnaryMethod<Request, Response>,
   run: (request: Request) => Promise<Response>,
 ): handleUnaryCall<Buffer, Response> {
-  const answer = async (bytes: Buffer): Promise<Response> => run(read(request, bytes));
+  const handle = async (bytes: Buffer): Promise<Response> => run(decodeRequest(request, bytes));
   return (call: ServerUnaryCall<Buffer, Response>, callback) => {
-    answer(call.request).then(
+    handle(call.request).then(
       (response) => callback(null, response),
-      (thrown) => callback(statusOf(toRkvError(thrown))),
+      (thrown) => callback(toGrpcStatus(toRkvError(thrown))),
     );
   };
 }
 
 export const ADMIN_SERVICE: ServiceDefinition = {
-  status: definitionOf(ADMIN_METHODS.status),
-  transferLeader: definitionOf(ADMIN_METHODS.transferLeader),
-  probe: definitionOf(ADMIN_METHODS.probe),
-  options: definitionOf(ADMIN_METHODS.options),
-  startJob: definitionOf(ADMIN_METHODS.startJob),
-  cancelJob: definitionOf(ADMIN_METHODS.cancelJob),
-  watchJob: definitionOf(ADMIN_METHODS.watchJob),
-  listJobs: definitionOf(ADMIN_METHODS.listJobs),
-  balance: definitionOf(ADMIN_METHODS.balance),
-  serveNode: definitionOf(ADMIN_METHODS.serveNode),
-  removeNode: definitionOf(ADMIN_METHODS.removeNode),
-  localRead: definitionOf(ADMIN_METHODS.localRead),
+  status: methodDefinition(ADMIN_METHODS.status),
+  transferLeader: methodDefinition(ADMIN_METHODS.transferLeader),
+  probe: methodDefinition(ADMIN_METHODS.probe),
+  options: methodDefinition(ADMIN_METHODS.options),
+  startJob: methodDefinition(ADMIN_METHODS.startJob),
+  cancelJob: methodDefinition(ADMIN_METHODS.cancelJob),
+  watchJob: methodDefinition(ADMIN_METHODS.watchJob),
+  listJobs: methodDefinition(ADMIN_METHODS.listJobs),
+  balance: methodDefinition(ADMIN_METHODS.balance),
+  serveNode: methodDefinition(ADMIN_METHODS.serveNode),
+  removeNode: methodDefinition(ADMIN_METHODS.removeNode),
+  localRead: methodDefinition(ADMIN_METHODS.localRead),
 };
 
-export function adminHandlers(admin: Admin, limits: GrpcDoorLimits): UntypedServiceImplementation {
-  const bounded = (timeoutMs: number): number =>
+export function adminHandlers(
+  admin: Admin,
+  limits: GrpcServerLimits,
+): UntypedServiceImplementation {
+  const clampTimeout = (timeoutMs: number): number =>
     Math.min(timeoutMs || limits.defaultTimeoutMs, limits.maxTimeoutMs);
   return {
-    status: handlerOf(ADMIN_METHODS.status, ({ timeoutMs }) => admin.status(bounded(timeoutMs))),
-    transferLeader: handlerOf(
+    status: unaryHandler(ADMIN_METHODS.status, ({ timeoutMs }) =>
+      admin.status(clampTimeout(timeoutMs)),
+    ),
+    transferLeader: unaryHandler(
       ADMIN_METHODS.transferLeader,
       async ({ shard, toNode, timeoutMs }) => {
-        await admin.transferLeader(shard, toNode, bounded(timeoutMs));
+        await admin.transferLeader(shard, toNode, clampTimeout(timeoutMs));
         return {};
       },
     ),
-    probe: handlerOf(
+    probe: unaryHandler(
       ADMIN_METHODS.probe,
-      async ({ timeoutMs }) => (await admin.probe(bounded(timeoutMs))).shards,
+      async ({ timeoutMs }) => (await admin.probe(clampTimeout(timeoutMs))).shards,
     ),
-    options: handlerOf(ADMIN_METHODS.options, async () => admin.options()),
-    ...jobHandlers(admin.jobs, bounded),
-    balance: handlerOf(ADMIN_METHODS.balance, async (call) => {
+    options: unaryHandler(ADMIN_METHODS.options, async () => admin.options()),
+    ...jobHandlers(admin.jobs, clampTimeout),
+    balance: unaryHandler(ADMIN_METHODS.balance, async (call) => {
       const { verb, timeoutMs } = parseBalanceRequest(call);
-      return admin.balance(verb, bounded(timeoutMs));
+      return admin.balance(verb, clampTimeout(timeoutMs));
     }),
-    serveNode: handlerOf(ADMIN_METHODS.serveNode, async ({ node, timeoutMs }) => {
-      await admin.serveNode(node, bounded(timeoutMs));
+    serveNode: unaryHandler(ADMIN_METHODS.serveNode, async ({ node, timeoutMs }) => {
+      await admin.serveNode(node, clampTimeout(timeoutMs));
       return {};
     }),
-    removeNode: handlerOf(ADMIN_METHODS.removeNode, async ({ node, timeoutMs }) => {
-      await admin.removeNode(node, bounded(timeoutMs));
+    removeNode: unaryHandler(ADMIN_METHODS.removeNode, async ({ node, timeoutMs }) => {
+      await admin.removeNode(node, clampTimeout(timeoutMs));
       return {};
     }),
-    localRead: handlerOf(ADMIN_METHODS.localRead, async ({ database, key }) => {
+    localRead: unaryHandler(ADMIN_METHODS.localRead, async ({ database, key }) => {
       if (database <= 255 && key.length <= MAX_KEY_BYTES) {
         return { value: await admin.localRead(database, key) };
       }
@@ -146,19 +151,19 @@ export function adminHandlers(admin: Admin, limits: GrpcDoorLimits): UntypedServ
   };
 }
 
-function jobHandlers(jobs: JobsAdmin, bounded: (timeoutMs: number) => number) {
+function jobHandlers(jobs: JobsAdmin, clampTimeout: (timeoutMs: number) => number) {
   return {
-    startJob: handlerOf(ADMIN_METHODS.startJob, async (call) => {
+    startJob: unaryHandler(ADMIN_METHODS.startJob, async (call) => {
       const { request, job, timeoutMs, dryRun } = parseStartJobRequest(call);
       if (dryRun) return jobs.preview(job);
-      return jobs.start(request, job, bounded(timeoutMs));
+      return jobs.start(request, job, clampTimeout(timeoutMs));
     }),
-    cancelJob: handlerOf(ADMIN_METHODS.cancelJob, ({ job, timeoutMs }) =>
-      jobs.cancel(job, bounded(timeoutMs)),
+    cancelJob: unaryHandler(ADMIN_METHODS.cancelJob, ({ job, timeoutMs }) =>
+      jobs.cancel(job, clampTimeout(timeoutMs)),
     ),
-    watchJob: handlerOf(ADMIN_METHODS.watchJob, ({ job, timeoutMs }) =>
-      jobs.watch(job, bounded(timeoutMs)),
+    watchJob: unaryHandler(ADMIN_METHODS.watchJob, ({ job, timeoutMs }) =>
+      jobs.watch(job, clampTimeout(timeoutMs)),
     ),
-    listJobs: handlerOf(ADMIN_METHODS.listJobs, () => jobs.list()),
+    listJobs: unaryHandler(ADMIN_METHODS.listJobs, () => jobs.list()),
   };
 }

@@ -17,14 +17,14 @@ import { ADMIN_SERVICE, adminHandlers } from './admin-service.js';
 import { SessionStream } from './session-stream.js';
 import {
   DEFAULT_GRPC_LIMITS,
-  type GrpcDoor,
-  type GrpcDoorLimits,
-  type GrpcDoorOptions,
+  type GrpcServer,
+  type GrpcServerLimits,
+  type GrpcServerOptions,
 } from './types.js';
 
 type SessionCall = ServerDuplexStream<Buffer, Buffer>;
 
-const asIs = (bytes: Buffer): Buffer => bytes;
+const identity = (bytes: Buffer): Buffer => bytes;
 
 /**
  * Frames are decoded by `SessionStream`, so a malformed one is not mistaken for a transport error.
@@ -33,10 +33,10 @@ const SESSION_METHOD: MethodDefinition<Buffer, Buffer> = {
   path: KV_SESSION_PATH,
   requestStream: true,
   responseStream: true,
-  requestSerialize: asIs,
-  requestDeserialize: asIs,
-  responseSerialize: asIs,
-  responseDeserialize: asIs,
+  requestSerialize: identity,
+  requestDeserialize: identity,
+  responseSerialize: identity,
+  responseDeserialize: identity,
 };
 
 /** Interval between keepalive pings to an idle client. */
@@ -47,11 +47,11 @@ const CLOSE_POLL_MS = 10;
  * A connection is closed after this many, so that it cannot monopolize the event loop. Node.js's
  * HTTP/2 implementation already rate-limits stream resets.
  */
-const MAX_BROKEN_FRAMES = 16;
+const MAX_MALFORMED_FRAMES = 16;
 
 interface Connection {
   readonly socket: Socket;
-  brokenFrames: number;
+  malformedFrames: number;
 }
 
 /**
@@ -59,7 +59,11 @@ interface Connection {
  * its built-in listener, an idle client that acknowledges pings would hold a file descriptor
  * unnoticed.
  */
-async function listenFor(server: Server, listen: string, sessions: Sessions): Promise<Listener> {
+async function startListener(
+  server: Server,
+  listen: string,
+  sessions: SessionManager,
+): Promise<Listener> {
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
   try {
     return await openListener(listen, (socket) => {
@@ -82,19 +86,19 @@ async function shutDown(server: Server, clock: Clock, graceMs: number): Promise<
   server.forceShutdown();
 }
 
-class Sessions {
-  readonly #door: GrpcDoorOptions;
-  readonly #limits: GrpcDoorLimits;
+class SessionManager {
+  readonly #options: GrpcServerOptions;
+  readonly #limits: GrpcServerLimits;
   /** Keyed by remote address. */
   readonly #connections = new Map<string, Connection>();
   readonly #streams = new Set<SessionStream>();
-  readonly #strangers: RateLimitedLog;
-  #ending = false;
+  readonly #clientLog: RateLimitedLog;
+  #draining = false;
 
-  constructor(door: GrpcDoorOptions, limits: GrpcDoorLimits) {
-    this.#door = door;
+  constructor(options: GrpcServerOptions, limits: GrpcServerLimits) {
+    this.#options = options;
     this.#limits = limits;
-    this.#strangers = new RateLimitedLog(door.clock, door.logger);
+    this.#clientLog = new RateLimitedLog(options.clock, options.logger);
   }
 
   /**
@@ -103,7 +107,7 @@ class Sessions {
   admit(socket: Socket): boolean {
     const peer = peerAddress(socket);
     if (this.#connections.size >= this.#limits.connections) {
-      this.#strangers.warn(peer, { peer }, 'too many client connections');
+      this.#clientLog.warn(peer, { peer }, 'too many client connections');
       socket.destroy();
       return false;
     }
@@ -117,7 +121,7 @@ class Sessions {
   }
 
   accept(call: SessionCall): void {
-    if (this.#ending) {
+    if (this.#draining) {
       // Failing before the first frame lets the client retry all its requests on another node.
       call.emit('error', { code: status.UNAVAILABLE, details: 'this node is stopping' });
       return;
@@ -126,44 +130,44 @@ class Sessions {
       call.emit('error', { code: status.RESOURCE_EXHAUSTED, details: 'too many client streams' });
       return;
     }
-    const stream = new SessionStream(call, this.#door, this.#limits, ({ message }) => {
+    const stream = new SessionStream(call, this.#options, this.#limits, ({ message }) => {
       const peer = call.getPeer();
-      this.#strangers.warn(peer, { peer, error: message }, 'rejected malformed client frame');
-      gone();
+      this.#clientLog.warn(peer, { peer, error: message }, 'rejected malformed client frame');
+      cleanup();
       call.emit('error', { code: status.INVALID_ARGUMENT, details: message });
       const connection = this.#connections.get(peer);
       if (connection === undefined) return;
-      connection.brokenFrames++;
-      if (connection.brokenFrames >= MAX_BROKEN_FRAMES) connection.socket.destroy();
+      connection.malformedFrames++;
+      if (connection.malformedFrames >= MAX_MALFORMED_FRAMES) connection.socket.destroy();
     });
     this.#streams.add(stream);
-    const unwatch = this.#door.admin.watchTopology((topology) => stream.onTopology(topology));
-    const gone = (): void => {
+    const unwatch = this.#options.admin.watchTopology((topology) => stream.onTopology(topology));
+    const cleanup = (): void => {
       if (!this.#streams.delete(stream)) return;
       unwatch();
-      stream.onGone();
+      stream.onClose();
     };
     call.on('data', (frame: Buffer) => stream.onFrame(frame));
     call.on('end', () => stream.onHalfClosed());
-    call.on('error', gone);
-    call.on('cancelled', gone);
-    call.on('close', gone);
+    call.on('error', cleanup);
+    call.on('cancelled', cleanup);
+    call.on('close', cleanup);
   }
 
-  async end(graceMs: number): Promise<void> {
-    const { clock } = this.#door;
-    const until = clock.monotonic() + graceMs;
-    this.#ending = true;
-    for (const stream of this.#streams) stream.startEnding();
-    while ([...this.#streams].some((stream) => !stream.idle) && clock.monotonic() < until) {
+  async drain(graceMs: number): Promise<void> {
+    const { clock } = this.#options;
+    const deadline = clock.monotonic() + graceMs;
+    this.#draining = true;
+    for (const stream of this.#streams) stream.startDraining();
+    while ([...this.#streams].some((stream) => !stream.idle) && clock.monotonic() < deadline) {
       await new Promise<void>((resolve) => clock.after(CLOSE_POLL_MS, resolve));
     }
     for (const stream of this.#streams) stream.finish();
-    this.#strangers.flush();
+    this.#clientLog.flush();
   }
 }
 
-export async function startGrpcDoor(options: GrpcDoorOptions): Promise<GrpcDoor> {
+export async function startGrpcServer(options: GrpcServerOptions): Promise<GrpcServer> {
   const limits = { ...DEFAULT_GRPC_LIMITS, ...options.limits };
   const server = new Server({
     'grpc.max_receive_message_length': limits.messageBytes,
@@ -172,17 +176,17 @@ export async function startGrpcDoor(options: GrpcDoorOptions): Promise<GrpcDoor>
     'grpc.keepalive_time_ms': KEEPALIVE_MS,
     'grpc.keepalive_timeout_ms': KEEPALIVE_MS,
   });
-  const sessions = new Sessions(options, limits);
+  const sessions = new SessionManager(options, limits);
   server.addService(
     { session: SESSION_METHOD },
     { session: (call: SessionCall) => sessions.accept(call) },
   );
   server.addService(ADMIN_SERVICE, adminHandlers(options.admin, limits));
-  const listener = await listenFor(server, options.listen, sessions);
+  const listener = await startListener(server, options.listen, sessions);
   return {
     address: withPort(options.listen, listener.port),
     async close(graceMs = 2000) {
-      await sessions.end(graceMs);
+      await sessions.drain(graceMs);
       listener.close();
       await shutDown(server, options.clock, graceMs);
     },

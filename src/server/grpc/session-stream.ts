@@ -23,13 +23,13 @@ import {
   type WireResponse,
 } from '../../rpc/codec/client/response.js';
 import { WireError } from '../../rpc/codec/wire.js';
-import { withPart } from './part.js';
-import type { GrpcDoorLimits, GrpcDoorOptions } from './types.js';
+import { extractBucketRange } from './part.js';
+import type { GrpcServerLimits, GrpcServerOptions } from './types.js';
 
 /** A slice is decoded in full before it runs, so a malformed slice has no effect. */
 const SLICE_REQUESTS = 256;
 /** A stream yields to the event loop after processing slices for this long. */
-const TURN_MS = 5;
+const TIME_SLICE_MS = 5;
 
 /** The subset of a gRPC duplex call that the stream uses. */
 export interface FrameCall {
@@ -42,37 +42,37 @@ export interface FrameCall {
 
 export class SessionStream {
   readonly #call: FrameCall;
-  readonly #door: GrpcDoorOptions;
-  readonly #limits: GrpcDoorLimits;
-  readonly #onBroken: (error: WireError) => void;
+  readonly #options: GrpcServerOptions;
+  readonly #limits: GrpcServerLimits;
+  readonly #onMalformed: (error: WireError) => void;
   /** The partly processed frame. The call stays paused until it is finished. */
   #frame: ClientFrameReader | null = null;
-  #arrived = 0;
+  #arrivedAt = 0;
   #outbox: WireResponse[] = [];
   #outboxBytes = 0;
-  #flushing = false;
+  #flushScheduled = false;
   #inFlight = 0;
   #inFlightBytes = 0;
   #unsentBytes = 0;
   #paused = false;
   #closed = false;
-  #ending = false;
+  #draining = false;
   #halfClosed = false;
   /** The newest topology that has not been sent. */
   #topology: Topology | null = null;
-  readonly #flush = (): void => this.#onEndOfTurn();
+  readonly #flush = (): void => this.#onIterationEnd();
 
   /** @param onMalformed - Called for an invalid frame. The bad slice and later ones do not run. */
   constructor(
     call: FrameCall,
-    door: GrpcDoorOptions,
-    limits: GrpcDoorLimits,
-    onBroken: (error: WireError) => void,
+    options: GrpcServerOptions,
+    limits: GrpcServerLimits,
+    onMalformed: (error: WireError) => void,
   ) {
     this.#call = call;
-    this.#door = door;
+    this.#options = options;
     this.#limits = limits;
-    this.#onBroken = onBroken;
+    this.#onMalformed = onMalformed;
   }
 
   get idle(): boolean {
@@ -82,8 +82,8 @@ export class SessionStream {
   onFrame(bytes: Buffer): void {
     if (this.#closed) return;
     this.#frame = new ClientFrameReader(bytes);
-    this.#arrived = this.#door.clock.monotonic();
-    this.#pump(this.#arrived);
+    this.#arrivedAt = this.#options.clock.monotonic();
+    this.#pump(this.#arrivedAt);
     this.#maybePause();
     this.#maybeResume();
   }
@@ -91,21 +91,21 @@ export class SessionStream {
   /** Processes the frame until it ends, a limit is reached, or the time slice is used up. */
   #pump(now: number): void {
     try {
-      while (this.#frame !== null && this.#isBelow(1)) {
+      while (this.#frame !== null && this.#isBelowLimits(1)) {
         this.#runSlice(this.#frame);
         if (this.#frame.atEnd) this.#frame = null;
-        else if (this.#door.clock.monotonic() >= now + TURN_MS) break;
+        else if (this.#options.clock.monotonic() >= now + TIME_SLICE_MS) break;
       }
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
       this.#frame = null;
-      this.#onBroken(error);
+      this.#onMalformed(error);
     }
   }
 
   #runSlice(frame: ClientFrameReader): void {
-    const room = this.#limits.inFlight - this.#inFlight - this.#outbox.length;
-    const { session, requests } = frame.next(Math.min(room, SLICE_REQUESTS));
+    const capacity = this.#limits.inFlight - this.#inFlight - this.#outbox.length;
+    const { session, requests } = frame.next(Math.min(capacity, SLICE_REQUESTS));
     for (const request of requests) {
       if (request.sequence !== 0 && (session === '' || request.ackWatermark > request.sequence)) {
         throw new WireError(
@@ -118,11 +118,11 @@ export class SessionStream {
 
   #onRequest(session: string, request: WireRequest): void {
     const { id, command } = request;
-    const refused = this.#ending
+    const rejection = this.#draining
       ? new RkvError('NOT_READY', 'this node is stopping')
-      : this.#door.gate.check(command);
-    if (refused !== null) {
-      this.#reply(id, refused);
+      : this.#options.validator.check(command);
+    if (rejection !== null) {
+      this.#reply(id, rejection);
       return;
     }
     const bytes = requestBytes(command);
@@ -130,27 +130,27 @@ export class SessionStream {
     this.#inFlightBytes += bytes;
     const { defaultTimeoutMs, maxTimeoutMs } = this.#limits;
     const timeoutMs = Math.min(request.timeoutMs || defaultTimeoutMs, maxTimeoutMs);
-    this.#door.router.execute(
-      withPart({
+    this.#options.router.execute(
+      extractBucketRange({
         command,
-        requestId: request.sequence === 0 ? null : stampOf(session, request),
+        requestId: request.sequence === 0 ? null : toRequestId(session, request),
         read: request.read,
-        deadline: (this.#arrived + timeoutMs) as MonoMs,
+        deadline: (this.#arrivedAt + timeoutMs) as MonoMs,
       }),
-      (answer) => {
+      (result) => {
         this.#inFlight--;
         this.#inFlightBytes -= bytes;
-        this.#onAnswer(id, command.code, answer);
+        this.#onResult(id, command.code, result);
         this.#maybeResume();
       },
     );
   }
 
-  #onAnswer(id: number, code: number, result: ReplyOrError): void {
+  #onResult(id: number, code: number, result: ReplyOrError): void {
     if (this.#closed) return;
     // The client's estimate of cluster time is off. A topology frame carries the current time.
     if (result instanceof RkvError && result.code === 'EXPIRED') {
-      this.#topology ??= this.#door.admin.topology();
+      this.#topology ??= this.#options.admin.topology();
     }
     if (result instanceof RkvError) {
       this.#reply(id, result);
@@ -199,20 +199,20 @@ export class SessionStream {
   }
 
   #schedule(): void {
-    if (this.#flushing || this.#closed) return;
-    this.#flushing = true;
-    this.#door.clock.defer(this.#flush);
+    if (this.#flushScheduled || this.#closed) return;
+    this.#flushScheduled = true;
+    this.#options.clock.defer(this.#flush);
   }
 
-  #onEndOfTurn(): void {
-    this.#flushing = false;
+  #onIterationEnd(): void {
+    this.#flushScheduled = false;
     if (this.#closed) return;
     if (this.#topology !== null && this.#unsentBytes <= this.#limits.unsentBytes) {
-      this.#write(encodeTopologyFrame(this.#topology, Math.floor(this.#door.now() ?? 0)));
+      this.#write(encodeTopologyFrame(this.#topology, Math.floor(this.#options.now() ?? 0)));
       this.#topology = null;
     }
     this.#writeOutbox();
-    if (this.#frame !== null) this.#pump(this.#door.clock.monotonic());
+    if (this.#frame !== null) this.#pump(this.#options.clock.monotonic());
     if (this.#halfClosed && this.#inFlight === 0 && this.#frame === null) this.finish();
     this.#maybePause();
     this.#maybeResume();
@@ -237,25 +237,25 @@ export class SessionStream {
   }
 
   /** Whether usage is below the given fraction of every flow-control limit. */
-  #isBelow(share: number): boolean {
+  #isBelowLimits(fraction: number): boolean {
     const { inFlight, inFlightBytes, unsentBytes } = this.#limits;
     return (
       // Rejected requests are never in flight, but their replies use memory until sent.
-      this.#inFlight + this.#outbox.length < inFlight * share &&
-      this.#inFlightBytes < inFlightBytes * share &&
-      this.#unsentBytes < unsentBytes * share
+      this.#inFlight + this.#outbox.length < inFlight * fraction &&
+      this.#inFlightBytes < inFlightBytes * fraction &&
+      this.#unsentBytes < unsentBytes * fraction
     );
   }
 
   #maybePause(): void {
-    if (this.#paused || (this.#frame === null && this.#isBelow(1))) return;
+    if (this.#paused || (this.#frame === null && this.#isBelowLimits(1))) return;
     this.#paused = true;
     this.#call.pause();
   }
 
   /** Resumes at half of each limit, to avoid pausing and resuming on every reply. */
   #maybeResume(): void {
-    if (!this.#paused || this.#closed || !this.#isBelow(1 / 2)) return;
+    if (!this.#paused || this.#closed || !this.#isBelowLimits(1 / 2)) return;
     if (this.#frame !== null) {
       this.#schedule();
       return;
@@ -265,8 +265,8 @@ export class SessionStream {
   }
 
   /** Rejects new requests without running them. In-flight requests still get replies. */
-  startEnding(): void {
-    this.#ending = true;
+  startDraining(): void {
+    this.#draining = true;
   }
 
   /** The client has finished sending. The stream ends after the last reply. */
@@ -284,7 +284,7 @@ export class SessionStream {
   }
 
   /** Discards queued work and any later replies. */
-  onGone(): void {
+  onClose(): void {
     this.#closed = true;
     this.#frame = null;
     this.#outbox = [];
@@ -292,7 +292,7 @@ export class SessionStream {
   }
 }
 
-const stampOf = (session: string, request: WireRequest): RequestId => ({
+const toRequestId = (session: string, request: WireRequest): RequestId => ({
   session,
   sequence: request.sequence,
   ackWatermark: request.ackWatermark,

@@ -2,10 +2,10 @@
 
 import type { Router } from '../../cluster/router/types.js';
 import type { Clock } from '../../common/clock.js';
-import type { Gate } from '../gate.js';
+import type { CommandValidator } from '../gate.js';
 import type { Admin } from '../ports.js';
 
-export interface GrpcDoorLimits {
+export interface GrpcServerLimits {
   /** Maximum message size: the largest request plus framing. */
   readonly messageBytes: number;
   /** Maximum size of one reply. */
@@ -34,7 +34,7 @@ export interface GrpcDoorLimits {
 
 const MIB = 1024 * 1024;
 
-export const DEFAULT_GRPC_LIMITS: GrpcDoorLimits = {
+export const DEFAULT_GRPC_LIMITS: GrpcServerLimits = {
   messageBytes: 17 * MIB,
   replyBytes: 32 * MIB,
   inFlight: 8192,
@@ -47,25 +47,25 @@ export const DEFAULT_GRPC_LIMITS: GrpcDoorLimits = {
   maxTimeoutMs: 5 * 60_000,
 };
 
-export interface DoorLogger {
+export interface ServerLogger {
   warn(fields: Readonly<Record<string, unknown>>, message: string): void;
 }
 
-export interface GrpcDoorOptions {
+export interface GrpcServerOptions {
   /** host:port. Port 0 selects a free port. */
   readonly listen: string;
   readonly router: Router;
   readonly admin: Admin;
-  readonly gate: Gate;
+  readonly validator: CommandValidator;
   readonly clock: Clock;
-  readonly logger: DoorLogger;
+  readonly logger: ServerLogger;
   /** Overrides of the default limits. */
-  readonly limits?: Partial<GrpcDoorLimits>;
+  readonly limits?: Partial<GrpcServerLimits>;
   /** Cluster time in Unix milliseconds. Null while unknown; clients then use their own clock. */
   readonly now: () => number | null;
 }
 
-export interface GrpcDoor {
+export interface GrpcServer {
   /** The bound host:port. */
   readonly address: string;
   /** Waits up to `graceMs` for in-flight requests, then ends every stream. */

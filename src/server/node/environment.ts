@@ -25,10 +25,10 @@ import type { OrderedStore } from '../../storage/engine/ordered-store.js';
 import { type DiskSpaceFs, nodeDiskSpaceFs } from '../../storage/wal/disk-space.js';
 import { type LogFs, nodeLogFs } from '../../storage/wal/fs.js';
 import type { Log } from '../../storage/wal/log.js';
-import { startGrpcDoor } from '../grpc/door.js';
-import type { GrpcDoor, GrpcDoorOptions } from '../grpc/types.js';
-import { startRespDoor } from '../resp/door.js';
-import type { RespDoor, RespDoorOptions } from '../resp/types.js';
+import { startGrpcServer } from '../grpc/door.js';
+import type { GrpcServer, GrpcServerOptions } from '../grpc/types.js';
+import { startRespServer } from '../resp/door.js';
+import type { RespServer, RespServerOptions } from '../resp/types.js';
 import { checkPortsAvailable } from './listen-ports.js';
 
 /** Hooks that let the simulator observe or wrap a node's components. */
@@ -59,11 +59,11 @@ export interface Environment {
   checkPortsAvailable?(options: Options): Promise<void>;
   /** Reaches peer ports before this node is a member. */
   readonly preJoin: PreJoinTransport;
-  startGrpcServer(options: GrpcDoorOptions): Promise<GrpcDoor>;
+  startGrpcServer(options: GrpcServerOptions): Promise<GrpcServer>;
   /** Records deleted per store cleanup batch. The default suits a real disk. */
   readonly cleanupBatchRecords?: number;
   /** Absent if the environment does not support Redis clients. */
-  startRespServer?(options: RespDoorOptions): Promise<RespDoor>;
+  startRespServer?(options: RespServerOptions): Promise<RespServer>;
   readonly observer: NodeObserver | null;
 }
 
@@ -88,7 +88,7 @@ export const systemEnvironment: Environment = {
   openTransport: openGrpcTransport,
   checkPortsAvailable,
   preJoin: { resolve: resolveAddresses, call: sendPreJoin },
-  startGrpcServer: startGrpcDoor,
-  startRespServer: startRespDoor,
+  startGrpcServer,
+  startRespServer,
   observer: null,
 };

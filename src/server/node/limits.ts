@@ -5,7 +5,7 @@
 import type { Options } from '../../config/options.js';
 import type { RaftStoreLimits } from '../../raftstore/types.js';
 import { DEFAULT_TRANSPORT_LIMITS, type TransportLimits } from '../../rpc/transport/limits.js';
-import type { GrpcDoorLimits } from '../grpc/types.js';
+import type { GrpcServerLimits } from '../grpc/types.js';
 
 /** Uncommitted entries per group. The next batch accumulates while they replicate. */
 const ENTRIES_IN_FLIGHT = 2;
@@ -41,7 +41,7 @@ export function raftStoreLimits(options: Options): RaftStoreLimits {
   };
 }
 
-export function grpcServerLimits(options: Options): Partial<GrpcDoorLimits> {
+export function grpcServerLimits(options: Options): Partial<GrpcServerLimits> {
   return {
     messageBytes: options.grpcMessageBytes,
     connections: options.maxConnections,

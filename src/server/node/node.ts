@@ -26,8 +26,8 @@ import { createStateMachine, type StateMachineOptions } from '../../kv/state-mac
 import type { MetadataApplyContext, StateMachine } from '../../kv/types.js';
 import { RaftStore } from '../../raftstore/raft-store.js';
 import type { Transport } from '../../rpc/transport/transport.js';
-import { createGate } from '../gate.js';
-import type { RespDoor } from '../resp/types.js';
+import { createValidator } from '../gate.js';
+import type { RespServer } from '../resp/types.js';
 import { createAdmin } from './admin.js';
 import { bootstrapCluster } from './bootstrap.js';
 import type { NodeContext } from './context.js';
@@ -138,14 +138,14 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     calls: peers,
     router,
   };
-  const gate = createGate();
+  const validator = createValidator();
   const balancer = new Balancer({ ...deps, localReport: report, options, logger });
   const admin = createAdmin({ ...deps, localReport: report, options, balancer });
   const grpcServer = await environment.startGrpcServer({
     listen: options.listenGrpc,
     router,
     admin,
-    gate,
+    validator,
     clock,
     logger,
     limits: grpcServerLimits(options),
@@ -153,7 +153,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   });
   closers.push(() => grpcServer.close());
   const { connected } = link;
-  const respDeps = { options, logger, admin, gate, routing, connected };
+  const respDeps = { options, logger, admin, gate: validator, routing, connected };
   const redis = await startRespIfSupported({ ...deps, ...respDeps }, environment);
   if (redis !== null) closers.push(() => redis.close());
   local.diskSpace.onReady();
@@ -227,7 +227,7 @@ const advertised = (configured: string | null, bound: string | null | undefined)
 async function startRespIfSupported(
   deps: NodeRespDeps,
   environment: Environment,
-): Promise<RespDoor | null> {
+): Promise<RespServer | null> {
   const open = environment.startRespServer;
   return open === undefined ? null : startNodeRespServer(deps, open);
 }

@@ -10,9 +10,15 @@ import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
 import { OFF } from '../../config/option-spec.js';
 import type { Options } from '../../config/options.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
-import { type Gate, MAX_USER_DATABASE } from '../gate.js';
+import { type CommandValidator, MAX_USER_DATABASE } from '../gate.js';
 import type { Admin } from '../ports.js';
-import type { DoorLogger, DoorNode, RespDoor, RespDoorOptions, RespLimits } from '../resp/types.js';
+import type {
+  RespLimits,
+  RespLogger,
+  RespNodeView,
+  RespServer,
+  RespServerOptions,
+} from '../resp/types.js';
 import { RELEASE } from './release.js';
 
 export interface NodeRespDeps {
@@ -20,14 +26,14 @@ export interface NodeRespDeps {
   readonly clusterId: string;
   readonly options: Options;
   readonly clock: Clock;
-  readonly logger: DoorLogger;
+  readonly logger: RespLogger;
   readonly raftStore: RaftStore;
   readonly meta: MetadataState;
   readonly peers: PeerClient;
   readonly router: Router;
   readonly routing: RouterDeps;
   readonly admin: Admin;
-  readonly gate: Gate;
+  readonly gate: CommandValidator;
   /** Connected peers, with the time of connection. */
   readonly connected: ReadonlyMap<NodeId, EpochMs>;
 }
@@ -46,7 +52,7 @@ function respLimits(options: Options): Partial<RespLimits> {
   };
 }
 
-function createNodeView(deps: NodeRespDeps): DoorNode {
+function createNodeView(deps: NodeRespDeps): RespNodeView {
   const { node, clusterId, clock, raftStore, meta, peers, admin, routing, connected } = deps;
   return {
     nodeId: node,
@@ -74,9 +80,9 @@ function createNodeView(deps: NodeRespDeps): DoorNode {
       const route = routing.route(bucket);
       return route === null ? null : routing.leader(route.group);
     },
-    holds: (bucket) => routing.route(bucket)?.nodes.includes(node) ?? false,
+    hasVoter: (bucket) => routing.route(bucket)?.nodes.includes(node) ?? false,
     status: (timeoutMs) => admin.status(timeoutMs),
-    own: () => ({
+    localStats: () => ({
       shards: [...raftStore.replicas.values()]
         .filter((replica) => replica.group !== META_GROUP && replica.machine !== null)
         .map((replica) => ({
@@ -99,16 +105,16 @@ function createNodeView(deps: NodeRespDeps): DoorNode {
 /** Returns null if both Redis listeners are disabled. */
 export async function startNodeRespServer(
   deps: NodeRespDeps,
-  open: (options: RespDoorOptions) => Promise<RespDoor>,
-): Promise<RespDoor | null> {
-  const { options, router, gate, clock, logger } = deps;
+  open: (options: RespServerOptions) => Promise<RespServer>,
+): Promise<RespServer | null> {
+  const { options, router, gate: validator, clock, logger } = deps;
   const { listenRedis, listenRedisCluster } = options;
   if (listenRedis === OFF && listenRedisCluster === OFF) return null;
   return open({
     listen: listenRedis === OFF ? null : listenRedis,
     listenCluster: listenRedisCluster === OFF ? null : listenRedisCluster,
     router,
-    gate,
+    validator,
     clock,
     logger,
     node: createNodeView(deps),

@@ -3,67 +3,67 @@
 import type { RoutedResponse } from '../../cluster/router/types.js';
 import { RkvError } from '../../common/errors.js';
 import type { Reply } from '../../common/reply.js';
-import { brokenText } from './broken.js';
-import type { Asked, DataRow, ReplyOut } from './commands/row.js';
-import type { DoorContext } from './context.js';
-import { errorText, FAILURE_TEXT, REPLY_NOT_KEPT } from './errors.js';
-import type { Entry } from './registry.js';
+import { reportHandlerError } from './broken.js';
+import type { DataRequest, DataSpec, ReplyOut } from './commands/row.js';
+import type { RespContext } from './context.js';
+import { errorText, FAILURE_TEXT, REPLY_NOT_RETAINED } from './errors.js';
+import type { RegisteredCommand } from './registry.js';
 
 /** Returns the RESP error text, or null if the command succeeded. */
-function problemOf(row: DataRow, answer: RoutedResponse): string | null {
-  if (answer instanceof RkvError) return errorText(answer);
-  if (answer.kind === 'failed') return row.failures?.[answer.code] ?? FAILURE_TEXT[answer.code];
-  return answer.kind === 'applied' && row.whenApplied === undefined ? REPLY_NOT_KEPT : null;
+function resultError(spec: DataSpec, result: RoutedResponse): string | null {
+  if (result instanceof RkvError) return errorText(result);
+  if (result.kind === 'failed') return spec.failures?.[result.code] ?? FAILURE_TEXT[result.code];
+  return result.kind === 'applied' && spec.writeApplied === undefined ? REPLY_NOT_RETAINED : null;
 }
 
 /** Writes a successful reply. */
-function writeReply(row: DataRow, reply: Reply, out: ReplyOut, asked: Asked): void {
-  if (reply.kind === 'applied') row.whenApplied?.(out);
-  else if (reply.kind !== 'failed') row.answer(reply, out, asked);
+function writeReply(spec: DataSpec, reply: Reply, out: ReplyOut, request: DataRequest): void {
+  if (reply.kind === 'applied') spec.writeApplied?.(out);
+  else if (reply.kind !== 'failed') spec.writeReply(reply, out, request);
 }
 
 /**
  * Writes exactly one RESP value and updates the error counters. `out` is null if replies are off.
  */
-export function writeAnswer(
-  door: DoorContext,
-  entry: Entry,
-  answer: RoutedResponse,
+export function writeResult(
+  context: RespContext,
+  entry: RegisteredCommand,
+  result: RoutedResponse,
   out: ReplyOut | null,
-  asked: Asked,
+  request: DataRequest,
 ): void {
-  const { row } = entry;
-  if (row.kind !== 'data') return;
-  const problem = problemOf(row, answer);
-  if (problem !== null) {
+  const { spec } = entry;
+  if (spec.kind !== 'data') return;
+  const errorMessage = resultError(spec, result);
+  if (errorMessage !== null) {
     entry.stats.failed++;
-    door.stats.onError(problem);
-    out?.error(problem);
-  } else if (out !== null && !(answer instanceof RkvError)) {
+    context.stats.onError(errorMessage);
+    out?.error(errorMessage);
+  } else if (out !== null && !(result instanceof RkvError)) {
     try {
-      writeReply(row, answer, out, asked);
+      writeReply(spec, result, out, request);
     } catch (thrown) {
-      out.error(brokenText(door, entry, thrown));
+      out.error(reportHandlerError(context, entry, thrown));
     }
   }
 }
 
 /** Approximate memory held by a result until it is sent. */
-export function answerBytes(answer: RoutedResponse): number {
-  if (answer instanceof RkvError) return 64;
-  switch (answer.kind) {
+export function resultBytes(result: RoutedResponse): number {
+  if (result instanceof RkvError) return 64;
+  switch (result.kind) {
     case 'item':
-      return answer.value.length;
+      return result.value.length;
     case 'bytes':
-      return answer.bytes.length;
+      return result.bytes.length;
     case 'list': {
       let bytes = 0;
-      for (const item of answer.items) bytes += answerBytes(item);
+      for (const item of result.items) bytes += resultBytes(item);
       return bytes;
     }
     case 'page': {
       let bytes = 0;
-      for (const item of answer.items) bytes += item.key.length + item.value.length;
+      for (const item of result.items) bytes += item.key.length + item.value.length;
       return bytes;
     }
     default:

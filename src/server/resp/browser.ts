@@ -5,9 +5,9 @@ import type { Command } from './codec/command.js';
  * A web page can make a browser POST commands to this port (cross-protocol scripting). Like Redis's
  * processCommand, close any connection that looks like HTTP.
  */
-const HTTP_WORDS: ReadonlySet<string> = new Set(['post', 'host:']);
+const HTTP_TOKENS: ReadonlySet<string> = new Set(['post', 'host:']);
 const HTTP_REFUSED =
   'closed a Redis connection that sent HTTP: possible cross-protocol scripting attack';
 
-const speaksHttp = (parsed: Command): boolean =>
-  parsed.length(0) <= 5 && HTTP_WORDS.has(parsed.latin1(0).toLowerCase());
+const looksLikeHttp = (parsed: Command): boolean =>
+  parsed.length(0) <= 5 && HTTP_TOKENS.has(parsed.latin1(0).toLowerCase());

@@ -1,9 +1,9 @@
 /** A connection as a line of CLIENT LIST. */
 import type { Client } from './client.js';
 
-function flagsOf(client: Client): string {
+function clientFlags(client: Client): string {
   let flags = '';
-  if (client.monitors) flags += 'O';
+  if (client.isMonitor) flags += 'O';
   if (client.transaction !== null) flags += 'x';
   if (client.noEvict) flags += 'e';
   if (client.noTouch) flags += 'T';
@@ -12,7 +12,7 @@ function flagsOf(client: Client): string {
 }
 
 /** Formats one line of CLIENT LIST. `now` is in monotonic milliseconds. */
-function clientLine(client: Client, now: number): string {
+function formatClientLine(client: Client, now: number): string {
   const seconds = (ms: number): number => Math.max(0, Math.floor((now - ms) / 1000));
   const { transaction, watched, control } = client;
   const fields: readonly (readonly [string, string | number])[] = [
@@ -21,16 +21,16 @@ function clientLine(client: Client, now: number): string {
     ['laddr', client.localAddress],
     ['fd', client.id],
     ['name', client.name],
-    ['age', seconds(client.since)],
-    ['idle', seconds(client.lastUsed)],
-    ['flags', flagsOf(client)],
+    ['age', seconds(client.connectedAt)],
+    ['idle', seconds(client.lastActiveAt)],
+    ['flags', clientFlags(client)],
     ['db', client.database],
     ['sub', 0],
     ['psub', 0],
     ['ssub', 0],
     ['multi', transaction?.queued.length ?? -1],
     ['watch', watched?.size ?? 0],
-    ['qbuf', control.unread],
+    ['qbuf', control.unreadBytes],
     ['qbuf-free', 0],
     ['argv-mem', 0],
     ['multi-mem', transaction?.bytes ?? 0],
@@ -38,8 +38,8 @@ function clientLine(client: Client, now: number): string {
     ['rbp', 0],
     ['obl', 0],
     ['oll', 0],
-    ['omem', control.unsent],
-    ['tot-mem', control.unread + control.unsent],
+    ['omem', control.unsentBytes],
+    ['tot-mem', control.unreadBytes + control.unsentBytes],
     ['events', 'r'],
     ['cmd', client.lastCommand],
     ['user', 'default'],

@@ -18,9 +18,9 @@ export interface ClientControl {
   /** Whether all replies have been written to the socket. */
   readonly idle: boolean;
   /** Bytes received but not yet parsed. */
-  readonly unread: number;
-  readonly unsent: number;
-  feed(line: string): void;
+  readonly unreadBytes: number;
+  readonly unsentBytes: number;
+  sendMonitorLine(line: string): void;
 }
 
 export class Client {
@@ -29,9 +29,9 @@ export class Client {
   readonly address: string;
   readonly localAddress: string;
   /** Monotonic milliseconds. */
-  readonly since: number;
+  readonly connectedAt: number;
   readonly control: ClientControl;
-  lastUsed: number;
+  lastActiveAt: number;
   name = '';
   libName = '';
   libVersion = '';
@@ -46,25 +46,25 @@ export class Client {
   watchedBytes = 0;
   noEvict = false;
   noTouch = false;
-  monitors = false;
+  isMonitor = false;
   readonlyReads = false;
   commands = 0;
 
-  constructor(facts: {
+  constructor(init: {
     readonly id: number;
     readonly mode: Mode;
     readonly address: string;
     readonly localAddress: string;
-    readonly since: number;
+    readonly connectedAt: number;
     readonly control: ClientControl;
   }) {
-    this.id = facts.id;
-    this.mode = facts.mode;
-    this.address = facts.address;
-    this.localAddress = facts.localAddress;
-    this.since = facts.since;
-    this.lastUsed = facts.since;
-    this.control = facts.control;
+    this.id = init.id;
+    this.mode = init.mode;
+    this.address = init.address;
+    this.localAddress = init.localAddress;
+    this.connectedAt = init.connectedAt;
+    this.lastActiveAt = init.connectedAt;
+    this.control = init.control;
   }
 
   /** Also clears the watched keys. */
@@ -86,7 +86,7 @@ export class Client {
     this.endTransaction();
     this.noEvict = false;
     this.noTouch = false;
-    this.monitors = false;
+    this.isMonitor = false;
     this.readonlyReads = false;
   }
 }
@@ -102,7 +102,7 @@ export interface Watched {
  * READONLY allows stale reads, except while keys are watched: EXEC validates the latest revisions,
  * so the reads it depends on must be linearizable too.
  */
-export const readModeOf = (
+export const selectReadMode = (
   { readonlyReads, watched }: Client,
   { staleReadMs }: Pick<RespLimits, 'staleReadMs'>,
 ): ReadMode =>

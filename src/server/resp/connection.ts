@@ -9,53 +9,53 @@ import type { Socket } from 'node:net';
 import { Client, type ClientControl, type Mode } from './client.js';
 import { type Protocol, ReplyWriter } from './codec/reply-writer.js';
 import { RequestParser } from './codec/request-parser.js';
-import type { DoorContext } from './context.js';
+import type { RespContext } from './context.js';
 import { Pipeline } from './pipeline.js';
 
 /** While the pipeline is blocked, the socket is paused once this much input is buffered. */
-const UNREAD_BYTES = 64 * 1024;
+const MAX_UNREAD_BYTES = 64 * 1024;
 
 export class Connection implements ClientControl {
   readonly client: Client;
-  readonly #door: DoorContext;
+  readonly #context: RespContext;
   readonly #socket: Socket;
   readonly #parser: RequestParser;
   readonly #out = new ReplyWriter(2);
   readonly #pipeline: Pipeline;
-  #arrived = 0;
+  #arrivedAt = 0;
   #pumping = false;
-  #flushing = false;
+  #flushScheduled = false;
   #paused = false;
   /** No more commands are accepted; the connection closes after the pending replies. */
-  #ending = false;
+  #draining = false;
   /** The client has finished sending, but still receives its replies. */
   #halfClosed = false;
   #closed = false;
-  readonly #flush = (): void => this.#onEndOfTurn();
+  readonly #flush = (): void => this.#onIterationEnd();
 
-  constructor(door: DoorContext, socket: Socket, mode: Mode) {
-    this.#door = door;
+  constructor(context: RespContext, socket: Socket, mode: Mode) {
+    this.#context = context;
     this.#socket = socket;
-    this.#parser = new RequestParser(door.limits);
+    this.#parser = new RequestParser(context.limits);
     this.client = new Client({
-      id: door.clients.takeId(),
+      id: context.clients.takeId(),
       mode,
       address: `${socket.remoteAddress}:${socket.remotePort}`,
       localAddress: `${socket.localAddress}:${socket.localPort}`,
-      since: door.clock.monotonic(),
+      connectedAt: context.clock.monotonic(),
       control: this,
     });
-    this.#pipeline = new Pipeline(door, this.client, this.#out, {
+    this.#pipeline = new Pipeline(context, this.client, this.#out, {
       onProgress: () => this.#onProgress(),
     });
   }
 
-  get unread(): number {
+  get unreadBytes(): number {
     return this.#parser.unreadBytes;
   }
 
-  get unsent(): number {
-    return this.#socket.writableLength + this.#out.pendingBytes + this.#pipeline.held;
+  get unsentBytes(): number {
+    return this.#socket.writableLength + this.#out.pendingBytes + this.#pipeline.bufferedBytes;
   }
 
   get idle(): boolean {
@@ -67,19 +67,19 @@ export class Connection implements ClientControl {
     this.client.protocol = protocol;
   }
 
-  feed(line: string): void {
+  sendMonitorLine(line: string): void {
     this.#out.simple(line);
     // Monitors share one output limit, since all of them receive every line and may be slow.
-    const share = this.#door.limits.outputBytes / this.#door.monitors.size;
-    if (this.unsent > share) this.#tooSlow();
-    this.#schedule();
+    const share = this.#context.limits.outputBytes / this.#context.monitors.size;
+    if (this.unsentBytes > share) this.#closeSlowClient();
+    this.#scheduleFlush();
   }
 
   onData(chunk: Buffer): void {
-    if (this.#closed || this.#ending) return;
-    this.#door.stats.inputBytes += chunk.length;
-    this.#arrived = this.#door.clock.monotonic();
-    this.#door.turns.begin(this.#arrived);
+    if (this.#closed || this.#draining) return;
+    this.#context.stats.inputBytes += chunk.length;
+    this.#arrivedAt = this.#context.clock.monotonic();
+    this.#context.scheduler.startTiming(this.#arrivedAt);
     this.#parser.push(chunk);
     this.#pump();
   }
@@ -90,57 +90,57 @@ export class Connection implements ClientControl {
   }
 
   onDrain(): void {
-    this.#goOn();
+    this.#resume();
   }
 
   onClose(): void {
     this.#closed = true;
     this.#pipeline.close();
-    this.#door.onGone(this.client);
+    this.#context.onDisconnect(this.client);
   }
 
   endWhenSent(): void {
-    this.#ending = true;
-    this.#schedule();
+    this.#draining = true;
+    this.#scheduleFlush();
   }
 
   destroy(): void {
     // Do not run commands that are already buffered.
-    this.#ending = true;
+    this.#draining = true;
     this.#socket.destroy();
   }
 
   #onProgress(): void {
-    if (this.unsent > this.#door.limits.outputBytes) this.#tooSlow();
-    this.#schedule();
+    if (this.unsentBytes > this.#context.limits.outputBytes) this.#closeSlowClient();
+    this.#scheduleFlush();
     if (!this.#pumping) this.#pump();
   }
 
   /** Starts buffered commands until the input runs out or a limit is reached. */
   #pump(): void {
     if (this.#pumping || this.#closed) return;
-    const { unsentBytes } = this.#door.limits;
+    const { unsentBytes } = this.#context.limits;
     this.#pumping = true;
     let more = true;
-    while (more && !this.#ending && this.#pipeline.open && this.unsent < unsentBytes) {
+    while (more && !this.#draining && this.#pipeline.canAccept && this.unsentBytes < unsentBytes) {
       more = this.#parser.next();
-      if (more) this.#pipeline.onCommand(this.#parser.command, this.#arrived);
+      if (more) this.#pipeline.onCommand(this.#parser.command, this.#arrivedAt);
     }
     this.#pumping = false;
     const { error } = this.#parser;
-    if (error !== null && !more && !this.#ending) {
+    if (error !== null && !more && !this.#draining) {
       const { address } = this.client;
-      this.#door.strangers.warn(
+      this.#context.clientLog.warn(
         address,
         { client: address, error },
         'closing redis connection after a protocol error',
       );
       this.endWhenSent();
-      this.#pipeline.refuse(`ERR ${error}`);
+      this.#pipeline.replyError(`ERR ${error}`);
     }
-    if (this.#halfClosed && !more && this.#pipeline.idle && !this.#ending) this.endWhenSent();
+    if (this.#halfClosed && !more && this.#pipeline.idle && !this.#draining) this.endWhenSent();
     // Leave further input in the socket's buffer.
-    const blocked = more && !this.#ending && this.unread >= UNREAD_BYTES;
+    const blocked = more && !this.#draining && this.unreadBytes >= MAX_UNREAD_BYTES;
     if (blocked !== this.#paused) {
       this.#paused = blocked;
       if (blocked) this.#socket.pause();
@@ -148,49 +148,49 @@ export class Connection implements ClientControl {
     }
   }
 
-  #schedule(): void {
-    if (this.#flushing || this.#closed) return;
-    this.#flushing = true;
-    this.#door.atTurnEnd(this.#flush);
+  #scheduleFlush(): void {
+    if (this.#flushScheduled || this.#closed) return;
+    this.#flushScheduled = true;
+    this.#context.atIterationEnd(this.#flush);
   }
 
-  #onEndOfTurn(): void {
-    this.#flushing = false;
+  #onIterationEnd(): void {
+    this.#flushScheduled = false;
     if (this.#closed) return;
     const bytes = this.#out.pendingBytes;
     if (bytes > 0) this.#send(bytes);
     // Close both directions, or a client that never disconnects would keep its connection slot.
-    if (this.#ending && this.#pipeline.idle) this.#socket.destroySoon();
-    else this.#goOn();
+    if (this.#draining && this.#pipeline.idle) this.#socket.destroySoon();
+    else this.#resume();
   }
 
-  #goOn(): void {
-    if (this.unread > 0) this.#door.turns.begin(this.#door.clock.monotonic());
+  #resume(): void {
+    if (this.unreadBytes > 0) this.#context.scheduler.startTiming(this.#context.clock.monotonic());
     this.#pump();
   }
 
   #send(bytes: number): void {
     const socket = this.#socket;
-    this.#door.stats.outputBytes += bytes;
-    const parts = this.#out.take();
-    const [first] = parts;
-    if (parts.length === 1) socket.write(first as Buffer);
+    this.#context.stats.outputBytes += bytes;
+    const chunks = this.#out.take();
+    const [first] = chunks;
+    if (chunks.length === 1) socket.write(first as Buffer);
     else {
       socket.cork();
-      for (const part of parts) socket.write(part);
+      for (const chunk of chunks) socket.write(chunk);
       socket.uncork();
     }
     if (socket.writableLength === 0) this.#out.rewind();
   }
 
-  #tooSlow(): void {
+  #closeSlowClient(): void {
     if (this.#closed) return;
     this.#closed = true;
     const { address } = this.client;
-    this.#door.stats.outputLimit++;
-    this.#door.strangers.warn(
+    this.#context.stats.outputLimitDisconnects++;
+    this.#context.clientLog.warn(
       address,
-      { client: address, unsent: this.unsent },
+      { client: address, unsent: this.unsentBytes },
       'closed redis connection: output buffer limit exceeded',
     );
     this.destroy();

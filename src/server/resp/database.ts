@@ -6,7 +6,7 @@ import type { Mode } from './client.js';
 import { OUT_OF_INT_RANGE } from './commands/parse.js';
 
 /** Returns the database number or Redis's error text. */
-export function databaseOf(arg: Uint8Array, mode: Mode): number | string {
+export function parseDatabase(arg: Uint8Array, mode: Mode): number | string {
   const number = parseInteger(arg);
   if (number === null) return 'ERR value is not an integer or out of range';
   if (number !== BigInt.asIntN(32, number)) return OUT_OF_INT_RANGE;
@@ -15,14 +15,18 @@ export function databaseOf(arg: Uint8Array, mode: Mode): number | string {
   return Number(number);
 }
 
-const LEAVES_DATABASE: ReadonlyMap<string, string> = new Map([
+const CROSS_DATABASE_ERRORS: ReadonlyMap<string, string> = new Map([
   ['copy', 'ERR Copying to another database is not allowed in cluster mode'],
   ['move', 'ERR MOVE is not allowed in cluster mode'],
 ]);
 
 /** Returns the command, or an error if a cluster client targets a database other than 0. */
-export function withinReach(command: Command | string, name: string, mode: Mode): Command | string {
+export function checkCrossDatabase(
+  command: Command | string,
+  name: string,
+  mode: Mode,
+): Command | string {
   if (mode === 'standalone' || typeof command === 'string') return command;
   // A cross-database command has at least four arguments: source, destination, DB and a number.
-  return (command.args.length < 4 ? undefined : LEAVES_DATABASE.get(name)) ?? command;
+  return (command.args.length < 4 ? undefined : CROSS_DATABASE_ERRORS.get(name)) ?? command;
 }

@@ -9,21 +9,21 @@ import { sleep } from '../../common/clock.js';
 import { listenError } from '../../common/errors.js';
 import type { Mode } from './client.js';
 import { Connection } from './connection.js';
-import { createContext, type DoorContext } from './context.js';
-import type { RespDoor, RespDoorOptions } from './types.js';
+import { createContext, type RespContext } from './context.js';
+import type { RespServer, RespServerOptions } from './types.js';
 
 const CLOSE_POLL_MS = 10;
-const NO_ROOM = '-ERR max number of clients reached\r\n';
+const MAX_CLIENTS_ERROR = '-ERR max number of clients reached\r\n';
 const KEEPALIVE_MS = 60_000;
 
 class Listener {
   readonly connections = new Set<Connection>();
-  readonly #door: DoorContext;
+  readonly #context: RespContext;
   readonly #mode: Mode;
   readonly #server: Server;
 
-  constructor(door: DoorContext, mode: Mode) {
-    this.#door = door;
+  constructor(context: RespContext, mode: Mode) {
+    this.#context = context;
     this.#mode = mode;
     this.#server = createServer(
       { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEPALIVE_MS, allowHalfOpen: true },
@@ -32,16 +32,16 @@ class Listener {
   }
 
   #accept(socket: Socket): void {
-    const { clients, limits } = this.#door;
+    const { clients, limits } = this.#context;
     // Connection resets are routine, and 'close' always follows.
     socket.on('error', () => undefined);
-    if (clients.size >= limits.connections || this.#door.ending) {
+    if (clients.size >= limits.connections || this.#context.draining) {
       clients.rejected++;
-      socket.end(NO_ROOM);
+      socket.end(MAX_CLIENTS_ERROR);
       socket.destroySoon();
       return;
     }
-    const connection = new Connection(this.#door, socket, this.#mode);
+    const connection = new Connection(this.#context, socket, this.#mode);
     this.connections.add(connection);
     clients.add(connection.client);
     socket.on('data', (chunk: Buffer) => connection.onData(chunk));
@@ -54,13 +54,13 @@ class Listener {
   }
 
   /** Resolves with the bound host:port. */
-  listen(address: string, door: string): Promise<string> {
-    const asked = splitAddress(address);
+  listen(address: string, label: string): Promise<string> {
+    const requested = splitAddress(address);
     return new Promise((resolve, reject) => {
-      this.#server.once('error', (error) => reject(listenError(address, door, error)));
-      this.#server.listen(asked, () => {
+      this.#server.once('error', (error) => reject(listenError(address, label, error)));
+      this.#server.listen(requested, () => {
         const bound = this.#server.address();
-        const port = typeof bound === 'object' && bound !== null ? bound.port : asked.port;
+        const port = typeof bound === 'object' && bound !== null ? bound.port : requested.port;
         resolve(withPort(address, port));
       });
     });
@@ -71,11 +71,11 @@ class Listener {
   }
 }
 
-export async function startRespDoor(options: RespDoorOptions): Promise<RespDoor> {
+export async function startRespServer(options: RespServerOptions): Promise<RespServer> {
   const context = createContext(options);
-  const plain = new Listener(context, 'standalone');
+  const standalone = new Listener(context, 'standalone');
   const cluster = new Listener(context, 'cluster');
-  const listeners = [plain, cluster];
+  const listeners = [standalone, cluster];
   const close = async (graceMs: number): Promise<void> => {
     const { clock } = options;
     context.ending = true;
@@ -84,9 +84,10 @@ export async function startRespDoor(options: RespDoorOptions): Promise<RespDoor>
     for (const listener of listeners) listener.stopListening();
     const connections = listeners.flatMap((listener) => [...listener.connections]);
     for (const connection of connections) connection.endWhenSent();
-    const until = clock.monotonic() + graceMs;
-    const open = (): boolean => listeners.some((listener) => listener.connections.size > 0);
-    while (open() && clock.monotonic() < until) {
+    const deadline = clock.monotonic() + graceMs;
+    const hasConnections = (): boolean =>
+      listeners.some((listener) => listener.connections.size > 0);
+    while (hasConnections() && clock.monotonic() < deadline) {
       await sleep(clock, CLOSE_POLL_MS);
     }
     for (const listener of listeners) {
@@ -96,7 +97,7 @@ export async function startRespDoor(options: RespDoorOptions): Promise<RespDoor>
   };
   const { listen, listenCluster } = options;
   try {
-    const address = listen === null ? null : await plain.listen(listen, 'Redis');
+    const address = listen === null ? null : await standalone.listen(listen, 'Redis');
     const clusterAddress =
       listenCluster === null ? null : await cluster.listen(listenCluster, 'Redis cluster');
     return { address, clusterAddress, close: (graceMs = 2000) => close(graceMs) };

@@ -10,7 +10,7 @@ export const UNKNOWN_OUTCOME = 'UNKNOWNOUTCOME';
 
 const TOO_LARGE = 'ERR string exceeds maximum allowed size (proto-max-bulk-len)';
 /** Error overrides for commands that can exceed the execution budget. */
-export const TOO_MUCH = {
+export const BUDGET_FAILURES = {
   TOO_LARGE: `${TOO_LARGE}, or the command requires too much work; split it into smaller commands`,
 } as const;
 
@@ -35,7 +35,7 @@ export const FAILURE_TEXT: Readonly<Record<FailureCode, string>> = {
 };
 
 /** A retry was deduplicated, but the original reply is no longer available. */
-export const REPLY_NOT_KEPT =
+export const REPLY_NOT_RETAINED =
   'ERR the command was applied once, but its reply was too large to be kept for the retry';
 
 const PREFIX: Partial<Record<ErrorCode, string>> = {
@@ -74,20 +74,20 @@ const PREVIEW_CHARACTERS = 128;
 export function unknownCommand(name: string, args: readonly Uint8Array[]): string {
   let preview = '';
   for (const arg of args) {
-    const room = PREVIEW_CHARACTERS - preview.length;
-    if (room <= 0) break;
-    preview += `'${Buffer.from(arg).toString('latin1', 0, room)}' `;
+    const capacity = PREVIEW_CHARACTERS - preview.length;
+    if (capacity <= 0) break;
+    preview += `'${Buffer.from(arg).toString('latin1', 0, capacity)}' `;
   }
   const short = name.slice(0, PREVIEW_CHARACTERS);
   return `ERR unknown command '${short}', with args beginning with: ${preview}`;
 }
 
-export const unknownSubcommand = (container: string, word: string): string =>
-  `ERR unknown subcommand '${word.slice(0, PREVIEW_CHARACTERS)}'. Try ${container.toUpperCase()} HELP.`;
+export const unknownSubcommand = (container: string, token: string): string =>
+  `ERR unknown subcommand '${token.slice(0, PREVIEW_CHARACTERS)}'. Try ${container.toUpperCase()} HELP.`;
 
 /** @param fullName - For example, `get` or `client|kill`. */
 export const wrongArity = (fullName: string): string =>
   `ERR wrong number of arguments for '${fullName}' command`;
 
-export const tooManyWords = (fullName: string): string =>
+export const tooManyArguments = (fullName: string): string =>
   `ERR too many arguments for '${fullName}' command`;

@@ -18,63 +18,66 @@ const MAX_PATTERN_BYTES = 4 * MAX_KEY_BYTES;
 /** About 20 ms. A page has up to 1 MiB of keys, and a typical pattern takes one step per byte. */
 const MAX_STEPS = 4 * 1024 * 1024;
 
-interface Steps {
-  left: number;
+interface StepBudget {
+  remaining: number;
 }
 
 /** Parses the character class whose `[` is at `offset`. */
-function classAt(pattern: string, at: number): { readonly set: Uint8Array; readonly end: number } {
-  let p = at + 1;
-  const not = pattern[p] === '^';
-  if (not) p++;
-  const set = new Uint8Array(256).fill(not ? 1 : 0);
-  const mark = (from: number, to: number): void => void set.fill(not ? 0 : 1, from, to + 1);
+function parseClass(
+  pattern: string,
+  offset: number,
+): { readonly set: Uint8Array; readonly end: number } {
+  let p = offset + 1;
+  const negated = pattern[p] === '^';
+  if (negated) p++;
+  const set = new Uint8Array(256).fill(negated ? 1 : 0);
+  const addRange = (from: number, to: number): void => void set.fill(negated ? 0 : 1, from, to + 1);
   for (; p < pattern.length && pattern[p] !== ']'; p++) {
     if (pattern[p] === '\\' && p + 1 < pattern.length) p++;
     else if (pattern[p + 1] === '-' && p + 2 < pattern.length) {
       const ends = [pattern.charCodeAt(p), pattern.charCodeAt(p + 2)];
-      mark(Math.min(...ends), Math.max(...ends));
+      addRange(Math.min(...ends), Math.max(...ends));
       p += 2;
       continue;
     }
-    mark(pattern.charCodeAt(p), pattern.charCodeAt(p));
+    addRange(pattern.charCodeAt(p), pattern.charCodeAt(p));
   }
   // An unclosed class extends to the end of the pattern.
   return { set, end: Math.min(p + 1, pattern.length) };
 }
 
-function elementsOf(pattern: string): readonly Element[] {
+function compile(pattern: string): readonly Element[] {
   const elements: Element[] = [];
   /** Intern classes, since a pattern may repeat one thousands of times. */
   const classes = new Map<string, Uint8Array>();
-  for (let at = 0; at < pattern.length && elements.length <= MAX_ELEMENTS; ) {
-    const c = pattern[at] as string;
+  for (let offset = 0; offset < pattern.length && elements.length <= MAX_ELEMENTS; ) {
+    const c = pattern[offset] as string;
     if (c === '*') {
       if (elements.at(-1) !== STAR) elements.push(STAR);
-      at++;
+      offset++;
     } else if (c === '[') {
-      const { set, end } = classAt(pattern, at);
-      const text = pattern.slice(at, end);
-      const known = classes.get(text) ?? set;
-      classes.set(text, known);
-      elements.push(known);
-      at = end;
+      const { set, end } = parseClass(pattern, offset);
+      const text = pattern.slice(offset, end);
+      const interned = classes.get(text) ?? set;
+      classes.set(text, interned);
+      elements.push(interned);
+      offset = end;
     } else {
-      if (c === '\\' && at + 1 < pattern.length) at++;
-      elements.push(c === '?' ? ANY : pattern.charCodeAt(at));
-      at++;
+      if (c === '\\' && offset + 1 < pattern.length) offset++;
+      elements.push(c === '?' ? ANY : pattern.charCodeAt(offset));
+      offset++;
     }
   }
   return elements;
 }
 
-function matches(elements: readonly Element[], text: string, steps: Steps): boolean {
+function matches(elements: readonly Element[], text: string, steps: StepBudget): boolean {
   let p = 0;
   let t = 0;
   let star = -1;
   let starText = 0;
   while (t < text.length) {
-    if (steps.left-- === 0) {
+    if (steps.remaining-- === 0) {
       throw new RkvError(
         'LIMIT',
         'the pattern takes too long to match; use fewer characters after each *',
@@ -87,8 +90,9 @@ function matches(elements: readonly Element[], text: string, steps: Steps): bool
       continue;
     }
     const c = text.charCodeAt(t);
-    const fits = typeof element === 'object' ? element[c] === 1 : element === c || element === ANY;
-    if (fits) {
+    const isMatch =
+      typeof element === 'object' ? element[c] === 1 : element === c || element === ANY;
+    if (isMatch) {
       p++;
       t++;
     } else if (star >= 0) {
@@ -101,7 +105,7 @@ function matches(elements: readonly Element[], text: string, steps: Steps): bool
 }
 
 /** Throws on the first match attempt, because argument parsers do not expect exceptions. */
-function tooLong(): boolean {
+function throwPatternTooLong(): boolean {
   throw new RkvError(
     'LIMIT',
     `the pattern is longer than ${MAX_PATTERN_BYTES} bytes; use a shorter one`,
@@ -113,18 +117,18 @@ function tooLong(): boolean {
  * step budget runs out.
  */
 export function glob(pattern: Uint8Array, ignoreCase = false): (text: string) => boolean {
-  if (pattern.length > MAX_PATTERN_BYTES) return tooLong;
+  if (pattern.length > MAX_PATTERN_BYTES) return throwPatternTooLong;
   const latin1 = toByteKey(pattern);
-  const elements = elementsOf(ignoreCase ? latin1.toLowerCase() : latin1);
+  const elements = compile(ignoreCase ? latin1.toLowerCase() : latin1);
   if (elements.length > MAX_ELEMENTS) return () => false;
   const steps = { left: MAX_STEPS };
   return (text) => matches(elements, ignoreCase ? text.toLowerCase() : text, steps);
 }
 
 /** Returns the prefix shared by all matches, truncated to the maximum key length. */
-export function literalStart(pattern: Uint8Array): Uint8Array {
+export function literalPrefix(pattern: Uint8Array): Uint8Array {
   if (pattern.length > MAX_PATTERN_BYTES) return EMPTY_BYTES;
-  const elements = elementsOf(toByteKey(pattern)).slice(0, MAX_KEY_BYTES);
+  const elements = compile(toByteKey(pattern)).slice(0, MAX_KEY_BYTES);
   const end = elements.findIndex((element) => typeof element === 'object' || element < 0);
   return Uint8Array.from((end < 0 ? elements : elements.slice(0, end)) as number[]);
 }

@@ -3,7 +3,7 @@ import type { Clock, Timer } from '../../common/clock.js';
 import type { Clients } from './clients.js';
 import { IDLE_TIMEOUT, type Settings } from './settings.js';
 
-const EVERY_MS = 1000;
+const SWEEP_INTERVAL_MS = 1000;
 
 export class IdleSweeper {
   readonly #clock: Clock;
@@ -18,10 +18,10 @@ export class IdleSweeper {
   }
 
   /** Reschedules the sweep after CONFIG SET. No timer runs while the timeout is 0. */
-  onSettings(): void {
+  onSettingsChanged(): void {
     this.stop();
     if (this.#settings.number(IDLE_TIMEOUT) > 0) {
-      this.#timer = this.#clock.after(EVERY_MS, () => this.#sweep());
+      this.#timer = this.#clock.after(SWEEP_INTERVAL_MS, () => this.#sweep());
     }
   }
 
@@ -31,13 +31,13 @@ export class IdleSweeper {
   }
 
   #sweep(): void {
-    const since = this.#clock.monotonic() - this.#settings.number(IDLE_TIMEOUT) * 1000;
+    const cutoff = this.#clock.monotonic() - this.#settings.number(IDLE_TIMEOUT) * 1000;
     for (const client of this.#clients.all()) {
       // Monitors never time out.
-      if (client.lastUsed < since && !client.monitors && client.control.idle) {
+      if (client.lastActiveAt < cutoff && !client.isMonitor && client.control.idle) {
         client.control.destroy();
       }
     }
-    this.onSettings();
+    this.onSettingsChanged();
   }
 }

@@ -1,18 +1,18 @@
 /** Builds the INFO reply: sections of `name:value` lines. */
 import type { Client } from './client.js';
-import type { DoorContext } from './context.js';
-import type { OwnFigures } from './types.js';
+import type { RespContext } from './context.js';
+import type { LocalStats } from './types.js';
 import { REDIS_VERSION } from './version.js';
 
 type Fields = readonly (readonly [string, string | number])[];
 
-export interface InfoAsk {
-  readonly door: DoorContext;
+export interface InfoRequest {
+  readonly context: RespContext;
   readonly client: Client;
-  readonly own: OwnFigures;
+  readonly localStats: LocalStats;
 }
 
-type Section = (ask: InfoAsk) => Fields;
+type Section = (request: InfoRequest) => Fields;
 
 const MIB = 1024 * 1024;
 
@@ -22,12 +22,12 @@ export function redisNodeId(clusterId: string, nodeId: number): string {
   return hex.padEnd(32, '0').slice(0, 32) + nodeId.toString(16).padStart(8, '0');
 }
 
-function human(bytes: number): string {
+function formatBytes(bytes: number): string {
   return bytes < MIB ? `${(bytes / 1024).toFixed(2)}K` : `${(bytes / MIB).toFixed(2)}M`;
 }
 
-function server({ door, client }: InfoAsk): Fields {
-  const { node, clock, startedAt } = door;
+function server({ context, client }: InfoRequest): Fields {
+  const { node, clock, startedAt } = context;
   const seconds = Math.floor((clock.monotonic() - startedAt) / 1000);
   return [
     ['redis_version', REDIS_VERSION],
@@ -50,35 +50,35 @@ function server({ door, client }: InfoAsk): Fields {
   ];
 }
 
-function clients({ door }: InfoAsk): Fields {
-  const all = door.clients.all();
+function clients({ context }: InfoRequest): Fields {
+  const all = context.clients.all();
   return [
     ['connected_clients', all.length],
     ['cluster_connections', 0],
-    ['maxclients', door.limits.connections],
+    ['maxclients', context.limits.connections],
     [
       'client_recent_max_input_buffer',
-      Math.max(0, ...all.slice(0, 1000).map((one) => one.control.unread)),
+      Math.max(0, ...all.slice(0, 1000).map((client) => client.control.unreadBytes)),
     ],
     [
       'client_recent_max_output_buffer',
-      Math.max(0, ...all.slice(0, 1000).map((one) => one.control.unsent)),
+      Math.max(0, ...all.slice(0, 1000).map((client) => client.control.unsentBytes)),
     ],
     ['blocked_clients', 0],
     ['tracking_clients', 0],
-    ['watching_clients', all.filter((one) => one.watched !== null).length],
+    ['watching_clients', all.filter((client) => client.watched !== null).length],
   ];
 }
 
-function memory({ own }: InfoAsk): Fields {
+function memory({ localStats }: InfoRequest): Fields {
   const { rss, heapUsed, external } = process.memoryUsage();
   const used = heapUsed + external;
-  const dataset = own.shards.reduce((sum, shard) => sum + shard.bytes, 0);
+  const dataset = localStats.shards.reduce((sum, shard) => sum + shard.bytes, 0);
   return [
     ['used_memory', used],
-    ['used_memory_human', human(used)],
+    ['used_memory_human', formatBytes(used)],
     ['used_memory_rss', rss],
-    ['used_memory_rss_human', human(rss)],
+    ['used_memory_rss_human', formatBytes(rss)],
     ['used_memory_dataset', dataset],
     ['maxmemory', 0],
     ['maxmemory_human', '0B'],
@@ -100,38 +100,38 @@ const persistence = (): Fields => [
   ['aof_last_write_status', 'ok'],
 ];
 
-function stats({ door, own }: InfoAsk): Fields {
-  const { clients: all, stats: counted, clock } = door;
-  const seconds = Math.max(0.001, (clock.monotonic() - counted.since) / 1000);
+function stats({ context, localStats }: InfoRequest): Fields {
+  const { clients: all, stats: counters, clock } = context;
+  const seconds = Math.max(0.001, (clock.monotonic() - counters.since) / 1000);
   return [
     ['total_connections_received', all.accepted],
-    ['total_commands_processed', counted.commands],
-    ['instantaneous_ops_per_sec', counted.perSecond(clock.monotonic())],
-    ['total_net_input_bytes', counted.inputBytes],
-    ['total_net_output_bytes', counted.outputBytes],
-    ['instantaneous_input_kbps', (counted.inputBytes / 1024 / seconds).toFixed(2)],
-    ['instantaneous_output_kbps', (counted.outputBytes / 1024 / seconds).toFixed(2)],
+    ['total_commands_processed', counters.commands],
+    ['instantaneous_ops_per_sec', counters.commandsPerSecond(clock.monotonic())],
+    ['total_net_input_bytes', counters.inputBytes],
+    ['total_net_output_bytes', counters.outputBytes],
+    ['instantaneous_input_kbps', (counters.inputBytes / 1024 / seconds).toFixed(2)],
+    ['instantaneous_output_kbps', (counters.outputBytes / 1024 / seconds).toFixed(2)],
     ['rejected_connections', all.rejected],
-    ['client_output_buffer_limit_disconnections', counted.outputLimit],
+    ['client_output_buffer_limit_disconnections', counters.outputLimitDisconnects],
     ['evicted_keys', 0],
-    ['total_error_replies', counted.errorReplies],
-    ['unexpected_error_replies', counted.unexpected],
+    ['total_error_replies', counters.errorReplies],
+    ['unexpected_error_replies', counters.unexpected],
     ['pubsub_channels', 0],
     ['pubsub_patterns', 0],
-    ['rkv_forwarded_requests', own.forwarded],
+    ['rkv_forwarded_requests', localStats.forwarded],
   ];
 }
 
-function replication({ door, own }: InfoAsk): Fields {
-  const applied = own.shards.reduce((sum, shard) => sum + shard.applied, 0);
+function replication({ context, localStats }: InfoRequest): Fields {
+  const applied = localStats.shards.reduce((sum, shard) => sum + shard.applied, 0);
   return [
     ['role', 'master'],
     ['connected_slaves', 0],
     ['master_failover_state', 'no-failover'],
-    ['master_replid', redisNodeId(door.node.clusterId, 0)],
+    ['master_replid', redisNodeId(context.node.clusterId, 0)],
     ['master_repl_offset', applied],
-    ['rkv_shards_led', own.shards.filter((shard) => shard.leads).length],
-    ['rkv_replicas', own.shards.length],
+    ['rkv_shards_led', localStats.shards.filter((shard) => shard.isLeader).length],
+    ['rkv_replicas', localStats.shards.length],
   ];
 }
 
@@ -143,16 +143,16 @@ function cpu(): Fields {
   ];
 }
 
-function commandstats({ door }: InfoAsk): Fields {
+function commandstats({ context }: InfoRequest): Fields {
   const fields: [string, string][] = [];
-  for (const entry of door.registry.entries) {
-    for (const one of [entry, ...entry.subentries]) {
-      const { calls, microseconds, rejected, failed } = one.stats;
+  for (const entry of context.registry.entries) {
+    for (const command of [entry, ...entry.subentries]) {
+      const { calls, microseconds, rejected, failed } = command.stats;
       if (calls === 0 && rejected === 0) continue;
-      const each = calls === 0 ? 0 : microseconds / calls;
+      const perCall = calls === 0 ? 0 : microseconds / calls;
       fields.push([
-        `cmdstat_${one.fullName}`,
-        `calls=${calls},usec=${Math.round(microseconds)},usec_per_call=${each.toFixed(2)},` +
+        `cmdstat_${command.fullName}`,
+        `calls=${calls},usec=${Math.round(microseconds)},usec_per_call=${perCall.toFixed(2)},` +
           `rejected_calls=${rejected},failed_calls=${failed}`,
       ]);
     }
@@ -160,33 +160,36 @@ function commandstats({ door }: InfoAsk): Fields {
   return fields;
 }
 
-const errorstats = ({ door }: InfoAsk): Fields =>
-  [...door.stats.errors].map(([prefix, count]) => [`errorstat_${prefix}`, `count=${count}`]);
+const errorstats = ({ context }: InfoRequest): Fields =>
+  [...context.stats.errors].map(([prefix, count]) => [`errorstat_${prefix}`, `count=${count}`]);
 
-const cluster = ({ client }: InfoAsk): Fields => [
+const cluster = ({ client }: InfoRequest): Fields => [
   ['cluster_enabled', client.mode === 'cluster' ? 1 : 0],
 ];
 
 /** Counts only the shards that have a replica on this node. */
-function keyspace({ own }: InfoAsk): Fields {
+function keyspace({ localStats }: InfoRequest): Fields {
   const fields: [string, string][] = [];
-  const databases = own.shards[0]?.keys.length ?? 0;
+  const databases = localStats.shards[0]?.keys.length ?? 0;
   for (let database = 0; database < databases; database++) {
-    const keys = own.shards.reduce((sum, shard) => sum + (shard.keys[database] ?? 0), 0);
-    const expires = own.shards.reduce((sum, shard) => sum + (shard.expires[database] ?? 0), 0);
+    const keys = localStats.shards.reduce((sum, shard) => sum + (shard.keys[database] ?? 0), 0);
+    const expires = localStats.shards.reduce(
+      (sum, shard) => sum + (shard.expires[database] ?? 0),
+      0,
+    );
     if (keys > 0) fields.push([`db${database}`, `keys=${keys},expires=${expires},avg_ttl=0`]);
   }
   return fields;
 }
 
-interface SectionRow {
+interface SectionSpec {
   readonly title: string;
   readonly fields: Section;
   /** Shown only if requested by name or with `all`. */
   readonly extra?: true;
 }
 
-const SECTIONS: readonly SectionRow[] = [
+const SECTIONS: readonly SectionSpec[] = [
   { title: 'Server', fields: server },
   { title: 'Clients', fields: clients },
   { title: 'Memory', fields: memory },
@@ -202,15 +205,15 @@ const SECTIONS: readonly SectionRow[] = [
 ];
 
 /** @param names - Lowercase section names; empty for the default sections. */
-export function infoText(ask: InfoAsk, names: ReadonlySet<string>): string {
+export function infoText(request: InfoRequest, names: ReadonlySet<string>): string {
   const everything = names.has('all') || names.has('everything');
   const defaults = names.size === 0 || names.has('default');
-  const parts: string[] = [];
+  const sections: string[] = [];
   for (const { title, fields, extra } of SECTIONS) {
-    const asked = names.has(title.toLowerCase());
-    if (!asked && !everything && !(defaults && extra !== true)) continue;
-    const lines = fields(ask).map(([name, value]) => `${name}:${value}\r\n`);
-    parts.push(`# ${title}\r\n${lines.join('')}`);
+    const requested = names.has(title.toLowerCase());
+    if (!requested && !everything && !(defaults && extra !== true)) continue;
+    const lines = fields(request).map(([name, value]) => `${name}:${value}\r\n`);
+    sections.push(`# ${title}\r\n${lines.join('')}`);
   }
-  return parts.join('\r\n');
+  return sections.join('\r\n');
 }

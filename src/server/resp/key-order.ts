@@ -3,13 +3,13 @@
  * its keys, and a read waits for the last write. Consecutive writes cannot overlap, because the
  * router might retry the first after the second has succeeded.
  */
-import type { Pending } from './pending.js';
+import type { PendingCommand } from './pending.js';
 
 interface KeyUse {
   /** The most recent write, until it completes. */
-  writer: Pending | null;
+  writer: PendingCommand | null;
   /** Unfinished reads issued after that write. */
-  readers: Set<Pending> | null;
+  readers: Set<PendingCommand> | null;
   /** Number of pending commands that use the key. */
   uses: number;
 }
@@ -22,7 +22,7 @@ export class KeyOrder {
   }
 
   /** Registers a command and counts its dependencies in `pending.blockers`. */
-  enter(pending: Pending, keys: readonly string[], writes: boolean): void {
+  enter(pending: PendingCommand, keys: readonly string[], writes: boolean): void {
     pending.keys = keys;
     for (const key of keys) {
       let use = this.#uses.get(key);
@@ -48,7 +48,7 @@ export class KeyOrder {
   }
 
   /** Unregisters a completed command. The caller unblocks `pending.dependents`. */
-  leave(pending: Pending): void {
+  leave(pending: PendingCommand): void {
     const { keys } = pending;
     if (keys === null) return;
     for (const key of keys) {
@@ -61,7 +61,7 @@ export class KeyOrder {
   }
 }
 
-function waitFor(pending: Pending, earlier: Pending): void {
+function waitFor(pending: PendingCommand, earlier: PendingCommand): void {
   pending.blockers++;
   if (earlier.dependents === null) earlier.dependents = [pending];
   else earlier.dependents.push(pending);

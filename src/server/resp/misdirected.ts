@@ -4,13 +4,16 @@
  */
 import { keySlot, slotToBucket } from '../../common/shard/slot.js';
 import type { Client } from './client.js';
-import { type Entry, keyIndexes } from './registry.js';
-import { endpointOf } from './topology.js';
-import type { DoorNode } from './types.js';
+import { keyIndexes, type RegisteredCommand } from './registry.js';
+import { advertisedEndpoint } from './topology.js';
+import type { RespNodeView } from './types.js';
 
 /** Returns null if the command has no keys or spans several slots. */
-function slotOfAll(entry: Entry, args: readonly Uint8Array[]): ReturnType<typeof keySlot> | null {
-  if (entry.onlyKey >= 0) return keySlot(args[entry.onlyKey] as Uint8Array);
+function commonSlot(
+  entry: RegisteredCommand,
+  args: readonly Uint8Array[],
+): ReturnType<typeof keySlot> | null {
+  if (entry.singleKeyIndex >= 0) return keySlot(args[entry.singleKeyIndex] as Uint8Array);
   const indexes = keyIndexes(entry, args);
   const first = indexes?.[0];
   if (indexes === null || first === undefined) return null;
@@ -22,21 +25,21 @@ function slotOfAll(entry: Entry, args: readonly Uint8Array[]): ReturnType<typeof
  * Returns the MOVED error, or null to serve the command here. A client with watched keys is never
  * redirected: it would continue on another connection, whose EXEC would ignore the WATCH.
  */
-export function misdirected(
-  node: DoorNode,
+export function checkRedirect(
+  node: RespNodeView,
   client: Client,
-  entry: Entry,
+  entry: RegisteredCommand,
   args: readonly Uint8Array[],
 ): string | null {
   if (client.mode === 'standalone' || client.watched !== null) return null;
-  const slot = slotOfAll(entry, args);
+  const slot = commonSlot(entry, args);
   if (slot === null) return null;
   const bucket = slotToBucket(slot);
   const leader = node.leaderOf(bucket);
   // If the leader is unknown, the router waits for one until the request's deadline.
   if (leader === null || leader === node.nodeId) return null;
-  if (client.readonlyReads && !entry.writes && node.holds(bucket)) return null;
-  const peer = node.nodes().find((one) => one.id === leader);
-  const endpoint = peer === undefined ? null : endpointOf(node, peer, client);
+  if (client.readonlyReads && !entry.writes && node.hasVoter(bucket)) return null;
+  const peer = node.nodes().find((candidate) => candidate.id === leader);
+  const endpoint = peer === undefined ? null : advertisedEndpoint(node, peer, client);
   return endpoint === null ? null : `MOVED ${slot} ${endpoint.host}:${endpoint.port}`;
 }

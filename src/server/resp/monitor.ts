@@ -2,9 +2,9 @@
 import { toByteKey } from '../../common/bytes.js';
 import type { Client } from './client.js';
 import type { Command as Parsed } from './codec/command.js';
-import type { DoorContext } from './context.js';
-import type { Entry } from './registry.js';
-import { withoutSecrets } from './secrets.js';
+import type { RespContext } from './context.js';
+import type { RegisteredCommand } from './registry.js';
+import { redactSecrets } from './secrets.js';
 
 const ESCAPES: Readonly<Record<string, string>> = {
   '\\': '\\\\',
@@ -28,28 +28,28 @@ const escaped = (c: string): string =>
 /** Quotes and escapes bytes as Redis does. */
 const quoted = (latin1: string): string => `"${latin1.replace(/[^ -~]|["\\]/g, escaped)}"`;
 
-function shown(arg: Uint8Array): string {
-  const rest = arg.length - MAX_SHOWN_BYTES;
-  if (rest <= 0) return quoted(toByteKey(arg));
-  return `${quoted(toByteKey(arg.subarray(0, MAX_SHOWN_BYTES)))}... (${rest} more bytes)`;
+function formatArgument(arg: Uint8Array): string {
+  const omitted = arg.length - MAX_SHOWN_BYTES;
+  if (omitted <= 0) return quoted(toByteKey(arg));
+  return `${quoted(toByteKey(arg.subarray(0, MAX_SHOWN_BYTES)))}... (${omitted} more bytes)`;
 }
 
-export function tellMonitors(
-  { monitors, clock }: DoorContext,
+export function feedMonitors(
+  { monitors, clock }: RespContext,
   client: Client,
-  entry: Entry,
+  entry: RegisteredCommand,
   parsed: Parsed,
 ): void {
-  const { row } = entry;
-  if (row.flags.includes('skip_monitor') || row.flags.includes('admin')) return;
+  const { spec } = entry;
+  if (spec.flags.includes('skip_monitor') || spec.flags.includes('admin')) return;
   const seconds = (clock.wall() / 1000).toFixed(6);
-  const names = parsed.args(0).slice(0, entry.words);
-  const words = [...names, ...withoutSecrets(entry, parsed.args(entry.words))];
+  const names = parsed.args(0).slice(0, entry.nameTokens);
+  const tokens = [...names, ...redactSecrets(entry, parsed.args(entry.nameTokens))];
   let line = `${seconds} [${client.database} ${client.address}]`;
   let next = 0;
-  while (next < words.length && line.length < MAX_LINE_CHARACTERS) {
-    line += ` ${shown(words[next++] as Uint8Array)}`;
+  while (next < tokens.length && line.length < MAX_LINE_CHARACTERS) {
+    line += ` ${formatArgument(tokens[next++] as Uint8Array)}`;
   }
-  if (next < words.length) line += ` ... (${words.length - next} more arguments)`;
-  for (const monitor of monitors) monitor.control.feed(line);
+  if (next < tokens.length) line += ` ... (${tokens.length - next} more arguments)`;
+  for (const monitor of monitors) monitor.control.sendMonitorLine(line);
 }

@@ -3,13 +3,13 @@ import type { Clock, Timer } from '../../common/clock.js';
 import type { Client } from './client.js';
 import type { CommandInfo } from './commands/row.js';
 
-export class Pause {
+export class ClientPause {
   readonly #clock: Clock;
   #timer: Timer | null = null;
   #until = 0;
   #all = false;
   /** One resume callback per client, since a blocked command stalls its whole connection. */
-  #held = new Map<Client, () => void>();
+  #blocked = new Map<Client, () => void>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -33,9 +33,9 @@ export class Pause {
     this.#timer?.cancel();
     this.#timer = null;
     this.#all = false;
-    const held = this.#held;
-    this.#held = new Map();
-    for (const run of held.values()) run();
+    const blocked = this.#blocked;
+    this.#blocked = new Map();
+    for (const resume of blocked.values()) resume();
   }
 
   get active(): boolean {
@@ -43,17 +43,17 @@ export class Pause {
   }
 
   /** CLIENT is never blocked, so that CLIENT UNPAUSE works. EXEC counts as a write. */
-  holds({ writes, fullName }: CommandInfo): boolean {
+  blocks({ writes, fullName }: CommandInfo): boolean {
     if (this.#timer === null || fullName.startsWith('client|')) return false;
     return this.#all || writes || fullName === 'exec';
   }
 
-  whenOver(client: Client, run: () => void): void {
-    this.#held.set(client, run);
+  onResume(client: Client, resume: () => void): void {
+    this.#blocked.set(client, resume);
   }
 
   /** Drops a disconnected client, so that a long pause does not leak memory. */
-  forget(client: Client): void {
-    this.#held.delete(client);
+  removeClient(client: Client): void {
+    this.#blocked.delete(client);
   }
 }

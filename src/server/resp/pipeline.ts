@@ -12,30 +12,30 @@ import type { RoutedResponse } from '../../cluster/router/types.js';
 import { toByteKey } from '../../common/bytes.js';
 import type { MonoMs } from '../../common/ids.js';
 import { type Command, LINEARIZABLE, type ReadMode } from '../../common/request.js';
-import { answerBytes, writeAnswer } from './answer.js';
-import { brokenText } from './broken.js';
+import { resultBytes, writeResult } from './answer.js';
+import { reportHandlerError } from './broken.js';
 import { HTTP_REFUSED, speaksHttp } from './browser.js';
-import { type Client, readModeOf } from './client.js';
+import { type Client, selectReadMode } from './client.js';
 import type { Command as Parsed } from './codec/command.js';
 import { ReplyWriter } from './codec/reply-writer.js';
-import type { DataRow, LocalRow } from './commands/row.js';
-import type { DoorContext } from './context.js';
-import { withinReach } from './database.js';
+import type { DataSpec, LocalSpec } from './commands/row.js';
+import type { RespContext } from './context.js';
+import { checkCrossDatabase } from './database.js';
 import { errorText } from './errors.js';
 import { KeyOrder } from './key-order.js';
-import { tellMonitors } from './monitor.js';
-import { enqueue, spoil } from './multi.js';
-import { Pending } from './pending.js';
+import { feedMonitors } from './monitor.js';
+import { enqueue, flagTransactionError } from './multi.js';
+import { PendingCommand } from './pending.js';
 import { keyIndexes } from './registry.js';
-import { resolve } from './resolve.js';
-import { answersOf, commandOf, runFrom } from './together.js';
+import { resolveCommand } from './resolve.js';
+import { collectBatch, encodeBatch, splitBatchResult } from './together.js';
 import { RUNS_IN_MULTI } from './transaction.js';
-import { Window } from './window.js';
+import { InFlightWindow } from './window.js';
 
 /** Immediate replies (errors, QUEUED) are cheap, so they are timed in groups. */
-const SAID_PER_LOOK = 64;
+const REPLIES_PER_CLOCK_CHECK = 64;
 
-export interface PipelineHost {
+export interface PipelineListener {
   /**
    * Called when a command completes: there may be output to flush and capacity for more commands.
    */
@@ -43,47 +43,47 @@ export interface PipelineHost {
 }
 
 export class Pipeline {
-  readonly #door: DoorContext;
+  readonly #context: RespContext;
   readonly #client: Client;
   readonly #out: ReplyWriter;
-  readonly #host: PipelineHost;
+  readonly #listener: PipelineListener;
   readonly #order = new KeyOrder();
-  #head: Pending | null = null;
-  #tail: Pending | null = null;
+  #head: PendingCommand | null = null;
+  #tail: PendingCommand | null = null;
   /** Number of unfinished data commands, excluding the barrier. */
   #running = 0;
   /** A lone running command, which skips key tracking until a second one arrives. */
-  #alone: Pending | null = null;
-  #barrier: Pending | null = null;
-  #barrierRuns = false;
+  #untracked: PendingCommand | null = null;
+  #barrier: PendingCommand | null = null;
+  #barrierRunning = false;
   /** Whether the barrier is blocked by CLIENT PAUSE. */
-  #held = false;
+  #paused = false;
   #closed = false;
   /** Commands whose replies have not been written. */
   inFlight = 0;
   inFlightBytes = 0;
   /** Size of the results queued behind an unfinished command. */
-  held = 0;
-  readonly #window: Window;
+  bufferedBytes = 0;
+  readonly #window: InFlightWindow;
   /** Immediate replies since the last clock check. */
-  #said = 0;
+  #immediateReplies = 0;
   /** Waiting for the next time slice. */
-  #rests = false;
+  #yielding = false;
 
-  constructor(door: DoorContext, client: Client, out: ReplyWriter, host: PipelineHost) {
-    this.#door = door;
+  constructor(context: RespContext, client: Client, out: ReplyWriter, listener: PipelineListener) {
+    this.#context = context;
     this.#client = client;
     this.#out = out;
-    this.#host = host;
-    this.#window = new Window(door.limits);
+    this.#listener = listener;
+    this.#window = new InFlightWindow(context.limits);
   }
 
-  get open(): boolean {
-    if (this.#rests) return false;
+  get canAccept(): boolean {
+    if (this.#yielding) return false;
     if (this.inFlight === 0) return true;
     return (
       this.#barrier === null &&
-      this.inFlightBytes < this.#door.limits.inFlightBytes &&
+      this.inFlightBytes < this.#context.limits.inFlightBytes &&
       this.#window.allows(this.inFlight)
     );
   }
@@ -99,86 +99,87 @@ export class Pipeline {
     this.#tail = null;
   }
 
-  onCommand(parsed: Parsed, arrived: number): void {
+  onCommand(parsed: Parsed, arrivedAt: number): void {
     const client = this.#client;
-    const { stats, registry } = this.#door;
+    const { stats, registry } = this.#context;
     stats.commands++;
     client.commands++;
-    client.lastUsed = arrived;
+    client.lastActiveAt = arrivedAt;
     const off = client.reply === 'off';
     let silent = off;
     if (client.reply === 'skip') {
       client.reply = 'on';
       silent = true;
     }
-    const entry = resolve(registry, parsed);
+    const entry = resolveCommand(registry, parsed);
     if (typeof entry === 'string') {
       if (speaksHttp(parsed)) {
-        this.#door.strangers.warn(client.address, { client: client.address }, HTTP_REFUSED);
+        this.#context.clientLog.warn(client.address, { client: client.address }, HTTP_REFUSED);
         client.control.destroy();
         return;
       }
-      this.refuse(spoil(client, entry), silent);
+      this.replyError(flagTransactionError(client, entry), silent);
       return;
     }
     client.lastCommand = entry.fullName;
-    if (this.#door.monitors.size > 0) tellMonitors(this.#door, client, entry, parsed);
+    if (this.#context.monitors.size > 0) feedMonitors(this.#context, client, entry, parsed);
     if (client.transaction !== null && !RUNS_IN_MULTI.has(entry.fullName)) {
-      const problem = enqueue(this.#door, client, entry, parsed);
-      if (problem === null) this.#say((out) => out.queued(), silent);
-      else this.refuse(problem, silent);
+      const errorMessage = enqueue(this.#context, client, entry, parsed);
+      if (errorMessage === null) this.#replyImmediately((out) => out.queued(), silent);
+      else this.replyError(errorMessage, silent);
       return;
     }
     const size = parsed.end(parsed.argc - 1) - parsed.start(0);
-    const pending = new Pending(entry, parsed.args(entry.words), size, arrived);
+    const pending = new PendingCommand(entry, parsed.args(entry.nameTokens), size, arrivedAt);
     // These commands can turn replies back on, in which case they reply themselves.
-    const speaks = entry.fullName === 'client|reply' || (off && entry.fullName === 'reset');
-    pending.silent = silent && !speaks;
-    if (this.#door.pause.active && this.#door.pause.holds(entry)) this.#hold();
-    const { row } = entry;
-    if (row.kind === 'data') this.#startData(pending, row);
-    else if (row.kind === 'local') this.#startLocal(pending, row);
+    const reenablesReplies =
+      entry.fullName === 'client|reply' || (off && entry.fullName === 'reset');
+    pending.silent = silent && !reenablesReplies;
+    if (this.#context.pause.active && this.#context.pause.blocks(entry)) this.#waitForUnpause();
+    const { spec } = entry;
+    if (spec.kind === 'data') this.#startData(pending, spec);
+    else if (spec.kind === 'local') this.#startLocal(pending, spec);
   }
 
-  #hold(): void {
-    this.#held = true;
-    this.#door.pause.whenOver(this.#client, () => {
-      this.#held = false;
+  #waitForUnpause(): void {
+    this.#paused = true;
+    this.#context.pause.onResume(this.#client, () => {
+      this.#paused = false;
       this.#maybeRunBarrier();
     });
   }
 
   /** Queues an error reply in request order. */
-  refuse(text: string, silent = false): void {
-    this.#door.stats.onError(text);
-    this.#say((out) => out.error(text), silent);
+  replyError(text: string, silent = false): void {
+    this.#context.stats.onError(text);
+    this.#replyImmediately((out) => out.error(text), silent);
   }
 
-  #say(write: (out: ReplyWriter) => void, silent: boolean): void {
-    if (++this.#said >= SAID_PER_LOOK) this.#maybeRest();
+  #replyImmediately(write: (out: ReplyWriter) => void, silent: boolean): void {
+    if (++this.#immediateReplies >= REPLIES_PER_CLOCK_CHECK) this.#maybeYield();
     if (silent) return;
     if (this.#head === null) write(this.#out);
     else {
       const writer = new ReplyWriter(this.#out.protocol);
       write(writer);
-      this.#append(Pending.said(writer.take()));
+      this.#append(PendingCommand.fromEncodedReply(writer.take()));
     }
-    this.#host.onProgress();
+    this.#listener.onProgress();
   }
 
-  #maybeRest(): void {
-    const { turns, clock } = this.#door;
-    this.#said = 0;
-    turns.charge(clock.monotonic());
-    if (!turns.full) return;
-    this.#rests = true;
-    turns.run(() => {
-      this.#rests = false;
-      if (!this.#closed) this.#host.onProgress();
+  #maybeYield(): void {
+    const { scheduler, clock } = this.#context;
+    this.#immediateReplies = 0;
+    scheduler.charge(clock.monotonic());
+    if (!scheduler.mustWait) return;
+    this.#yielding = true;
+    scheduler.run(() => {
+      this.#yielding = false;
+      if (!this.#closed) this.#listener.onProgress();
     });
   }
 
-  #append(pending: Pending): void {
+  #append(pending: PendingCommand): void {
     if (this.#tail === null) this.#head = pending;
     else this.#tail.next = pending;
     this.#tail = pending;
@@ -186,127 +187,128 @@ export class Pipeline {
     this.inFlightBytes += pending.size;
   }
 
-  #startData(pending: Pending, row: DataRow): void {
+  #startData(pending: PendingCommand, spec: DataSpec): void {
     const { entry } = pending;
-    const command = this.#translated(row, pending);
+    const command = this.#translate(spec, pending);
     if (typeof command === 'string') {
       entry.stats.rejected++;
-      this.refuse(command, pending.silent);
+      this.replyError(command, pending.silent);
       return;
     }
     pending.command = command;
     this.#append(pending);
-    if (entry.touchesAll || this.#held) {
+    if (entry.isKeyspaceWide || this.#paused) {
       this.#barrier = pending;
       this.#maybeRunBarrier();
       return;
     }
-    if (this.#running === 0) this.#alone = pending;
+    if (this.#running === 0) this.#untracked = pending;
     else {
-      if (this.#alone !== null) this.#enter(this.#alone);
-      this.#alone = null;
-      this.#enter(pending);
+      if (this.#untracked !== null) this.#trackKeys(this.#untracked);
+      this.#untracked = null;
+      this.#trackKeys(pending);
     }
     this.#running++;
     if (pending.blockers === 0) this.#execute(pending);
   }
 
-  #translated(row: DataRow, { args, entry }: Pending): Command | string {
-    const command = row.translate(args, this.#client.database);
+  #translate(spec: DataSpec, { args, entry }: PendingCommand): Command | string {
+    const command = spec.translate(args, this.#client.database);
     if (typeof command === 'string') return command;
-    const refused = this.#door.gate.check(command);
-    if (refused !== null) return errorText(refused);
+    const rejection = this.#context.validator.check(command);
+    if (rejection !== null) return errorText(rejection);
     const { fullName } = entry;
-    const moved = this.#door.misdirected(this.#client, entry, args);
-    return moved ?? withinReach(command, fullName, this.#client.mode);
+    const moved = this.#context.checkRedirect(this.#client, entry, args);
+    return moved ?? checkCrossDatabase(command, fullName, this.#client.mode);
   }
 
-  #enter(pending: Pending): void {
+  #trackKeys(pending: PendingCommand): void {
     const { entry, args } = pending;
-    const only = entry.onlyKey;
+    const keyIndex = entry.singleKeyIndex;
     const keys =
-      only >= 0
-        ? [toByteKey(args[only] as Uint8Array)]
+      keyIndex >= 0
+        ? [toByteKey(args[keyIndex] as Uint8Array)]
         : (keyIndexes(entry, args) ?? []).map((i) => toByteKey(args[i] as Uint8Array));
     this.#order.enter(pending, keys, entry.writes);
   }
 
   /** Starts an unblocked command, batched with the writes that depend only on it. */
-  #start(first: Pending): void {
-    const run = runFrom(first);
-    if (run.length === 1) {
+  #start(first: PendingCommand): void {
+    const batch = collectBatch(first);
+    if (batch.length === 1) {
       this.#execute(first);
       return;
     }
-    for (const one of run) one.started = true;
-    this.#route(commandOf(run), LINEARIZABLE, (answer) => this.#onRun(run, answer));
+    for (const pending of batch) pending.started = true;
+    this.#route(encodeBatch(batch), LINEARIZABLE, (result) => this.#onBatchResult(batch, result));
   }
 
-  #onRun(run: readonly Pending[], answer: RoutedResponse): void {
+  #onBatchResult(batch: readonly PendingCommand[], result: RoutedResponse): void {
     if (this.#closed) return;
-    const answers = answersOf(answer, run.length);
-    for (const again of run.slice(answers.length)) again.started = false;
-    for (const [i, one] of answers.entries()) this.#onAnswer(run[i] as Pending, one);
+    const results = splitBatchResult(result, batch.length);
+    for (const retry of batch.slice(results.length)) retry.started = false;
+    for (const [i, itemResult] of results.entries())
+      this.#onResult(batch[i] as PendingCommand, itemResult);
     // No command completed, so nothing else would restart the chain.
-    if (answers.length === 0) this.#execute(run[0] as Pending);
+    if (results.length === 0) this.#execute(batch[0] as PendingCommand);
   }
 
-  #execute(pending: Pending): void {
-    const read = readModeOf(this.#client, this.#door.limits);
-    this.#route(pending.command, read, (answer) => this.#onAnswer(pending, answer));
+  #execute(pending: PendingCommand): void {
+    const read = selectReadMode(this.#client, this.#context.limits);
+    this.#route(pending.command, read, (result) => this.#onResult(pending, result));
   }
 
-  #route(command: Command, read: ReadMode, done: (answer: RoutedResponse) => void): void {
-    const { router, clock, limits } = this.#door;
+  #route(command: Command, read: ReadMode, done: (result: RoutedResponse) => void): void {
+    const { router, clock, limits } = this.#context;
     // The timeout starts now, so waiting for earlier commands does not count against it.
     const deadline = (clock.monotonic() + limits.timeoutMs) as MonoMs;
     router.execute({ command, requestId: null, read, deadline }, done);
   }
 
-  #onAnswer(pending: Pending, answer: RoutedResponse): void {
+  #onResult(pending: PendingCommand, result: RoutedResponse): void {
     if (this.#closed) return;
-    pending.answer = answer;
-    pending.held = answerBytes(answer);
-    this.#window.onAnswer(pending.held);
+    pending.result = result;
+    pending.resultBytes = resultBytes(result);
+    this.#window.onResult(pending.resultBytes);
     if (pending !== this.#barrier) {
       this.#running--;
-      if (this.#alone === pending) this.#alone = null;
-      else this.#leave(pending);
+      if (this.#untracked === pending) this.#untracked = null;
+      else this.#releaseKeys(pending);
     }
     this.#finish(pending);
   }
 
-  #leave(pending: Pending): void {
+  #releaseKeys(pending: PendingCommand): void {
     this.#order.leave(pending);
     const { dependents } = pending;
     if (dependents === null) return;
     pending.dependents = null;
-    for (const later of dependents) {
-      if (--later.blockers === 0 && !later.started) this.#start(later);
+    for (const dependent of dependents) {
+      if (--dependent.blockers === 0 && !dependent.started) this.#start(dependent);
     }
   }
 
-  #startLocal(pending: Pending, row: LocalRow): void {
+  #startLocal(pending: PendingCommand, spec: LocalSpec): void {
     // WATCH must be redirected to the node that will run EXEC.
-    const moved = this.#door.misdirected(this.#client, pending.entry, pending.args);
+    const moved = this.#context.checkRedirect(this.#client, pending.entry, pending.args);
     if (moved !== null) {
       pending.entry.stats.rejected++;
-      this.refuse(moved, pending.silent);
+      this.replyError(moved, pending.silent);
       return;
     }
-    const { turns } = this.#door;
-    if (this.#held || turns.full || (row.waits === true && this.#head !== null)) {
+    const { scheduler } = this.#context;
+    if (this.#paused || scheduler.mustWait || (spec.isBarrier === true && this.#head !== null)) {
       this.#append(pending);
       this.#barrier = pending;
-      this.#barrierRuns = false;
+      this.#barrierRunning = false;
       this.#maybeRunBarrier();
       return;
     }
-    this.#runLocal(pending, row, false);
+    this.#runLocal(pending, spec, false);
   }
 
   /** @param queued - Whether the command is already at the head of the reply queue. */
-  #runLocal(pending: Pending, row: LocalRow, queued: boolean): void {
+  #runLocal(pending: PendingCommand, spec: LocalSpec, queued: boolean): void {
     const direct = (queued || this.#head === null) && !pending.silent;
     const out = direct ? this.#out : new ReplyWriter(this.#out.protocol);
     const done = (): void => {
@@ -315,74 +317,74 @@ export class Pipeline {
       this.#finish(pending);
     };
     const failed = (thrown: unknown): void => {
-      out.error(brokenText(this.#door, pending.entry, thrown));
+      out.error(reportHandlerError(this.#context, pending.entry, thrown));
       done();
     };
-    let ends: void | Promise<void>;
+    let completion: void | Promise<void>;
     try {
-      ends = row.handle({
+      completion = spec.handle({
         args: pending.args,
         client: this.#client,
-        door: this.#door,
+        context: this.#context,
         out,
-        execute: (command) => this.#door.execute(command),
+        execute: (command) => this.#context.execute(command),
       });
     } catch (thrown) {
-      out.error(brokenText(this.#door, pending.entry, thrown));
-      ends = undefined;
+      out.error(reportHandlerError(this.#context, pending.entry, thrown));
+      completion = undefined;
     }
-    if (!(ends instanceof Promise)) {
-      const { turns, slowlog, clock } = this.#door;
+    if (!(completion instanceof Promise)) {
+      const { scheduler, slowlog, clock } = this.#context;
       if (!queued && this.#head === null) {
-        turns.charge(slowlog.onAnswered(this.#client, pending));
-        this.#host.onProgress();
+        scheduler.charge(slowlog.onCompleted(this.#client, pending));
+        this.#listener.onProgress();
         return;
       }
-      turns.charge(clock.monotonic());
+      scheduler.charge(clock.monotonic());
       if (!queued) this.#append(pending);
       done();
       return;
     }
     if (!queued) this.#append(pending);
     this.#barrier = pending;
-    this.#barrierRuns = true;
-    ends.then(done, failed);
+    this.#barrierRunning = true;
+    completion.then(done, failed);
   }
 
   #maybeRunBarrier(): void {
     const barrier = this.#barrier;
-    if (barrier === null || this.#barrierRuns || this.#held || this.#head !== barrier) return;
-    this.#barrierRuns = true;
-    const { row } = barrier.entry;
-    if (row.kind === 'local') {
-      this.#door.turns.run(() => {
-        if (!this.#closed) this.#runLocal(barrier, row, true);
+    if (barrier === null || this.#barrierRunning || this.#paused || this.#head !== barrier) return;
+    this.#barrierRunning = true;
+    const { spec } = barrier.entry;
+    if (spec.kind === 'local') {
+      this.#context.scheduler.run(() => {
+        if (!this.#closed) this.#runLocal(barrier, spec, true);
       });
     } else this.#execute(barrier);
   }
 
-  #finish(pending: Pending): void {
-    pending.answered = true;
+  #finish(pending: PendingCommand): void {
+    pending.completed = true;
     if (pending === this.#barrier) {
       this.#barrier = null;
-      this.#barrierRuns = false;
+      this.#barrierRunning = false;
     }
-    this.#door.turns.begin(this.#door.slowlog.onAnswered(this.#client, pending));
+    this.#context.scheduler.startTiming(this.#context.slowlog.onCompleted(this.#client, pending));
     if (pending === this.#head) this.#drain();
-    else this.held += pending.held;
+    else this.bufferedBytes += pending.resultBytes;
     this.#maybeRunBarrier();
-    this.#host.onProgress();
+    this.#listener.onProgress();
   }
 
   /** Writes replies in order, up to the first unfinished command. */
   #drain(): void {
     const first = this.#head;
     let head = first;
-    while (head?.answered) {
+    while (head?.completed) {
       this.inFlight--;
       this.inFlightBytes -= head.size;
       // The first result was never buffered: it is written as soon as it arrives.
-      if (head !== first) this.held -= head.held;
+      if (head !== first) this.bufferedBytes -= head.resultBytes;
       const { next } = head;
       this.#write(head);
       this.#head = next;
@@ -391,12 +393,13 @@ export class Pipeline {
     if (head === null) this.#tail = null;
   }
 
-  #write(pending: Pending): void {
-    const { answer, bytes, silent, entry } = pending;
+  #write(pending: PendingCommand): void {
+    const { result, bytes, silent, entry } = pending;
     if (bytes !== null) {
-      for (const part of bytes) this.#out.raw(part);
+      for (const chunk of bytes) this.#out.raw(chunk);
       return;
     }
-    if (answer !== null) writeAnswer(this.#door, entry, answer, silent ? null : this.#out, pending);
+    if (result !== null)
+      writeResult(this.#context, entry, result, silent ? null : this.#out, pending);
   }
 }

@@ -5,7 +5,7 @@
  */
 import { assert, must } from '../../common/assert.js';
 import { NameTable } from './codec/name-table.js';
-import type { DoorRow } from './commands/row.js';
+import type { RespSpec } from './commands/row.js';
 
 /** Counters for INFO commandstats. Time is measured from arrival to completion. */
 export interface CommandStats {
@@ -15,72 +15,72 @@ export interface CommandStats {
   failed: number;
 }
 
-export interface Entry {
-  readonly row: DoorRow;
+export interface RegisteredCommand {
+  readonly spec: RespSpec;
   /** For example, `get` or `client|kill`. */
   readonly fullName: string;
   /** Number of tokens before the arguments: 2 for a subcommand. */
-  readonly words: 1 | 2;
+  readonly nameTokens: 1 | 2;
   readonly writes: boolean;
-  readonly touchesAll: boolean;
+  readonly isKeyspaceWide: boolean;
   /** Argument index of the key of a single-key command; otherwise -1. */
-  readonly onlyKey: number;
-  readonly subcommands: NameTable<Entry> | null;
+  readonly singleKeyIndex: number;
+  readonly subcommands: NameTable<RegisteredCommand> | null;
   /** The subcommands in declaration order. */
-  readonly subentries: readonly Entry[];
+  readonly subentries: readonly RegisteredCommand[];
   /** Runs when a container command is called without a subcommand. */
-  readonly bare: Entry | null;
+  readonly bare: RegisteredCommand | null;
   readonly stats: CommandStats;
 }
 
-function entryOf(row: DoorRow, container: string | null): Entry {
-  const fullName = container === null ? row.name : `${container}|${row.name}`;
-  const words = container === null ? 1 : 2;
-  assert(row.name === row.name.toLowerCase(), `command name ${row.name} must be lowercase`);
-  const { keys } = row;
-  const single = keys !== undefined && keys.first === keys.last && row.movableKeys === undefined;
-  const holds = row.kind === 'container';
-  const subentries = holds ? row.subcommands.map((sub) => entryOf(sub, row.name)) : [];
-  const bare = row.kind === 'container' ? (row.bare ?? null) : null;
+function register(spec: RespSpec, container: string | null): RegisteredCommand {
+  const fullName = container === null ? spec.name : `${container}|${spec.name}`;
+  const nameTokens = container === null ? 1 : 2;
+  assert(spec.name === spec.name.toLowerCase(), `command name ${spec.name} must be lowercase`);
+  const { keys } = spec;
+  const single = keys !== undefined && keys.first === keys.last && spec.movableKeys === undefined;
+  const isContainer = spec.kind === 'container';
+  const subentries = isContainer ? spec.subcommands.map((sub) => register(sub, spec.name)) : [];
+  const bare = spec.kind === 'container' ? (spec.bare ?? null) : null;
   return {
-    row,
+    spec,
     fullName,
-    words,
-    writes: row.flags.includes('write'),
-    touchesAll:
-      row.kind === 'data'
-        ? keys === undefined && row.movableKeys === undefined
-        : row.kind === 'local' && row.walks === true,
-    onlyKey: single ? keys.first - words : -1,
-    subcommands: holds
-      ? new NameTable(subentries.map((sub) => [sub.row.name, sub] as const))
+    nameTokens,
+    writes: spec.flags.includes('write'),
+    isKeyspaceWide:
+      spec.kind === 'data'
+        ? keys === undefined && spec.movableKeys === undefined
+        : spec.kind === 'local' && spec.isKeyspaceWide === true,
+    singleKeyIndex: single ? keys.first - nameTokens : -1,
+    subcommands: isContainer
+      ? new NameTable(subentries.map((sub) => [sub.spec.name, sub] as const))
       : null,
     subentries,
-    bare: bare === null ? null : entryOf(bare, null),
+    bare: bare === null ? null : register(bare, null),
     stats: { calls: 0, microseconds: 0, rejected: 0, failed: 0 },
   };
 }
 
-export class Registry {
-  readonly entries: readonly Entry[];
-  readonly #byName: NameTable<Entry>;
-  readonly #runnable: ReadonlyMap<string, Entry>;
+export class CommandRegistry {
+  readonly entries: readonly RegisteredCommand[];
+  readonly #byName: NameTable<RegisteredCommand>;
+  readonly #runnable: ReadonlyMap<string, RegisteredCommand>;
 
-  constructor(rows: readonly DoorRow[]) {
-    const names = new Set(rows.map((row) => row.name));
-    assert(names.size === rows.length, 'command names must be unique');
-    this.entries = rows.map((row) => entryOf(row, null));
-    this.#byName = new NameTable(this.entries.map((entry) => [entry.row.name, entry] as const));
+  constructor(specs: readonly RespSpec[]) {
+    const names = new Set(specs.map((spec) => spec.name));
+    assert(names.size === specs.length, 'command names must be unique');
+    this.entries = specs.map((spec) => register(spec, null));
+    this.#byName = new NameTable(this.entries.map((entry) => [entry.spec.name, entry] as const));
     const runnable = this.entries.flatMap((entry) => [entry.bare ?? entry, ...entry.subentries]);
     this.#runnable = new Map(runnable.map((entry) => [entry.fullName, entry]));
   }
 
   /** Returns a previously resolved command by its exact full name. */
-  getRunnable(fullName: string): Entry {
+  getRunnable(fullName: string): RegisteredCommand {
     return must(this.#runnable.get(fullName), 'registered command');
   }
 
-  find(bytes: Uint8Array, start: number, end: number): Entry | undefined {
+  find(bytes: Uint8Array, start: number, end: number): RegisteredCommand | undefined {
     return this.#byName.find(bytes, start, end);
   }
 
@@ -94,15 +94,15 @@ export class Registry {
   }
 
   /** Looks up a full name such as `get` or `client|kill`, ignoring case. */
-  findText(name: string): Entry | undefined {
+  findByName(name: string): RegisteredCommand | undefined {
     const [first, second] = name.split('|', 2) as [string, string | undefined];
-    const entry = findText(this.#byName, first);
+    const entry = findByName(this.#byName, first);
     if (second === undefined || entry === undefined) return entry;
-    return entry.subcommands === null ? undefined : findText(entry.subcommands, second);
+    return entry.subcommands === null ? undefined : findByName(entry.subcommands, second);
   }
 }
 
-function findText<T>(table: NameTable<T>, name: string): T | undefined {
+function findByName<T>(table: NameTable<T>, name: string): T | undefined {
   const bytes = Buffer.from(name);
   return table.find(bytes, 0, bytes.length);
 }
@@ -110,13 +110,17 @@ function findText<T>(table: NameTable<T>, name: string): T | undefined {
 /**
  * Returns the argument indexes of the keys, or null if invalid. The arity must have been checked.
  */
-export function keyIndexes(entry: Entry, args: readonly Uint8Array[]): readonly number[] | null {
-  const { row, words } = entry;
-  if (row.movableKeys !== undefined) return row.movableKeys(args);
-  const { keys } = row;
+export function keyIndexes(
+  entry: RegisteredCommand,
+  args: readonly Uint8Array[],
+): readonly number[] | null {
+  const { spec, nameTokens } = entry;
+  if (spec.movableKeys !== undefined) return spec.movableKeys(args);
+  const { keys } = spec;
   if (keys === undefined) return [];
-  const end = keys.last < 0 ? args.length + keys.last : keys.last - words;
+  const end = keys.last < 0 ? args.length + keys.last : keys.last - nameTokens;
   const indexes: number[] = [];
-  for (let i = keys.first - words; i <= end && i < args.length; i += keys.step) indexes.push(i);
+  for (let i = keys.first - nameTokens; i <= end && i < args.length; i += keys.step)
+    indexes.push(i);
   return indexes;
 }

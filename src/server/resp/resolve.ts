@@ -1,33 +1,37 @@
 /** Resolves a parsed request to a registered command, or to Redis's name or arity error. */
 import type { Command as Parsed } from './codec/command.js';
-import { tooManyWords, unknownCommand, unknownSubcommand, wrongArity } from './errors.js';
-import type { Entry, Registry } from './registry.js';
+import { tooManyArguments, unknownCommand, unknownSubcommand, wrongArity } from './errors.js';
+import type { CommandRegistry, RegisteredCommand } from './registry.js';
 
 /** `argc` includes the command name. A negative arity is a minimum. */
-export const fitsArity = (arity: number, words: number): boolean =>
-  arity >= 0 ? words === arity : words >= -arity;
+export const fitsArity = (arity: number, argc: number): boolean =>
+  arity >= 0 ? argc === arity : argc >= -arity;
 
 /** Local commands process their arguments without yielding. This also limits the keys per WATCH. */
-const MAX_LOCAL_WORDS = 64 * 1024;
+const MAX_LOCAL_ARGUMENTS = 64 * 1024;
 
 /** Enough to fill the argument preview of an unknown-command error. */
-const MAX_SHOWN = 64;
+const MAX_PREVIEW_ARGUMENTS = 64;
 
-function fitting(entry: Entry, words: number): Entry | string {
-  if (!fitsArity(entry.row.arity, words)) return wrongArity(entry.fullName);
-  const isRight = entry.row.kind === 'data' || words <= MAX_LOCAL_WORDS;
-  return isRight ? entry : tooManyWords(entry.fullName);
+function checkArity(entry: RegisteredCommand, argc: number): RegisteredCommand | string {
+  if (!fitsArity(entry.spec.arity, argc)) return wrongArity(entry.fullName);
+  const isWithinLimit = entry.spec.kind === 'data' || argc <= MAX_LOCAL_ARGUMENTS;
+  return isWithinLimit ? entry : tooManyArguments(entry.fullName);
 }
 
-export function resolve(registry: Registry, parsed: Parsed): Entry | string {
+export function resolveCommand(
+  registry: CommandRegistry,
+  parsed: Parsed,
+): RegisteredCommand | string {
   const entry = registry.find(parsed.bytes, parsed.start(0), parsed.end(0));
-  if (entry === undefined) return unknownCommand(parsed.latin1(0), parsed.args(1, MAX_SHOWN));
+  if (entry === undefined)
+    return unknownCommand(parsed.latin1(0), parsed.args(1, MAX_PREVIEW_ARGUMENTS));
   const { argc } = parsed;
   if (entry.subcommands === null) {
-    return fitting(entry, argc);
+    return checkArity(entry, argc);
   }
   if (argc === 1) return entry.bare ?? wrongArity(entry.fullName);
   const sub = entry.subcommands.find(parsed.bytes, parsed.start(1), parsed.end(1));
-  if (sub === undefined) return unknownSubcommand(entry.row.name, parsed.latin1(1));
-  return fitting(sub, argc);
+  if (sub === undefined) return unknownSubcommand(entry.spec.name, parsed.latin1(1));
+  return checkArity(sub, argc);
 }

@@ -4,8 +4,8 @@ import type { Args, CommandInfo } from './commands/row.js';
 
 const REDACTED = Buffer.from('(redacted)');
 
-export function withoutSecrets({ row }: CommandInfo, args: Args): Args {
+export function redactSecrets({ spec }: CommandInfo, args: Args): Args {
   // A set keeps this linear: AUTH accepts any number of arguments, all of them secret.
-  const secrets = new Set(row.secrets?.(args));
+  const secrets = new Set(spec.secrets?.(args));
   return secrets.size === 0 ? args : args.map((arg, i) => (secrets.has(i) ? REDACTED : arg));
 }

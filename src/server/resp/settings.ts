@@ -10,7 +10,7 @@ import type { RespLimits } from './types.js';
 interface Setting {
   value: string;
   /** Returns the normalized value or an error. Absent for immutable settings. */
-  readonly accept?: (value: string) => { readonly value: string } | { readonly why: string };
+  readonly validate?: (value: string) => { readonly value: string } | { readonly error: string };
 }
 
 export const SLOWLOG_THRESHOLD = 'slowlog-log-slower-than';
@@ -18,29 +18,29 @@ export const SLOWLOG_LENGTH = 'slowlog-max-len';
 export const LATENCY_THRESHOLD = 'latency-monitor-threshold';
 export const IDLE_TIMEOUT = 'timeout';
 
-const fixed = (value: string | number): Setting => ({ value: String(value) });
+const immutable = (value: string | number): Setting => ({ value: String(value) });
 
 /** A setting that accepts only its current value. `redisValues` lists what Redis would accept. */
-const constant = (value: string, known: readonly string[] = []): Setting => ({
+const constant = (value: string, redisValues: readonly string[] = []): Setting => ({
   value,
-  accept(asked) {
-    const wanted = asked.toLowerCase();
-    if (wanted === value) return { value };
-    return known.length === 0 || known.includes(wanted)
-      ? { why: `rkv supports only '${value}'` }
-      : { why: `argument(s) must be one of the following: ${known.join(', ')}` };
+  validate(input) {
+    const normalized = input.toLowerCase();
+    if (normalized === value) return { value };
+    return redisValues.length === 0 || redisValues.includes(normalized)
+      ? { error: `rkv supports only '${value}'` }
+      : { error: `argument(s) must be one of the following: ${redisValues.join(', ')}` };
   },
 });
 
 /** rkv has no memory limit, so only 0 is accepted. */
 const noMemoryLimit: Setting = {
   value: '0',
-  accept: (asked) =>
-    /^\d+(b|[kmg]b?)?$/i.test(asked)
-      ? Number.parseInt(asked, 10) === 0
+  validate: (input) =>
+    /^\d+(b|[kmg]b?)?$/i.test(input)
+      ? Number.parseInt(input, 10) === 0
         ? { value: '0' }
-        : { why: "rkv supports only '0'" }
-      : { why: 'argument must be a memory value' },
+        : { error: "rkv supports only '0'" }
+      : { error: 'argument must be a memory value' },
 };
 
 const POLICIES = [
@@ -50,13 +50,13 @@ const POLICIES = [
 
 const number = (value: number, min: number): Setting => ({
   value: String(value),
-  accept(asked) {
-    const parsed = Number(asked);
-    if (!/^-?\d+$/.test(asked) || !Number.isSafeInteger(parsed)) {
-      return { why: "argument couldn't be parsed into an integer" };
+  validate(input) {
+    const parsed = Number(input);
+    if (!/^-?\d+$/.test(input) || !Number.isSafeInteger(parsed)) {
+      return { error: "argument couldn't be parsed into an integer" };
     }
     return parsed < min
-      ? { why: `argument must be between ${min} and ${Number.MAX_SAFE_INTEGER} inclusive` }
+      ? { error: `argument must be between ${min} and ${Number.MAX_SAFE_INTEGER} inclusive` }
       : { value: String(parsed) };
   },
 });
@@ -66,31 +66,31 @@ const EVENT_CLASSES = 'Ag$lshzxetdmnKE';
 /** Stored and reported, but keyspace notifications are not implemented. */
 const events: Setting = {
   value: '',
-  accept: (asked) =>
-    [...asked].every((letter) => EVENT_CLASSES.includes(letter))
-      ? { value: [...EVENT_CLASSES].filter((letter) => asked.includes(letter)).join('') }
-      : { why: "Invalid event class character. Use 'Ag$lshzxeKEtmdn'." },
+  validate: (input) =>
+    [...input].every((letter) => EVENT_CLASSES.includes(letter))
+      ? { value: [...EVENT_CLASSES].filter((letter) => input.includes(letter)).join('') }
+      : { error: "Invalid event class character. Use 'Ag$lshzxeKEtmdn'." },
 };
 
 export class Settings {
-  readonly #rows: ReadonlyMap<string, Setting>;
+  readonly #settings: ReadonlyMap<string, Setting>;
 
   constructor(limits: RespLimits) {
-    this.#rows = new Map<string, Setting>([
+    this.#settings = new Map<string, Setting>([
       ['maxmemory', noMemoryLimit],
       ['maxmemory-policy', constant('noeviction', POLICIES)],
       ['appendonly', constant('yes')],
       ['appendfsync', constant('always')],
       ['save', constant('')],
-      ['databases', fixed(MAX_USER_DATABASE + 1)],
-      ['maxclients', fixed(limits.connections)],
-      ['proto-max-bulk-len', fixed(MAX_VALUE_BYTES)],
-      ['client-query-buffer-limit', fixed(limits.maxRequestBytes)],
-      ['cluster-enabled', fixed('no')],
+      ['databases', immutable(MAX_USER_DATABASE + 1)],
+      ['maxclients', immutable(limits.connections)],
+      ['proto-max-bulk-len', immutable(MAX_VALUE_BYTES)],
+      ['client-query-buffer-limit', immutable(limits.maxRequestBytes)],
+      ['cluster-enabled', immutable('no')],
       ['requirepass', constant('')],
       ['notify-keyspace-events', { ...events }],
       [IDLE_TIMEOUT, number(0, 0)],
-      ['tcp-keepalive', fixed(60)],
+      ['tcp-keepalive', immutable(60)],
       [SLOWLOG_THRESHOLD, number(10_000, -1)],
       [SLOWLOG_LENGTH, number(128, 0)],
       [LATENCY_THRESHOLD, number(0, 0)],
@@ -98,13 +98,13 @@ export class Settings {
   }
 
   number(name: string): number {
-    return Number(this.#rows.get(name)?.value ?? 0);
+    return Number(this.#settings.get(name)?.value ?? 0);
   }
 
   /** Returns the name and value of each matching setting. */
   find(matches: (name: string) => boolean): [string, string][] {
     const found: [string, string][] = [];
-    for (const [name, { value }] of this.#rows) if (matches(name)) found.push([name, value]);
+    for (const [name, { value }] of this.#settings) if (matches(name)) found.push([name, value]);
     return found;
   }
 
@@ -112,21 +112,21 @@ export class Settings {
   set(pairs: readonly (readonly [string, string])[]): string | null {
     const changes: [Setting, string][] = [];
     const seen = new Set<string>();
-    for (const [asked, wanted] of pairs) {
-      const name = asked.toLowerCase();
-      const row = this.#rows.get(name);
-      if (row === undefined) {
-        return `ERR Unknown option or number of arguments for CONFIG SET - '${asked}'`;
+    for (const [rawName, rawValue] of pairs) {
+      const name = rawName.toLowerCase();
+      const setting = this.#settings.get(name);
+      if (setting === undefined) {
+        return `ERR Unknown option or number of arguments for CONFIG SET - '${rawName}'`;
       }
-      const failed = `ERR CONFIG SET failed (possibly related to argument '${asked}')`;
-      if (seen.has(name)) return `${failed} - duplicate parameter`;
+      const errorPrefix = `ERR CONFIG SET failed (possibly related to argument '${rawName}')`;
+      if (seen.has(name)) return `${errorPrefix} - duplicate parameter`;
       seen.add(name);
-      if (row.accept === undefined) return `${failed} - can't set immutable config`;
-      const verdict = row.accept(wanted);
-      if ('why' in verdict) return `${failed} - ${verdict.why}`;
-      changes.push([row, verdict.value]);
+      if (setting.validate === undefined) return `${errorPrefix} - can't set immutable config`;
+      const result = setting.validate(rawValue);
+      if ('why' in result) return `${errorPrefix} - ${result.error}`;
+      changes.push([setting, result.value]);
     }
-    for (const [row, value] of changes) row.value = value;
+    for (const [setting, value] of changes) setting.value = value;
     return null;
   }
 }

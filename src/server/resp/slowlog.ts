@@ -7,44 +7,44 @@ import type { Clock } from '../../common/clock.js';
 import type { Client } from './client.js';
 
 import type { CommandInfo } from './commands/row.js';
-import { withoutSecrets } from './secrets.js';
+import { redactSecrets } from './secrets.js';
 import { LATENCY_THRESHOLD, type Settings, SLOWLOG_LENGTH, SLOWLOG_THRESHOLD } from './settings.js';
 
 export interface SlowCommand {
   readonly id: number;
   /** Unix time in seconds. */
-  readonly at: number;
+  readonly timestamp: number;
   readonly microseconds: number;
   /** Command name and arguments, truncated as in Redis. */
-  readonly words: readonly string[];
+  readonly tokens: readonly string[];
   readonly address: string;
   readonly name: string;
 }
 
 export interface LatencySample {
   /** Unix time in seconds. */
-  readonly at: number;
+  readonly timestamp: number;
   readonly ms: number;
 }
 
-const MAX_WORDS = 32;
-const MAX_WORD_CHARACTERS = 128;
+const MAX_TOKENS = 32;
+const MAX_TOKEN_LENGTH = 128;
 const MAX_SAMPLES = 160;
 /** The only LATENCY event that rkv reports. */
 export const COMMAND_EVENT = 'command';
 
-function cut(entry: CommandInfo, args: readonly Uint8Array[]): string[] {
-  const words = entry.fullName.includes('|') ? entry.fullName.split('|') : [entry.fullName];
-  const room = MAX_WORDS - words.length;
-  const shown = args.length > room ? room - 1 : args.length;
+function truncateCommand(entry: CommandInfo, args: readonly Uint8Array[]): string[] {
+  const tokens = entry.fullName.includes('|') ? entry.fullName.split('|') : [entry.fullName];
+  const capacity = MAX_TOKENS - tokens.length;
+  const shown = args.length > capacity ? capacity - 1 : args.length;
   for (let i = 0; i < shown; i++) {
     const arg = args[i] as Uint8Array;
-    const text = asBuffer(arg).toString('latin1', 0, MAX_WORD_CHARACTERS);
-    const rest = arg.length - MAX_WORD_CHARACTERS;
-    words.push(rest > 0 ? `${text}... (${rest} more bytes)` : text);
+    const text = asBuffer(arg).toString('latin1', 0, MAX_TOKEN_LENGTH);
+    const omitted = arg.length - MAX_TOKEN_LENGTH;
+    tokens.push(omitted > 0 ? `${text}... (${omitted} more bytes)` : text);
   }
-  if (shown < args.length) words.push(`... (${args.length - shown} more arguments)`);
-  return words;
+  if (shown < args.length) tokens.push(`... (${args.length - shown} more arguments)`);
+  return tokens;
 }
 
 export class Slowlog {
@@ -55,48 +55,55 @@ export class Slowlog {
   #nextId = 0;
   #samples: LatencySample[] = [];
   /** The maximum since LATENCY RESET. */
-  worstMs = 0;
+  maxLatencyMs = 0;
   /** The lower of the two thresholds. */
-  #from = 0;
+  #minMicroseconds = 0;
   /** Settings are cached as numbers, since under load every command may be slow. */
   #threshold = 0;
-  #latency = 0;
-  #length = 0;
+  #latencyThresholdMs = 0;
+  #maxLength = 0;
 
   constructor(clock: Clock, settings: Settings) {
     this.#clock = clock;
     this.#settings = settings;
-    this.onSettings();
+    this.onSettingsChanged();
   }
 
   /** Updates the command's stats and logs it if it was slow. Returns the current monotonic time. */
-  onAnswered(
+  onCompleted(
     client: Client,
-    { entry, args, arrived }: { entry: CommandInfo; args: readonly Uint8Array[]; arrived: number },
+    {
+      entry,
+      args,
+      arrivedAt,
+    }: { entry: CommandInfo; args: readonly Uint8Array[]; arrivedAt: number },
   ): number {
     const now = this.#clock.monotonic();
-    const microseconds = (now - arrived) * 1000;
+    const microseconds = (now - arrivedAt) * 1000;
     entry.stats.calls++;
     entry.stats.microseconds += microseconds;
-    if (microseconds >= this.#from) this.#onSlow(client, entry, args, microseconds);
+    if (microseconds >= this.#minMicroseconds) this.#onSlow(client, entry, args, microseconds);
     return now;
   }
 
   /** Reloads the thresholds after CONFIG SET. */
-  onSettings(): void {
+  onSettingsChanged(): void {
     const slow = this.#settings.number(SLOWLOG_THRESHOLD);
-    const latency = this.#settings.number(LATENCY_THRESHOLD);
+    const latencyThresholdMs = this.#settings.number(LATENCY_THRESHOLD);
     this.#threshold = slow;
-    this.#latency = latency;
-    this.#length = this.#settings.number(SLOWLOG_LENGTH);
-    const floors = [slow < 0 ? null : slow, latency === 0 ? null : latency * 1000];
-    this.#from = Math.min(...floors.map((floor) => floor ?? Number.POSITIVE_INFINITY));
-    this.#trim(this.#length);
+    this.#latencyThresholdMs = latencyThresholdMs;
+    this.#maxLength = this.#settings.number(SLOWLOG_LENGTH);
+    const floors = [
+      slow < 0 ? null : slow,
+      latencyThresholdMs === 0 ? null : latencyThresholdMs * 1000,
+    ];
+    this.#minMicroseconds = Math.min(...floors.map((floor) => floor ?? Number.POSITIVE_INFINITY));
+    this.#trim(this.#maxLength);
   }
 
   /** Newest first. */
   get entries(): readonly SlowCommand[] {
-    this.#trim(this.#length);
+    this.#trim(this.#maxLength);
     return [...this.#entries].reverse();
   }
 
@@ -110,26 +117,34 @@ export class Slowlog {
     args: readonly Uint8Array[],
     microseconds: number,
   ): void {
-    const at = Math.floor(this.#clock.wall() / 1000);
-    const latency = this.#latency;
-    if (latency > 0 && microseconds >= latency * 1000) this.#sample(at, microseconds / 1000);
+    const timestamp = Math.floor(this.#clock.wall() / 1000);
+    const latencyThresholdMs = this.#latencyThresholdMs;
+    if (latencyThresholdMs > 0 && microseconds >= latencyThresholdMs * 1000)
+      this.#sample(timestamp, microseconds / 1000);
     const threshold = this.#threshold;
-    if (threshold < 0 || microseconds < threshold || this.#length === 0) return;
+    if (threshold < 0 || microseconds < threshold || this.#maxLength === 0) return;
     const { address, name } = client;
-    const words = cut(entry, withoutSecrets(entry, args));
+    const tokens = truncateCommand(entry, redactSecrets(entry, args));
     const id = this.#nextId++;
-    this.#entries.push({ id, at, microseconds: Math.round(microseconds), words, address, name });
-    if (this.#entries.length >= 2 * this.#length) this.#trim(this.#length);
+    this.#entries.push({
+      id,
+      timestamp,
+      microseconds: Math.round(microseconds),
+      tokens,
+      address,
+      name,
+    });
+    if (this.#entries.length >= 2 * this.#maxLength) this.#trim(this.#maxLength);
   }
 
-  #sample(at: number, ms: number): void {
-    this.worstMs = Math.max(this.worstMs, ms);
+  #sample(timestamp: number, ms: number): void {
+    this.maxLatencyMs = Math.max(this.maxLatencyMs, ms);
     const last = this.#samples.at(-1);
-    if (last?.at === at) {
-      if (ms > last.ms) this.#samples[this.#samples.length - 1] = { at, ms };
+    if (last?.timestamp === timestamp) {
+      if (ms > last.ms) this.#samples[this.#samples.length - 1] = { timestamp, ms };
       return;
     }
-    this.#samples.push({ at, ms });
+    this.#samples.push({ timestamp, ms });
     if (this.#samples.length > MAX_SAMPLES) this.#samples.shift();
   }
 
@@ -144,7 +159,7 @@ export class Slowlog {
   resetLatency(): number {
     const events = this.#samples.length > 0 ? 1 : 0;
     this.#samples = [];
-    this.worstMs = 0;
+    this.maxLatencyMs = 0;
     return events;
   }
 }

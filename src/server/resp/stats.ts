@@ -1,5 +1,5 @@
 /** Server-wide counters reported by INFO. */
-export class DoorStats {
+export class RespStats {
   commands = 0;
   inputBytes = 0;
   outputBytes = 0;
@@ -7,7 +7,7 @@ export class DoorStats {
   readonly errors = new Map<string, number>();
   errorReplies = 0;
   unexpected = 0;
-  outputLimit = 0;
+  outputLimitDisconnects = 0;
   since: number;
   #sampledAt: number;
   #sampled = 0;
@@ -19,7 +19,7 @@ export class DoorStats {
   }
 
   /** The command rate between the last two calls that were at least a second apart. */
-  perSecond(now: number): number {
+  commandsPerSecond(now: number): number {
     const seconds = (now - this.#sampledAt) / 1000;
     if (seconds < 1) return this.#rate;
     this.#rate = Math.round((this.commands - this.#sampled) / seconds);

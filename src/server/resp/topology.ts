@@ -8,7 +8,7 @@ import type { Buckets } from '../../common/commands/buckets.js';
 import { BUCKETS, SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
 import type { Client } from './client.js';
 import { redisNodeId } from './info.js';
-import type { DoorNode, DoorPeer, DoorShard } from './types.js';
+import type { RespNodeView, RespPeerInfo, RespShardInfo } from './types.js';
 
 export interface Endpoint {
   readonly node: number;
@@ -19,37 +19,41 @@ export interface Endpoint {
 }
 
 export interface SlotRange {
-  readonly shard: DoorShard;
+  readonly shard: RespShardInfo;
   /** The leader first; at least one. */
   readonly endpoints: readonly Endpoint[];
 }
 
 /** An IPv6 listener reports IPv4 addresses in mapped form. */
-const withoutPrefix = (host: string): string => host.replace(/^::ffff:/, '');
+const unmapIpv4 = (host: string): string => host.replace(/^::ffff:/, '');
 
 /** Returns null if the node's cluster listener is disabled or not yet known. */
-export function endpointOf(node: DoorNode, peer: DoorPeer, asker: Client): Endpoint | null {
+export function advertisedEndpoint(
+  node: RespNodeView,
+  peer: RespPeerInfo,
+  client: Client,
+): Endpoint | null {
   if (peer.redisCluster === null) return null;
   const { host, port } = splitAddress(peer.redisCluster);
-  const beside = peer.host === null || isWildcard(peer.host) ? null : peer.host;
-  const cameIn = withoutPrefix(splitAddress(asker.localAddress).host);
-  const elsewhere = peer.id === node.nodeId ? cameIn : (beside ?? cameIn);
+  const peerHost = peer.host === null || isWildcard(peer.host) ? null : peer.host;
+  const localHost = unmapIpv4(splitAddress(client.localAddress).host);
+  const fallbackHost = peer.id === node.nodeId ? localHost : (peerHost ?? localHost);
   return {
     node: peer.id,
     id: redisNodeId(node.clusterId, peer.id),
-    host: isWildcard(host) ? elsewhere : withoutPrefix(host),
+    host: isWildcard(host) ? fallbackHost : unmapIpv4(host),
     port,
     alive: peer.alive,
   };
 }
 
-export function endpoints(node: DoorNode, asker: Client): Map<number, Endpoint> {
-  const found = new Map<number, Endpoint>();
+export function endpoints(node: RespNodeView, client: Client): Map<number, Endpoint> {
+  const result = new Map<number, Endpoint>();
   for (const peer of node.nodes()) {
-    const endpoint = endpointOf(node, peer, asker);
-    if (endpoint !== null) found.set(peer.id, endpoint);
+    const endpoint = advertisedEndpoint(node, peer, client);
+    if (endpoint !== null) result.set(peer.id, endpoint);
   }
-  return found;
+  return result;
 }
 
 /** An inclusive range of slots. */
@@ -58,33 +62,36 @@ export interface SlotRun {
   readonly last: number;
 }
 
-export function joined<T extends SlotRun>(runs: readonly T[], same: (a: T, b: T) => boolean): T[] {
-  const found: T[] = [];
+export function mergeAdjacent<T extends SlotRun>(
+  runs: readonly T[],
+  canMerge: (a: T, b: T) => boolean,
+): T[] {
+  const result: T[] = [];
   for (const run of runs) {
-    const before = found.at(-1);
-    if (before !== undefined && before.last + 1 === run.first && same(before, run)) {
-      found[found.length - 1] = { ...before, last: run.last };
-    } else found.push(run);
+    const previous = result.at(-1);
+    if (previous !== undefined && previous.last + 1 === run.first && canMerge(previous, run)) {
+      result[result.length - 1] = { ...previous, last: run.last };
+    } else result.push(run);
   }
-  return found;
+  return result;
 }
 
 /** Returns the shards in slot order, omitting those with no advertised node. */
-export function slotRanges(node: DoorNode, asker: Client): SlotRange[] {
-  const known = endpoints(node, asker);
+export function slotRanges(node: RespNodeView, client: Client): SlotRange[] {
+  const byNode = endpoints(node, client);
   const ranges: SlotRange[] = [];
   for (const shard of [...node.shards()].sort((a, b) => a.firstSlot - b.firstSlot)) {
     const rank = (id: number): number =>
-      id === shard.leader ? 0 : known.get(id)?.alive === true ? 1 : 2;
+      id === shard.leader ? 0 : byNode.get(id)?.alive === true ? 1 : 2;
     const members = [...new Set([...(shard.leader === null ? [] : [shard.leader]), ...shard.nodes])]
       .sort((a, b) => rank(a) - rank(b) || a - b)
-      .flatMap((id) => known.get(id) ?? []);
+      .flatMap((id) => byNode.get(id) ?? []);
     if (members.length > 0) ranges.push({ shard, endpoints: members });
   }
   return ranges;
 }
 
-export const EVERY_BUCKET: readonly Buckets[] = [{ first: 0, last: BUCKETS - 1 }];
+export const ALL_BUCKETS: readonly Buckets[] = [{ first: 0, last: BUCKETS - 1 }];
 
 /**
  * Returns the buckets that a keyspace-wide command covers on this node. Cluster clients query every
@@ -92,16 +99,21 @@ export const EVERY_BUCKET: readonly Buckets[] = [{ first: 0, last: BUCKETS - 1 }
  * containing `cursorBucket` is included even if its leader changed, so that a running SCAN finishes
  * it.
  */
-export function bucketsFor(node: DoorNode, asker: Client, under?: number): readonly Buckets[] {
-  if (asker.mode === 'standalone') return EVERY_BUCKET;
-  const own = slotRanges(node, asker)
+export function visibleBuckets(
+  node: RespNodeView,
+  client: Client,
+  cursorBucket?: number,
+): readonly Buckets[] {
+  if (client.mode === 'standalone') return ALL_BUCKETS;
+  const owned = slotRanges(node, client)
     .map(({ shard: { firstSlot, lastSlot }, endpoints: [master] }) => ({
       first: Math.floor(firstSlot / SLOTS_PER_BUCKET),
       last: Math.floor(lastSlot / SLOTS_PER_BUCKET),
       isOwn: master?.node === node.nodeId,
     }))
     .filter(
-      ({ first, last, isOwn }) => isOwn || (under !== undefined && first <= under && under <= last),
+      ({ first, last, isOwn }) =>
+        isOwn || (cursorBucket !== undefined && first <= cursorBucket && cursorBucket <= last),
     );
-  return joined(own, () => true);
+  return mergeAdjacent(owned, () => true);
 }

@@ -1,9 +1,9 @@
 /** MULTI: what was queued, and whether EXEC can still run it. */
 import type { Command } from '../../common/request.js';
 import type { Args } from './commands/row.js';
-import type { Entry } from './registry.js';
+import type { RegisteredCommand } from './registry.js';
 
-export interface Queued {
+export interface QueuedCommand {
   readonly fullName: string;
   /** Copied, so that a long-lived transaction does not pin socket buffers. */
   readonly args: Args;
@@ -13,7 +13,7 @@ export interface Queued {
 
 /** The state of an open MULTI block. */
 export class Transaction {
-  readonly queued: Queued[] = [];
+  readonly queued: QueuedCommand[] = [];
   /** The database for subsequent commands, which a queued SELECT changes. */
   database: number;
   bytes = 0;

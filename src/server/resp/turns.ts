@@ -10,51 +10,51 @@
 import type { Clock } from '../../common/clock.js';
 
 /** Much longer slices would delay Raft heartbeats. */
-const TURN_MS = 5;
+const TIME_SLICE_MS = 5;
 
-export class Turns {
+export class LocalScheduler {
   readonly #clock: Clock;
-  readonly #atTurnEnd: (run: () => void) => void;
-  readonly #onEnd = (): void => this.#onTurnEnd();
-  #line: (() => void)[] = [];
-  #since = 0;
+  readonly #atIterationEnd: (run: () => void) => void;
+  readonly #onEnd = (): void => this.#onIterationEnd();
+  #queue: (() => void)[] = [];
+  #timingStart = 0;
   #spentMs = 0;
-  #counting = false;
+  #resetScheduled = false;
 
-  constructor(clock: Clock, atTurnEnd: (run: () => void) => void) {
+  constructor(clock: Clock, atIterationEnd: (run: () => void) => void) {
     this.#clock = clock;
-    this.#atTurnEnd = atTurnEnd;
+    this.#atIterationEnd = atIterationEnd;
   }
 
-  get full(): boolean {
-    return this.#spentMs >= TURN_MS || this.#line.length > 0;
+  get mustWait(): boolean {
+    return this.#spentMs >= TIME_SLICE_MS || this.#queue.length > 0;
   }
 
   /** Starts a measurement. Time before `now` is not charged. */
-  begin(now: number): void {
-    this.#since = now;
+  startTiming(now: number): void {
+    this.#timingStart = now;
   }
 
   /** Charges the time since the last measurement to the current slice. */
   charge(now: number): void {
-    this.#spentMs += now - this.#since;
-    this.#since = now;
-    this.#count();
+    this.#spentMs += now - this.#timingStart;
+    this.#timingStart = now;
+    this.#scheduleReset();
   }
 
   /** Runs the task now if the slice allows it; otherwise queues it. */
-  run(one: () => void): void {
-    if (this.full) {
-      this.#line.push(one);
-      this.#count();
-    } else one();
+  run(task: () => void): void {
+    if (this.mustWait) {
+      this.#queue.push(task);
+      this.#scheduleReset();
+    } else task();
   }
 
   /** Like `run`, but measures and charges the task itself. */
-  share<T>(work: () => T): Promise<T> {
+  runTimed<T>(work: () => T): Promise<T> {
     return new Promise((resolve, reject) => {
       this.run(() => {
-        this.begin(this.#clock.monotonic());
+        this.startTiming(this.#clock.monotonic());
         try {
           resolve(work());
         } catch (thrown) {
@@ -66,34 +66,34 @@ export class Turns {
   }
 
   /** Resolves in a later iteration, reserving its whole slice for the caller. */
-  next(): Promise<void> {
+  nextSlice(): Promise<void> {
     return new Promise((resolve) => {
-      this.#line.push(() => {
-        this.#spentMs = TURN_MS;
-        this.#count();
+      this.#queue.push(() => {
+        this.#spentMs = TIME_SLICE_MS;
+        this.#scheduleReset();
         resolve();
       });
-      this.#count();
+      this.#scheduleReset();
     });
   }
 
-  #count(): void {
-    if (this.#counting) return;
-    this.#counting = true;
-    this.#atTurnEnd(this.#onEnd);
+  #scheduleReset(): void {
+    if (this.#resetScheduled) return;
+    this.#resetScheduled = true;
+    this.#atIterationEnd(this.#onEnd);
   }
 
-  #onTurnEnd(): void {
-    this.#counting = false;
+  #onIterationEnd(): void {
+    this.#resetScheduled = false;
     this.#spentMs = 0;
-    const line = this.#line;
+    const queue = this.#queue;
     let served = 0;
     // Tasks may enqueue more tasks, which can still run in this slice.
-    while (served < line.length && this.#spentMs < TURN_MS) {
-      this.begin(this.#clock.monotonic());
-      line[served++]?.();
+    while (served < queue.length && this.#spentMs < TIME_SLICE_MS) {
+      this.startTiming(this.#clock.monotonic());
+      queue[served++]?.();
     }
-    this.#line = line.slice(served);
-    if (this.#line.length > 0) this.#count();
+    this.#queue = queue.slice(served);
+    if (this.#queue.length > 0) this.#scheduleReset();
   }
 }

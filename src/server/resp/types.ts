@@ -3,7 +3,7 @@
 import type { Router } from '../../cluster/router/types.js';
 import type { Clock } from '../../common/clock.js';
 import type { ClusterStatus } from '../../common/status.js';
-import type { Gate } from '../gate.js';
+import type { CommandValidator } from '../gate.js';
 import type { RequestLimits } from './codec/request-parser.js';
 
 export interface RespLimits extends RequestLimits {
@@ -41,23 +41,23 @@ export const DEFAULT_RESP_LIMITS: RespLimits = {
 };
 
 /** This node's identity and its view of the cluster, for INFO and CLUSTER. */
-export interface DoorNode {
+export interface RespNodeView {
   readonly nodeId: number;
   readonly clusterId: string;
   readonly release: string;
-  shards(): readonly DoorShard[];
-  nodes(): readonly DoorPeer[];
+  shards(): readonly RespShardInfo[];
+  nodes(): readonly RespPeerInfo[];
   /** The last known leader of the bucket's shard. */
   leaderOf(bucket: number): number | null;
   /** Whether this node hosts a voter of the bucket's shard. */
-  holds(bucket: number): boolean;
+  hasVoter(bucket: number): boolean;
   status(timeoutMs: number): Promise<ClusterStatus>;
-  own(): OwnFigures;
+  localStats(): LocalStats;
   /** The latest log time of any local shard, or else the wall clock, in Unix milliseconds. */
   now(): number;
 }
 
-export interface DoorShard {
+export interface RespShardInfo {
   readonly id: number;
   readonly firstSlot: number;
   readonly lastSlot: number;
@@ -67,7 +67,7 @@ export interface DoorShard {
   readonly nodes: readonly number[];
 }
 
-export interface DoorPeer {
+export interface RespPeerInfo {
   readonly id: number;
   /** host:port, or null if the listener is disabled or not yet known. */
   readonly redis: string | null;
@@ -82,11 +82,11 @@ export interface DoorPeer {
   readonly connectedAt: number | null;
 }
 
-export interface OwnFigures {
+export interface LocalStats {
   /** Shards with a local replica. `keys` and `expires` are counts indexed by database (0 to 15). */
   readonly shards: readonly {
     readonly id: number;
-    readonly leads: boolean;
+    readonly isLeader: boolean;
     readonly keys: readonly number[];
     readonly expires: readonly number[];
     readonly bytes: number;
@@ -97,29 +97,29 @@ export interface OwnFigures {
   readonly forwarded: number;
 }
 
-export interface DoorLogger {
+export interface RespLogger {
   info(fields: Readonly<Record<string, unknown>>, message: string): void;
   warn(fields: Readonly<Record<string, unknown>>, message: string): void;
   error(fields: Readonly<Record<string, unknown>>, message: string): void;
 }
 
-export interface RespDoorOptions {
+export interface RespServerOptions {
   /** host:port for standalone clients. Port 0 selects a free port; null disables the listener. */
   readonly listen: string | null;
   /** Like `listen`, for cluster clients. */
   readonly listenCluster: string | null;
   readonly router: Router;
-  readonly gate: Gate;
+  readonly validator: CommandValidator;
   readonly clock: Clock;
-  readonly logger: DoorLogger;
-  readonly node: DoorNode;
+  readonly logger: RespLogger;
+  readonly node: RespNodeView;
   /** Enables the DEBUG command. */
   readonly debugCommand: boolean;
   /** Overrides of the default limits. */
   readonly limits?: Partial<RespLimits>;
 }
 
-export interface RespDoor {
+export interface RespServer {
   /** The bound host:port, or null if disabled. */
   readonly address: string | null;
   readonly clusterAddress: string | null;

@@ -5,14 +5,14 @@
 import type { RespLimits } from './types.js';
 
 /** Small enough that this many maximum-size replies fit in the output buffer. */
-const FIRST_WINDOW = 16;
+const INITIAL_WINDOW = 16;
 /** Weight of the latest reply in the moving average of reply sizes. */
-const LAST_SHARE = 1 / 8;
+const SMOOTHING_FACTOR = 1 / 8;
 
-export class Window {
+export class InFlightWindow {
   readonly #limits: RespLimits;
-  #window = FIRST_WINDOW;
-  #expectedAnswer = 0;
+  #window = INITIAL_WINDOW;
+  #expectedReplyBytes = 0;
 
   constructor(limits: RespLimits) {
     this.#limits = limits;
@@ -20,13 +20,15 @@ export class Window {
 
   /** Whether another command may start. */
   allows(inFlight: number): boolean {
-    const { inFlight: most, unsentBytes } = this.#limits;
-    return inFlight < Math.min(this.#window, most) && inFlight * this.#expectedAnswer < unsentBytes;
+    const { inFlight: limit, unsentBytes } = this.#limits;
+    return (
+      inFlight < Math.min(this.#window, limit) && inFlight * this.#expectedReplyBytes < unsentBytes
+    );
   }
 
-  onAnswer(bytes: number): void {
+  onResult(bytes: number): void {
     if (this.#window < this.#limits.inFlight) this.#window++;
-    const mean = this.#expectedAnswer + (bytes - this.#expectedAnswer) * LAST_SHARE;
-    this.#expectedAnswer = Math.max(bytes, mean);
+    const mean = this.#expectedReplyBytes + (bytes - this.#expectedReplyBytes) * SMOOTHING_FACTOR;
+    this.#expectedReplyBytes = Math.max(bytes, mean);
   }
 }

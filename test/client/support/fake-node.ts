@@ -11,9 +11,13 @@ import type { Reply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
 import { keyBucket } from '../../../src/common/shard/slot.js';
 import type { ClusterStatus, Topology } from '../../../src/common/status.js';
-import { createGate } from '../../../src/server/gate.js';
-import { startGrpcDoor } from '../../../src/server/grpc/door.js';
-import type { GrpcDoor, GrpcDoorLimits, GrpcDoorOptions } from '../../../src/server/grpc/types.js';
+import { createValidator } from '../../../src/server/gate.js';
+import { startGrpcServer } from '../../../src/server/grpc/door.js';
+import type {
+  GrpcServer,
+  GrpcServerLimits,
+  GrpcServerOptions,
+} from '../../../src/server/grpc/types.js';
 import type { Admin } from '../../../src/server/ports.js';
 import { FakeJobs } from './fake-jobs.js';
 
@@ -185,7 +189,7 @@ type Handler = (
 
 export interface FakeNode {
   readonly address: string;
-  readonly server: GrpcDoor;
+  readonly server: GrpcServer;
   readonly store: FakeStore;
   readonly jobs: FakeJobs;
   /** Requests that reached the router. */
@@ -213,8 +217,8 @@ export async function startFakeNode(
   options: {
     store?: FakeStore;
     listen?: string;
-    limits?: Partial<GrpcDoorLimits>;
-    warn?: GrpcDoorOptions['logger']['warn'];
+    limits?: Partial<GrpcServerLimits>;
+    warn?: GrpcServerOptions['logger']['warn'];
   } = {},
 ): Promise<FakeNode> {
   const store = options.store ?? new FakeStore();
@@ -262,11 +266,11 @@ export async function startFakeNode(
     removeNode: async () => undefined,
     localRead: async (_database, key) => store.data.get(toByteKey(key))?.value ?? null,
   };
-  const server = await startGrpcDoor({
+  const server = await startGrpcServer({
     listen: options.listen ?? '127.0.0.1:0',
     router,
     admin,
-    gate: createGate(),
+    validator: createValidator(),
     clock: systemClock,
     logger: { warn: options.warn ?? (() => undefined) },
     now: () => now(),

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { commandCode } from '../../../src/common/commands/table.js';
 import type { MonoMs } from '../../../src/common/ids.js';
 import { LINEARIZABLE } from '../../../src/common/request.js';
-import { withPart } from '../../../src/server/grpc/part.js';
+import { extractBucketRange } from '../../../src/server/grpc/part.js';
 
 const request = (name: string, ...words: string[]) => ({
   command: { code: commandCode(name), database: 0, args: words.map((word) => Buffer.from(word)) },
@@ -14,7 +14,9 @@ const request = (name: string, ...words: string[]) => ({
 
 describe('the part of a command', () => {
   it('is taken from a scan', () => {
-    expect(withPart(request('scan', '', '', 'KEYSONLY', 'FIRST', '16', 'LAST', '31'))).toEqual({
+    expect(
+      extractBucketRange(request('scan', '', '', 'KEYSONLY', 'FIRST', '16', 'LAST', '31')),
+    ).toEqual({
       ...request('scan', '', '', 'KEYSONLY'),
       buckets: { first: 16, last: 31 },
     });
@@ -28,6 +30,6 @@ describe('the part of a command', () => {
     request('scan', '', '', 'FIRST', '16', 'LAST', '3'),
     request('scan', '', '', 'FIRST', '-1', 'LAST', '3'),
   ])('%j is as it was', (one) => {
-    expect(withPart(one)).toBe(one);
+    expect(extractBucketRange(one)).toBe(one);
   });
 });

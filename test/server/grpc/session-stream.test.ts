@@ -4,12 +4,12 @@ import { commandCode } from '../../../src/common/commands/table.js';
 import type { RkvError } from '../../../src/common/errors.js';
 import { encodeClientFrame, type WireRequest } from '../../../src/rpc/codec/client/request.js';
 import { readServerFrame } from '../../../src/rpc/codec/client/response.js';
-import { createGate } from '../../../src/server/gate.js';
+import { createValidator } from '../../../src/server/gate.js';
 import { SessionStream } from '../../../src/server/grpc/session-stream.js';
 import {
   DEFAULT_GRPC_LIMITS,
-  type GrpcDoorLimits,
-  type GrpcDoorOptions,
+  type GrpcServerLimits,
+  type GrpcServerOptions,
 } from '../../../src/server/grpc/types.js';
 import { manualClock } from '../../support/manual-clock.js';
 
@@ -30,9 +30,9 @@ const frameOf = (count: number): Buffer =>
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1);
 
 /** A stream whose turns the test ends. Looking at a request takes `costMs`. */
-function open(limits: Partial<GrpcDoorLimits> = {}, costMs = 0) {
+function open(limits: Partial<GrpcServerLimits> = {}, costMs = 0) {
   const clock = manualClock();
-  const gate = createGate();
+  const gate = createValidator();
   const turns: (() => void)[] = [];
   const seen: number[] = [];
   const answered: number[] = [];
@@ -60,7 +60,7 @@ function open(limits: Partial<GrpcDoorLimits> = {}, costMs = 0) {
   };
   const door = {
     clock: { ...clock, defer: (run: () => void) => void turns.push(run) },
-    gate: {
+    validator: {
       check(command): RkvError | null {
         clock.advance(costMs);
         return gate.check(command);
@@ -72,10 +72,10 @@ function open(limits: Partial<GrpcDoorLimits> = {}, costMs = 0) {
         held.push(() => done({ kind: 'null' }));
       },
     },
-  } as Partial<GrpcDoorOptions> as GrpcDoorOptions;
+  } as Partial<GrpcServerOptions> as GrpcServerOptions;
   const stream = new SessionStream(call, door, { ...DEFAULT_GRPC_LIMITS, ...limits }, (error) => {
     broken.push(error.message);
-    stream.onGone();
+    stream.onClose();
   });
   const endTurn = (): void => {
     for (const run of turns.splice(0)) run();
@@ -170,7 +170,7 @@ describe('a frame of many requests', () => {
   it('is refused from where it was when the node stops', () => {
     const { stream, seen, answered, settle } = open({ inFlight: 100 });
     stream.onFrame(frameOf(250));
-    stream.startEnding();
+    stream.startDraining();
     settle();
     expect(seen).toEqual(upTo(100));
     expect(answered.toSorted((a, b) => a - b)).toEqual(upTo(250));
@@ -180,7 +180,7 @@ describe('a frame of many requests', () => {
   it('is forgotten with its stream', () => {
     const { stream, seen, settle } = open({ inFlight: 100 });
     stream.onFrame(frameOf(250));
-    stream.onGone();
+    stream.onClose();
     settle();
     stream.onFrame(frameOf(1));
     expect(seen).toEqual(upTo(100));

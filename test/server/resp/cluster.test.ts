@@ -1,6 +1,6 @@
 /** Cluster discovery and MOVED: node 1 of three leads shard 1, node 2 shard 2, nobody shard 3. */
 import { afterEach, describe, expect, it } from 'vitest';
-import { startRespDoor } from '../../../src/server/resp/door.js';
+import { startRespServer } from '../../../src/server/resp/door.js';
 import { doorOptions, FakeRouter, SHARDS, startFakeDoor } from './support/fake-door.js';
 import { type Plain, RespClient } from './support/resp-client.js';
 
@@ -71,7 +71,7 @@ describe('discovery', () => {
       const options = doorOptions(new FakeRouter('by-hand'));
       const shards = SHARDS.map((shard, i) => ({ ...shard, leader: leaders[i] ?? null }));
       const node = { ...options.node, shards: () => shards };
-      const door = await startRespDoor({ ...options, node });
+      const door = await startRespServer({ ...options, node });
       ends.push(() => door.close(0));
       const client = await RespClient.connect(door.address ?? '');
       ends.push(() => client.close());
@@ -135,7 +135,7 @@ describe('MOVED', () => {
     const options = doorOptions(new FakeRouter(() => 0));
     const leads = new Map([[ELSEWHERE, 2]]);
     const leaderOf = () => leads.get(ELSEWHERE) ?? null;
-    const door = await startRespDoor({ ...options, node: { ...options.node, leaderOf } });
+    const door = await startRespServer({ ...options, node: { ...options.node, leaderOf } });
     ends.push(() => door.close(0));
     const client = await RespClient.connect(door.clusterAddress ?? '');
     ends.push(() => client.close());

@@ -36,11 +36,11 @@ async function until(condition: () => boolean): Promise<void> {
 describe('the Redis door', () => {
   it('says which port another process has', async () => {
     const { fake } = await open();
-    const { startRespDoor } = await import('../../../src/server/resp/door.js');
+    const { startRespServer } = await import('../../../src/server/resp/door.js');
     const options = { listen: fake.address, listenCluster: null } as Parameters<
-      typeof startRespDoor
+      typeof startRespServer
     >[0];
-    await expect(startRespDoor({ ...options, ...(await parts(fake)) })).rejects.toMatchObject({
+    await expect(startRespServer({ ...options, ...(await parts(fake)) })).rejects.toMatchObject({
       code: 'PORT_TAKEN',
     });
   });
@@ -287,12 +287,12 @@ describe('bad news', () => {
 });
 
 async function parts({ router }: FakeDoor) {
-  const { createGate } = await import('../../../src/server/gate.js');
+  const { createValidator } = await import('../../../src/server/gate.js');
   const { systemClock } = await import('../../../src/common/clock.js');
   const quiet = { info: () => undefined, warn: () => undefined, error: () => undefined };
   return {
     router,
-    gate: createGate(),
+    gate: createValidator(),
     clock: systemClock,
     logger: quiet,
     node: {} as never,

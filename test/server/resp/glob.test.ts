@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { toByteKey } from '../../../src/common/bytes.js';
-import { glob, literalStart } from '../../../src/server/resp/glob.js';
+import { glob, literalPrefix } from '../../../src/server/resp/glob.js';
 
 const fits = (pattern: string, text: string, ignoreCase = false): boolean =>
   glob(Buffer.from(pattern, 'latin1'), ignoreCase)(text);
@@ -43,7 +43,7 @@ describe('a pattern', () => {
   });
 
   it('names what all that fits begins with', () => {
-    const startOf = (pattern: string) => toByteKey(literalStart(Buffer.from(pattern, 'latin1')));
+    const startOf = (pattern: string) => toByteKey(literalPrefix(Buffer.from(pattern, 'latin1')));
     expect(startOf('user:*')).toBe('user:');
     expect(startOf('a\\*b?c')).toBe('a*b');
     expect(startOf('whole')).toBe('whole');
@@ -75,7 +75,7 @@ describe('a pattern', () => {
   it('is not read when it is longer than any that could fit a key', () => {
     const long = Buffer.alloc(128 * 1024 + 1, '*');
     expect(() => glob(long)('a')).toThrow(/the pattern has over/);
-    expect(literalStart(Buffer.alloc(long.length, 'a'))).toHaveLength(0);
+    expect(literalPrefix(Buffer.alloc(long.length, 'a'))).toHaveLength(0);
     expect(glob(long.subarray(1))('a')).toBe(true);
   });
 

@@ -7,9 +7,9 @@ import { RkvError } from '../../../src/common/errors.js';
 import type { Revision } from '../../../src/common/ids.js';
 import type { PageItem } from '../../../src/common/reply.js';
 import { keySlot } from '../../../src/common/shard/slot.js';
-import { rememberCursor } from '../../../src/server/resp/commands/scan-cursors.js';
-import { startRespDoor } from '../../../src/server/resp/door.js';
-import type { DoorShard } from '../../../src/server/resp/types.js';
+import { cacheCursor } from '../../../src/server/resp/commands/scan-cursors.js';
+import { startRespServer } from '../../../src/server/resp/door.js';
+import type { RespShardInfo } from '../../../src/server/resp/types.js';
 import { bytes, Driver } from '../../kv/driver.js';
 import { doorOptions, SHARDS } from './support/fake-door.js';
 import { RespClient } from './support/resp-client.js';
@@ -51,7 +51,7 @@ async function open(keys: readonly string[], nodeId = 1) {
 async function connectTo(router: Router, nodeId = 1, shards = SHARDS) {
   const options = doorOptions(router, nodeId);
   const node = { ...options.node, shards: () => shards };
-  const door = await startRespDoor({ ...options, node });
+  const door = await startRespServer({ ...options, node });
   const connect = async (address: string | null): Promise<RespClient> => {
     const client = await RespClient.connect(address as string);
     ends.push(() => client.close());
@@ -80,7 +80,7 @@ async function walk(
 
 /** As a node that gave out none of the cursors. */
 function forgetCursors(): void {
-  for (let i = 1; i <= 4096; i++) rememberCursor({ bucket: 0, after: bytes(i) });
+  for (let i = 1; i <= 4096; i++) cacheCursor({ bucket: 0, after: bytes(i) });
 }
 
 describe('SCAN', () => {
@@ -159,7 +159,7 @@ describe('a range that gets another leader while a cluster client looks at it', 
     const router: Router = {
       execute(request, done) {
         execute(request, done);
-        shards[0] = { ...(SHARDS[0] as DoorShard), leader: 2 };
+        shards[0] = { ...(SHARDS[0] as RespShardInfo), leader: 2 };
       },
     };
     const { cluster } = await connectTo(router, 1, shards);

@@ -1,6 +1,6 @@
 /** What clients send on connect and ask of a connection. */
 import { afterEach, describe, expect, it } from 'vitest';
-import { ROWS } from '../../../src/server/resp/commands/table.js';
+import { RESP_SPECS } from '../../../src/server/resp/commands/table.js';
 import { type FakeDoor, startFakeDoor } from './support/fake-door.js';
 import { type Plain, plain, RespClient } from './support/resp-client.js';
 
@@ -243,7 +243,7 @@ describe('the server', () => {
       const lines = (await client.ask(name, 'HELP')) as string[];
       expect(lines[0]).toBe(`+${name} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:`);
       const told = lines.slice(1).filter((line) => !line.startsWith('+    '));
-      const row = ROWS.find((one) => one.name === name.toLowerCase());
+      const row = RESP_SPECS.find((one) => one.name === name.toLowerCase());
       if (row?.kind !== 'container') throw new Error(`${name} is no container`);
       const named = told.map((line) => line.slice(1).split(' ', 1)[0]?.toLowerCase());
       expect(named).toEqual(row.subcommands.map((sub) => sub.name));

@@ -2,7 +2,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { systemClock } from '../../../src/common/clock.js';
 import type { MonoMs } from '../../../src/common/ids.js';
-import { Turns } from '../../../src/server/resp/turns.js';
+import { LocalScheduler } from '../../../src/server/resp/turns.js';
 import { type Plain, plain, RespClient } from './support/resp-client.js';
 import { startSlowDoor } from './support/slow-door.js';
 
@@ -73,10 +73,10 @@ describe('commands that a node answers by itself', () => {
       return now as MonoMs;
     };
     const clock = { ...systemClock, monotonic };
-    const turns = new Turns(clock, (run) => systemClock.defer(run));
+    const turns = new LocalScheduler(clock, (run) => systemClock.defer(run));
     const order: string[] = [];
     const walk = async (name: string): Promise<void> => {
-      for (let i = 0; i < 3; i++) await turns.share(() => void order.push(name));
+      for (let i = 0; i < 3; i++) await turns.runTimed(() => void order.push(name));
     };
     await Promise.all([walk('a'), walk('b')]);
     expect(order.join('')).toBe('ababab');

@@ -9,7 +9,7 @@ import { type GroupId, type NodeId, nodeId } from '../../../src/common/ids.js';
 import type { Logger } from '../../../src/common/logging/logger.js';
 import type { Options } from '../../../src/config/options.js';
 import type { RaftStore } from '../../../src/raftstore/raft-store.js';
-import type { GrpcDoorOptions } from '../../../src/server/grpc/types.js';
+import type { GrpcServerOptions } from '../../../src/server/grpc/types.js';
 import type { Environment } from '../../../src/server/node/environment.js';
 import { startNode } from '../../../src/server/node/node.js';
 import type { JoinOptions, RunningNode } from '../../../src/server/node/types.js';
@@ -51,7 +51,7 @@ export interface Running {
   host: RaftStore | null;
   /** What its log held when it started. */
   restored: RestoredLog | null;
-  door: GrpcDoorOptions | null;
+  door: GrpcServerOptions | null;
   node: RunningNode | null;
 }
 

@@ -8,8 +8,8 @@ import { asBuffer } from '../../../common/bytes.js';
 
 const NO_BYTES = Buffer.alloc(0);
 /** A larger offset array is released between commands. */
-const KEPT_ARGUMENTS = 1024;
-const FIRST_ARGUMENTS = 8;
+const MAX_RETAINED_ARGUMENTS = 1024;
+const INITIAL_ARGUMENTS = 8;
 
 export class Command {
   /**
@@ -20,18 +20,18 @@ export class Command {
   argc = 0;
   /** Start of the request in `bytes`. Offsets are relative to it. */
   #origin = 0;
-  #offsets = new Int32Array(2 * FIRST_ARGUMENTS);
+  #offsets = new Int32Array(2 * INITIAL_ARGUMENTS);
 
   /** Builds a standalone command by copying the arguments into a new buffer. */
   static of(args: readonly (Uint8Array | string)[]): Command {
-    const parts = args.map((arg) => (typeof arg === 'string' ? Buffer.from(arg) : arg));
+    const chunks = args.map((arg) => (typeof arg === 'string' ? Buffer.from(arg) : arg));
     const command = new Command();
     let end = 0;
-    for (const part of parts) {
-      command.add(end, end + part.length);
-      end += part.length;
+    for (const chunk of chunks) {
+      command.add(end, end + chunk.length);
+      end += chunk.length;
     }
-    command.finish(Buffer.concat(parts, end), 0);
+    command.finish(Buffer.concat(chunks, end), 0);
     return command;
   }
 
@@ -64,21 +64,21 @@ export class Command {
   }
 
   /** Returns views of up to `limit` arguments, starting at `from`. */
-  args(from = 0, most = this.argc): Buffer[] {
+  args(from = 0, limit = this.argc): Buffer[] {
     const views: Buffer[] = [];
-    const end = Math.min(this.argc, from + most);
+    const end = Math.min(this.argc, from + limit);
     for (let i = from; i < end; i++) views.push(this.arg(i));
     return views;
   }
 
   /** A copy that outlives the parser's next call and pins nothing but its own bytes. */
-  keep(): Command {
-    const kept = new Command();
+  clone(): Command {
+    const copy = new Command();
     const origin = this.argc === 0 ? 0 : this.start(0);
     const stop = this.argc === 0 ? 0 : this.end(this.argc - 1);
-    for (let i = 0; i < this.argc; i++) kept.add(this.start(i) - origin, this.end(i) - origin);
-    kept.finish(Buffer.from(this.bytes.subarray(origin, stop)), 0);
-    return kept;
+    for (let i = 0; i < this.argc; i++) copy.add(this.start(i) - origin, this.end(i) - origin);
+    copy.finish(Buffer.from(this.bytes.subarray(origin, stop)), 0);
+    return copy;
   }
 
   /** Bytes that the offsets occupy. */
@@ -91,8 +91,8 @@ export class Command {
     this.bytes = NO_BYTES;
     this.argc = 0;
     this.#origin = 0;
-    if (this.#offsets.length > 2 * KEPT_ARGUMENTS) {
-      this.#offsets = new Int32Array(2 * FIRST_ARGUMENTS);
+    if (this.#offsets.length > 2 * MAX_RETAINED_ARGUMENTS) {
+      this.#offsets = new Int32Array(2 * INITIAL_ARGUMENTS);
     }
   }
 
@@ -100,10 +100,10 @@ export class Command {
    * Appends an argument, with offsets relative to the start of the request. Called by the parser.
    */
   add(start: number, end: number): void {
-    const at = 2 * this.argc;
-    if (at === this.#offsets.length) this.#grow();
-    this.#offsets[at] = start;
-    this.#offsets[at + 1] = end;
+    const offset = 2 * this.argc;
+    if (offset === this.#offsets.length) this.#grow();
+    this.#offsets[offset] = start;
+    this.#offsets[offset + 1] = end;
     this.argc++;
   }
 

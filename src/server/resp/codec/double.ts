@@ -4,7 +4,7 @@
  */
 
 /** Integers up to this magnitude never use an exponent. */
-const PLAIN_INTEGERS = 2 ** 62;
+const MAX_PLAIN_INTEGER = 2 ** 62;
 /** fpconv's thresholds for switching to exponent notation. */
 const TRAILING_ZEROS = 7;
 const SMALLEST_SCALE = -7;
@@ -15,22 +15,23 @@ export function formatDouble(value: number): string {
   if (Number.isNaN(value)) return 'nan';
   if (!Number.isFinite(value)) return value > 0 ? 'inf' : '-inf';
   if (value === 0) return Object.is(value, -0) ? '-0' : '0';
-  if (Number.isInteger(value) && Math.abs(value) <= PLAIN_INTEGERS) return BigInt(value).toString();
+  if (Number.isInteger(value) && Math.abs(value) <= MAX_PLAIN_INTEGER)
+    return BigInt(value).toString();
   const sign = value < 0 ? '-' : '';
   const [mantissa = '', exponent = ''] = Math.abs(value).toExponential().split('e');
-  return sign + layOut(mantissa.replace('.', ''), Number(exponent));
+  return sign + formatDigits(mantissa.replace('.', ''), Number(exponent));
 }
 
 /** Formats d.ddd × 10^exponent, given the digits without a decimal point. */
-function layOut(digits: string, exponent: number): string {
+function formatDigits(digits: string, exponent: number): string {
   const scale = exponent - digits.length + 1;
   if (scale >= 0 && Math.abs(exponent) < digits.length + TRAILING_ZEROS) {
     return digits + '0'.repeat(scale);
   }
   if (scale < 0 && (scale > SMALLEST_SCALE || Math.abs(exponent) < SMALLEST_POINT)) {
-    const whole = digits.length + scale;
-    if (whole <= 0) return `0.${'0'.repeat(-whole)}${digits}`;
-    return `${digits.slice(0, whole)}.${digits.slice(whole)}`;
+    const integerDigits = digits.length + scale;
+    if (integerDigits <= 0) return `0.${'0'.repeat(-integerDigits)}${digits}`;
+    return `${digits.slice(0, integerDigits)}.${digits.slice(integerDigits)}`;
   }
   const fraction = digits.length > 1 ? `.${digits.slice(1)}` : '';
   return `${digits[0]}${fraction}e${exponent < 0 ? '-' : '+'}${Math.abs(exponent)}`;

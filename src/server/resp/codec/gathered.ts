@@ -5,7 +5,7 @@
  */
 const NO_BYTES = Buffer.alloc(0);
 
-export class Gathered {
+export class RequestBuffer {
   #bytes: Buffer = NO_BYTES;
   #length = 0;
   #copied = 0;

@@ -12,7 +12,7 @@ const TAB = 0x09;
 const DOUBLE_QUOTE = 0x22;
 const SINGLE_QUOTE = 0x27;
 const BACKSLASH = 0x5c;
-const SMALL_X = 0x78;
+const LOWER_X = 0x78;
 /** The escapes \n, \r, \t, \b and \a. */
 const ESCAPES = new Map([
   [0x6e, 0x0a],
@@ -24,7 +24,7 @@ const ESCAPES = new Map([
 
 const isSpace = (c: number): boolean => c === SPACE || (c >= TAB && c <= CR);
 /** Vertical tab and form feed are skipped between tokens, but do not end one. */
-const endsWord = (c: number): boolean => c === SPACE || c === TAB || c === LF || c === CR;
+const endsToken = (c: number): boolean => c === SPACE || c === TAB || c === LF || c === CR;
 
 function hexDigit(c: number | undefined): number {
   if (c === undefined) return -1;
@@ -48,7 +48,7 @@ export function splitInline(line: Buffer, from: number, to: number, command: Com
     while (p < to && isSpace(line[p]!)) p++;
     if (p === to) break;
     const start = p;
-    while (p < to && !endsWord(line[p]!)) p++;
+    while (p < to && !endsToken(line[p]!)) p++;
     command.add(start - from, p - from);
   }
   command.finish(line, from);
@@ -59,34 +59,34 @@ export function splitInline(line: Buffer, from: number, to: number, command: Com
 class QuotedLine {
   readonly #line: Buffer;
   readonly #to: number;
-  readonly #words: Buffer;
-  #at: number;
+  readonly #tokens: Buffer;
+  #offset: number;
   #length = 0;
 
   constructor(line: Buffer, from: number, to: number) {
     this.#line = line;
-    this.#at = from;
+    this.#offset = from;
     this.#to = to;
-    this.#words = Buffer.allocUnsafe(to - from);
+    this.#tokens = Buffer.allocUnsafe(to - from);
   }
 
   split(command: Command): boolean {
     while (true) {
-      while (this.#at < this.#to && isSpace(this.#line[this.#at]!)) this.#at++;
-      if (this.#at === this.#to) break;
+      while (this.#offset < this.#to && isSpace(this.#line[this.#offset]!)) this.#offset++;
+      if (this.#offset === this.#to) break;
       const start = this.#length;
-      if (!this.#word()) return false;
+      if (!this.#readToken()) return false;
       command.add(start, this.#length);
     }
-    command.finish(this.#words.subarray(0, this.#length), 0);
+    command.finish(this.#tokens.subarray(0, this.#length), 0);
     return true;
   }
 
   /** A quote may open in the middle of a token; closing it ends the token. */
-  #word(): boolean {
-    while (this.#at < this.#to) {
-      const c = this.#line[this.#at++]!;
-      if (endsWord(c)) return true;
+  #readToken(): boolean {
+    while (this.#offset < this.#to) {
+      const c = this.#line[this.#offset++]!;
+      if (endsToken(c)) return true;
       if (c === DOUBLE_QUOTE) return this.#doubleQuoted();
       if (c === SINGLE_QUOTE) return this.#singleQuoted();
       this.#put(c);
@@ -95,42 +95,42 @@ class QuotedLine {
   }
 
   #doubleQuoted(): boolean {
-    while (this.#at < this.#to) {
-      const c = this.#line[this.#at++]!;
-      if (c === DOUBLE_QUOTE) return this.#closed();
-      if (c === BACKSLASH && this.#at < this.#to) this.#put(this.#escaped());
+    while (this.#offset < this.#to) {
+      const c = this.#line[this.#offset++]!;
+      if (c === DOUBLE_QUOTE) return this.#isAtTokenEnd();
+      if (c === BACKSLASH && this.#offset < this.#to) this.#put(this.#escaped());
       else this.#put(c);
     }
     return false;
   }
 
   #escaped(): number {
-    const c = this.#line[this.#at++]!;
-    if (c !== SMALL_X || this.#at + 2 > this.#to) return ESCAPES.get(c) ?? c;
-    const high = hexDigit(this.#line[this.#at]);
-    const low = hexDigit(this.#line[this.#at + 1]);
+    const c = this.#line[this.#offset++]!;
+    if (c !== LOWER_X || this.#offset + 2 > this.#to) return ESCAPES.get(c) ?? c;
+    const high = hexDigit(this.#line[this.#offset]);
+    const low = hexDigit(this.#line[this.#offset + 1]);
     if (high < 0 || low < 0) return c;
-    this.#at += 2;
+    this.#offset += 2;
     return 16 * high + low;
   }
 
   #singleQuoted(): boolean {
-    while (this.#at < this.#to) {
-      const c = this.#line[this.#at++]!;
-      if (c === SINGLE_QUOTE) return this.#closed();
-      if (c === BACKSLASH && this.#line[this.#at] === SINGLE_QUOTE && this.#at < this.#to) {
-        this.#at++;
+    while (this.#offset < this.#to) {
+      const c = this.#line[this.#offset++]!;
+      if (c === SINGLE_QUOTE) return this.#isAtTokenEnd();
+      if (c === BACKSLASH && this.#line[this.#offset] === SINGLE_QUOTE && this.#offset < this.#to) {
+        this.#offset++;
         this.#put(SINGLE_QUOTE);
       } else this.#put(c);
     }
     return false;
   }
 
-  #closed(): boolean {
-    return this.#at === this.#to || isSpace(this.#line[this.#at]!);
+  #isAtTokenEnd(): boolean {
+    return this.#offset === this.#to || isSpace(this.#line[this.#offset]!);
   }
 
   #put(c: number): void {
-    this.#words[this.#length++] = c;
+    this.#tokens[this.#length++] = c;
   }
 }

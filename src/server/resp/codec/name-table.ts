@@ -24,12 +24,12 @@ export class NameTable<T> {
 
   /** Names must be ASCII and unique regardless of case. */
   constructor(entries: Iterable<readonly [string, T]>) {
-    const rows = [...entries];
+    const pairs = [...entries];
     let size = 8;
-    while (size < 4 * rows.length) size *= 2;
+    while (size < 4 * pairs.length) size *= 2;
     this.#mask = size - 1;
     this.#slots = new Array<Slot<T> | null>(size).fill(null);
-    for (const [name, value] of rows)
+    for (const [name, value] of pairs)
       this.#insert(Buffer.from(name.toUpperCase(), 'latin1'), value);
   }
 
@@ -38,8 +38,8 @@ export class NameTable<T> {
     if (end - start > this.#longest) return undefined;
     let hash = SEED;
     for (let p = start; p < end; p++) hash = Math.imul(hash ^ upper(bytes[p]!), PRIME);
-    for (let at = fold(hash) & this.#mask; ; at = (at + 1) & this.#mask) {
-      const slot = this.#slots[at]!;
+    for (let index = fold(hash) & this.#mask; ; index = (index + 1) & this.#mask) {
+      const slot = this.#slots[index]!;
       if (slot === null) return undefined;
       if (isName(slot.name, bytes, start, end)) return slot.value;
     }
@@ -53,13 +53,13 @@ export class NameTable<T> {
   #insert(name: Uint8Array, value: T): void {
     let hash = SEED;
     for (const c of name) hash = Math.imul(hash ^ c, PRIME);
-    let at = fold(hash) & this.#mask;
-    while (this.#slots[at] !== null) {
-      const taken = isName(this.#slots[at]!.name, name, 0, name.length);
-      assert(!taken, `duplicate name ${String.fromCharCode(...name)}`);
-      at = (at + 1) & this.#mask;
+    let index = fold(hash) & this.#mask;
+    while (this.#slots[index] !== null) {
+      const isDuplicate = isName(this.#slots[index]!.name, name, 0, name.length);
+      assert(!isDuplicate, `duplicate name ${String.fromCharCode(...name)}`);
+      index = (index + 1) & this.#mask;
     }
-    this.#slots[at] = { name, value };
+    this.#slots[index] = { name, value };
     this.#longest = Math.max(this.#longest, name.length);
   }
 }

@@ -4,12 +4,12 @@
  */
 import { CR, LF, MINUS, ZERO } from './ascii.js';
 
-export const MORE = -1;
+export const INCOMPLETE = -1;
 export const INVALID = -2;
 /** 2^63 plus a margin for floating-point rounding. */
-const LARGEST = 2 ** 63 + 2 ** 12;
+const MAX_MAGNITUDE = 2 ** 63 + 2 ** 12;
 
-export class NumberLine {
+export class LengthParser {
   #magnitude = 0;
   #digits = 0;
   #negative = false;
@@ -20,7 +20,7 @@ export class NumberLine {
     return this.#negative ? -this.#magnitude : this.#magnitude;
   }
 
-  begin(): void {
+  reset(): void {
     this.#magnitude = 0;
     this.#digits = 0;
     this.#negative = false;
@@ -28,15 +28,15 @@ export class NumberLine {
   }
 
   /** Returns the position after the line, `INCOMPLETE` if the chunk ends first, or `INVALID`. */
-  read(chunk: Uint8Array, at: number): number {
-    for (let p = at; p < chunk.length; p++) {
+  read(chunk: Uint8Array, offset: number): number {
+    for (let p = offset; p < chunk.length; p++) {
       const c = chunk[p]!;
       if (this.#sawCr) return c === LF ? p + 1 : INVALID;
       if (c === CR && this.#digits > 0) this.#sawCr = true;
       else if (c === MINUS && this.#digits === 0 && !this.#negative) this.#negative = true;
       else if (!this.#takeDigit(c - ZERO)) return INVALID;
     }
-    return MORE;
+    return INCOMPLETE;
   }
 
   #takeDigit(digit: number): boolean {
@@ -45,6 +45,6 @@ export class NumberLine {
     if (this.#negative && this.#digits === 0 && digit === 0) return false;
     this.#magnitude = 10 * this.#magnitude + digit;
     this.#digits++;
-    return this.#magnitude <= LARGEST;
+    return this.#magnitude <= MAX_MAGNITUDE;
   }
 }

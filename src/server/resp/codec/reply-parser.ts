@@ -57,32 +57,32 @@ const SPECIAL_DOUBLES = new Map([
 export class ReplyParser {
   #bytes: Buffer = NO_BYTES;
   /** Unread bytes are bytes[offset, end). Those before `scanned` contain no line feed. */
-  #at = 0;
+  #offset = 0;
   #end = 0;
   #scanned = 0;
   /** Whether `#bytes` is the parser's own buffer rather than the caller's chunk. */
   #owned = false;
-  readonly #open: Frame[] = [];
+  readonly #stack: Frame[] = [];
 
   /** Adds input, which must not be modified until `next` returns undefined. */
   push(chunk: Uint8Array): void {
-    const live = this.#end - this.#at;
-    if (live === 0) {
+    const unread = this.#end - this.#offset;
+    if (unread === 0) {
       this.#bytes = asBuffer(chunk);
-      this.#at = 0;
+      this.#offset = 0;
       this.#scanned = 0;
       this.#end = chunk.length;
       this.#owned = false;
       return;
     }
     if (!this.#owned || this.#end + chunk.length > this.#bytes.length) {
-      const larger = Buffer.allocUnsafe(2 * (live + chunk.length));
-      larger.set(this.#bytes.subarray(this.#at, this.#end), 0);
+      const larger = Buffer.allocUnsafe(2 * (unread + chunk.length));
+      larger.set(this.#bytes.subarray(this.#offset, this.#end), 0);
       this.#bytes = larger;
       this.#owned = true;
-      this.#scanned -= this.#at;
-      this.#at = 0;
-      this.#end = live;
+      this.#scanned -= this.#offset;
+      this.#offset = 0;
+      this.#end = unread;
     }
     this.#bytes.set(chunk, this.#end);
     this.#end += chunk.length;
@@ -94,13 +94,13 @@ export class ReplyParser {
       let value = this.#readOne();
       if (value === undefined) return undefined;
       while (value !== null) {
-        const frame = this.#open.at(-1);
+        const frame = this.#stack.at(-1);
         if (frame === undefined) return value;
         frame.items.push(value);
         frame.missing--;
         if (frame.missing > 0) break;
-        this.#open.pop();
-        value = closed(frame);
+        this.#stack.pop();
+        value = completeFrame(frame);
       }
     }
   }
@@ -111,19 +111,19 @@ export class ReplyParser {
   #readOne(): RespValue | null | undefined {
     const newline = this.#findLineFeed();
     if (newline < 0) return undefined;
-    const type = must(this.#bytes[this.#at], 'the type byte of a line');
+    const type = must(this.#bytes[this.#offset], 'the type byte of a line');
     if (type === DOLLAR || type === EQUALS || type === BANG) {
       return this.#readBulk(type, this.#lengthBefore(newline - 1), newline + 1);
     }
-    const line = this.#bytes.toString('latin1', this.#at + 1, newline - 1);
-    this.#at = newline + 1;
+    const line = this.#bytes.toString('latin1', this.#offset + 1, newline - 1);
+    this.#offset = newline + 1;
     const kind = COLLECTIONS.get(type);
     return kind === undefined ? lineValue(type, line) : this.#openCollection(kind, Number(line));
   }
 
   /** Returns -1 if there is none. Stops at `#end`, since the bytes after it are stale. */
   #findLineFeed(): number {
-    for (let p = Math.max(this.#at, this.#scanned); p < this.#end; p++) {
+    for (let p = Math.max(this.#offset, this.#scanned); p < this.#end; p++) {
       if (this.#bytes[p] === LF) {
         this.#scanned = p;
         return p;
@@ -136,7 +136,7 @@ export class ReplyParser {
   /** The number between the type byte and `end`. */
   #lengthBefore(end: number): number {
     let length = 0;
-    for (let p = this.#at + 1; p < end; p++) {
+    for (let p = this.#offset + 1; p < end; p++) {
       const digit = this.#bytes[p]! - ZERO;
       if (digit < 0 || digit > 9) return this.#bytes[p] === MINUS ? -1 : Number.NaN;
       length = 10 * length + digit;
@@ -147,12 +147,12 @@ export class ReplyParser {
   #readBulk(type: number, length: number, start: number): RespValue | undefined {
     if (!Number.isInteger(length)) throw new RespProtocolError('invalid bulk length');
     if (length < 0) {
-      this.#at = start;
+      this.#offset = start;
       return NULL;
     }
     if (start + length + 2 > this.#end) return undefined;
     const bytes = Buffer.from(this.#bytes.subarray(start, start + length));
-    this.#at = start + length + 2;
+    this.#offset = start + length + 2;
     if (type === DOLLAR) return { kind: 'bulk', bytes };
     if (type === BANG) return { kind: 'error', text: bytes.toString('latin1') };
     return { kind: 'verbatim', format: bytes.toString('latin1', 0, 3), bytes: bytes.subarray(4) };
@@ -161,20 +161,20 @@ export class ReplyParser {
   #openCollection(kind: Frame['kind'], length: number): RespValue | null {
     if (!Number.isInteger(length)) throw new RespProtocolError('invalid aggregate length');
     if (length < 0) return { kind: 'null-array' };
-    if (this.#open.length === MAX_DEPTH) throw new RespProtocolError('nested too deeply');
+    if (this.#stack.length === MAX_DEPTH) throw new RespProtocolError('nested too deeply');
     const frame = {
       kind,
       items: [],
       missing: kind === 'map' || kind === 'attribute' ? 2 * length : length,
     };
-    if (length === 0) return closed(frame);
-    this.#open.push(frame);
+    if (length === 0) return completeFrame(frame);
+    this.#stack.push(frame);
     return null;
   }
 }
 
 /** Returns null for attributes, which only annotate the next value. */
-function closed({ kind, items }: Frame): RespValue | null {
+function completeFrame({ kind, items }: Frame): RespValue | null {
   if (kind === 'attribute') return null;
   if (kind !== 'map') return { kind, items };
   const entries: (readonly [RespValue, RespValue])[] = [];

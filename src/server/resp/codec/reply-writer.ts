@@ -24,7 +24,7 @@ import {
   ZERO,
 } from './ascii.js';
 import { formatDouble } from './double.js';
-import { ReplyChunk } from './reply-chunk.js';
+import { ReplyBuffer } from './reply-chunk.js';
 import type { Collection, RespValue } from './resp-value.js';
 
 export type Protocol = 2 | 3;
@@ -48,7 +48,7 @@ const BEYOND_LATIN1 = /[\u0100-\uffff]/g;
 
 export class ReplyWriter {
   protocol: Protocol;
-  readonly #out = new ReplyChunk();
+  readonly #out = new ReplyBuffer();
 
   constructor(protocol: Protocol = 2) {
     this.protocol = protocol;
@@ -60,7 +60,7 @@ export class ReplyWriter {
   }
 
   /** Capacity of the current chunk. */
-  get ownBytes(): number {
+  get allocatedBytes(): number {
     return this.#out.bytes.length;
   }
 
@@ -91,12 +91,12 @@ export class ReplyWriter {
 
   /** Writes latin1 text. As in `error`, CR and LF are replaced with spaces. */
   simple(text: string): void {
-    this.#line(PLUS, oneLine(text));
+    this.#line(PLUS, sanitizeLine(text));
   }
 
   /** `text` begins with its code: `ERR syntax error`. */
   error(text: string): void {
-    this.#line(MINUS, oneLine(text));
+    this.#line(MINUS, sanitizeLine(text));
   }
 
   integer(value: number | bigint): void {
@@ -124,8 +124,8 @@ export class ReplyWriter {
     this.#number(DOLLAR, length);
     const out = this.#out;
     out.reserve(length + 2);
-    out.bytes.write(text, out.at);
-    out.at += length;
+    out.bytes.write(text, out.offset);
+    out.offset += length;
     this.#lineEnd();
   }
 
@@ -194,8 +194,8 @@ export class ReplyWriter {
       return;
     }
     out.reserve(bytes.length);
-    copyInto(out.bytes, out.at, bytes);
-    out.at += bytes.length;
+    copyInto(out.bytes, out.offset, bytes);
+    out.offset += bytes.length;
   }
 
   /** Writes a prebuilt value. Avoid on hot paths. */
@@ -215,11 +215,11 @@ export class ReplyWriter {
         }
         break;
       default:
-        this.#writeOne(value);
+        this.#writeScalar(value);
     }
   }
 
-  #writeOne(value: Exclude<RespValue, Collection>): void {
+  #writeScalar(value: Exclude<RespValue, Collection>): void {
     switch (value.kind) {
       case 'simple':
       case 'error':
@@ -259,13 +259,13 @@ export class ReplyWriter {
     const out = this.#out;
     out.reserve(INTEGER_LINE);
     const bytes = out.bytes;
-    let at = out.at;
-    bytes[at++] = type;
-    if (value >= 0 && value < 10) bytes[at++] = ZERO + value;
-    else at = writeDigits(bytes, at, value);
-    bytes[at] = CR;
-    bytes[at + 1] = LF;
-    out.at = at + 2;
+    let offset = out.offset;
+    bytes[offset++] = type;
+    if (value >= 0 && value < 10) bytes[offset++] = ZERO + value;
+    else offset = writeDigits(bytes, offset, value);
+    bytes[offset] = CR;
+    bytes[offset + 1] = LF;
+    out.offset = offset + 2;
   }
 
   #body(bytes: Uint8Array): void {
@@ -275,8 +275,8 @@ export class ReplyWriter {
       out.reserve(2);
     } else {
       out.reserve(bytes.length + 2);
-      copyInto(out.bytes, out.at, bytes);
-      out.at += bytes.length;
+      copyInto(out.bytes, out.offset, bytes);
+      out.offset += bytes.length;
     }
     this.#lineEnd();
   }
@@ -284,9 +284,9 @@ export class ReplyWriter {
   /** The caller must have reserved two bytes. */
   #lineEnd(): void {
     const out = this.#out;
-    out.bytes[out.at] = CR;
-    out.bytes[out.at + 1] = LF;
-    out.at += 2;
+    out.bytes[out.offset] = CR;
+    out.bytes[out.offset + 1] = LF;
+    out.offset += 2;
   }
 
   #line(type: number, text: string): void {
@@ -296,26 +296,27 @@ export class ReplyWriter {
       return;
     }
     out.reserve(text.length + 3);
-    out.bytes[out.at++] = type;
-    out.at += out.bytes.write(text, out.at, 'latin1');
+    out.bytes[out.offset++] = type;
+    out.offset += out.bytes.write(text, out.offset, 'latin1');
     this.#lineEnd();
   }
 }
 
-const oneLine = (text: string): string => text.replace(LINE_ENDS, ' ').replace(BEYOND_LATIN1, '?');
+const sanitizeLine = (text: string): string =>
+  text.replace(LINE_ENDS, ' ').replace(BEYOND_LATIN1, '?');
 
 /** For a few bytes, a loop is faster than `set`. */
-function copyInto(target: Buffer, at: number, bytes: Uint8Array): void {
+function copyInto(target: Buffer, offset: number, bytes: Uint8Array): void {
   const length = bytes.length;
-  if (length > SMALL_COPY) target.set(bytes, at);
-  else for (let i = 0; i < length; i++) target[at + i] = bytes[i]!;
+  if (length > SMALL_COPY) target.set(bytes, offset);
+  else for (let i = 0; i < length; i++) target[offset + i] = bytes[i]!;
 }
 
 /** Writes a safe integer in decimal and returns the position after it. */
-function writeDigits(bytes: Buffer, at: number, value: number): number {
+function writeDigits(bytes: Buffer, offset: number, value: number): number {
   assert(Number.isSafeInteger(value), 'integers beyond 2^53 must be passed as bigint');
   let rest = value;
-  let from = at;
+  let from = offset;
   if (rest < 0) {
     bytes[from++] = MINUS;
     rest = -rest;

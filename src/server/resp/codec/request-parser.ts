@@ -19,9 +19,9 @@ import { assert } from '../../../common/assert.js';
 import { asBuffer } from '../../../common/bytes.js';
 import { CR, DOLLAR, LF, STAR, ZERO } from './ascii.js';
 import { Command } from './command.js';
-import { Gathered } from './gathered.js';
+import { RequestBuffer } from './gathered.js';
 import { splitInline } from './inline.js';
-import { INVALID, MORE, NumberLine } from './number-line.js';
+import { INCOMPLETE, INVALID, LengthParser } from './number-line.js';
 
 /** Read on every use, so they can be changed at runtime. */
 export interface RequestLimits {
@@ -50,7 +50,7 @@ const LENGTH = 3;
 const BODY = 4;
 const BODY_END = 5;
 const INLINE = 6;
-const DEAD = 7;
+const FAILED = 7;
 
 /** A length line of at most 9 digits: `$`, digits, CR LF. */
 const SHORT_LENGTH_DIGITS = 9;
@@ -65,18 +65,18 @@ export class RequestParser {
   #phase = START;
   #chunk: Buffer = NO_BYTES;
   /** The next byte to read in the chunk. */
-  #at = 0;
+  #offset = 0;
   #waiting: Buffer[] = [];
   #waitingHead = 0;
   #waitingBytes = 0;
   /** Added to a chunk position to get the offset from the start of the request. */
   #bias = 0;
-  readonly #gathered = new Gathered();
-  #left = 0;
+  readonly #partial = new RequestBuffer();
+  #remainingArgs = 0;
   #argumentStart = 0;
   /** Bytes still needed for the current argument, or for its CRLF. */
   #missing = 0;
-  readonly #number = new NumberLine();
+  readonly #lengthParser = new LengthParser();
 
   constructor(limits: RequestLimits = DEFAULT_REQUEST_LIMITS) {
     assert(limits.maxRequestBytes < 2 ** 30, 'maxRequestBytes must be below 1 GiB');
@@ -90,17 +90,17 @@ export class RequestParser {
 
   /** Bytes pushed but not yet returned as a request. */
   get unreadBytes(): number {
-    return this.#chunk.length - this.#at + this.#waitingBytes + this.#gathered.length;
+    return this.#chunk.length - this.#offset + this.#waitingBytes + this.#partial.length;
   }
 
   /** Memory allocated by the parser, excluding the caller's chunks. */
-  get ownBytes(): number {
-    return this.#gathered.capacity + this.command.offsetBytes;
+  get allocatedBytes(): number {
+    return this.#partial.capacity + this.command.offsetBytes;
   }
 
   /** Total bytes copied. Tests use it to verify linear time. */
   get copiedBytes(): number {
-    return this.#gathered.copied;
+    return this.#partial.copied;
   }
 
   /**
@@ -108,7 +108,7 @@ export class RequestParser {
    * use. Ignored after an error.
    */
   push(chunk: Uint8Array): void {
-    if (this.#phase === DEAD || chunk.length === 0) return;
+    if (this.#phase === FAILED || chunk.length === 0) return;
     this.#waiting.push(asBuffer(chunk));
     this.#waitingBytes += chunk.length;
   }
@@ -119,7 +119,7 @@ export class RequestParser {
    */
   next(): boolean {
     if (this.#phase === START) this.command.clear();
-    while (this.#at < this.#chunk.length || this.#takeChunk()) {
+    while (this.#offset < this.#chunk.length || this.#takeChunk()) {
       if (this.#step()) return true;
     }
     return false;
@@ -127,14 +127,15 @@ export class RequestParser {
 
   /** Saves any partial request and moves to the next chunk. */
   #takeChunk(): boolean {
-    if (this.#phase !== START && this.#phase !== DEAD && this.#chunk.length > 0) {
-      const from = this.#gathered.length === 0 ? -this.#bias : 0;
-      const known = this.#left === 1 && (this.#phase === BODY || this.#phase === BODY_END);
+    if (this.#phase !== START && this.#phase !== FAILED && this.#chunk.length > 0) {
+      const from = this.#partial.length === 0 ? -this.#bias : 0;
+      const isSizeKnown =
+        this.#remainingArgs === 1 && (this.#phase === BODY || this.#phase === BODY_END);
       const missing = this.#phase === BODY ? this.#missing + 2 : this.#missing;
-      this.#gathered.append(this.#chunk, from, this.#chunk.length, known ? missing : -1);
-      this.#bias = this.#gathered.length;
+      this.#partial.append(this.#chunk, from, this.#chunk.length, isSizeKnown ? missing : -1);
+      this.#bias = this.#partial.length;
     }
-    this.#at = 0;
+    this.#offset = 0;
     this.#chunk = this.#waiting[this.#waitingHead++] ?? NO_BYTES;
     this.#waitingBytes -= this.#chunk.length;
     if (this.#waitingHead >= this.#waiting.length) {
@@ -165,29 +166,29 @@ export class RequestParser {
   }
 
   #onStart(): boolean {
-    this.#bias = -this.#at;
-    if (this.#chunk[this.#at] !== STAR) {
+    this.#bias = -this.#offset;
+    if (this.#chunk[this.#offset] !== STAR) {
       this.#phase = INLINE;
       return this.#onInline();
     }
-    this.#at++;
+    this.#offset++;
     this.#phase = COUNT;
-    this.#number.begin();
-    return this.#at < this.#chunk.length && this.#onCount();
+    this.#lengthParser.reset();
+    return this.#offset < this.#chunk.length && this.#onCount();
   }
 
   #onCount(): boolean {
-    const problem = 'Protocol error: invalid multibulk length';
-    if (!this.#readNumber(problem)) return false;
-    const count = this.#number.value;
-    if (count > this.#limits.maxArguments) return this.#die(problem);
+    const errorMessage = 'Protocol error: invalid multibulk length';
+    if (!this.#readNumber(errorMessage)) return false;
+    const count = this.#lengthParser.value;
+    if (count > this.#limits.maxArguments) return this.#fail(errorMessage);
     if (count <= 0) {
-      this.#forget();
+      this.#resetRequest();
       return false;
     }
-    this.#left = count;
+    this.#remainingArgs = count;
     this.#phase = ARGUMENT;
-    return this.#at < this.#chunk.length && this.#onArguments();
+    return this.#offset < this.#chunk.length && this.#onArguments();
   }
 
   /**
@@ -198,8 +199,8 @@ export class RequestParser {
     const chunk = this.#chunk;
     const bias = this.#bias;
     const last = chunk.length - SHORT_LENGTH_LINE;
-    let p = this.#at;
-    while (this.#left > 0 && p <= last && chunk[p] === DOLLAR) {
+    let p = this.#offset;
+    while (this.#remainingArgs > 0 && p <= last && chunk[p] === DOLLAR) {
       let digit = chunk[p + 1]! - ZERO;
       if (digit < 0 || digit > 9) break;
       let length = digit;
@@ -215,33 +216,33 @@ export class RequestParser {
       if (length > maxBulkBytes || end + 2 + bias > maxRequestBytes) break;
       if (chunk[end] !== CR || chunk[end + 1] !== LF) break;
       this.command.add(q + 2 + bias, end + bias);
-      this.#left--;
+      this.#remainingArgs--;
       p = end + 2;
     }
-    this.#at = p;
-    if (this.#left === 0) return this.#complete();
+    this.#offset = p;
+    if (this.#remainingArgs === 0) return this.#complete();
     return p < chunk.length && this.#onArgument();
   }
 
   #onArgument(): boolean {
-    const first = this.#chunk[this.#at]!;
+    const first = this.#chunk[this.#offset]!;
     if (first !== DOLLAR) {
-      return this.#die(`Protocol error: expected '$', got '${printable(first)}'`);
+      return this.#fail(`Protocol error: expected '$', got '${printable(first)}'`);
     }
-    this.#at++;
+    this.#offset++;
     this.#phase = LENGTH;
-    this.#number.begin();
+    this.#lengthParser.reset();
     return false;
   }
 
   #onLength(): boolean {
-    const problem = 'Protocol error: invalid bulk length';
-    if (!this.#readNumber(problem)) return false;
-    const length = this.#number.value;
-    if (length < 0 || length > this.#limits.maxBulkBytes) return this.#die(problem);
-    this.#argumentStart = this.#at + this.#bias;
+    const errorMessage = 'Protocol error: invalid bulk length';
+    if (!this.#readNumber(errorMessage)) return false;
+    const length = this.#lengthParser.value;
+    if (length < 0 || length > this.#limits.maxBulkBytes) return this.#fail(errorMessage);
+    this.#argumentStart = this.#offset + this.#bias;
     if (this.#argumentStart + length + 2 > this.#limits.maxRequestBytes) {
-      return this.#die('Protocol error: too big request');
+      return this.#fail('Protocol error: too big request');
     }
     this.#missing = length;
     this.#phase = BODY;
@@ -249,88 +250,89 @@ export class RequestParser {
   }
 
   #onBody(): boolean {
-    const taken = Math.min(this.#missing, this.#chunk.length - this.#at);
-    this.#at += taken;
+    const taken = Math.min(this.#missing, this.#chunk.length - this.#offset);
+    this.#offset += taken;
     this.#missing -= taken;
     if (this.#missing > 0) return false;
-    this.command.add(this.#argumentStart, this.#at + this.#bias);
+    this.command.add(this.#argumentStart, this.#offset + this.#bias);
     this.#missing = 2;
     this.#phase = BODY_END;
     return false;
   }
 
   #onBodyEnd(): boolean {
-    const wanted = this.#missing === 2 ? CR : LF;
-    if (this.#chunk[this.#at] !== wanted) return this.#die('Protocol error: invalid bulk length');
-    this.#at++;
+    const expected = this.#missing === 2 ? CR : LF;
+    if (this.#chunk[this.#offset] !== expected)
+      return this.#fail('Protocol error: invalid bulk length');
+    this.#offset++;
     this.#missing--;
     if (this.#missing > 0) return false;
-    this.#left--;
-    if (this.#left === 0) return this.#complete();
+    this.#remainingArgs--;
+    if (this.#remainingArgs === 0) return this.#complete();
     this.#phase = ARGUMENT;
     return false;
   }
 
   #onInline(): boolean {
-    const newline = this.#chunk.indexOf(LF, this.#at);
+    const newline = this.#chunk.indexOf(LF, this.#offset);
     const end = newline < 0 ? this.#chunk.length : newline;
     if (end + this.#bias > this.#limits.maxInlineBytes) {
-      return this.#die('Protocol error: too big inline request');
+      return this.#fail('Protocol error: too big inline request');
     }
     if (newline < 0) {
-      this.#at = end;
+      this.#offset = end;
       return false;
     }
-    this.#at = end + 1;
-    const gathered = this.#gatheredToHere();
-    const line = gathered ?? this.#chunk;
-    const from = gathered === null ? -this.#bias : 0;
-    let to = gathered === null ? end : gathered.length - 1;
+    this.#offset = end + 1;
+    const assembled = this.#takeAssembled();
+    const line = assembled ?? this.#chunk;
+    const from = assembled === null ? -this.#bias : 0;
+    let to = assembled === null ? end : assembled.length - 1;
     if (to > from && line[to - 1] === CR) to--;
-    this.#forget();
+    this.#resetRequest();
     if (!splitInline(line, from, to, this.command)) {
-      return this.#die('Protocol error: unbalanced quotes in request');
+      return this.#fail('Protocol error: unbalanced quotes in request');
     }
     return this.command.argc > 0;
   }
 
   #complete(): boolean {
-    const gathered = this.#gatheredToHere();
-    if (gathered === null) this.command.finish(this.#chunk, -this.#bias);
-    else this.command.finish(gathered, 0);
-    this.#forget();
+    const assembled = this.#takeAssembled();
+    if (assembled === null) this.command.finish(this.#chunk, -this.#bias);
+    else this.command.finish(assembled, 0);
+    this.#resetRequest();
     return true;
   }
 
   /** Returns the reassembled request, or null if it started in the current chunk. */
-  #gatheredToHere(): Buffer | null {
-    if (this.#gathered.length === 0) return null;
-    this.#gathered.append(this.#chunk, 0, this.#at, 0);
-    return this.#gathered.take();
+  #takeAssembled(): Buffer | null {
+    if (this.#partial.length === 0) return null;
+    this.#partial.append(this.#chunk, 0, this.#offset, 0);
+    return this.#partial.take();
   }
 
   /** Returns true once the length line is complete. */
-  #readNumber(problem: string): boolean {
-    const behind = this.#number.read(this.#chunk, this.#at);
-    if (behind === INVALID) return this.#die(problem);
-    this.#at = behind === MORE ? this.#chunk.length : behind;
-    return behind !== MORE;
+  #readNumber(errorMessage: string): boolean {
+    const next = this.#lengthParser.read(this.#chunk, this.#offset);
+    if (next === INVALID) return this.#fail(errorMessage);
+    this.#offset = next === INCOMPLETE ? this.#chunk.length : next;
+    return next !== INCOMPLETE;
   }
 
-  #forget(): void {
+  #resetRequest(): void {
     this.#phase = START;
-    if (this.#gathered.length > 0) this.#gathered.take();
+    if (this.#partial.length > 0) this.#partial.take();
   }
 
-  #die(problem: string): false {
-    this.#error = problem;
-    this.#phase = DEAD;
+  #fail(errorMessage: string): false {
+    this.#error = errorMessage;
+    this.#phase = FAILED;
     this.#chunk = NO_BYTES;
-    this.#at = 0;
+    this.#offset = 0;
     this.#waiting = [];
     this.#waitingHead = 0;
     this.#waitingBytes = 0;
-    this.#gathered.take();
+    this.#partial.take();
     this.command.clear();
     return false;
   }

@@ -41,7 +41,7 @@ export const NULL: RespValue = { kind: 'null' };
 export const OK: RespValue = simple('OK');
 
 /** Downgrades RESP3 types as Redis does for a RESP2 client. */
-export function lowered(value: RespValue): RespValue {
+export function toResp2(value: RespValue): RespValue {
   switch (value.kind) {
     case 'simple':
     case 'error':
@@ -53,9 +53,9 @@ export function lowered(value: RespValue): RespValue {
     case 'array':
     case 'set':
     case 'push':
-      return array(value.items.map(lowered));
+      return array(value.items.map(toResp2));
     case 'map':
-      return array(value.entries.flat().map(lowered));
+      return array(value.entries.flat().map(toResp2));
     case 'double':
       return bulk(formatDouble(value.value));
     case 'boolean':

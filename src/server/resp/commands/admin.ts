@@ -1,17 +1,17 @@
 /** Spec builders shared by SLOWLOG, LATENCY and MEMORY. */
 import { withHelp } from './help.js';
-import { localRowsWith } from './local-rows.js';
-import type { ContainerRow, RunnableRow } from './row.js';
+import { localSpecBuilder } from './local-rows.js';
+import type { ContainerSpec, RunnableSpec } from './row.js';
 
 export const ADMIN_ACL = ['@admin', '@slow', '@dangerous'];
-export const HERE = 'Applies to this node only.';
+export const NODE_LOCAL_NOTE = 'Applies to this node only.';
 
-export const admin = localRowsWith({
+export const admin = localSpecBuilder({
   group: 'server',
   flags: ['admin', 'loading', 'stale'],
   acl: ADMIN_ACL,
   complexity: 'O(N) with N entries',
-  differs: HERE,
+  differs: NODE_LOCAL_NOTE,
 });
 
 interface Container {
@@ -20,10 +20,10 @@ interface Container {
   /** The Redis version that added the HELP subcommand. */
   readonly helpSince: string;
   readonly summary: string;
-  readonly subcommands: readonly RunnableRow[];
+  readonly subcommands: readonly RunnableSpec[];
 }
 
-export const container = ({ helpSince, ...row }: Container): ContainerRow =>
+export const container = ({ helpSince, ...spec }: Container): ContainerSpec =>
   withHelp(
     {
       kind: 'container',
@@ -32,7 +32,7 @@ export const container = ({ helpSince, ...row }: Container): ContainerRow =>
       group: 'server',
       acl: ['@slow'],
       complexity: 'Depends on the subcommand',
-      ...row,
+      ...spec,
     },
     helpSince,
   );

@@ -9,11 +9,11 @@ import { BIT_OPERATIONS } from '../../../common/commands/bits.js';
 import { formatInteger, parseInteger } from '../../../common/commands/integer.js';
 import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
-import { TOO_MUCH } from '../errors.js';
-import { answerInteger, unexpected } from './answers.js';
+import { BUDGET_FAILURES } from '../errors.js';
+import { unexpected, writeInteger } from './answers.js';
 import { READ, READ_AND_UPDATE } from './key-positions.js';
-import { NOT_AN_INTEGER, optionWord, SYNTAX_ERROR, safeInteger } from './parse.js';
-import type { Args, DataRow, ProperReply, ReplyOut } from './row.js';
+import { NOT_AN_INTEGER, optionToken, SYNTAX_ERROR, safeInteger } from './parse.js';
+import type { Args, DataSpec, ReplyOut, SuccessReply } from './row.js';
 
 const SETBIT = commandCode('setbit');
 const GETBIT = commandCode('getbit');
@@ -51,29 +51,29 @@ function getBit(args: Args, database: number): Command | string {
   return bitOffset(args[1] as Uint8Array) === null ? BAD_OFFSET : { code: GETBIT, database, args };
 }
 
-const isUnit = (arg: Uint8Array): boolean => ['BIT', 'BYTE'].includes(optionWord(arg));
+const isUnit = (arg: Uint8Array): boolean => ['BIT', 'BYTE'].includes(optionToken(arg));
 
 /** [start [end [BYTE | BIT]]] as canonical words, or the text of the error. */
 function rangeWords(args: Args): readonly Uint8Array[] | string {
-  const words: Uint8Array[] = [];
+  const tokens: Uint8Array[] = [];
   for (const [i, arg] of args.entries()) {
     if (i === 2) {
       if (!isUnit(arg)) return SYNTAX_ERROR;
-      if (optionWord(arg) === 'BIT') words.push(BIT);
+      if (optionToken(arg) === 'BIT') tokens.push(BIT);
       continue;
     }
     const value = safeInteger(arg);
     if (value === null) return NOT_AN_INTEGER;
-    words.push(i === 0 ? START : END, formatInteger(value));
+    tokens.push(i === 0 ? START : END, formatInteger(value));
   }
-  return words;
+  return tokens;
 }
 
 function bitCount(args: Args, database: number): Command | string {
   if (args.length === 2 || args.length > 4) return SYNTAX_ERROR;
-  const words = rangeWords(args.slice(1));
-  if (typeof words === 'string') return words;
-  return { code: BITCOUNT, database, args: [args[0] as Uint8Array, ...words] };
+  const tokens = rangeWords(args.slice(1));
+  if (typeof tokens === 'string') return tokens;
+  return { code: BITCOUNT, database, args: [args[0] as Uint8Array, ...tokens] };
 }
 
 function bitPos(args: Args, database: number): Command | string {
@@ -85,9 +85,9 @@ function bitPos(args: Args, database: number): Command | string {
   if (unit !== undefined && safeInteger(start as Uint8Array) !== null && !isUnit(unit)) {
     return SYNTAX_ERROR;
   }
-  const words = rangeWords(args.slice(2));
-  if (typeof words === 'string') return words;
-  return { code: BITPOS, database, args: [...args.slice(0, 2), ...words] };
+  const tokens = rangeWords(args.slice(2));
+  if (typeof tokens === 'string') return tokens;
+  return { code: BITPOS, database, args: [...args.slice(0, 2), ...tokens] };
 }
 
 const OPERATIONS: readonly string[] = BIT_OPERATIONS;
@@ -95,9 +95,9 @@ const NEEDS_TWO: ReadonlySet<string> = new Set(['DIFF', 'DIFF1', 'ANDOR']);
 
 /** BITOP operation destination key [key …]. The internal command takes the destination first. */
 function bitOp(args: Args, database: number): Command | string {
-  const [word, target] = args as readonly [Uint8Array, Uint8Array];
+  const [token, target] = args as readonly [Uint8Array, Uint8Array];
   const sources = args.slice(2);
-  const operation = optionWord(word);
+  const operation = optionToken(token);
   if (!OPERATIONS.includes(operation)) return SYNTAX_ERROR;
   if (operation === 'NOT' && sources.length !== 1) {
     return 'ERR BITOP NOT must be called with a single source key.';
@@ -105,7 +105,7 @@ function bitOp(args: Args, database: number): Command | string {
   if (NEEDS_TWO.has(operation) && sources.length < 2) {
     return `ERR BITOP ${operation} must be called with at least two source keys.`;
   }
-  return { code: BITOP, database, args: [target, word, ...sources] };
+  return { code: BITOP, database, args: [target, token, ...sources] };
 }
 
 const PROBLEMS: Readonly<Record<BitfieldProblem, string>> = {
@@ -120,7 +120,7 @@ const PROBLEMS: Readonly<Record<BitfieldProblem, string>> = {
 
 const CHANGES: ReadonlySet<string> = new Set(['SET', 'INCRBY']);
 
-const onlyGets = (args: Args): boolean => !args.some((word) => CHANGES.has(optionWord(word)));
+const onlyGets = (args: Args): boolean => !args.some((token) => CHANGES.has(optionToken(token)));
 
 function bitField(args: Args, database: number): Command | string {
   const ops = parseBitfield(args.slice(1));
@@ -137,7 +137,7 @@ function bitFieldRo(args: Args, database: number): Command | string {
   return { code: BITFIELDRO, database, args };
 }
 
-function answerFields(reply: ProperReply, out: ReplyOut): void {
+function writeFields(reply: SuccessReply, out: ReplyOut): void {
   if (reply.kind !== 'list') unexpected(reply);
   out.array(reply.items.length);
   for (const item of reply.items) {
@@ -146,7 +146,7 @@ function answerFields(reply: ProperReply, out: ReplyOut): void {
   }
 }
 
-export const BIT_DOOR_ROWS: readonly DataRow[] = [
+export const BIT_SPECS: readonly DataSpec[] = [
   {
     ...DATA,
     name: 'setbit',
@@ -158,7 +158,7 @@ export const BIT_DOOR_ROWS: readonly DataRow[] = [
     summary: 'Sets a bit of a string value and returns the bit before.',
     differs: LIMIT,
     translate: setBit,
-    answer: answerInteger,
+    writeReply: writeInteger,
   },
   {
     ...DATA,
@@ -169,7 +169,7 @@ export const BIT_DOOR_ROWS: readonly DataRow[] = [
     acl: READ_ACL,
     summary: 'Returns a bit of a string value.',
     translate: getBit,
-    answer: answerInteger,
+    writeReply: writeInteger,
   },
   {
     ...DATA,
@@ -183,8 +183,8 @@ export const BIT_DOOR_ROWS: readonly DataRow[] = [
     summary: 'Counts the bits that are 1 in a string value or a part of it.',
     differs: 'Wrong words are an error also when the key is not there, as from Redis 7.2 on.',
     translate: bitCount,
-    answer: answerInteger,
-    failures: TOO_MUCH,
+    writeReply: writeInteger,
+    failures: BUDGET_FAILURES,
   },
   {
     ...DATA,
@@ -198,8 +198,8 @@ export const BIT_DOOR_ROWS: readonly DataRow[] = [
     summary: 'Finds the first bit that is 0 or 1 in a string value or a part of it.',
     differs: 'Wrong words are an error also when the key is not there, as from Redis 7.2 on.',
     translate: bitPos,
-    answer: answerInteger,
-    failures: TOO_MUCH,
+    writeReply: writeInteger,
+    failures: BUDGET_FAILURES,
   },
   {
     ...DATA,
@@ -211,7 +211,7 @@ export const BIT_DOOR_ROWS: readonly DataRow[] = [
       last: -1,
       step: 1,
       flags: ['OW', 'UPDATE'],
-      others: ['RO', 'ACCESS'],
+      otherKeyFlags: ['RO', 'ACCESS'],
     },
     acl: WRITE_ACL,
     since: '2.6.0',
@@ -219,8 +219,8 @@ export const BIT_DOOR_ROWS: readonly DataRow[] = [
     summary: 'Puts the bits of string values together and stores what comes of it.',
     differs: 'All keys in one shard; sources of at most 256 MiB together, counted at the longest.',
     translate: bitOp,
-    answer: answerInteger,
-    failures: TOO_MUCH,
+    writeReply: writeInteger,
+    failures: BUDGET_FAILURES,
   },
   {
     ...DATA,
@@ -235,8 +235,8 @@ export const BIT_DOOR_ROWS: readonly DataRow[] = [
     summary: 'Reads and writes integers of any width in a string value.',
     differs: LIMIT,
     translate: bitField,
-    answer: answerFields,
-    failures: TOO_MUCH,
+    writeReply: writeFields,
+    failures: BUDGET_FAILURES,
   },
   {
     ...DATA,
@@ -249,7 +249,7 @@ export const BIT_DOOR_ROWS: readonly DataRow[] = [
     complexity: 'O(N) with N operations',
     summary: 'Reads integers of any width in a string value.',
     translate: bitFieldRo,
-    answer: answerFields,
-    failures: TOO_MUCH,
+    writeReply: writeFields,
+    failures: BUDGET_FAILURES,
   },
 ];

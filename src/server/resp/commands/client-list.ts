@@ -6,51 +6,51 @@ import type { Client } from '../client.js';
 import { clientLine } from '../client-line.js';
 import { ok } from './answers.js';
 import type { LocalCall } from './local-call.js';
-import { optionWord, SYNTAX_ERROR } from './parse.js';
+import { optionToken, SYNTAX_ERROR } from './parse.js';
 
 const TYPES = ['normal', 'master', 'replica', 'slave', 'pubsub'];
 
 export const text = (arg: Uint8Array | undefined): string =>
   arg === undefined ? '' : toByteKey(arg);
 
-function idOf(arg: Uint8Array | undefined): number | null {
+function parsePositiveInteger(arg: Uint8Array | undefined): number | null {
   const value = arg === undefined ? null : parseInteger(arg);
   return value === null || value <= 0n ? null : Number(value);
 }
 
-export function lines(call: LocalCall, clients: readonly Client[]): Buffer {
-  const now = call.door.clock.monotonic();
+export function formatClients(call: LocalCall, clients: readonly Client[]): Buffer {
+  const now = call.context.clock.monotonic();
   return Buffer.from(clients.map((client) => `${clientLine(client, now)}\n`).join(''), 'latin1');
 }
 
 const TOO_MANY_LINES = 'ERR the client list exceeds 16 MiB; use CLIENT LIST ID';
 
 export function list(call: LocalCall): void {
-  const { args, door, out } = call;
-  let clients: readonly Client[] = door.clients.all();
-  const word = optionWord(args[0]);
-  if (word === 'TYPE' && args.length === 2) {
+  const { args, context, out } = call;
+  let clients: readonly Client[] = context.clients.all();
+  const token = optionToken(args[0]);
+  if (token === 'TYPE' && args.length === 2) {
     const type = text(args[1]).toLowerCase();
     if (!TYPES.includes(type)) {
       out.error(`ERR Unknown client type '${text(args[1])}'`);
       return;
     }
     if (type !== 'normal') clients = [];
-  } else if (word === 'ID' && args.length > 1) {
-    const ids = args.slice(1).map(idOf);
+  } else if (token === 'ID' && args.length > 1) {
+    const ids = args.slice(1).map(parsePositiveInteger);
     if (ids.includes(null)) {
       out.error('ERR Invalid client ID');
       return;
     }
-    const wanted = new Set(ids);
-    clients = clients.filter((client) => wanted.has(client.id));
+    const requested = new Set(ids);
+    clients = clients.filter((client) => requested.has(client.id));
   } else if (args.length > 0) {
     out.error(SYNTAX_ERROR);
     return;
   }
-  const answer = lines(call, clients);
-  if (answer.length > MAX_REPLY_BYTES) out.error(TOO_MANY_LINES);
-  else out.verbatim('txt', answer);
+  const listing = formatClients(call, clients);
+  if (listing.length > MAX_REPLY_BYTES) out.error(TOO_MANY_LINES);
+  else out.verbatim('txt', listing);
 }
 
 type Filter = (client: Client) => boolean;
@@ -62,80 +62,82 @@ type Filter = (client: Client) => boolean;
 function killFilters({
   args,
   client,
-  door,
+  context,
 }: LocalCall): { filters: readonly Filter[]; skipMe: boolean } | string {
   const filters = new Map<string, Filter>();
   let skipMe = true;
   if (args.length % 2 !== 0) return SYNTAX_ERROR;
   for (let i = 0; i < args.length; i += 2) {
     const value = text(args[i + 1]);
-    const word = optionWord(args[i]);
-    switch (word) {
+    const token = optionToken(args[i]);
+    switch (token) {
       case 'ID': {
-        const id = idOf(args[i + 1]);
+        const id = parsePositiveInteger(args[i + 1]);
         if (id === null) return 'ERR client-id should be greater than 0';
-        filters.set(word, (one) => one.id === id);
+        filters.set(token, (candidate) => candidate.id === id);
         break;
       }
       case 'ADDR':
-        filters.set(word, (one) => one.address === value);
+        filters.set(token, (candidate) => candidate.address === value);
         break;
       case 'LADDR':
-        filters.set(word, (one) => one.localAddress === value);
+        filters.set(token, (candidate) => candidate.localAddress === value);
         break;
       case 'TYPE': {
         const type = value.toLowerCase();
         if (!TYPES.includes(type)) return `ERR Unknown client type '${value}'`;
-        filters.set(word, () => type === 'normal');
+        filters.set(token, () => type === 'normal');
         break;
       }
       case 'USER':
         if (value !== 'default') return `ERR No such user '${value}'`;
         break;
       case 'MAXAGE': {
-        const seconds = idOf(args[i + 1]);
+        const seconds = parsePositiveInteger(args[i + 1]);
         if (seconds === null) return 'ERR maxage is not an integer or out of range';
-        const since = door.clock.monotonic() - seconds * 1000;
-        filters.set(word, (one) => one.since <= since);
+        const cutoff = context.clock.monotonic() - seconds * 1000;
+        filters.set(token, (candidate) => candidate.connectedAt <= cutoff);
         break;
       }
       case 'SKIPME': {
-        const answer = value.toLowerCase();
-        if (answer !== 'yes' && answer !== 'no') return SYNTAX_ERROR;
-        skipMe = answer === 'yes';
+        const choice = value.toLowerCase();
+        if (choice !== 'yes' && choice !== 'no') return SYNTAX_ERROR;
+        skipMe = choice === 'yes';
         break;
       }
       default:
         return SYNTAX_ERROR;
     }
   }
-  if (skipMe) filters.set('SKIPME', (one) => one !== client);
+  if (skipMe) filters.set('SKIPME', (candidate) => candidate !== client);
   return { filters: [...filters.values()], skipMe };
 }
 
-function end(victim: Client, by: Client): void {
-  if (victim === by) victim.control.endWhenSent();
+function disconnect(victim: Client, requester: Client): void {
+  if (victim === requester) victim.control.endWhenSent();
   else victim.control.destroy();
 }
 
 export function kill(call: LocalCall): void {
-  const { args, client, door, out } = call;
+  const { args, client, context, out } = call;
   if (args.length === 1) {
     const address = text(args[0]);
-    const victim = door.clients.all().find((one) => one.address === address);
+    const victim = context.clients.all().find((candidate) => candidate.address === address);
     if (victim === undefined) out.error('ERR No such client');
     else {
-      end(victim, client);
+      disconnect(victim, client);
       ok(out);
     }
     return;
   }
-  const asked = killFilters(call);
-  if (typeof asked === 'string') {
-    out.error(asked);
+  const parsed = killFilters(call);
+  if (typeof parsed === 'string') {
+    out.error(parsed);
     return;
   }
-  const victims = door.clients.all().filter((one) => asked.filters.every((filter) => filter(one)));
-  for (const victim of victims) end(victim, client);
+  const victims = context.clients
+    .all()
+    .filter((candidate) => parsed.filters.every((filter) => filter(candidate)));
+  for (const victim of victims) disconnect(victim, client);
   out.integer(victims.length);
 }

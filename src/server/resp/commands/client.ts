@@ -3,20 +3,20 @@ import { toByteKey } from '../../../common/bytes.js';
 import { parseInteger } from '../../../common/commands/integer.js';
 import type { Client } from '../client.js';
 import { ok } from './answers.js';
-import { kill, lines, list, text } from './client-list.js';
-import { CLIENT_NAMES, LABEL_LIMIT, labelProblem } from './connection.js';
+import { formatClients, kill, list, text } from './client-list.js';
+import { CLIENT_NAMES, LABEL_LIMIT, validateLabel } from './connection.js';
 import { withHelp } from './help.js';
 import type { LocalCall } from './local-call.js';
-import { localRowsWith } from './local-rows.js';
-import { NOT_AN_INTEGER, optionWord, SYNTAX_ERROR } from './parse.js';
-import type { CommandFlag, ContainerRow, LocalRow } from './row.js';
+import { localSpecBuilder } from './local-rows.js';
+import { NOT_AN_INTEGER, optionToken, SYNTAX_ERROR } from './parse.js';
+import type { CommandFlag, ContainerSpec, LocalSpec } from './row.js';
 
 const FLAGS: readonly CommandFlag[] = ['noscript', 'loading', 'stale'];
 
 function setName({ args, client, out }: LocalCall): void {
   const name = args[0] as Uint8Array;
-  const problem = labelProblem(name, CLIENT_NAMES);
-  if (problem !== null) out.error(problem);
+  const errorMessage = validateLabel(name, CLIENT_NAMES);
+  if (errorMessage !== null) out.error(errorMessage);
   else {
     client.name = toByteKey(name);
     ok(out);
@@ -30,22 +30,22 @@ function getName({ client, out }: LocalCall): void {
 
 function setInfo({ args, client, out }: LocalCall): void {
   const [option, value] = args as [Uint8Array, Uint8Array];
-  const word = optionWord(option);
-  if (word !== 'LIB-NAME' && word !== 'LIB-VER') {
+  const token = optionToken(option);
+  if (token !== 'LIB-NAME' && token !== 'LIB-VER') {
     out.error(`ERR Unrecognized option '${text(option)}'`);
     return;
   }
-  const problem = labelProblem(value, word.toLowerCase());
-  if (problem !== null) out.error(problem);
+  const errorMessage = validateLabel(value, token.toLowerCase());
+  if (errorMessage !== null) out.error(errorMessage);
   else {
-    if (word === 'LIB-NAME') client.libName = toByteKey(value);
+    if (token === 'LIB-NAME') client.libName = toByteKey(value);
     else client.libVersion = toByteKey(value);
     ok(out);
   }
 }
 
 function reply({ args, client, out }: LocalCall): void {
-  switch (optionWord(args[0])) {
+  switch (optionToken(args[0])) {
     case 'ON':
       client.reply = 'on';
       ok(out);
@@ -63,20 +63,20 @@ function reply({ args, client, out }: LocalCall): void {
 
 function onOff(set: (client: Client, on: boolean) => void) {
   return ({ args, client, out }: LocalCall): void => {
-    const word = optionWord(args[0]);
-    if (word !== 'ON' && word !== 'OFF') {
+    const token = optionToken(args[0]);
+    if (token !== 'ON' && token !== 'OFF') {
       out.error(SYNTAX_ERROR);
       return;
     }
-    set(client, word === 'ON');
+    set(client, token === 'ON');
     ok(out);
   };
 }
 
 function tracking({ args, out }: LocalCall): void {
-  const word = optionWord(args[0]);
-  if (word === 'OFF') ok(out);
-  else if (word === 'ON')
+  const token = optionToken(args[0]);
+  if (token === 'OFF') ok(out);
+  else if (token === 'ON')
     out.error('ERR client tracking is not supported; disable client-side caching');
   else out.error(SYNTAX_ERROR);
 }
@@ -94,41 +94,41 @@ function trackingInfo({ out }: LocalCall): void {
 
 /** There are no blocking commands, so no client can be unblocked. */
 function unblock({ args, out }: LocalCall): void {
-  const how = optionWord(args[1]);
+  const reason = optionToken(args[1]);
   if (args.length > 2) out.error(SYNTAX_ERROR);
-  else if (args.length === 2 && how !== 'TIMEOUT' && how !== 'ERROR') {
+  else if (args.length === 2 && reason !== 'TIMEOUT' && reason !== 'ERROR') {
     out.error('ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR');
   } else if (parseInteger(args[0] as Uint8Array) === null) out.error(NOT_AN_INTEGER);
   else out.integer(0);
 }
 
-function pause({ args, door, out }: LocalCall): void {
+function pause({ args, context, out }: LocalCall): void {
   const ms = parseInteger(args[0] as Uint8Array);
-  const mode = args.length === 1 ? 'ALL' : optionWord(args[1]);
+  const mode = args.length === 1 ? 'ALL' : optionToken(args[1]);
   if (ms === null) out.error('ERR timeout is not an integer or out of range');
   else if (ms < 0n) out.error('ERR timeout is negative');
   else if (args.length > 2 || (mode !== 'ALL' && mode !== 'WRITE')) out.error(SYNTAX_ERROR);
   else {
-    door.pause.begin(Number(ms), mode === 'ALL');
+    context.pause.begin(Number(ms), mode === 'ALL');
     ok(out);
   }
 }
 
-const sub = localRowsWith({
+const sub = localSpecBuilder({
   group: 'connection',
   flags: FLAGS,
   acl: ['@slow', '@connection'],
   complexity: 'O(1)',
 });
 
-const ADMIN: Pick<LocalRow, 'flags' | 'acl' | 'complexity'> = {
+const ADMIN: Pick<LocalSpec, 'flags' | 'acl' | 'complexity'> = {
   flags: ['admin', ...FLAGS],
   acl: ['@admin', '@slow', '@dangerous', '@connection'],
   complexity: 'O(N) with N connections',
 };
-const HERE = "Applies to this node's connections only.";
+const NODE_LOCAL_NOTE = "Applies to this node's connections only.";
 
-const CLIENT: ContainerRow = {
+const CLIENT: ContainerSpec = {
   kind: 'container',
   name: 'client',
   arity: -2,
@@ -151,7 +151,7 @@ const CLIENT: ContainerRow = {
       arity: 2,
       since: '6.2.0',
       summary: 'Describes this connection.',
-      handle: (call) => call.out.verbatim('txt', lines(call, [call.client])),
+      handle: (call) => call.out.verbatim('txt', formatClients(call, [call.client])),
     }),
     sub({
       ...ADMIN,
@@ -160,7 +160,7 @@ const CLIENT: ContainerRow = {
       arity: -2,
       since: '2.4.0',
       summary: 'Lists connections.',
-      differs: `${HERE} Replies over 16 MiB are rejected; filter by ID.`,
+      differs: `${NODE_LOCAL_NOTE} Replies over 16 MiB are rejected; filter by ID.`,
       handle: list,
     }),
     sub({
@@ -171,7 +171,7 @@ const CLIENT: ContainerRow = {
       arity: -3,
       since: '2.4.0',
       summary: 'Closes connections.',
-      differs: HERE,
+      differs: NODE_LOCAL_NOTE,
       handle: kill,
     }),
     sub({
@@ -277,7 +277,7 @@ const CLIENT: ContainerRow = {
       arity: -3,
       since: '3.0.0',
       summary: 'Suspends all commands, or only writes, for a given time.',
-      differs: HERE,
+      differs: NODE_LOCAL_NOTE,
       handle: pause,
     }),
     sub({
@@ -286,15 +286,15 @@ const CLIENT: ContainerRow = {
       arity: 2,
       since: '6.2.0',
       summary: 'Resumes paused clients.',
-      differs: HERE,
-      handle: ({ door, out }) => {
-        door.pause.end();
+      differs: NODE_LOCAL_NOTE,
+      handle: ({ context, out }) => {
+        context.pause.end();
         ok(out);
       },
     }),
   ],
 };
 
-export const CLIENT_DOOR_ROWS: readonly ContainerRow[] = [
+export const CLIENT_SPECS: readonly ContainerSpec[] = [
   withHelp(CLIENT, '5.0.0', ['@slow', '@connection']),
 ];

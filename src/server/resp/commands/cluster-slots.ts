@@ -15,45 +15,45 @@ import { NOT_AN_INTEGER } from './parse.js';
 const WALK = commandCode('walk');
 const LIMIT = Buffer.from('LIMIT');
 const SLOT = Buffer.from('SLOT');
-const PAGE = 1000;
+const PAGE_SIZE = 1000;
 
-function slotOfArgument(arg: Uint8Array | undefined): number | null {
+function parseSlot(arg: Uint8Array | undefined): number | null {
   const value = arg === undefined ? null : parseInteger(arg);
   return value === null || value < 0n || value >= BigInt(SLOTS) ? null : Number(value);
 }
 
 /** Returns up to `limit` keys of the slot. Uses database 0, as Redis Cluster does. */
-async function keysIn(call: LocalCall, slot: number, most: number): Promise<Uint8Array[]> {
+async function scanSlot(call: LocalCall, slot: number, limit: number): Promise<Uint8Array[]> {
   const bucket = Math.floor(slot / SLOTS_PER_BUCKET);
   const found: Uint8Array[] = [];
   let from: ScanPosition | null = { bucket, after: null };
-  while (from !== null && from.bucket === bucket && found.length < most) {
-    const args = [encodePosition(from), LIMIT, formatInteger(PAGE), SLOT, formatInteger(slot)];
-    const answer = await call.execute({ code: WALK, database: 0, args });
-    if (answer instanceof RkvError) throw answer;
-    if (answer.kind !== 'page')
+  while (from !== null && from.bucket === bucket && found.length < limit) {
+    const args = [encodePosition(from), LIMIT, formatInteger(PAGE_SIZE), SLOT, formatInteger(slot)];
+    const result = await call.execute({ code: WALK, database: 0, args });
+    if (result instanceof RkvError) throw result;
+    if (result.kind !== 'page')
       throw new RkvError('INTERNAL', 'expected a page reply from the bucket scan');
-    for (const { key } of answer.items) found.push(key);
-    from = answer.next === null ? null : decodePosition(answer.next);
+    for (const { key } of result.items) found.push(key);
+    from = result.next === null ? null : decodePosition(result.next);
   }
-  return found.slice(0, most);
+  return found.slice(0, limit);
 }
 
 export async function countKeysInSlot(call: LocalCall): Promise<void> {
-  const slot = slotOfArgument(call.args[0]);
+  const slot = parseSlot(call.args[0]);
   if (parseInteger(call.args[0] as Uint8Array) === null) call.out.error(NOT_AN_INTEGER);
   else if (slot === null) call.out.error('ERR Invalid slot');
-  else call.out.integer((await keysIn(call, slot, Number.POSITIVE_INFINITY)).length);
+  else call.out.integer((await scanSlot(call, slot, Number.POSITIVE_INFINITY)).length);
 }
 
 export async function getKeysInSlot(call: LocalCall): Promise<void> {
   const { args, out } = call;
-  const slot = slotOfArgument(args[0]);
-  const most = parseInteger(args[1] as Uint8Array);
-  if (parseInteger(args[0] as Uint8Array) === null || most === null) out.error(NOT_AN_INTEGER);
-  else if (slot === null || most < 0n) out.error('ERR Invalid slot or number of keys');
+  const slot = parseSlot(args[0]);
+  const limit = parseInteger(args[1] as Uint8Array);
+  if (parseInteger(args[0] as Uint8Array) === null || limit === null) out.error(NOT_AN_INTEGER);
+  else if (slot === null || limit < 0n) out.error('ERR Invalid slot or number of keys');
   else {
-    const keys = await keysIn(call, slot, Number(most));
+    const keys = await scanSlot(call, slot, Number(limit));
     out.array(keys.length);
     for (const key of keys) out.bulk(key);
   }

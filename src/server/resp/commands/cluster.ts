@@ -5,17 +5,23 @@
 import { toByteKey } from '../../../common/bytes.js';
 import { keySlot } from '../../../common/shard/slot.js';
 import { redisNodeId } from '../info.js';
-import { type Endpoint, endpoints, joined, type SlotRange, slotRanges } from '../topology.js';
+import {
+  type Endpoint,
+  endpoints,
+  mergeAdjacent,
+  type SlotRange,
+  slotRanges,
+} from '../topology.js';
 import { ok } from './answers.js';
 import { countKeysInSlot, getKeysInSlot } from './cluster-slots.js';
 import { withHelp } from './help.js';
 import type { LocalCall } from './local-call.js';
-import { type LocalFacts, localRowsWith } from './local-rows.js';
-import type { ContainerRow, DoorRow, LocalRow, ReplyOut } from './row.js';
+import { type LocalSpecInit, localSpecBuilder } from './local-rows.js';
+import type { ContainerSpec, LocalSpec, ReplyOut, RespSpec } from './row.js';
 
 const ACL = ['@slow'];
 /** rkv has no cluster bus, but the CLUSTER NODES format requires its port. */
-const BUS_PORT_STEP = 10_000;
+const BUS_PORT_OFFSET = 10_000;
 
 function writeEndpoint({ host, port, id }: Endpoint, out: ReplyOut): void {
   out.array(4);
@@ -25,7 +31,7 @@ function writeEndpoint({ host, port, id }: Endpoint, out: ReplyOut): void {
   out.map(0);
 }
 
-const nodesOf = (members: readonly Endpoint[]): number[] => members.map(({ node }) => node);
+const nodeIds = (members: readonly Endpoint[]): number[] => members.map(({ node }) => node);
 
 /**
  * Reports each node as a master or a replica, never both. redis-py and node-redis keep the first
@@ -35,15 +41,18 @@ const nodesOf = (members: readonly Endpoint[]): number[] => members.map(({ node 
  * Replicas are therefore listed only while one node leads every shard, since clients would
  * otherwise know no other node to fail over to.
  */
-function slots({ door, client, out }: LocalCall): void {
-  const known = slotRanges(door.node, client);
-  const masters = new Set(known.map(({ endpoints: [master] }) => master?.node));
-  const ranges = known.map(({ shard, endpoints: members }) => ({
+function slots({ context, client, out }: LocalCall): void {
+  const shardRanges = slotRanges(context.node, client);
+  const masters = new Set(shardRanges.map(({ endpoints: [master] }) => master?.node));
+  const ranges = shardRanges.map(({ shard, endpoints: members }) => ({
     first: shard.firstSlot,
     last: shard.lastSlot,
     members: masters.size > 1 ? members.slice(0, 1) : members,
   }));
-  const runs = joined(ranges, (a, b) => String(nodesOf(a.members)) === String(nodesOf(b.members)));
+  const runs = mergeAdjacent(
+    ranges,
+    (a, b) => String(nodeIds(a.members)) === String(nodeIds(b.members)),
+  );
   out.array(runs.length);
   for (const { first, last, members } of runs) {
     out.array(2 + members.length);
@@ -80,44 +89,44 @@ function writeShard({ shard, endpoints: members }: SlotRange, out: ReplyOut): vo
   });
 }
 
-function shards({ door, client, out }: LocalCall): void {
-  const ranges = slotRanges(door.node, client);
+function shards({ context, client, out }: LocalCall): void {
+  const ranges = slotRanges(context.node, client);
   out.array(ranges.length);
   for (const range of ranges) writeShard(range, out);
 }
 
-function nodes({ door, client, out }: LocalCall): void {
-  const ranges = slotRanges(door.node, client).map(({ shard, endpoints: members }) => ({
+function nodes({ context, client, out }: LocalCall): void {
+  const ranges = slotRanges(context.node, client).map(({ shard, endpoints: members }) => ({
     first: shard.firstSlot,
     last: shard.lastSlot,
     owner: (members[0] as Endpoint).node,
   }));
-  const led = joined(ranges, (a, b) => a.owner === b.owner);
-  const lines = [...endpoints(door.node, client).values()].map((one) => {
-    const flags = `${one.node === door.node.nodeId ? 'myself,' : ''}master${one.alive ? '' : ',fail'}`;
-    const link = one.alive ? 'connected' : 'disconnected';
-    const owned = led
-      .filter(({ owner }) => owner === one.node)
+  const leaderRanges = mergeAdjacent(ranges, (a, b) => a.owner === b.owner);
+  const lines = [...endpoints(context.node, client).values()].map((endpoint) => {
+    const flags = `${endpoint.node === context.node.nodeId ? 'myself,' : ''}master${endpoint.alive ? '' : ',fail'}`;
+    const link = endpoint.alive ? 'connected' : 'disconnected';
+    const owned = leaderRanges
+      .filter(({ owner }) => owner === endpoint.node)
       .map(({ first, last }) => `${first}-${last}`);
-    const address = `${one.host}:${one.port}@${one.port + BUS_PORT_STEP}`;
-    return [one.id, address, flags, '-', 0, 0, one.node, link, ...owned].join(' ');
+    const address = `${endpoint.host}:${endpoint.port}@${endpoint.port + BUS_PORT_OFFSET}`;
+    return [endpoint.id, address, flags, '-', 0, 0, endpoint.node, link, ...owned].join(' ');
   });
   out.verbatim('txt', Buffer.from(`${lines.join('\n')}\n`));
 }
 
-function info({ door, out }: LocalCall): void {
-  const all = door.node.shards();
-  const peers = door.node.nodes();
+function info({ context, out }: LocalCall): void {
+  const all = context.node.shards();
+  const peers = context.node.nodes();
   const served = all.filter((shard) => shard.leader !== null);
-  const slotsOf = (list: typeof all): number =>
+  const countSlots = (list: typeof all): number =>
     list.reduce((sum, shard) => sum + shard.lastSlot - shard.firstSlot + 1, 0);
   const epoch = Math.max(0, ...all.map((shard) => shard.rangeEpoch));
   const fields: readonly (readonly [string, string | number])[] = [
     ['cluster_state', served.length === all.length && all.length > 0 ? 'ok' : 'fail'],
-    ['cluster_slots_assigned', slotsOf(all)],
-    ['cluster_slots_ok', slotsOf(served)],
+    ['cluster_slots_assigned', countSlots(all)],
+    ['cluster_slots_ok', countSlots(served)],
     ['cluster_slots_pfail', 0],
-    ['cluster_slots_fail', slotsOf(all) - slotsOf(served)],
+    ['cluster_slots_fail', countSlots(all) - countSlots(served)],
     ['cluster_known_nodes', peers.length],
     ['cluster_size', new Set(served.map((shard) => shard.leader)).size],
     ['cluster_current_epoch', epoch],
@@ -136,9 +145,9 @@ const DIRECTIONS = [
 ] as const;
 
 /** Peer connections are bidirectional, so each is reported as two links. */
-function links({ door, out }: LocalCall): void {
-  const { clusterId } = door.node;
-  const connected = door.node.nodes().filter(({ connectedAt }) => connectedAt !== null);
+function links({ context, out }: LocalCall): void {
+  const { clusterId } = context.node;
+  const connected = context.node.nodes().filter(({ connectedAt }) => connectedAt !== null);
   out.array(2 * connected.length);
   for (const { id, connectedAt } of connected) {
     for (const [direction, events] of DIRECTIONS) {
@@ -156,23 +165,23 @@ function links({ door, out }: LocalCall): void {
 }
 
 /** Wraps a handler to reject unknown node IDs. */
-const ofNode =
-  (answer: (out: ReplyOut) => void) =>
-  ({ args, door, out }: LocalCall): void => {
+const requireKnownNode =
+  (writeReply: (out: ReplyOut) => void) =>
+  ({ args, context, out }: LocalCall): void => {
     const id = toByteKey(args[0] as Uint8Array);
-    const { clusterId } = door.node;
-    const isKnown = door.node.nodes().some((peer) => redisNodeId(clusterId, peer.id) === id);
-    if (isKnown) answer(out);
+    const { clusterId } = context.node;
+    const isKnown = context.node.nodes().some((peer) => redisNodeId(clusterId, peer.id) === id);
+    if (isKnown) writeReply(out);
     else out.error(`ERR Unknown node ${id}`);
   };
 
 /** Every node is a master. */
-const noReplicas = ofNode((out) => out.array(0));
+const noReplicas = requireKnownNode((out) => out.array(0));
 
-const myId = ({ door, out }: LocalCall): void =>
-  out.text(redisNodeId(door.node.clusterId, door.node.nodeId));
+const myId = ({ context, out }: LocalCall): void =>
+  out.text(redisNodeId(context.node.clusterId, context.node.nodeId));
 
-const sub = localRowsWith({
+const sub = localSpecBuilder({
   group: 'cluster',
   flags: ['loading', 'stale'],
   acl: ACL,
@@ -186,7 +195,7 @@ const BY_ID = {
   acl: ['@admin', '@slow', '@dangerous'],
 } as const;
 
-const OF_NODES: readonly LocalFacts[] = [
+const NODE_SUBCOMMANDS: readonly LocalSpecInit[] = [
   {
     ...BY_ID,
     name: 'replicas',
@@ -209,12 +218,12 @@ const OF_NODES: readonly LocalFacts[] = [
     since: '3.0.0',
     summary: 'Returns 0: failover uses Raft elections, not failure reports.',
     differs: 'Always 0.',
-    handle: ofNode((out) => out.integer(0)),
+    handle: requireKnownNode((out) => out.integer(0)),
   },
 ];
 
 /** Manual cluster management commands: name, Redis version, and the rkv alternative. */
-const BY_HAND: readonly (readonly [string, string, string])[] = [
+const UNSUPPORTED_SUBCOMMANDS: readonly (readonly [string, string, string])[] = [
   ['addslots', '3.0.0', 'rkv shard split, rkv shard move'],
   ['addslotsrange', '7.0.0', 'rkv shard split, rkv shard move'],
   ['bumpepoch', '3.0.0', 'rkv status'],
@@ -231,7 +240,7 @@ const BY_HAND: readonly (readonly [string, string, string])[] = [
   ['setslot', '3.0.0', 'rkv shard move ID --from NODE --to NODE'],
 ];
 
-const byHand = ([name, since, instead]: readonly [string, string, string]): LocalRow =>
+const unsupported = ([name, since, alternative]: readonly [string, string, string]): LocalSpec =>
   sub({
     name,
     usage: '...',
@@ -240,21 +249,21 @@ const byHand = ([name, since, instead]: readonly [string, string, string]): Loca
     flags: ['admin', 'stale'],
     acl: ['@admin', '@slow', '@dangerous'],
     complexity: 'O(1)',
-    summary: `Not supported; use ${instead}.`,
-    differs: `Always returns an error; use ${instead}.`,
+    summary: `Not supported; use ${alternative}.`,
+    differs: `Always returns an error; use ${alternative}.`,
     handle: ({ out }) =>
       out.error(
         `ERR CLUSTER ${name.toUpperCase()} is not supported because rkv manages its own ` +
-          `cluster; use ${instead}`,
+          `cluster; use ${alternative}`,
       ),
   });
 
-function flag(
+function connectionFlagSpec(
   name: string,
   since: string,
   summary: string,
   set: (call: LocalCall) => void,
-): LocalRow {
+): LocalSpec {
   return {
     kind: 'local',
     name,
@@ -266,7 +275,7 @@ function flag(
     complexity: 'O(1)',
     summary,
     // Earlier reads may still be queued and must use the previous mode.
-    waits: true,
+    isBarrier: true,
     handle: (call) => {
       set(call);
       ok(call.out);
@@ -274,7 +283,7 @@ function flag(
   };
 }
 
-const CLUSTER: ContainerRow = {
+const CLUSTER: ContainerSpec = {
   kind: 'container',
   name: 'cluster',
   arity: -2,
@@ -359,8 +368,8 @@ const CLUSTER: ContainerRow = {
       complexity: 'O(N) where N is the number of keys in the bucket (64 slots)',
       summary: 'Counts the keys of a slot.',
       differs: 'Works for any slot on any node.',
-      waits: true,
-      walks: true,
+      isBarrier: true,
+      isKeyspaceWide: true,
       handle: countKeysInSlot,
     }),
     sub({
@@ -371,18 +380,18 @@ const CLUSTER: ContainerRow = {
       complexity: 'O(N) where N is the number of keys in the bucket (64 slots)',
       summary: 'Lists keys of a slot.',
       differs: 'Works for any slot on any node.',
-      waits: true,
-      walks: true,
+      isBarrier: true,
+      isKeyspaceWide: true,
       handle: getKeysInSlot,
     }),
-    ...OF_NODES.map(sub),
-    ...BY_HAND.map(byHand),
+    ...NODE_SUBCOMMANDS.map(sub),
+    ...UNSUPPORTED_SUBCOMMANDS.map(unsupported),
   ],
 };
 
-export const CLUSTER_DOOR_ROWS: readonly DoorRow[] = [
+export const CLUSTER_SPECS: readonly RespSpec[] = [
   withHelp(CLUSTER, '5.0.0'),
-  flag(
+  connectionFlagSpec(
     'readonly',
     '3.0.0',
     'Allows replica reads that are at most redisStaleReadMs old.',
@@ -390,8 +399,18 @@ export const CLUSTER_DOOR_ROWS: readonly DoorRow[] = [
       client.readonlyReads = true;
     },
   ),
-  flag('readwrite', '3.0.0', 'Restores linearizable reads after READONLY.', ({ client }) => {
-    client.readonlyReads = false;
-  }),
-  flag('asking', '3.0.0', 'Has no effect: rkv never sends ASK redirects.', () => undefined),
+  connectionFlagSpec(
+    'readwrite',
+    '3.0.0',
+    'Restores linearizable reads after READONLY.',
+    ({ client }) => {
+      client.readonlyReads = false;
+    },
+  ),
+  connectionFlagSpec(
+    'asking',
+    '3.0.0',
+    'Has no effect: rkv never sends ASK redirects.',
+    () => undefined,
+  ),
 ];

@@ -2,14 +2,14 @@
 import { toByteKey } from '../../../common/bytes.js';
 import { ReplyWriter } from '../codec/reply-writer.js';
 import { glob } from '../glob.js';
-import { type Entry, keyIndexes, type Registry } from '../registry.js';
+import { type CommandRegistry, keyIndexes, type RegisteredCommand } from '../registry.js';
 import { fitsArity } from '../resolve.js';
 import { withHelp } from './help.js';
 import type { LocalCall } from './local-call.js';
-import { localRowsWith } from './local-rows.js';
-import { MAX_NAMES, optionWord, SYNTAX_ERROR, TOO_MANY_NAMES } from './parse.js';
-import type { ContainerRow, DoorRow, KeyFlag, KeyPositions, LocalRow, ReplyOut } from './row.js';
-import { tipsOf } from './tips.js';
+import { localSpecBuilder } from './local-rows.js';
+import { MAX_NAMES, optionToken, SYNTAX_ERROR, TOO_MANY_NAMES } from './parse.js';
+import type { ContainerSpec, KeyFlag, KeyPositions, LocalSpec, ReplyOut, RespSpec } from './row.js';
+import { commandTips } from './tips.js';
 
 const LOCAL = { kind: 'local', group: 'server', acl: ['@slow', '@connection'] } as const;
 const FLAGS = ['loading', 'stale'] as const;
@@ -18,11 +18,11 @@ const PER_NAME = 'O(N) with N names';
 
 const NO_KEYS: KeyPositions = { first: 0, last: 0, step: 0, flags: [] };
 
-function writeFlags(row: DoorRow, out: ReplyOut): void {
+function writeFlags(spec: RespSpec, out: ReplyOut): void {
   const flags: readonly string[] =
-    row.movableKeys === undefined || row.flags.includes('movablekeys')
-      ? row.flags
-      : [...row.flags, 'movablekeys'];
+    spec.movableKeys === undefined || spec.flags.includes('movablekeys')
+      ? spec.flags
+      : [...spec.flags, 'movablekeys'];
   out.set(flags.length);
   for (const flag of flags) out.simple(flag);
 }
@@ -59,53 +59,53 @@ function writeKeySpec({ first, last, step, flags }: KeyPositions, out: ReplyOut)
 }
 
 /** Returns two key specs if the first key's flags differ from the others. */
-function specsOf({ others, ...keys }: KeyPositions): readonly KeyPositions[] {
+function splitKeySpecs({ otherKeyFlags, ...keys }: KeyPositions): readonly KeyPositions[] {
   const { first, last, step } = keys;
-  if (others === undefined || first === last) return [keys];
+  if (otherKeyFlags === undefined || first === last) return [keys];
   return [
     { ...keys, last: first },
-    { ...keys, first: first + step, flags: others },
+    { ...keys, first: first + step, flags: otherKeyFlags },
   ];
 }
 
 /** name, arity, flags, keys, ACL categories, tips, key specifications, subcommands. */
-function writeInfo(entry: Entry, out: ReplyOut): void {
-  const { row, fullName } = entry;
-  const keys = row.keys ?? NO_KEYS;
+function writeInfo(entry: RegisteredCommand, out: ReplyOut): void {
+  const { spec, fullName } = entry;
+  const keys = spec.keys ?? NO_KEYS;
   const children = entry.subentries;
   out.array(10);
   out.text(fullName);
-  out.integer(row.arity);
-  writeFlags(row, out);
+  out.integer(spec.arity);
+  writeFlags(spec, out);
   out.integer(keys.first);
   out.integer(keys.last);
   out.integer(keys.step);
-  out.set(row.acl.length);
-  for (const category of row.acl) out.simple(category);
-  const tips = tipsOf(entry.fullName);
+  out.set(spec.acl.length);
+  for (const category of spec.acl) out.simple(category);
+  const tips = commandTips(entry.fullName);
   out.set(tips.length);
   for (const tip of tips) out.text(tip);
-  const specs = row.keys === undefined ? [] : specsOf(row.keys);
-  out.set(specs.length);
-  for (const spec of specs) writeKeySpec(spec, out);
+  const keySpecs = spec.keys === undefined ? [] : splitKeySpecs(spec.keys);
+  out.set(keySpecs.length);
+  for (const keySpec of keySpecs) writeKeySpec(keySpec, out);
   // Redis encodes an empty subcommand list as a set and a non-empty one as an array.
   if (children.length === 0) out.set(0);
   else out.array(children.length);
   for (const child of children) writeInfo(child, out);
 }
 
-function writeDocs(entry: Entry, out: ReplyOut): void {
-  const { row } = entry;
+function writeDocs(entry: RegisteredCommand, out: ReplyOut): void {
+  const { spec } = entry;
   const children = entry.subentries;
   out.map(children.length === 0 ? 4 : 5);
   out.text('summary');
-  out.text(row.summary);
+  out.text(spec.summary);
   out.text('since');
-  out.text(row.since);
+  out.text(spec.since);
   out.text('group');
-  out.text(row.group);
+  out.text(spec.group);
   out.text('complexity');
-  out.text(row.complexity);
+  out.text(spec.complexity);
   if (children.length === 0) return;
   out.text('subcommands');
   out.map(children.length);
@@ -116,30 +116,30 @@ function writeDocs(entry: Entry, out: ReplyOut): void {
 }
 
 /** The command table is immutable, so replies that list it are encoded once per protocol. */
-function kept(write: (entries: readonly Entry[], out: ReplyOut) => void) {
-  const known = new WeakMap<Registry, Map<number, readonly Buffer[]>>();
-  return ({ door: { registry }, out }: LocalCall): void => {
-    const byProtocol = known.get(registry) ?? new Map<number, readonly Buffer[]>();
-    known.set(registry, byProtocol);
-    let parts = byProtocol.get(out.protocol);
-    if (parts === undefined) {
-      const own = new ReplyWriter(out.protocol);
-      write(registry.entries, own);
-      parts = own.take();
-      byProtocol.set(out.protocol, parts);
+function cachedReply(write: (entries: readonly RegisteredCommand[], out: ReplyOut) => void) {
+  const cache = new WeakMap<CommandRegistry, Map<number, readonly Buffer[]>>();
+  return ({ context: { registry }, out }: LocalCall): void => {
+    const byProtocol = cache.get(registry) ?? new Map<number, readonly Buffer[]>();
+    cache.set(registry, byProtocol);
+    let chunks = byProtocol.get(out.protocol);
+    if (chunks === undefined) {
+      const writer = new ReplyWriter(out.protocol);
+      write(registry.entries, writer);
+      chunks = writer.take();
+      byProtocol.set(out.protocol, chunks);
     }
-    for (const part of parts) out.raw(part);
+    for (const chunk of chunks) out.raw(chunk);
   };
 }
 
-const all = kept((entries, out) => {
+const all = cachedReply((entries, out) => {
   out.array(entries.length);
   for (const entry of entries) writeInfo(entry, out);
 });
 
-const allDocs = kept(writeAllDocs);
+const allDocs = cachedReply(writeAllDocs);
 
-function writeAllDocs(entries: readonly Entry[], out: ReplyOut): void {
+function writeAllDocs(entries: readonly RegisteredCommand[], out: ReplyOut): void {
   out.map(entries.length);
   for (const entry of entries) {
     out.text(entry.fullName);
@@ -148,7 +148,7 @@ function writeAllDocs(entries: readonly Entry[], out: ReplyOut): void {
 }
 
 function info(call: LocalCall): void {
-  const { args, door, out } = call;
+  const { args, context, out } = call;
   if (args.length === 0) {
     all(call);
     return;
@@ -159,28 +159,31 @@ function info(call: LocalCall): void {
   }
   out.array(args.length);
   for (const name of args) {
-    const entry = door.registry.findText(toByteKey(name));
+    const entry = context.registry.findByName(toByteKey(name));
     if (entry === undefined) out.null();
     else writeInfo(entry, out);
   }
 }
 
 function docs(call: LocalCall): void {
-  const { args, door, out } = call;
+  const { args, context, out } = call;
   if (args.length === 0) allDocs(call);
   else if (args.length > MAX_NAMES) out.error(TOO_MANY_NAMES);
   else
     writeAllDocs(
-      args.flatMap((name) => door.registry.findText(toByteKey(name)) ?? []),
+      args.flatMap((name) => context.registry.findByName(toByteKey(name)) ?? []),
       out,
     );
 }
 
-function filterOf(kind: string, value: Uint8Array): ((entry: Entry) => boolean) | null {
+function parseFilter(
+  kind: string,
+  value: Uint8Array,
+): ((entry: RegisteredCommand) => boolean) | null {
   switch (kind) {
     case 'ACLCAT': {
-      const wanted = `@${toByteKey(value).toLowerCase()}`;
-      return ({ row }) => row.acl.includes(wanted);
+      const category = `@${toByteKey(value).toLowerCase()}`;
+      return ({ spec }) => spec.acl.includes(category);
     }
     case 'PATTERN': {
       const matches = glob(value, true);
@@ -193,52 +196,52 @@ function filterOf(kind: string, value: Uint8Array): ((entry: Entry) => boolean) 
   }
 }
 
-function list({ args, door, out }: LocalCall): void {
-  let filter: ((entry: Entry) => boolean) | null = () => true;
+function list({ args, context, out }: LocalCall): void {
+  let filter: ((entry: RegisteredCommand) => boolean) | null = () => true;
   if (args.length > 0) {
-    const right = args.length === 3 && optionWord(args[0]) === 'FILTERBY';
-    filter = right ? filterOf(optionWord(args[1]), args[2] as Uint8Array) : null;
+    const isValid = args.length === 3 && optionToken(args[0]) === 'FILTERBY';
+    filter = isValid ? parseFilter(optionToken(args[1]), args[2] as Uint8Array) : null;
   }
   if (filter === null) {
     out.error(SYNTAX_ERROR);
     return;
   }
-  const found = door.registry.entries
+  const found = context.registry.entries
     .flatMap((entry) => (args.length === 0 ? [entry] : [entry, ...entry.subentries]))
     .filter(filter);
   out.array(found.length);
   for (const entry of found) out.text(entry.fullName);
 }
 
-interface Found {
-  readonly entry: Entry;
+interface KeyLookup {
+  readonly entry: RegisteredCommand;
   /** The arguments after the command name. `keys` indexes into them. */
   readonly args: readonly Uint8Array[];
   readonly keys: readonly number[];
 }
 
 /** Finds the keys of a full command line, or returns Redis's error text. */
-function findKeys(registry: Registry, words: readonly Uint8Array[]): Found | string {
-  const [name, second] = words.map(toByteKey);
-  let entry = registry.findText(name ?? '');
+function findKeys(registry: CommandRegistry, tokens: readonly Uint8Array[]): KeyLookup | string {
+  const [name, second] = tokens.map(toByteKey);
+  let entry = registry.findByName(name ?? '');
   if (entry !== undefined && entry.subcommands !== null) {
-    entry = second === undefined ? undefined : registry.findText(`${name}|${second}`);
+    entry = second === undefined ? undefined : registry.findByName(`${name}|${second}`);
   }
   if (entry === undefined) return 'ERR Invalid command specified';
-  if (entry.row.keys === undefined && entry.row.movableKeys === undefined) {
+  if (entry.spec.keys === undefined && entry.spec.movableKeys === undefined) {
     return 'ERR The command has no key arguments';
   }
-  if (!fitsArity(entry.row.arity, words.length)) {
+  if (!fitsArity(entry.spec.arity, tokens.length)) {
     return 'ERR Invalid number of arguments specified for command';
   }
-  const args = words.slice(entry.words);
+  const args = tokens.slice(entry.nameTokens);
   const keys = keyIndexes(entry, args);
   if (keys === null) return 'ERR Invalid arguments specified for command';
   return { entry, args, keys };
 }
 
-function getKeys({ args, door, out }: LocalCall): void {
-  const found = findKeys(door.registry, args);
+function getKeys({ args, context, out }: LocalCall): void {
+  const found = findKeys(context.registry, args);
   if (typeof found === 'string') {
     out.error(found);
     return;
@@ -247,15 +250,15 @@ function getKeys({ args, door, out }: LocalCall): void {
   for (const i of found.keys) out.bulk(found.args[i] as Uint8Array);
 }
 
-function getKeysAndFlags({ args, door, out }: LocalCall): void {
-  const found = findKeys(door.registry, args);
+function getKeysAndFlags({ args, context, out }: LocalCall): void {
+  const found = findKeys(context.registry, args);
   if (typeof found === 'string') {
     out.error(found);
     return;
   }
-  const { keys, keyFlags } = found.entry.row;
+  const { keys, keyFlags } = found.entry.spec;
   const first = keyFlags?.(found.args) ?? keys?.flags ?? [];
-  const others = keys?.others ?? first;
+  const others = keys?.otherKeyFlags ?? first;
   out.array(found.keys.length);
   for (const [position, i] of found.keys.entries()) {
     const flags = position === 0 ? first : others;
@@ -266,9 +269,9 @@ function getKeysAndFlags({ args, door, out }: LocalCall): void {
   }
 }
 
-const sub = localRowsWith({ ...LOCAL, flags: FLAGS, complexity: PER_NAME });
+const sub = localSpecBuilder({ ...LOCAL, flags: FLAGS, complexity: PER_NAME });
 
-const BARE: LocalRow = sub({
+const BARE: LocalSpec = sub({
   name: 'command',
   arity: -1,
   since: '2.8.13',
@@ -276,7 +279,7 @@ const BARE: LocalRow = sub({
   handle: all,
 });
 
-const COMMAND: ContainerRow = {
+const COMMAND: ContainerSpec = {
   kind: 'container',
   name: 'command',
   arity: -1,
@@ -293,7 +296,7 @@ const COMMAND: ContainerRow = {
       arity: 2,
       since: '2.8.13',
       summary: 'Counts the commands.',
-      handle: ({ door, out }) => out.integer(door.registry.entries.length),
+      handle: ({ context, out }) => out.integer(context.registry.entries.length),
     }),
     sub({
       name: 'info',
@@ -340,4 +343,4 @@ const COMMAND: ContainerRow = {
   ],
 };
 
-export const COMMAND_DOOR_ROWS: readonly ContainerRow[] = [withHelp(COMMAND, '5.0.0')];
+export const COMMAND_SPECS: readonly ContainerSpec[] = [withHelp(COMMAND, '5.0.0')];

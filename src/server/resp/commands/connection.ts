@@ -1,16 +1,16 @@
 /** Connection commands other than CLIENT. */
 import { toByteKey } from '../../../common/bytes.js';
 import { parseInteger } from '../../../common/commands/integer.js';
-import { databaseOf } from '../database.js';
+import { parseDatabase } from '../database.js';
 import { REDIS_VERSION } from '../version.js';
 import { ok } from './answers.js';
 import type { LocalCall } from './local-call.js';
-import { optionWord } from './parse.js';
-import type { LocalRow } from './row.js';
+import { optionToken } from './parse.js';
+import type { LocalSpec } from './row.js';
 
 const LOCAL = { kind: 'local', group: 'connection', complexity: 'O(1)' } as const;
 const ACL = ['@fast', '@connection'];
-const OPEN = ['noscript', 'loading', 'stale', 'fast', 'no_auth', 'allow_busy'] as const;
+const NO_AUTH_FLAGS = ['noscript', 'loading', 'stale', 'fast', 'no_auth', 'allow_busy'] as const;
 
 const NO_PASSWORD =
   'ERR AUTH <password> called without any password configured for the default user. ' +
@@ -22,12 +22,12 @@ const MAX_LABEL_BYTES = 512;
 export const LABEL_LIMIT = `Names and versions are limited to ${MAX_LABEL_BYTES} bytes.`;
 
 /** Checks that a label can appear in CLIENT LIST. Returns an error about `subject`, or null. */
-export function labelProblem(label: Uint8Array, what: string): string | null {
+export function validateLabel(label: Uint8Array, subject: string): string | null {
   if (label.length > MAX_LABEL_BYTES) {
-    return `ERR ${what} cannot be longer than ${MAX_LABEL_BYTES} bytes.`;
+    return `ERR ${subject} cannot be longer than ${MAX_LABEL_BYTES} bytes.`;
   }
   if (label.every((byte) => byte > 0x20 && byte < 0x7f)) return null;
-  return `ERR ${what} cannot contain spaces, newlines or special characters.`;
+  return `ERR ${subject} cannot contain spaces, newlines or special characters.`;
 }
 
 export const CLIENT_NAMES = 'Client names';
@@ -48,50 +48,50 @@ function auth({ args, out }: LocalCall): void {
   else out.error(WRONG_PASSWORD);
 }
 
-interface Greeting {
+interface HelloOptions {
   protocol: 2 | 3 | null;
   name: string | null;
 }
 
 /** Parses HELLO [version [AUTH user password] [SETNAME name]], or returns an error. */
-function readHello({ args }: LocalCall): Greeting | string {
-  const asked: Greeting = { protocol: null, name: null };
+function parseHello({ args }: LocalCall): HelloOptions | string {
+  const requested: HelloOptions = { protocol: null, name: null };
   const [version, ...options] = args;
-  if (version === undefined) return asked;
+  if (version === undefined) return requested;
   const number = parseInteger(version);
   if (number === null) return 'ERR Protocol version is not an integer or out of range';
   if (number !== 2n && number !== 3n) return 'NOPROTO unsupported protocol version';
-  asked.protocol = number === 2n ? 2 : 3;
+  requested.protocol = number === 2n ? 2 : 3;
   for (let i = 0; i < options.length; i++) {
-    const word = optionWord(options[i]);
-    const left = options.length - i - 1;
-    if (word === 'AUTH' && left >= 2) {
+    const token = optionToken(options[i]);
+    const remaining = options.length - i - 1;
+    if (token === 'AUTH' && remaining >= 2) {
       if (toByteKey(options[i + 1] as Uint8Array) !== 'default') return WRONG_PASSWORD;
       i += 2;
-    } else if (word === 'SETNAME' && left >= 1) {
+    } else if (token === 'SETNAME' && remaining >= 1) {
       const name = options[++i] as Uint8Array;
-      const problem = labelProblem(name, CLIENT_NAMES);
-      if (problem !== null) return problem;
-      asked.name = toByteKey(name);
+      const errorMessage = validateLabel(name, CLIENT_NAMES);
+      if (errorMessage !== null) return errorMessage;
+      requested.name = toByteKey(name);
     } else {
       return `ERR Syntax error in HELLO option '${toByteKey(options[i] as Uint8Array)}'`;
     }
   }
-  return asked;
+  return requested;
 }
 
 function hello(call: LocalCall): void {
   const { client, out } = call;
-  const asked = readHello(call);
-  if (typeof asked === 'string') {
-    out.error(asked);
+  const requested = parseHello(call);
+  if (typeof requested === 'string') {
+    out.error(requested);
     return;
   }
-  if (asked.name !== null) client.name = asked.name;
-  if (asked.protocol !== null) {
-    client.control.setProtocol(asked.protocol);
+  if (requested.name !== null) client.name = requested.name;
+  if (requested.protocol !== null) {
+    client.control.setProtocol(requested.protocol);
     // Inside EXEC or behind pending replies, `out` is not the connection's own writer.
-    out.protocol = asked.protocol;
+    out.protocol = requested.protocol;
   }
   out.map(7);
   out.text('server');
@@ -111,7 +111,7 @@ function hello(call: LocalCall): void {
 }
 
 function select({ args, client, out }: LocalCall): void {
-  const chosen = databaseOf(args[0] as Uint8Array, client.mode);
+  const chosen = parseDatabase(args[0] as Uint8Array, client.mode);
   if (typeof chosen === 'string') {
     out.error(chosen);
     return;
@@ -120,14 +120,14 @@ function select({ args, client, out }: LocalCall): void {
   ok(out);
 }
 
-function reset({ client, door, out }: LocalCall): void {
-  door.monitors.delete(client);
+function reset({ client, context, out }: LocalCall): void {
+  context.monitors.delete(client);
   client.reset();
   client.control.setProtocol(2);
   out.simple('RESET');
 }
 
-export const CONNECTION_DOOR_ROWS: readonly LocalRow[] = [
+export const CONNECTION_SPECS: readonly LocalSpec[] = [
   {
     ...LOCAL,
     name: 'ping',
@@ -152,11 +152,11 @@ export const CONNECTION_DOOR_ROWS: readonly LocalRow[] = [
     ...LOCAL,
     name: 'quit',
     arity: -1,
-    flags: OPEN,
+    flags: NO_AUTH_FLAGS,
     acl: ACL,
     since: '1.0.0',
     summary: 'Closes the connection after sending pending replies.',
-    waits: true,
+    isBarrier: true,
     handle: ({ client, out }) => {
       ok(out);
       client.control.endWhenSent();
@@ -166,7 +166,7 @@ export const CONNECTION_DOOR_ROWS: readonly LocalRow[] = [
     ...LOCAL,
     name: 'auth',
     arity: -2,
-    flags: OPEN,
+    flags: NO_AUTH_FLAGS,
     acl: ACL,
     since: '1.0.0',
     summary: 'Authenticates; the default user has no password.',
@@ -178,13 +178,14 @@ export const CONNECTION_DOOR_ROWS: readonly LocalRow[] = [
     ...LOCAL,
     name: 'hello',
     arity: -1,
-    flags: OPEN,
+    flags: NO_AUTH_FLAGS,
     acl: ACL,
     since: '6.0.0',
     summary: 'Performs the handshake and selects RESP2 or RESP3.',
     differs: LABEL_LIMIT,
-    secrets: (args) => args.flatMap((arg, i) => (optionWord(arg) === 'AUTH' ? [i + 1, i + 2] : [])),
-    waits: true,
+    secrets: (args) =>
+      args.flatMap((arg, i) => (optionToken(arg) === 'AUTH' ? [i + 1, i + 2] : [])),
+    isBarrier: true,
     handle: hello,
   },
   {
@@ -201,11 +202,11 @@ export const CONNECTION_DOOR_ROWS: readonly LocalRow[] = [
     ...LOCAL,
     name: 'reset',
     arity: 1,
-    flags: OPEN,
+    flags: NO_AUTH_FLAGS,
     acl: ACL,
     since: '6.2.0',
     summary: 'Resets the connection to its initial state.',
-    waits: true,
+    isBarrier: true,
     handle: reset,
   },
 ];

@@ -4,24 +4,24 @@ import { commandCode } from '../../../common/commands/table.js';
 import { RkvError } from '../../../common/errors.js';
 import { glob } from '../glob.js';
 import { ok } from './answers.js';
-import { type Helped, writeHelp } from './help.js';
+import { type HelpEntry, writeHelp } from './help.js';
 import type { LocalCall } from './local-call.js';
-import { optionWord } from './parse.js';
-import type { LocalRow } from './row.js';
+import { optionToken } from './parse.js';
+import type { LocalSpec } from './row.js';
 
 const OBJECT = commandCode('object');
 const NOT_ENABLED =
   'ERR DEBUG command not allowed. Start the node with --enable-debug-command if this is a test.';
 const MAX_SLEEP_SECONDS = 60;
 
-function sleep({ args, door, out }: LocalCall): Promise<void> | undefined {
+function sleep({ args, context, out }: LocalCall): Promise<void> | undefined {
   const seconds = Number(toByteKey(args[1] ?? new Uint8Array(0)));
   if (!(seconds >= 0 && seconds <= MAX_SLEEP_SECONDS)) {
     out.error('ERR value is not a valid float or out of range');
     return undefined;
   }
   return new Promise((resolve) => {
-    door.clock.after(seconds * 1000, () => {
+    context.clock.after(seconds * 1000, () => {
       ok(out);
       resolve();
     });
@@ -30,9 +30,9 @@ function sleep({ args, door, out }: LocalCall): Promise<void> | undefined {
 
 async function object({ args, client, execute, out }: LocalCall): Promise<void> {
   const key = args[1] ?? new Uint8Array(0);
-  const answer = await execute({ code: OBJECT, database: client.database, args: [key] });
-  if (answer instanceof RkvError) throw answer;
-  const [, encoding, size] = answer.kind === 'list' ? answer.items : [];
+  const result = await execute({ code: OBJECT, database: client.database, args: [key] });
+  if (result instanceof RkvError) throw result;
+  const [, encoding, size] = result.kind === 'list' ? result.items : [];
   if (encoding?.kind !== 'bytes' || size?.kind !== 'integer') {
     out.error('ERR no such key');
     return;
@@ -51,11 +51,11 @@ function stringMatch({ args, out }: LocalCall): void {
   ok(out);
 }
 
-interface Subcommand extends Helped {
+interface Subcommand extends HelpEntry {
   readonly run: (call: LocalCall) => void | Promise<void>;
 }
 
-const accepted = (name: string, usage?: string): Subcommand => ({
+const noop = (name: string, usage?: string): Subcommand => ({
   name,
   ...(usage === undefined ? {} : { usage }),
   summary: 'Accepted, without effect.',
@@ -71,30 +71,30 @@ const SUBCOMMANDS: readonly Subcommand[] = [
     summary: 'Matches a pattern against a long string.',
     run: stringMatch,
   },
-  accepted('set-active-expire', '(0|1)'),
-  accepted('reload'),
-  accepted('jmap'),
-  accepted('change-repl-id'),
-  accepted('quicklist-packed-threshold', '<bytes>'),
+  noop('set-active-expire', '(0|1)'),
+  noop('reload'),
+  noop('jmap'),
+  noop('change-repl-id'),
+  noop('quicklist-packed-threshold', '<bytes>'),
 ];
 
 function debug(call: LocalCall): void | Promise<void> {
-  const { args, door, out } = call;
-  if (!door.debugCommand) {
+  const { args, context, out } = call;
+  if (!context.debugCommand) {
     out.error(NOT_ENABLED);
     return;
   }
-  const word = optionWord(args[0]);
-  if (word === 'HELP') {
+  const token = optionToken(args[0]);
+  if (token === 'HELP') {
     writeHelp('debug', SUBCOMMANDS, out);
     return;
   }
-  const found = SUBCOMMANDS.find(({ name }) => name.toUpperCase() === word);
+  const found = SUBCOMMANDS.find(({ name }) => name.toUpperCase() === token);
   if (found !== undefined) return found.run(call);
-  out.error(`ERR unknown subcommand or wrong number of arguments for '${word}'. Try DEBUG HELP.`);
+  out.error(`ERR unknown subcommand or wrong number of arguments for '${token}'. Try DEBUG HELP.`);
 }
 
-export const DEBUG_DOOR_ROWS: readonly LocalRow[] = [
+export const DEBUG_SPECS: readonly LocalSpec[] = [
   {
     kind: 'local',
     name: 'debug',

@@ -3,10 +3,10 @@
 import { formatInteger } from '../../../common/commands/integer.js';
 import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
-import { answerInteger, unexpected } from './answers.js';
+import { unexpected, writeInteger } from './answers.js';
 import { READ, UPDATE } from './key-positions.js';
-import { isRelative, optionWord, parseTime, type TimeUnit } from './parse.js';
-import type { Args, DataRow, ProperReply, ReplyOut } from './row.js';
+import { isRelative, optionToken, parseTime, type TimeUnit } from './parse.js';
+import type { Args, DataSpec, ReplyOut, SuccessReply } from './row.js';
 
 const EXPIRE = commandCode('expire');
 const PERSIST = commandCode('persist');
@@ -27,9 +27,9 @@ const FLAGS: ReadonlySet<string> = new Set(['NX', 'XX', 'GT', 'LT']);
 function conditions(args: Args): readonly Uint8Array[] | string {
   const found = new Set<string>();
   for (const arg of args) {
-    const word = optionWord(arg);
-    if (!FLAGS.has(word)) return `ERR Unsupported option ${Buffer.from(arg).toString('latin1')}`;
-    found.add(word);
+    const token = optionToken(arg);
+    if (!FLAGS.has(token)) return `ERR Unsupported option ${Buffer.from(arg).toString('latin1')}`;
+    found.add(token);
   }
   if (found.has('NX') && found.size > 1) {
     return 'ERR NX and XX, GT or LT options at the same time are not compatible';
@@ -37,24 +37,24 @@ function conditions(args: Args): readonly Uint8Array[] | string {
   if (found.has('GT') && found.has('LT')) {
     return 'ERR GT and LT options at the same time are not compatible';
   }
-  return [...found].map((word) => Buffer.from(word));
+  return [...found].map((token) => Buffer.from(token));
 }
 
 /** EXPIRE key time [NX | XX] [GT | LT]; a time that has passed makes the key absent at once. */
 function expire(name: string, unit: TimeUnit) {
   return ([key, time, ...options]: Args, database: number): Command | string => {
-    const words = conditions(options);
-    if (typeof words === 'string') return words;
+    const tokens = conditions(options);
+    if (typeof tokens === 'string') return tokens;
     const milliseconds = parseTime(time as Uint8Array, unit, name);
     if (typeof milliseconds === 'string') return milliseconds;
     const gone = milliseconds <= 0n;
-    const word = isRelative(unit) && !gone ? PX : PXAT;
+    const token = isRelative(unit) && !gone ? PX : PXAT;
     const value = gone ? ZERO : formatInteger(milliseconds);
-    return { code: EXPIRE, database, args: [key as Uint8Array, word, value, ...words] };
+    return { code: EXPIRE, database, args: [key as Uint8Array, token, value, ...tokens] };
   };
 }
 
-const expireRow = (name: string, unit: TimeUnit, since: string, summary: string): DataRow => ({
+const expireSpec = (name: string, unit: TimeUnit, since: string, summary: string): DataSpec => ({
   ...DATA,
   name,
   arity: -3,
@@ -64,25 +64,25 @@ const expireRow = (name: string, unit: TimeUnit, since: string, summary: string)
   since,
   summary,
   translate: expire(name, unit),
-  answer: answerInteger,
+  writeReply: writeInteger,
 });
 
 /** Milliseconds rounded to seconds as Redis rounds a time to live; −1 and −2 stay. */
-function answerSeconds(rounding: bigint) {
-  return (reply: ProperReply, out: ReplyOut): void => {
+function writeSeconds(rounding: bigint) {
+  return (reply: SuccessReply, out: ReplyOut): void => {
     if (reply.kind !== 'integer') unexpected(reply);
     const milliseconds = reply.value;
     out.integer(milliseconds < 0n ? milliseconds : (milliseconds + rounding) / 1000n);
   };
 }
 
-const readRow = (
+const readSpec = (
   name: string,
   since: string,
   code: number,
   summary: string,
-  answer: DataRow['answer'],
-): DataRow => ({
+  result: DataSpec['writeReply'],
+): DataSpec => ({
   ...DATA,
   name,
   arity: 2,
@@ -92,14 +92,14 @@ const readRow = (
   since,
   summary,
   translate: (args, database) => ({ code, database, args }),
-  answer,
+  writeReply: result,
 });
 
-export const EXPIRY_DOOR_ROWS: readonly DataRow[] = [
-  expireRow('expire', 'EX', '1.0.0', 'Gives a key a time to live in seconds.'),
-  expireRow('pexpire', 'PX', '2.6.0', 'Gives a key a time to live in milliseconds.'),
-  expireRow('expireat', 'EXAT', '1.2.0', 'Gives a key a deadline, a Unix time in seconds.'),
-  expireRow('pexpireat', 'PXAT', '2.6.0', 'Gives a key a deadline, a Unix time in milliseconds.'),
+export const EXPIRY_SPECS: readonly DataSpec[] = [
+  expireSpec('expire', 'EX', '1.0.0', 'Gives a key a time to live in seconds.'),
+  expireSpec('pexpire', 'PX', '2.6.0', 'Gives a key a time to live in milliseconds.'),
+  expireSpec('expireat', 'EXAT', '1.2.0', 'Gives a key a deadline, a Unix time in seconds.'),
+  expireSpec('pexpireat', 'PXAT', '2.6.0', 'Gives a key a deadline, a Unix time in milliseconds.'),
   {
     ...DATA,
     name: 'persist',
@@ -110,34 +110,34 @@ export const EXPIRY_DOOR_ROWS: readonly DataRow[] = [
     since: '2.2.0',
     summary: 'Takes the expiry from a key.',
     translate: (args, database) => ({ code: PERSIST, database, args }),
-    answer: answerInteger,
+    writeReply: writeInteger,
   },
-  readRow(
+  readSpec(
     'pttl',
     '2.6.0',
     TTL,
     'Returns the time to live of a key in milliseconds.',
-    answerInteger,
+    writeInteger,
   ),
-  readRow(
+  readSpec(
     'ttl',
     '1.0.0',
     TTL,
     'Returns the time to live of a key in seconds.',
-    answerSeconds(500n),
+    writeSeconds(500n),
   ),
-  readRow(
+  readSpec(
     'pexpiretime',
     '7.0.0',
     EXPIRETIME,
     'Returns the deadline of a key, a Unix time in milliseconds.',
-    answerInteger,
+    writeInteger,
   ),
-  readRow(
+  readSpec(
     'expiretime',
     '7.0.0',
     EXPIRETIME,
     'Returns the deadline of a key, a Unix time in seconds.',
-    answerSeconds(500n),
+    writeSeconds(500n),
   ),
 ];

@@ -3,11 +3,11 @@
 import { formatInteger, parseInteger } from '../../../common/commands/integer.js';
 import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
-import { TOO_MUCH } from '../errors.js';
-import { answerInteger, answerValues, unexpected } from './answers.js';
+import { BUDGET_FAILURES } from '../errors.js';
+import { unexpected, writeInteger, writeValues } from './answers.js';
 import { ONE_KEY, READ, READ_AND_UPDATE, UPDATE } from './key-positions.js';
-import { invalidExpire, optionWord, parseTime, SYNTAX_ERROR, type TimeUnit } from './parse.js';
-import type { Args, CommandFlag, DataRow, ProperReply, ReplyOut } from './row.js';
+import { invalidExpire, optionToken, parseTime, SYNTAX_ERROR, type TimeUnit } from './parse.js';
+import type { Args, CommandFlag, DataSpec, ReplyOut, SuccessReply } from './row.js';
 
 const NO_FIELDS = 'ERR Mandatory argument FIELDS is missing or not at the right position';
 const TOO_FEW = 'ERR Number of fields must be a positive integer';
@@ -22,7 +22,7 @@ const DATA = {
   kind: 'data',
   group: 'hash',
   complexity: 'O(N) with N fields named',
-  failures: TOO_MUCH,
+  failures: BUDGET_FAILURES,
 } as const;
 const FAST_WRITE: readonly CommandFlag[] = ['write', 'denyoom', 'fast'];
 const SHRINK: readonly CommandFlag[] = ['write', 'fast'];
@@ -31,11 +31,11 @@ const WRITE_ACL = ['@write', '@hash', '@fast'];
 const READ_ACL = ['@read', '@hash', '@fast'];
 
 /** What stands behind `FIELDS numfields` at a position, `group` words for each; or the error. */
-function fieldsAt(args: Args, at: number, group = 1): readonly Uint8Array[] | string {
-  if (optionWord(args[at]) !== 'FIELDS' || args[at + 1] === undefined) return NO_FIELDS;
-  const count = parseInteger(args[at + 1] as Uint8Array);
+function fieldsAt(args: Args, offset: number, group = 1): readonly Uint8Array[] | string {
+  if (optionToken(args[offset]) !== 'FIELDS' || args[offset + 1] === undefined) return NO_FIELDS;
+  const count = parseInteger(args[offset + 1] as Uint8Array);
   if (count === null || count < 1n) return TOO_FEW;
-  const fields = args.slice(at + 2);
+  const fields = args.slice(offset + 2);
   return BigInt(fields.length) === count * BigInt(group) ? fields : OTHER_COUNT;
 }
 
@@ -66,7 +66,7 @@ function expireWith(name: string, unit: TimeUnit) {
   return (args: Args, database: number): Command | string => {
     const time = fieldTime(args[1] as Uint8Array, unit, name);
     if (typeof time === 'string') return time;
-    const conditional = CONDITIONS.has(optionWord(args[2]));
+    const conditional = CONDITIONS.has(optionToken(args[2]));
     const fields = fieldsAt(args, conditional ? 3 : 2);
     if (typeof fields === 'string') return fields;
     const condition = conditional ? (args[2] as Uint8Array) : ANY;
@@ -88,20 +88,20 @@ function wordsBefore(
   name: string,
   plain: ReadonlySet<string>,
   conditions: ReadonlySet<string>,
-): { words: Words; at: number } | string {
-  const words: Words = { expiry: null, condition: null };
-  let at = 1;
-  for (; at < args.length; at++) {
-    const word = optionWord(args[at]);
-    if (word === 'FIELDS') return { words, at };
-    if (conditions.has(word) && words.condition === null) {
-      words.condition = args[at] as Uint8Array;
-    } else if (plain.has(word) && words.expiry === null) {
-      words.expiry = [args[at] as Uint8Array, ZERO];
-    } else if (TIMES.has(word) && words.expiry === null && at + 1 < args.length) {
-      const time = fieldTime(args[++at] as Uint8Array, word as TimeUnit, name);
+): { tokens: Words; offset: number } | string {
+  const tokens: Words = { expiry: null, condition: null };
+  let offset = 1;
+  for (; offset < args.length; offset++) {
+    const token = optionToken(args[offset]);
+    if (token === 'FIELDS') return { tokens, offset };
+    if (conditions.has(token) && tokens.condition === null) {
+      tokens.condition = args[offset] as Uint8Array;
+    } else if (plain.has(token) && tokens.expiry === null) {
+      tokens.expiry = [args[offset] as Uint8Array, ZERO];
+    } else if (TIMES.has(token) && tokens.expiry === null && offset + 1 < args.length) {
+      const time = fieldTime(args[++offset] as Uint8Array, token as TimeUnit, name);
       if (typeof time === 'string') return time;
-      words.expiry = [unitOf(word as TimeUnit), time];
+      tokens.expiry = [unitOf(token as TimeUnit), time];
     } else return SYNTAX_ERROR;
   }
   return NO_FIELDS;
@@ -111,10 +111,10 @@ function wordsBefore(
 function getEx(args: Args, database: number): Command | string {
   const found = wordsBefore(args, 'hgetex', new Set(['PERSIST']), new Set());
   if (typeof found === 'string') return found;
-  const fields = fieldsAt(args, found.at);
+  const fields = fieldsAt(args, found.offset);
   if (typeof fields === 'string') return fields;
   const key = args[0] as Uint8Array;
-  const { expiry } = found.words;
+  const { expiry } = found.tokens;
   if (expiry === null) return { code: commandCode('hmget'), database, args: [key, ...fields] };
   return { code: commandCode('hgetex'), database, args: [key, ...expiry, ...fields] };
 }
@@ -125,15 +125,15 @@ const NO_EXPIRY = [Buffer.from('NONE'), ZERO] as const;
 function setEx(args: Args, database: number): Command | string {
   const found = wordsBefore(args, 'hsetex', new Set(['KEEPTTL']), new Set(['FNX', 'FXX']));
   if (typeof found === 'string') return found;
-  const pairs = fieldsAt(args, found.at, 2);
+  const pairs = fieldsAt(args, found.offset, 2);
   if (typeof pairs === 'string') return pairs;
-  const { condition, expiry } = found.words;
+  const { condition, expiry } = found.tokens;
   const plan = [args[0] as Uint8Array, condition ?? ANY, ...(expiry ?? NO_EXPIRY)];
   return { code: commandCode('hsetex'), database, args: [...plan, ...pairs] };
 }
 
-function answerIntegers(unit: bigint) {
-  return (reply: ProperReply, out: ReplyOut): void => {
+function writeIntegers(unit: bigint) {
+  return (reply: SuccessReply, out: ReplyOut): void => {
     if (reply.kind !== 'list') unexpected(reply);
     out.array(reply.items.length);
     for (const item of reply.items) {
@@ -143,7 +143,7 @@ function answerIntegers(unit: bigint) {
   };
 }
 
-const expireRow = (name: string, unit: TimeUnit, summary: string): DataRow => ({
+const expireSpec = (name: string, unit: TimeUnit, summary: string): DataSpec => ({
   ...DATA,
   name,
   since: '7.4.0',
@@ -153,10 +153,10 @@ const expireRow = (name: string, unit: TimeUnit, summary: string): DataRow => ({
   acl: WRITE_ACL,
   summary,
   translate: expireWith(name, unit),
-  answer: answerIntegers(1n),
+  writeReply: writeIntegers(1n),
 });
 
-const tellRow = (name: string, code: string, unit: bigint, summary: string): DataRow => ({
+const tellSpec = (name: string, code: string, unit: bigint, summary: string): DataSpec => ({
   ...DATA,
   name,
   since: '7.4.0',
@@ -166,18 +166,18 @@ const tellRow = (name: string, code: string, unit: bigint, summary: string): Dat
   acl: READ_ACL,
   summary,
   translate: onFields(code),
-  answer: answerIntegers(unit),
+  writeReply: writeIntegers(unit),
 });
 
-export const HASH_TIME_DOOR_ROWS: readonly DataRow[] = [
-  expireRow('hexpire', 'EX', 'Sets the time in seconds until fields expire.'),
-  expireRow('hpexpire', 'PX', 'Sets the time in milliseconds until fields expire.'),
-  expireRow('hexpireat', 'EXAT', 'Sets when fields expire, in seconds since 1970.'),
-  expireRow('hpexpireat', 'PXAT', 'Sets when fields expire, in milliseconds since 1970.'),
-  tellRow('httl', 'hpttl', 1000n, 'Returns the seconds until fields expire.'),
-  tellRow('hpttl', 'hpttl', 1n, 'Returns the milliseconds until fields expire.'),
-  tellRow('hexpiretime', 'hpexpiretime', 1000n, 'Returns when fields expire, in seconds.'),
-  tellRow('hpexpiretime', 'hpexpiretime', 1n, 'Returns when fields expire, in milliseconds.'),
+export const HASH_EXPIRY_SPECS: readonly DataSpec[] = [
+  expireSpec('hexpire', 'EX', 'Sets the time in seconds until fields expire.'),
+  expireSpec('hpexpire', 'PX', 'Sets the time in milliseconds until fields expire.'),
+  expireSpec('hexpireat', 'EXAT', 'Sets when fields expire, in seconds since 1970.'),
+  expireSpec('hpexpireat', 'PXAT', 'Sets when fields expire, in milliseconds since 1970.'),
+  tellSpec('httl', 'hpttl', 1000n, 'Returns the seconds until fields expire.'),
+  tellSpec('hpttl', 'hpttl', 1n, 'Returns the milliseconds until fields expire.'),
+  tellSpec('hexpiretime', 'hpexpiretime', 1000n, 'Returns when fields expire, in seconds.'),
+  tellSpec('hpexpiretime', 'hpexpiretime', 1n, 'Returns when fields expire, in milliseconds.'),
   {
     ...DATA,
     name: 'hpersist',
@@ -188,7 +188,7 @@ export const HASH_TIME_DOOR_ROWS: readonly DataRow[] = [
     acl: WRITE_ACL,
     summary: 'Takes the expiry from fields.',
     translate: onFields('hpersist'),
-    answer: answerIntegers(1n),
+    writeReply: writeIntegers(1n),
   },
   {
     ...DATA,
@@ -200,7 +200,7 @@ export const HASH_TIME_DOOR_ROWS: readonly DataRow[] = [
     acl: WRITE_ACL,
     summary: 'Returns the values of fields and deletes them.',
     translate: onFields('hgetdel'),
-    answer: answerValues,
+    writeReply: writeValues,
   },
   {
     ...DATA,
@@ -212,7 +212,7 @@ export const HASH_TIME_DOOR_ROWS: readonly DataRow[] = [
     acl: WRITE_ACL,
     summary: 'Returns the values of fields and changes when they expire.',
     translate: getEx,
-    answer: answerValues,
+    writeReply: writeValues,
   },
   {
     ...DATA,
@@ -224,6 +224,6 @@ export const HASH_TIME_DOOR_ROWS: readonly DataRow[] = [
     acl: WRITE_ACL,
     summary: 'Sets fields and when they expire.',
     translate: setEx,
-    answer: answerInteger,
+    writeReply: writeInteger,
   },
 ];

@@ -6,13 +6,13 @@ import { parseLongDouble } from '../../../common/commands/long-double.js';
 import { commandCode } from '../../../common/commands/table.js';
 import type { Reply } from '../../../common/reply.js';
 import type { Command } from '../../../common/request.js';
-import { TOO_MUCH, wrongArity } from '../errors.js';
-import { answerInteger, answerValue, answerValues, ok, unexpected } from './answers.js';
-import { LOOK, ONE_KEY, READ, READ_AND_UPDATE, UPDATE } from './key-positions.js';
-import { NOT_AN_INTEGER, optionWord, SYNTAX_ERROR, safeInteger } from './parse.js';
-import type { Args, Asked, CommandFlag, DataRow, ProperReply, ReplyOut } from './row.js';
+import { BUDGET_FAILURES, wrongArity } from '../errors.js';
+import { ok, unexpected, writeInteger, writeValue, writeValues } from './answers.js';
+import { ONE_KEY, READ, READ_AND_UPDATE, READ_METADATA, UPDATE } from './key-positions.js';
+import { NOT_AN_INTEGER, optionToken, SYNTAX_ERROR, safeInteger } from './parse.js';
+import type { Args, CommandFlag, DataRequest, DataSpec, ReplyOut, SuccessReply } from './row.js';
 import { parseScan } from './scan-words.js';
-import { drawSeed } from './seed.js';
+import { randomSeed } from './seed.js';
 
 const HSET = commandCode('hset');
 const HINCRBY = commandCode('hincrby');
@@ -35,7 +35,7 @@ const DATA = {
   group: 'hash',
   since: '2.0.0',
   complexity: 'O(1)',
-  failures: TOO_MUCH,
+  failures: BUDGET_FAILURES,
 } as const;
 const EACH_FIELD = 'O(N) with N fields named';
 const EVERY_FIELD = 'O(N) with N fields in the hash';
@@ -83,28 +83,28 @@ function translateScan(args: Args, database: number): Command | string {
   const [key, cursor] = args as [Uint8Array, Uint8Array];
   const from = cursorOf(cursor);
   if (from === null) return 'ERR invalid cursor';
-  const words = parseScan(args.slice(2), 'NOVALUES');
+  const tokens = parseScan(args.slice(2), 'NOVALUES');
   const out: Uint8Array[] = [key, CURSOR, formatInteger(from)];
-  if (typeof words === 'string') return { code: HSCAN, database, args: out };
-  out.push(COUNT, formatInteger(words.count));
-  if (words.noValues) out.push(NOVALUES);
+  if (typeof tokens === 'string') return { code: HSCAN, database, args: out };
+  out.push(COUNT, formatInteger(tokens.count));
+  if (tokens.noValues) out.push(NOVALUES);
   return { code: HSCAN, database, args: out };
 }
 
 const bytesOf = (reply: Reply | undefined): Uint8Array =>
   reply?.kind === 'bytes' ? reply.bytes : new Uint8Array(0);
 
-function answerScan(reply: ProperReply, out: ReplyOut, { args }: Asked): void {
+function writeScan(reply: SuccessReply, out: ReplyOut, { args }: DataRequest): void {
   if (reply.kind !== 'list') unexpected(reply);
   const [next, ...items] = reply.items;
   if (next?.kind !== 'integer') unexpected(reply);
-  const words = parseScan(args.slice(2), 'NOVALUES');
-  if (typeof words === 'string' && (next.value !== 0n || items.length > 0)) {
-    out.error(words);
+  const tokens = parseScan(args.slice(2), 'NOVALUES');
+  if (typeof tokens === 'string' && (next.value !== 0n || items.length > 0)) {
+    out.error(tokens);
     return;
   }
   const { matches, noValues } =
-    typeof words === 'string' ? { matches: null, noValues: true } : words;
+    typeof tokens === 'string' ? { matches: null, noValues: true } : tokens;
   const step = noValues ? 1 : 2;
   const found: Uint8Array[] = [];
   for (let i = 0; i < items.length; i += step) {
@@ -121,28 +121,29 @@ function answerScan(reply: ProperReply, out: ReplyOut, { args }: Asked): void {
 
 /** The seed comes from here, so that a transaction draws the same on every replica. */
 function translateRandom(args: Args, database: number): Command | string {
-  const [key, count, words] = args as [Uint8Array, Uint8Array?, Uint8Array?];
-  const seed = drawSeed();
+  const [key, count, tokens] = args as [Uint8Array, Uint8Array?, Uint8Array?];
+  const seed = randomSeed();
   if (count === undefined) return { code: HRANDFIELD, database, args: [key, seed] };
-  const wanted = parseInteger(count);
-  if (wanted === null) return NOT_AN_INTEGER;
-  if (wanted === INT64_MIN) return OUT_OF_RANGE;
-  if (args.length > 3 || (words !== undefined && optionWord(words) !== 'WITHVALUES')) {
+  const requested = parseInteger(count);
+  if (requested === null) return NOT_AN_INTEGER;
+  if (requested === INT64_MIN) return OUT_OF_RANGE;
+  if (args.length > 3 || (tokens !== undefined && optionToken(tokens) !== 'WITHVALUES')) {
     return SYNTAX_ERROR;
   }
   const half = LONG_MAX / 2n;
-  if (words !== undefined && (wanted > half || wanted < -half)) return 'ERR value is out of range';
+  if (tokens !== undefined && (requested > half || requested < -half))
+    return 'ERR value is out of range';
   const out = [key, seed, COUNT, formatInteger(safeInteger(count) as number)];
-  return { code: HRANDFIELD, database, args: words === undefined ? out : [...out, WITHVALUES] };
+  return { code: HRANDFIELD, database, args: tokens === undefined ? out : [...out, WITHVALUES] };
 }
 
-function answerRandom(reply: ProperReply, out: ReplyOut, asked: Asked): void {
+function writeRandom(reply: SuccessReply, out: ReplyOut, requested: DataRequest): void {
   if (reply.kind !== 'list') {
-    answerValue(reply, out);
+    writeValue(reply, out);
     return;
   }
-  if (asked.args.length < 3 || out.protocol === 2) {
-    answerValues(reply, out);
+  if (requested.args.length < 3 || out.protocol === 2) {
+    writeValues(reply, out);
     return;
   }
   out.array(reply.items.length / 2);
@@ -153,13 +154,13 @@ function answerRandom(reply: ProperReply, out: ReplyOut, asked: Asked): void {
   }
 }
 
-function answerMap(reply: ProperReply, out: ReplyOut): void {
+function writeMap(reply: SuccessReply, out: ReplyOut): void {
   if (reply.kind !== 'list') unexpected(reply);
   out.map(reply.items.length / 2);
   for (const item of reply.items) out.bulk(bytesOf(item));
 }
 
-export const HASH_DOOR_ROWS: readonly DataRow[] = [
+export const HASH_SPECS: readonly DataSpec[] = [
   {
     ...DATA,
     ...WRITE,
@@ -169,7 +170,7 @@ export const HASH_DOOR_ROWS: readonly DataRow[] = [
     complexity: EACH_FIELD,
     summary: 'Sets fields of a hash.',
     translate: translateSet('hset'),
-    answer: answerInteger,
+    writeReply: writeInteger,
   },
   {
     ...DATA,
@@ -180,8 +181,8 @@ export const HASH_DOOR_ROWS: readonly DataRow[] = [
     complexity: EACH_FIELD,
     summary: 'Sets fields of a hash; HSET says how many were new.',
     translate: translateSet('hmset'),
-    answer: (_reply, out) => ok(out),
-    whenApplied: ok,
+    writeReply: (_reply, out) => ok(out),
+    writeApplied: ok,
   },
   {
     ...DATA,
@@ -191,7 +192,7 @@ export const HASH_DOOR_ROWS: readonly DataRow[] = [
     keys: { ...ONE_KEY, flags: ['RW', 'INSERT'] },
     summary: 'Sets a field only if it is not there.',
     translate: as('hsetnx'),
-    answer: answerInteger,
+    writeReply: writeInteger,
   },
   {
     ...DATA,
@@ -201,7 +202,7 @@ export const HASH_DOOR_ROWS: readonly DataRow[] = [
     keys: READ,
     summary: 'Returns the value of a field.',
     translate: as('hget'),
-    answer: answerValue,
+    writeReply: writeValue,
   },
   {
     ...DATA,
@@ -212,7 +213,7 @@ export const HASH_DOOR_ROWS: readonly DataRow[] = [
     complexity: EACH_FIELD,
     summary: 'Returns the values of fields.',
     translate: as('hmget'),
-    answer: answerValues,
+    writeReply: writeValues,
   },
   {
     ...DATA,
@@ -224,7 +225,7 @@ export const HASH_DOOR_ROWS: readonly DataRow[] = [
     summary: 'Returns all fields with their values.',
     differs: 'A hash whose answer is over 16 MiB or 250,000 fields is refused: use HSCAN.',
     translate: as('hgetall'),
-    answer: answerMap,
+    writeReply: writeMap,
   },
   {
     ...DATA,
@@ -236,7 +237,7 @@ export const HASH_DOOR_ROWS: readonly DataRow[] = [
     summary: 'Returns all fields.',
     differs: 'As HGETALL.',
     translate: as('hkeys'),
-    answer: answerValues,
+    writeReply: writeValues,
   },
   {
     ...DATA,
@@ -248,7 +249,7 @@ export const HASH_DOOR_ROWS: readonly DataRow[] = [
     summary: 'Returns all values.',
     differs: 'As HGETALL.',
     translate: as('hvals'),
-    answer: answerValues,
+    writeReply: writeValues,
   },
   {
     ...DATA,
@@ -260,30 +261,30 @@ export const HASH_DOOR_ROWS: readonly DataRow[] = [
     complexity: EACH_FIELD,
     summary: 'Deletes fields; the key goes with the last one.',
     translate: as('hdel'),
-    answer: answerInteger,
+    writeReply: writeInteger,
   },
   {
     ...DATA,
     ...FAST,
     name: 'hlen',
     arity: 2,
-    keys: LOOK,
+    keys: READ_METADATA,
     summary: 'Returns the number of fields.',
     differs:
       'Fields that are due count until their deletion has gone through the log, in Redis 7.4 until ' +
       'it meets them.',
     translate: as('hlen'),
-    answer: answerInteger,
+    writeReply: writeInteger,
   },
   {
     ...DATA,
     ...FAST,
     name: 'hexists',
     arity: 3,
-    keys: LOOK,
+    keys: READ_METADATA,
     summary: 'Tells whether a field is there.',
     translate: as('hexists'),
-    answer: answerInteger,
+    writeReply: writeInteger,
   },
   {
     ...DATA,
@@ -291,10 +292,10 @@ export const HASH_DOOR_ROWS: readonly DataRow[] = [
     name: 'hstrlen',
     since: '3.2.0',
     arity: 3,
-    keys: LOOK,
+    keys: READ_METADATA,
     summary: 'Returns the length of the value of a field.',
     translate: as('hstrlen'),
-    answer: answerInteger,
+    writeReply: writeInteger,
   },
   {
     ...DATA,
@@ -304,8 +305,8 @@ export const HASH_DOOR_ROWS: readonly DataRow[] = [
     keys: READ_AND_UPDATE,
     summary: 'Adds to the integer in a field.',
     translate: incrBy,
-    answer: answerInteger,
-    failures: { ...TOO_MUCH, NOT_INTEGER: 'ERR hash value is not an integer' },
+    writeReply: writeInteger,
+    failures: { ...BUDGET_FAILURES, NOT_INTEGER: 'ERR hash value is not an integer' },
   },
   {
     ...DATA,
@@ -316,8 +317,8 @@ export const HASH_DOOR_ROWS: readonly DataRow[] = [
     keys: READ_AND_UPDATE,
     summary: 'Adds to the number in a field.',
     translate: incrByFloat,
-    answer: answerValue,
-    failures: { ...TOO_MUCH, NOT_FLOAT: 'ERR hash value is not a float' },
+    writeReply: writeValue,
+    failures: { ...BUDGET_FAILURES, NOT_FLOAT: 'ERR hash value is not a float' },
   },
   {
     ...DATA,
@@ -332,7 +333,7 @@ export const HASH_DOOR_ROWS: readonly DataRow[] = [
       'Small hashes come in pages of COUNT too, without it of 128. Cursors have 32 bits and hold on ' +
       'any node.',
     translate: translateScan,
-    answer: answerScan,
+    writeReply: writeScan,
   },
   {
     ...DATA,
@@ -345,6 +346,6 @@ export const HASH_DOOR_ROWS: readonly DataRow[] = [
     summary: 'Returns random fields.',
     differs: 'At most 250,000 fields. Few fields of a large hash are drawn one after the other.',
     translate: translateRandom,
-    answer: answerRandom,
+    writeReply: writeRandom,
   },
 ];

@@ -1,37 +1,41 @@
 /** Generates a container command's HELP subcommand from its specs, in Redis's format. */
-import type { ContainerRow, LocalRow, ReplyOut } from './row.js';
+import type { ContainerSpec, LocalSpec, ReplyOut } from './row.js';
 
-export interface Helped {
+export interface HelpEntry {
   readonly name: string;
   readonly usage?: string;
   readonly summary: string;
 }
 
-const HELP: Helped = { name: 'help', summary: 'Prints this help.' };
+const HELP: HelpEntry = { name: 'help', summary: 'Prints this help.' };
 
-function linesOf(container: string, subcommands: readonly Helped[]): string[] {
-  const each = [...subcommands, HELP].flatMap(({ name, usage, summary }) => [
+function helpLines(container: string, subcommands: readonly HelpEntry[]): string[] {
+  const body = [...subcommands, HELP].flatMap(({ name, usage, summary }) => [
     usage === undefined ? name.toUpperCase() : `${name.toUpperCase()} ${usage}`,
     `    ${summary}`,
   ]);
   const heading = `${container.toUpperCase()} <subcommand> [<arg> [value] [opt] ...].`;
-  return [`${heading} Subcommands are:`, ...each];
+  return [`${heading} Subcommands are:`, ...body];
 }
 
-export function writeHelp(container: string, subcommands: readonly Helped[], out: ReplyOut): void {
-  const lines = linesOf(container, subcommands);
+export function writeHelp(
+  container: string,
+  subcommands: readonly HelpEntry[],
+  out: ReplyOut,
+): void {
+  const lines = helpLines(container, subcommands);
   out.array(lines.length);
   for (const line of lines) out.simple(line);
 }
 
 /** @param since - The Redis version that added this HELP subcommand. */
 export function withHelp(
-  container: ContainerRow,
+  container: ContainerSpec,
   since: string,
   acl: readonly string[] = container.acl,
-): ContainerRow {
+): ContainerSpec {
   const { name, group, subcommands } = container;
-  const help: LocalRow = {
+  const help: LocalSpec = {
     ...HELP,
     kind: 'local',
     arity: 2,

@@ -1,10 +1,10 @@
 /** HyperLogLogs (Redis documentation, group "hyperloglog"). */
 
 import { commandCode } from '../../../common/commands/table.js';
-import { TOO_MUCH } from '../errors.js';
-import { answerInteger, ok } from './answers.js';
+import { BUDGET_FAILURES } from '../errors.js';
+import { ok, writeInteger } from './answers.js';
 import { ONE_KEY } from './key-positions.js';
-import type { DataRow } from './row.js';
+import type { DataSpec } from './row.js';
 
 const PFADD = commandCode('pfadd');
 const PFCOUNT = commandCode('pfcount');
@@ -13,7 +13,7 @@ const PFMERGE = commandCode('pfmerge');
 const DATA = { kind: 'data', group: 'hyperloglog', since: '2.8.9' } as const;
 const ONE_SHARD = 'All keys in one shard.';
 
-export const HYPERLOGLOG_DOOR_ROWS: readonly DataRow[] = [
+export const HYPERLOGLOG_SPECS: readonly DataSpec[] = [
   {
     ...DATA,
     name: 'pfadd',
@@ -24,8 +24,8 @@ export const HYPERLOGLOG_DOOR_ROWS: readonly DataRow[] = [
     complexity: 'O(1) for each element',
     summary: 'Counts elements in a HyperLogLog.',
     translate: (args, database) => ({ code: PFADD, database, args }),
-    answer: answerInteger,
-    failures: TOO_MUCH,
+    writeReply: writeInteger,
+    failures: BUDGET_FAILURES,
   },
   {
     ...DATA,
@@ -38,8 +38,8 @@ export const HYPERLOGLOG_DOOR_ROWS: readonly DataRow[] = [
     summary: 'Returns about how many distinct elements HyperLogLogs have seen.',
     differs: `${ONE_SHARD} The count is not kept in the value, so GET may differ in bytes 8 to 15.`,
     translate: (args, database) => ({ code: PFCOUNT, database, args }),
-    answer: answerInteger,
-    failures: TOO_MUCH,
+    writeReply: writeInteger,
+    failures: BUDGET_FAILURES,
   },
   {
     ...DATA,
@@ -51,14 +51,14 @@ export const HYPERLOGLOG_DOOR_ROWS: readonly DataRow[] = [
       last: -1,
       step: 1,
       flags: ['RW', 'ACCESS', 'INSERT'],
-      others: ['RO', 'ACCESS'],
+      otherKeyFlags: ['RO', 'ACCESS'],
     },
     acl: ['@write', '@hyperloglog', '@slow'],
     complexity: 'O(N) with N keys',
     summary: 'Adds what HyperLogLogs have seen to the first one.',
     differs: ONE_SHARD,
     translate: (args, database) => ({ code: PFMERGE, database, args }),
-    answer: (_reply, out) => ok(out),
-    failures: TOO_MUCH,
+    writeReply: (_reply, out) => ok(out),
+    failures: BUDGET_FAILURES,
   },
 ];

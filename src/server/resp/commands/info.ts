@@ -5,9 +5,9 @@ import { infoText } from '../info.js';
 import { ok } from './answers.js';
 import { withHelp } from './help.js';
 import type { LocalCall } from './local-call.js';
-import { localRowsWith } from './local-rows.js';
-import { MAX_NAMES, optionWord, SYNTAX_ERROR, TOO_MANY_NAMES } from './parse.js';
-import type { ContainerRow, DoorRow } from './row.js';
+import { localSpecBuilder } from './local-rows.js';
+import { MAX_NAMES, optionToken, SYNTAX_ERROR, TOO_MANY_NAMES } from './parse.js';
+import type { ContainerSpec, RespSpec } from './row.js';
 
 const ACL = ['@admin', '@slow', '@dangerous'];
 /**
@@ -15,21 +15,21 @@ const ACL = ['@admin', '@slow', '@dangerous'];
  * redacted.
  */
 const PASSWORDS = ['REQUIREPASS', 'MASTERAUTH'];
-const HERE = 'Applies to this node only.';
+const NODE_LOCAL_NOTE = 'Applies to this node only.';
 
-function info({ args, door, client, out }: LocalCall): void {
+function info({ args, context, client, out }: LocalCall): void {
   const names = new Set(args.map((arg) => toByteKey(arg).toLowerCase()));
-  const text = infoText({ door, client, own: door.node.own() }, names);
+  const text = infoText({ context, client, localStats: context.node.localStats() }, names);
   out.verbatim('txt', Buffer.from(text));
 }
 
-function configGet({ args, door, out }: LocalCall): void {
+function configGet({ args, context, out }: LocalCall): void {
   if (args.length > MAX_NAMES) {
     out.error(TOO_MANY_NAMES);
     return;
   }
   const patterns = args.map((arg) => glob(arg, true));
-  const found = door.settings.find((name) => patterns.some((matches) => matches(name)));
+  const found = context.settings.find((name) => patterns.some((matches) => matches(name)));
   out.map(found.length);
   for (const [name, value] of found) {
     out.text(name);
@@ -37,7 +37,7 @@ function configGet({ args, door, out }: LocalCall): void {
   }
 }
 
-function configSet({ args, door, out }: LocalCall): void {
+function configSet({ args, context, out }: LocalCall): void {
   if (args.length % 2 !== 0) {
     out.error(SYNTAX_ERROR);
     return;
@@ -46,31 +46,31 @@ function configSet({ args, door, out }: LocalCall): void {
   for (let i = 0; i < args.length; i += 2) {
     pairs.push([toByteKey(args[i] as Uint8Array), toByteKey(args[i + 1] as Uint8Array)]);
   }
-  const problem = door.settings.set(pairs);
-  if (problem !== null) {
-    out.error(problem);
+  const errorMessage = context.settings.set(pairs);
+  if (errorMessage !== null) {
+    out.error(errorMessage);
     return;
   }
-  door.slowlog.onSettings();
-  door.idle.onSettings();
+  context.slowlog.onSettingsChanged();
+  context.idle.onSettingsChanged();
   ok(out);
 }
 
-function resetStat({ door, out }: LocalCall): void {
-  door.stats.reset(door.clock.monotonic());
-  door.registry.resetStats();
+function resetStat({ context, out }: LocalCall): void {
+  context.stats.reset(context.clock.monotonic());
+  context.registry.resetStats();
   ok(out);
 }
 
-const sub = localRowsWith({
+const sub = localSpecBuilder({
   group: 'server',
   flags: ['admin', 'noscript', 'loading', 'stale'],
   acl: ACL,
   complexity: 'O(1)',
-  differs: HERE,
+  differs: NODE_LOCAL_NOTE,
 });
 
-const CONFIG: ContainerRow = {
+const CONFIG: ContainerSpec = {
   kind: 'container',
   name: 'config',
   arity: -2,
@@ -88,7 +88,7 @@ const CONFIG: ContainerRow = {
       since: '2.0.0',
       complexity: 'O(N) with N settings',
       summary: 'Returns settings by name or pattern.',
-      differs: `${HERE} At most ${MAX_NAMES} patterns.`,
+      differs: `${NODE_LOCAL_NOTE} At most ${MAX_NAMES} patterns.`,
       handle: configGet,
     }),
     sub({
@@ -100,7 +100,7 @@ const CONFIG: ContainerRow = {
       summary: 'Changes settings until the node restarts.',
       differs: 'Applies to this node until it restarts. Cannot change rkv options.',
       secrets: (args) =>
-        args.flatMap((arg, i) => (PASSWORDS.includes(optionWord(arg)) ? [i + 1] : [])),
+        args.flatMap((arg, i) => (PASSWORDS.includes(optionToken(arg)) ? [i + 1] : [])),
       handle: configSet,
     }),
     sub({
@@ -120,7 +120,7 @@ const CONFIG: ContainerRow = {
   ],
 };
 
-export const INFO_DOOR_ROWS: readonly DoorRow[] = [
+export const INFO_SPECS: readonly RespSpec[] = [
   {
     kind: 'local',
     name: 'info',

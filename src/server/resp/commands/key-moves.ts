@@ -3,16 +3,16 @@
 import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
 import { MAX_USER_DATABASE } from '../../gate.js';
-import { answerInteger, ok, unexpected } from './answers.js';
-import { LOOK, READ_AND_UPDATE } from './key-positions.js';
+import { ok, unexpected, writeInteger } from './answers.js';
+import { READ_AND_UPDATE, READ_METADATA } from './key-positions.js';
 import {
   NOT_AN_INTEGER,
   OUT_OF_INT_RANGE,
-  optionWord,
+  optionToken,
   SYNTAX_ERROR,
   safeInteger,
 } from './parse.js';
-import type { Args, DataRow } from './row.js';
+import type { Args, DataSpec } from './row.js';
 
 const TYPE = commandCode('type');
 const RENAME = commandCode('rename');
@@ -43,16 +43,18 @@ const SAME_OBJECTS = 'ERR source and destination objects are the same';
 
 /** The number of a database that a client can choose, or the text of Redis's error. */
 function databaseOf(arg: Uint8Array): number | string {
-  const wanted = safeInteger(arg);
-  if (wanted === null) return NOT_AN_INTEGER;
-  if (wanted !== (wanted | 0)) return OUT_OF_INT_RANGE;
-  return wanted < 0 || wanted > MAX_USER_DATABASE ? 'ERR DB index is out of range' : wanted;
+  const requested = safeInteger(arg);
+  if (requested === null) return NOT_AN_INTEGER;
+  if (requested !== (requested | 0)) return OUT_OF_INT_RANGE;
+  return requested < 0 || requested > MAX_USER_DATABASE
+    ? 'ERR DB index is out of range'
+    : requested;
 }
 
 /** MOVE key db. */
 function translateMove(args: Args, database: number): Command | string {
-  const [key, word] = args as readonly [Uint8Array, Uint8Array];
-  const target = databaseOf(word);
+  const [key, token] = args as readonly [Uint8Array, Uint8Array];
+  const target = databaseOf(token);
   if (typeof target === 'string') return target;
   if (target === database) return SAME_OBJECTS;
   return { code: MOVE, database, args: [key, key, DB, Buffer.from(String(target))] };
@@ -64,12 +66,12 @@ function translateCopy(args: Args, database: number): Command | string {
   let target = database;
   let replace = false;
   for (let i = 2; i < args.length; i++) {
-    const word = optionWord(args[i]);
-    if (word === 'REPLACE') replace = true;
-    else if (word === 'DB' && i + 1 < args.length) {
-      const wanted = databaseOf(args[++i] as Uint8Array);
-      if (typeof wanted === 'string') return wanted;
-      target = wanted;
+    const token = optionToken(args[i]);
+    if (token === 'REPLACE') replace = true;
+    else if (token === 'DB' && i + 1 < args.length) {
+      const requested = databaseOf(args[++i] as Uint8Array);
+      if (typeof requested === 'string') return requested;
+      target = requested;
     } else return SYNTAX_ERROR;
   }
   if (target === database && sameBytes(from, to)) return SAME_OBJECTS;
@@ -81,17 +83,17 @@ function translateCopy(args: Args, database: number): Command | string {
 
 const BOTH = { first: 1, last: 2, step: 1 } as const;
 
-export const KEY_MOVE_DOOR_ROWS: readonly DataRow[] = [
+export const KEY_MOVE_SPECS: readonly DataSpec[] = [
   {
     ...DATA,
     name: 'type',
     arity: 2,
     flags: ['readonly', 'fast'],
-    keys: LOOK,
+    keys: READ_METADATA,
     acl: ['@keyspace', '@read', '@fast'],
     summary: 'Says what kind of value a key holds.',
     translate: (args, database) => ({ code: TYPE, database, args }),
-    answer: (reply, out) => {
+    writeReply: (reply, out) => {
       if (reply.kind === 'bytes') out.simple(Buffer.from(reply.bytes).toString('latin1'));
       else unexpected(reply);
     },
@@ -101,33 +103,33 @@ export const KEY_MOVE_DOOR_ROWS: readonly DataRow[] = [
     name: 'rename',
     arity: 3,
     flags: ['write'],
-    keys: { ...BOTH, flags: ['RW', 'ACCESS', 'DELETE'], others: ['OW', 'UPDATE'] },
+    keys: { ...BOTH, flags: ['RW', 'ACCESS', 'DELETE'], otherKeyFlags: ['OW', 'UPDATE'] },
     acl: ['@keyspace', '@write', '@slow'],
     summary: 'Gives the value of a key another key, whatever that held before.',
     differs: RENAME_DIFFERS,
     failures: TOO_LARGE_TO_RENAME,
     translate: (args, database) => ({ code: RENAME, database, args }),
-    answer: (_reply, out) => ok(out),
+    writeReply: (_reply, out) => ok(out),
   },
   {
     ...DATA,
     name: 'renamenx',
     arity: 3,
     flags: ['write', 'fast'],
-    keys: { ...BOTH, flags: ['RW', 'ACCESS', 'DELETE'], others: ['OW', 'INSERT'] },
+    keys: { ...BOTH, flags: ['RW', 'ACCESS', 'DELETE'], otherKeyFlags: ['OW', 'INSERT'] },
     acl: ['@keyspace', '@write', '@fast'],
     summary: 'Gives the value of a key another key if that is not there.',
     differs: RENAME_DIFFERS,
     failures: TOO_LARGE_TO_RENAME,
     translate: (args, database) => ({ code: RENAME, database, args: [...args, NX] }),
-    answer: answerInteger,
+    writeReply: writeInteger,
   },
   {
     ...DATA,
     name: 'copy',
     arity: -3,
     flags: ['write', 'denyoom'],
-    keys: { ...BOTH, flags: ['RO', 'ACCESS'], others: ['OW', 'UPDATE'] },
+    keys: { ...BOTH, flags: ['RO', 'ACCESS'], otherKeyFlags: ['OW', 'UPDATE'] },
     acl: ['@keyspace', '@write', '@slow'],
     since: '6.2.0',
     complexity: 'O(N) with N bytes of the value',
@@ -135,7 +137,7 @@ export const KEY_MOVE_DOOR_ROWS: readonly DataRow[] = [
     differs: COPY_DIFFERS,
     failures: TOO_LARGE_TO_COPY,
     translate: translateCopy,
-    answer: answerInteger,
+    writeReply: writeInteger,
   },
   {
     ...DATA,
@@ -146,6 +148,6 @@ export const KEY_MOVE_DOOR_ROWS: readonly DataRow[] = [
     acl: ['@keyspace', '@write', '@fast'],
     summary: 'Takes a key to another database, if it is not there.',
     translate: translateMove,
-    answer: answerInteger,
+    writeReply: writeInteger,
   },
 ];

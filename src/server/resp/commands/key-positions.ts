@@ -6,7 +6,7 @@ export const ONE_KEY = { first: 1, last: 1, step: 1 } as const;
 /** The reply contains or is derived from the value. */
 export const READ: KeyPositions = { ...ONE_KEY, flags: ['RO', 'ACCESS'] };
 /** The reply reveals only metadata, such as existence, type or size. */
-export const LOOK: KeyPositions = { ...ONE_KEY, flags: ['RO'] };
+export const READ_METADATA: KeyPositions = { ...ONE_KEY, flags: ['RO'] };
 /** Modifies the value without returning it. */
 export const UPDATE: KeyPositions = { ...ONE_KEY, flags: ['RW', 'UPDATE'] };
 export const READ_AND_UPDATE: KeyPositions = { ...ONE_KEY, flags: ['RW', 'ACCESS', 'UPDATE'] };

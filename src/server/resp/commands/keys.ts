@@ -1,10 +1,10 @@
 /** Commands on keys of any type (Redis documentation, group "generic"). */
 import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
-import { answerInteger } from './answers.js';
-import { EXPIRY_DOOR_ROWS } from './expiry.js';
-import { KEY_MOVE_DOOR_ROWS } from './key-moves.js';
-import type { Args, DataRow, KeyPositions } from './row.js';
+import { writeInteger } from './answers.js';
+import { EXPIRY_SPECS } from './expiry.js';
+import { KEY_MOVE_SPECS } from './key-moves.js';
+import type { Args, DataSpec, KeyPositions } from './row.js';
 
 const DEL = commandCode('del');
 const MDEL = commandCode('mdel');
@@ -25,7 +25,7 @@ const remove = (args: Args, database: number): Command => ({
   args,
 });
 
-export const KEY_DOOR_ROWS: readonly DataRow[] = [
+export const KEY_SPECS: readonly DataSpec[] = [
   {
     ...DATA,
     name: 'del',
@@ -37,7 +37,7 @@ export const KEY_DOOR_ROWS: readonly DataRow[] = [
     summary: 'Deletes keys; collections are cleaned up behind.',
     differs: NOT_ATOMIC,
     translate: remove,
-    answer: answerInteger,
+    writeReply: writeInteger,
   },
   {
     ...DATA,
@@ -51,7 +51,7 @@ export const KEY_DOOR_ROWS: readonly DataRow[] = [
     summary: 'Deletes keys; collections are cleaned up behind.',
     differs: NOT_ATOMIC,
     translate: remove,
-    answer: answerInteger,
+    writeReply: writeInteger,
   },
   {
     ...DATA,
@@ -65,7 +65,7 @@ export const KEY_DOOR_ROWS: readonly DataRow[] = [
     differs:
       'A hash of which all fields are due is there until their deletion has gone through the log.',
     translate: (args, database) => ({ code: EXISTS, database, args }),
-    answer: answerInteger,
+    writeReply: writeInteger,
   },
   {
     ...DATA,
@@ -78,8 +78,8 @@ export const KEY_DOOR_ROWS: readonly DataRow[] = [
     complexity: EACH,
     summary: 'Counts the keys that are there; access times are not kept.',
     translate: (args, database) => ({ code: EXISTS, database, args }),
-    answer: answerInteger,
+    writeReply: writeInteger,
   },
-  ...EXPIRY_DOOR_ROWS,
-  ...KEY_MOVE_DOOR_ROWS,
+  ...EXPIRY_SPECS,
+  ...KEY_MOVE_SPECS,
 ];

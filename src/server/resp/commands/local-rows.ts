@@ -1,12 +1,12 @@
 /** Builds subcommand specs from shared defaults. */
-import type { LocalRow } from './row.js';
+import type { LocalSpec } from './row.js';
 
 /** A subcommand's required fields, plus any overrides of the defaults. */
-export type LocalFacts = Pick<LocalRow, 'name' | 'arity' | 'since' | 'summary' | 'handle'> &
-  Partial<LocalRow>;
+export type LocalSpecInit = Pick<LocalSpec, 'name' | 'arity' | 'since' | 'summary' | 'handle'> &
+  Partial<LocalSpec>;
 
-type Shared = Pick<LocalRow, 'group' | 'flags' | 'acl' | 'complexity'> & Partial<LocalRow>;
+type Defaults = Pick<LocalSpec, 'group' | 'flags' | 'acl' | 'complexity'> & Partial<LocalSpec>;
 
-export const localRowsWith =
-  (shared: Shared) =>
-  (row: LocalFacts): LocalRow => ({ kind: 'local', ...shared, ...row });
+export const localSpecBuilder =
+  (defaults: Defaults) =>
+  (spec: LocalSpecInit): LocalSpec => ({ kind: 'local', ...defaults, ...spec });

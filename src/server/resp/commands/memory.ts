@@ -3,18 +3,18 @@ import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
 import { admin, container } from './admin.js';
 import { unexpected } from './answers.js';
-import { LOOK } from './key-positions.js';
+import { READ_METADATA } from './key-positions.js';
 import type { LocalCall } from './local-call.js';
-import { NOT_AN_INTEGER, optionWord, SYNTAX_ERROR, safeInteger } from './parse.js';
-import type { Args, ContainerRow, DataRow, ProperReply, ReplyOut } from './row.js';
+import { NOT_AN_INTEGER, optionToken, SYNTAX_ERROR, safeInteger } from './parse.js';
+import type { Args, ContainerSpec, DataSpec, ReplyOut, SuccessReply } from './row.js';
 
 const OBJECT = commandCode('object');
 /** Position of the stored size in the reply of the internal `object` command. */
-const STORED_AT = 3;
+const STORED_BYTES_INDEX = 3;
 
-function memoryStats({ door, out }: LocalCall): void {
+function memoryStats({ context, out }: LocalCall): void {
   const { rss, heapUsed, external, arrayBuffers } = process.memoryUsage();
-  const { shards } = door.node.own();
+  const { shards } = context.node.localStats();
   const keys = shards.reduce((sum, shard) => sum + shard.keys.reduce((a, b) => a + b, 0), 0);
   const fields: readonly (readonly [string, number])[] = [
     ['total.allocated', heapUsed + external],
@@ -24,7 +24,9 @@ function memoryStats({ door, out }: LocalCall): void {
     ['dataset.bytes', shards.reduce((sum, shard) => sum + shard.bytes, 0)],
     [
       'clients.normal',
-      door.clients.all().reduce((sum, { control }) => sum + control.unread + control.unsent, 0),
+      context.clients
+        .all()
+        .reduce((sum, { control }) => sum + control.unreadBytes + control.unsentBytes, 0),
     ],
   ];
   out.map(fields.length);
@@ -38,7 +40,7 @@ function memoryStats({ door, out }: LocalCall): void {
 function translateUsage(args: Args, database: number): Command | string {
   for (let i = 1; i < args.length; i += 2) {
     const samples = args[i + 1];
-    if (optionWord(args[i]) !== 'SAMPLES' || samples === undefined) return SYNTAX_ERROR;
+    if (optionToken(args[i]) !== 'SAMPLES' || samples === undefined) return SYNTAX_ERROR;
     const count = safeInteger(samples);
     if (count === null) return NOT_AN_INTEGER;
     if (count < 0) return SYNTAX_ERROR;
@@ -46,34 +48,34 @@ function translateUsage(args: Args, database: number): Command | string {
   return { code: OBJECT, database, args: args.slice(0, 1) };
 }
 
-function answerUsage(reply: ProperReply, out: ReplyOut): void {
+function writeUsage(reply: SuccessReply, out: ReplyOut): void {
   if (reply.kind === 'null') {
     out.null();
     return;
   }
-  const stored = reply.kind === 'list' ? reply.items[STORED_AT] : undefined;
+  const stored = reply.kind === 'list' ? reply.items[STORED_BYTES_INDEX] : undefined;
   if (stored?.kind !== 'integer') unexpected(reply);
   out.integer(stored.value);
 }
 
-const USAGE: DataRow = {
+const USAGE: DataSpec = {
   kind: 'data',
   group: 'server',
   name: 'usage',
   usage: '<key> [SAMPLES <count>]',
   arity: -3,
   flags: ['readonly'],
-  keys: { ...LOOK, first: 2, last: 2 },
+  keys: { ...READ_METADATA, first: 2, last: 2 },
   acl: ['@read', '@slow'],
   since: '4.0.0',
   complexity: 'O(1)',
   summary: 'Returns the stored size of a key per replica, in bytes.',
   differs: 'Reports the uncompressed size on disk, excluding caches. SAMPLES is ignored.',
   translate: translateUsage,
-  answer: answerUsage,
+  writeReply: writeUsage,
 };
 
-export const MEMORY_DOOR_ROWS: readonly ContainerRow[] = [
+export const MEMORY_SPECS: readonly ContainerSpec[] = [
   container({
     name: 'memory',
     since: '4.0.0',

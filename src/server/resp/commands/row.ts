@@ -59,13 +59,13 @@ export interface KeyPositions {
   readonly step: number;
   readonly flags: readonly KeyFlag[];
   /** Flags of the keys after the first, if different. */
-  readonly others?: readonly KeyFlag[];
+  readonly otherKeyFlags?: readonly KeyFlag[];
 }
 
 /** The arguments after the command and subcommand names. The key of GET is `args[0]`. */
 export type Args = readonly Uint8Array[];
 
-export interface RowFacts {
+export interface BaseSpec {
   /** Lowercase. For a subcommand, excludes the container (`setname`). */
   readonly name: string;
   /** Includes the command and subcommand names. A negative arity is a minimum. */
@@ -96,19 +96,19 @@ export interface RowFacts {
 }
 
 /** The original request, for replies whose encoding depends on it. */
-export interface Asked {
+export interface DataRequest {
   readonly args: Args;
   readonly command: Command;
 }
 
 /** Excludes the reply kinds that the server encodes the same way for all commands. */
-export type ProperReply = Exclude<Reply, { readonly kind: 'failed' | 'applied' }>;
+export type SuccessReply = Exclude<Reply, { readonly kind: 'failed' | 'applied' }>;
 
 /**
  * A command routed to a shard. If it has no keys, it is keyspace-wide and acts as a pipeline
  * barrier.
  */
-export interface DataRow extends RowFacts {
+export interface DataSpec extends BaseSpec {
   readonly kind: 'data';
   /**
    * Returns the internal command or Redis's error text. Called after the arity check. The arguments
@@ -116,43 +116,43 @@ export interface DataRow extends RowFacts {
    */
   readonly translate: (args: Args, database: number) => Command | string;
   /** Writes exactly one RESP value. */
-  readonly answer: (reply: ProperReply, out: ReplyOut, asked: Asked) => void;
+  readonly writeReply: (reply: SuccessReply, out: ReplyOut, request: DataRequest) => void;
   /** Overrides of the default error texts. */
   readonly failures?: Partial<Record<FailureCode, string>>;
   /** Writes the reply for a deduplicated retry whose original reply was not retained. */
-  readonly whenApplied?: (out: ReplyOut) => void;
+  readonly writeApplied?: (out: ReplyOut) => void;
 }
 
 /**
  * A command handled by this node, possibly using several shard requests. It blocks later commands
  * on its connection until it completes.
  */
-export interface LocalRow extends RowFacts {
+export interface LocalSpec extends BaseSpec {
   readonly kind: 'local';
   /** Writes exactly one RESP value to `call.out`, unless it turns replies off. */
   readonly handle: (call: LocalCall) => void | Promise<void>;
   /** Waits for all earlier commands on the connection to complete. */
-  readonly waits?: true;
+  readonly isBarrier?: true;
   /** Reads many shards, so it is not allowed inside MULTI. */
-  readonly walks?: true;
+  readonly isKeyspaceWide?: true;
 }
 
-export interface ContainerRow extends RowFacts {
+export interface ContainerSpec extends BaseSpec {
   readonly kind: 'container';
-  readonly subcommands: readonly RunnableRow[];
+  readonly subcommands: readonly RunnableSpec[];
   /** Runs when no subcommand is given (COMMAND). If absent, a subcommand is required. */
-  readonly bare?: RunnableRow;
+  readonly bare?: RunnableSpec;
 }
 
-export type RunnableRow = DataRow | LocalRow;
-export type DoorRow = RunnableRow | ContainerRow;
+export type RunnableSpec = DataSpec | LocalSpec;
+export type RespSpec = RunnableSpec | ContainerSpec;
 
 /** The destination of a reply. For an aggregate, write the header and then its items. */
 export type ReplyOut = ReplyWriter;
 
 /** A registered command without its handler, as needed by the slow log and CLIENT PAUSE. */
 export interface CommandInfo {
-  readonly row: RowFacts;
+  readonly spec: BaseSpec;
   readonly fullName: string;
   readonly writes: boolean;
   readonly stats: CommandStats;

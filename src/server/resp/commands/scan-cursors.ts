@@ -13,30 +13,32 @@ const MAX_BYTES = 4 * 1024 * 1024;
 const keys = new Map<number, Uint8Array>();
 let bytes = 0;
 
-function forget(cursor: number): void {
+function evict(cursor: number): void {
   bytes -= keys.get(cursor)?.length ?? 0;
   keys.delete(cursor);
 }
 
 /** Caches the position's key and returns its cursor. */
-export function rememberCursor(place: ScanPosition): number {
-  const cursor = encodeCursor(place);
-  const { after } = place;
+export function cacheCursor(position: ScanPosition): number {
+  const cursor = encodeCursor(position);
+  const { after } = position;
   if (after === null) return cursor;
-  forget(cursor);
+  evict(cursor);
   keys.set(cursor, copyBytes(after));
   bytes += after.length;
   for (const oldest of keys.keys()) {
     if (keys.size <= MAX_CURSORS && bytes <= MAX_BYTES) break;
-    forget(oldest);
+    evict(oldest);
   }
   return cursor;
 }
 
 /** Whether a different key is cached under this position's cursor. */
-export function isTaken(place: ScanPosition): boolean {
-  const known = keys.get(encodeCursor(place));
-  return known !== undefined && place.after !== null && !asBuffer(place.after).equals(known);
+export function hasCursorCollision(position: ScanPosition): boolean {
+  const cached = keys.get(encodeCursor(position));
+  return (
+    cached !== undefined && position.after !== null && !asBuffer(position.after).equals(cached)
+  );
 }
 
-export const rememberedKey = (cursor: number): Uint8Array | null => keys.get(cursor) ?? null;
+export const cachedKey = (cursor: number): Uint8Array | null => keys.get(cursor) ?? null;

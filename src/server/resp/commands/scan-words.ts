@@ -1,7 +1,7 @@
 /** Parses the options of SCAN and HSCAN. */
 import { EMPTY_BYTES, toByteKey } from '../../../common/bytes.js';
-import { glob, literalStart } from '../glob.js';
-import { NOT_AN_INTEGER, optionWord, SYNTAX_ERROR, safeInteger } from './parse.js';
+import { glob, literalPrefix } from '../glob.js';
+import { NOT_AN_INTEGER, optionToken, SYNTAX_ERROR, safeInteger } from './parse.js';
 import type { Args } from './row.js';
 
 /**
@@ -10,7 +10,7 @@ import type { Args } from './row.js';
  */
 const DEFAULT_COUNT = 128;
 
-export interface ScanWords {
+export interface ScanOptions {
   readonly count: number;
   /** Tests a latin1 name. Null matches everything. */
   readonly matches: ((name: string) => boolean) | null;
@@ -21,29 +21,29 @@ export interface ScanWords {
 }
 
 /** Parses MATCH, COUNT and the command's `extraOption`, or returns an error. */
-export function parseScan(args: Args, own: 'TYPE' | 'NOVALUES'): ScanWords | string {
+export function parseScan(args: Args, extraOption: 'TYPE' | 'NOVALUES'): ScanOptions | string {
   let count = DEFAULT_COUNT;
-  let matches: ScanWords['matches'] = null;
+  let matches: ScanOptions['matches'] = null;
   let prefix = EMPTY_BYTES;
   let type: Uint8Array | null = null;
   let noValues = false;
   for (let i = 0; i < args.length; i++) {
-    const word = optionWord(args[i]);
-    if (word === 'NOVALUES' && own === word) {
+    const token = optionToken(args[i]);
+    if (token === 'NOVALUES' && extraOption === token) {
       noValues = true;
       continue;
     }
     const value = args[++i];
     if (value === undefined) return SYNTAX_ERROR;
-    if (word === 'COUNT') {
-      const wanted = safeInteger(value);
-      if (wanted === null) return NOT_AN_INTEGER;
-      if (wanted < 1) return SYNTAX_ERROR;
-      count = wanted;
-    } else if (word === 'MATCH') {
+    if (token === 'COUNT') {
+      const requested = safeInteger(value);
+      if (requested === null) return NOT_AN_INTEGER;
+      if (requested < 1) return SYNTAX_ERROR;
+      count = requested;
+    } else if (token === 'MATCH') {
       matches = toByteKey(value) === '*' ? null : glob(value);
-      prefix = literalStart(value);
-    } else if (word === 'TYPE' && own === word) type = value;
+      prefix = literalPrefix(value);
+    } else if (token === 'TYPE' && extraOption === token) type = value;
     else return SYNTAX_ERROR;
   }
   return { count, matches, prefix, type, noValues };

@@ -8,4 +8,4 @@ import { formatInteger } from '../../../common/commands/integer.js';
 const SEEDS = 2 ** 47;
 
 /** Returns a seed encoded as a command argument. */
-export const drawSeed = (): Uint8Array => formatInteger(randomInt(SEEDS));
+export const randomSeed = (): Uint8Array => formatInteger(randomInt(SEEDS));

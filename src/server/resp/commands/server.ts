@@ -1,14 +1,14 @@
 /** TIME, LASTSAVE, ROLE, WAIT, WAITAOF and MONITOR. */
 import { parseInteger } from '../../../common/commands/integer.js';
-import { ADMIN_ACL, HERE } from './admin.js';
+import { ADMIN_ACL, NODE_LOCAL_NOTE } from './admin.js';
 import { ok } from './answers.js';
 import type { LocalCall } from './local-call.js';
 import { NOT_AN_INTEGER } from './parse.js';
-import type { DoorRow } from './row.js';
+import type { RespSpec } from './row.js';
 
 /** Reports cluster time rather than this node's wall clock. */
-function time({ door, out }: LocalCall): void {
-  const now = door.node.now();
+function time({ context, out }: LocalCall): void {
+  const now = context.node.now();
   const seconds = Math.floor(now / 1000);
   out.array(2);
   out.text(String(seconds));
@@ -16,8 +16,8 @@ function time({ door, out }: LocalCall): void {
 }
 
 /** Every node serves every key, so to a client each is a master. */
-function role({ door, out }: LocalCall): void {
-  const { shards } = door.node.own();
+function role({ context, out }: LocalCall): void {
+  const { shards } = context.node.localStats();
   out.array(3);
   out.text('master');
   out.integer(shards.reduce((sum, shard) => sum + shard.applied, 0));
@@ -25,13 +25,13 @@ function role({ door, out }: LocalCall): void {
 }
 
 /** The number of followers guaranteed to have an acknowledged write: a quorum minus the leader. */
-function sureCopies({ door }: LocalCall): number {
-  const sizes = door.node.shards().map((shard) => shard.nodes.length);
+function guaranteedReplicas({ context }: LocalCall): number {
+  const sizes = context.node.shards().map((shard) => shard.nodes.length);
   return sizes.length === 0 ? 0 : Math.floor(Math.min(...sizes) / 2);
 }
 
 /** Returns Redis's error unless all arguments are integers and the timeout is non-negative. */
-function problemOfWait(args: LocalCall['args']): string | null {
+function validateWaitArgs(args: LocalCall['args']): string | null {
   const numbers = args.map(parseInteger);
   const timeout = numbers.pop() ?? null;
   if (numbers.includes(null)) return NOT_AN_INTEGER;
@@ -41,15 +41,15 @@ function problemOfWait(args: LocalCall['args']): string | null {
 
 /** An acknowledged write is on a majority of disks already: there is nothing to wait for. */
 function wait(call: LocalCall): void {
-  const problem = problemOfWait(call.args);
-  if (problem === null) call.out.integer(sureCopies(call));
-  else call.out.error(problem);
+  const errorMessage = validateWaitArgs(call.args);
+  if (errorMessage === null) call.out.integer(guaranteedReplicas(call));
+  else call.out.error(errorMessage);
 }
 
 function waitAof(call: LocalCall): void {
-  const problem = problemOfWait(call.args);
-  if (problem !== null) {
-    call.out.error(problem);
+  const errorMessage = validateWaitArgs(call.args);
+  if (errorMessage !== null) {
+    call.out.error(errorMessage);
     return;
   }
   const local = parseInteger(call.args[0] as Uint8Array) as bigint;
@@ -59,14 +59,14 @@ function waitAof(call: LocalCall): void {
   }
   call.out.array(2);
   call.out.integer(1);
-  call.out.integer(sureCopies(call));
+  call.out.integer(guaranteedReplicas(call));
 }
 
 const WAIT_DIFFERS =
   'Returns immediately, since acknowledged writes are already durable on a quorum. Reports ' +
   'the number of followers guaranteed to have them.';
 
-export const SERVER_DOOR_ROWS: readonly DoorRow[] = [
+export const SERVER_SPECS: readonly RespSpec[] = [
   {
     kind: 'local',
     name: 'time',
@@ -90,7 +90,7 @@ export const SERVER_DOOR_ROWS: readonly DoorRow[] = [
     complexity: 'O(1)',
     summary: 'Returns the current time, since acknowledged writes are already durable.',
     differs: 'Always returns the current time.',
-    handle: ({ door, out }) => out.integer(Math.floor(door.node.now() / 1000)),
+    handle: ({ context, out }) => out.integer(Math.floor(context.node.now() / 1000)),
   },
   {
     kind: 'local',
@@ -116,7 +116,7 @@ export const SERVER_DOOR_ROWS: readonly DoorRow[] = [
     complexity: 'O(1)',
     summary: "Returns the number of replicas that have this connection's writes.",
     differs: WAIT_DIFFERS,
-    waits: true,
+    isBarrier: true,
     handle: wait,
   },
   {
@@ -130,7 +130,7 @@ export const SERVER_DOOR_ROWS: readonly DoorRow[] = [
     complexity: 'O(1)',
     summary: "Returns the number of nodes that have fsynced this connection's writes.",
     differs: WAIT_DIFFERS,
-    waits: true,
+    isBarrier: true,
     handle: waitAof,
   },
   {
@@ -143,11 +143,11 @@ export const SERVER_DOOR_ROWS: readonly DoorRow[] = [
     since: '1.0.0',
     complexity: 'O(1)',
     summary: 'Shows every command of this node’s Redis clients.',
-    differs: `${HERE} Arguments are truncated to 64 KiB, and long argument lists are shortened.`,
-    waits: true,
-    handle: ({ client, door, out }) => {
-      client.monitors = true;
-      door.monitors.add(client);
+    differs: `${NODE_LOCAL_NOTE} Arguments are truncated to 64 KiB, and long argument lists are shortened.`,
+    isBarrier: true,
+    handle: ({ client, context, out }) => {
+      client.isMonitor = true;
+      context.monitors.add(client);
       ok(out);
     },
   },

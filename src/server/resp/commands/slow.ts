@@ -1,55 +1,55 @@
 /** The SLOWLOG and LATENCY subcommands. */
 import { parseInteger } from '../../../common/commands/integer.js';
 import { COMMAND_EVENT } from '../slowlog.js';
-import { admin, container, HERE } from './admin.js';
+import { admin, container, NODE_LOCAL_NOTE } from './admin.js';
 import { ok } from './answers.js';
 import type { LocalCall } from './local-call.js';
-import type { ContainerRow } from './row.js';
+import type { ContainerSpec } from './row.js';
 
-function slowlogGet({ args, door, out }: LocalCall): void {
-  const asked = args.length === 0 ? 10n : parseInteger(args[0] as Uint8Array);
-  if (asked === null || asked < -1n) {
+function slowlogGet({ args, context, out }: LocalCall): void {
+  const requested = args.length === 0 ? 10n : parseInteger(args[0] as Uint8Array);
+  if (requested === null || requested < -1n) {
     out.error('ERR count should be greater than or equal to -1');
     return;
   }
-  const { entries } = door.slowlog;
-  const found = asked === -1n ? entries : entries.slice(0, Number(asked));
+  const { entries } = context.slowlog;
+  const found = requested === -1n ? entries : entries.slice(0, Number(requested));
   out.array(found.length);
-  for (const { id, at, microseconds, words, address, name } of found) {
+  for (const { id, timestamp, microseconds, tokens, address, name } of found) {
     out.array(6);
     out.integer(id);
-    out.integer(at);
+    out.integer(timestamp);
     out.integer(microseconds);
-    out.array(words.length);
-    for (const word of words) out.bulk(Buffer.from(word, 'latin1'));
+    out.array(tokens.length);
+    for (const token of tokens) out.bulk(Buffer.from(token, 'latin1'));
     out.text(address);
     out.bulk(Buffer.from(name, 'latin1'));
   }
 }
 
-function latencyLatest({ door, out }: LocalCall): void {
-  const last = door.slowlog.samples.at(-1);
+function latencyLatest({ context, out }: LocalCall): void {
+  const last = context.slowlog.samples.at(-1);
   out.array(last === undefined ? 0 : 1);
   if (last === undefined) return;
   out.array(4);
   out.text(COMMAND_EVENT);
-  out.integer(last.at);
+  out.integer(last.timestamp);
   out.integer(Math.round(last.ms));
-  out.integer(Math.round(door.slowlog.worstMs));
+  out.integer(Math.round(context.slowlog.maxLatencyMs));
 }
 
-function latencyHistory({ args, door, out }: LocalCall): void {
-  const known = Buffer.from(args[0] as Uint8Array).toString('latin1') === COMMAND_EVENT;
-  const samples = known ? door.slowlog.samples : [];
+function latencyHistory({ args, context, out }: LocalCall): void {
+  const isKnownEvent = Buffer.from(args[0] as Uint8Array).toString('latin1') === COMMAND_EVENT;
+  const samples = isKnownEvent ? context.slowlog.samples : [];
   out.array(samples.length);
-  for (const { at, ms } of samples) {
+  for (const { timestamp, ms } of samples) {
     out.array(2);
-    out.integer(at);
+    out.integer(timestamp);
     out.integer(Math.round(ms));
   }
 }
 
-export const SLOW_DOOR_ROWS: readonly ContainerRow[] = [
+export const SLOW_SPECS: readonly ContainerSpec[] = [
   container({
     name: 'slowlog',
     since: '2.2.12',
@@ -63,7 +63,7 @@ export const SLOW_DOOR_ROWS: readonly ContainerRow[] = [
         since: '2.2.12',
         summary: 'Returns slow log entries, newest first.',
         differs:
-          `${HERE} Durations include replication and fsync. A transaction is logged as one ` +
+          `${NODE_LOCAL_NOTE} Durations include replication and fsync. A transaction is logged as one ` +
           'EXEC.',
         handle: slowlogGet,
       }),
@@ -73,15 +73,15 @@ export const SLOW_DOOR_ROWS: readonly ContainerRow[] = [
         since: '2.2.12',
         complexity: 'O(1)',
         summary: 'Returns the number of slow log entries.',
-        handle: ({ door, out }) => out.integer(door.slowlog.entries.length),
+        handle: ({ context, out }) => out.integer(context.slowlog.entries.length),
       }),
       admin({
         name: 'reset',
         arity: 2,
         since: '2.2.12',
         summary: 'Clears the slow log.',
-        handle: ({ door, out }) => {
-          door.slowlog.reset();
+        handle: ({ context, out }) => {
+          context.slowlog.reset();
           ok(out);
         },
       }),
@@ -106,7 +106,7 @@ export const SLOW_DOOR_ROWS: readonly ContainerRow[] = [
         arity: 3,
         since: '2.8.13',
         summary: 'Returns the maximum latency of each second with a spike.',
-        differs: `${HERE} The only event is 'command'.`,
+        differs: `${NODE_LOCAL_NOTE} The only event is 'command'.`,
         handle: latencyHistory,
       }),
       admin({
@@ -115,19 +115,19 @@ export const SLOW_DOOR_ROWS: readonly ContainerRow[] = [
         arity: -2,
         since: '2.8.13',
         summary: 'Clears the latency samples.',
-        handle: ({ door, out }) => out.integer(door.slowlog.resetLatency()),
+        handle: ({ context, out }) => out.integer(context.slowlog.resetLatency()),
       }),
       admin({
         name: 'doctor',
         arity: 2,
         since: '2.8.13',
         summary: 'Summarizes latency spikes.',
-        handle: ({ door, out }) => {
-          const { samples, worstMs } = door.slowlog;
+        handle: ({ context, out }) => {
+          const { samples, maxLatencyMs } = context.slowlog;
           const text =
             samples.length === 0
               ? 'No latency spike was seen. CONFIG SET latency-monitor-threshold turns this on.\n'
-              : `${samples.length} seconds had a spike, the worst took ${Math.round(worstMs)} ms.\n`;
+              : `${samples.length} seconds had a spike, the worst took ${Math.round(maxLatencyMs)} ms.\n`;
           out.verbatim('txt', Buffer.from(text));
         },
       }),

@@ -2,12 +2,12 @@
 
 import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
-import { TOO_MUCH, wrongArity } from '../errors.js';
-import { answerInteger, answerValue } from './answers.js';
+import { BUDGET_FAILURES, wrongArity } from '../errors.js';
+import { writeInteger, writeValue } from './answers.js';
 import { ONE_KEY, READ, READ_AND_UPDATE } from './key-positions.js';
-import { optionWord, SYNTAX_ERROR } from './parse.js';
-import type { Args, DataRow } from './row.js';
-import { comparisonWords, expiryWords, parseGetexOptions } from './set-options.js';
+import { optionToken, SYNTAX_ERROR } from './parse.js';
+import type { Args, DataSpec } from './row.js';
+import { comparisonArgs, expiryArgs, parseGetexOptions } from './set-options.js';
 
 const GET = commandCode('get');
 const GETDEL = commandCode('getdel');
@@ -27,21 +27,21 @@ function translateGetex(args: Args, database: number): Command | string {
   if (args.length === 1) return { code: GET, database, args };
   const expiry = parseGetexOptions(args.slice(1));
   if (expiry === undefined) return SYNTAX_ERROR;
-  const words = expiryWords(expiry, 'getex');
-  if (typeof words === 'string') return words;
-  return { code: GETEX, database, args: [args[0] as Uint8Array, ...words] };
+  const tokens = expiryArgs(expiry, 'getex');
+  if (typeof tokens === 'string') return tokens;
+  return { code: GETEX, database, args: [args[0] as Uint8Array, ...tokens] };
 }
 
 /** DELEX key [IFEQ value | IFNE value | IFDEQ digest | IFDNE digest]. */
 function translateDelex(args: Args, database: number): Command | string {
   if (args.length === 1) return { code: DELEX, database, args };
   if (args.length !== 3) return wrongArity('delex');
-  const [key, word, value] = args as readonly [Uint8Array, Uint8Array, Uint8Array];
-  const words = comparisonWords(optionWord(word), value);
-  return typeof words === 'string' ? words : { code: DELEX, database, args: [key, ...words] };
+  const [key, token, value] = args as readonly [Uint8Array, Uint8Array, Uint8Array];
+  const tokens = comparisonArgs(optionToken(token), value);
+  return typeof tokens === 'string' ? tokens : { code: DELEX, database, args: [key, ...tokens] };
 }
 
-export const STRING_MOVE_DOOR_ROWS: readonly DataRow[] = [
+export const STRING_UPDATE_SPECS: readonly DataSpec[] = [
   {
     ...DATA,
     name: 'getdel',
@@ -52,7 +52,7 @@ export const STRING_MOVE_DOOR_ROWS: readonly DataRow[] = [
     since: '6.2.0',
     summary: 'Returns the string value of a key and deletes the key.',
     translate: (args, database) => ({ code: GETDEL, database, args }),
-    answer: answerValue,
+    writeReply: writeValue,
   },
   {
     ...DATA,
@@ -65,7 +65,7 @@ export const STRING_MOVE_DOOR_ROWS: readonly DataRow[] = [
     summary: 'Returns the string value of a key and sets or takes its expiry.',
     differs: 'A wrong time is an error also when the key is not there.',
     translate: translateGetex,
-    answer: answerValue,
+    writeReply: writeValue,
   },
   {
     ...DATA,
@@ -77,7 +77,7 @@ export const STRING_MOVE_DOOR_ROWS: readonly DataRow[] = [
     since: '2.6.0',
     summary: 'Adds a floating point number to the value of a key, as x86 does with 80 bits.',
     translate: (args, database) => ({ code: INCRFLOAT, database, args }),
-    answer: answerValue,
+    writeReply: writeValue,
   },
   {
     ...DATA,
@@ -94,7 +94,7 @@ export const STRING_MOVE_DOOR_ROWS: readonly DataRow[] = [
       args.length % 2 === 0
         ? { code: MSETNX, database, args }
         : "ERR wrong number of arguments for 'msetnx' command",
-    answer: answerInteger,
+    writeReply: writeInteger,
   },
   {
     ...DATA,
@@ -107,7 +107,7 @@ export const STRING_MOVE_DOOR_ROWS: readonly DataRow[] = [
     summary: 'Deletes a key if its string value, or the digest of it, is or is not a given one.',
     differs: 'A wrong condition is an error also when the key is not there.',
     translate: translateDelex,
-    answer: answerInteger,
+    writeReply: writeInteger,
     failures: { WRONG_TYPE: 'ERR Key should be of string type if conditions are specified' },
   },
   {
@@ -121,8 +121,8 @@ export const STRING_MOVE_DOOR_ROWS: readonly DataRow[] = [
     complexity: 'O(N) with N bytes of the value',
     summary: 'Returns the digest of a string value (XXH3, 64 bits) in hexadecimal digits.',
     translate: (args, database) => ({ code: DIGEST, database, args }),
-    answer: answerValue,
-    failures: TOO_MUCH,
+    writeReply: writeValue,
+    failures: BUDGET_FAILURES,
   },
   {
     ...DATA,
@@ -138,6 +138,6 @@ export const STRING_MOVE_DOOR_ROWS: readonly DataRow[] = [
       database,
       args: [key as Uint8Array, IFEQ, value as Uint8Array],
     }),
-    answer: answerInteger,
+    writeReply: writeInteger,
   },
 ];

@@ -4,11 +4,11 @@ import { parseInteger } from '../../../common/commands/integer.js';
 import { commandCode } from '../../../common/commands/table.js';
 import type { Reply } from '../../../common/reply.js';
 import type { Command } from '../../../common/request.js';
-import { TOO_MUCH } from '../errors.js';
-import { answerInteger, answerValue, unexpected } from './answers.js';
-import { LOOK, READ, UPDATE } from './key-positions.js';
-import { NOT_AN_INTEGER, optionWord, SYNTAX_ERROR, safeInteger } from './parse.js';
-import type { Args, DataRow, ProperReply, ReplyOut } from './row.js';
+import { BUDGET_FAILURES } from '../errors.js';
+import { unexpected, writeInteger, writeValue } from './answers.js';
+import { READ, READ_METADATA, UPDATE } from './key-positions.js';
+import { NOT_AN_INTEGER, optionToken, SYNTAX_ERROR, safeInteger } from './parse.js';
+import type { Args, DataSpec, ReplyOut, SuccessReply } from './row.js';
 
 const STRLEN = commandCode('strlen');
 const GETRANGE = commandCode('getrange');
@@ -38,18 +38,18 @@ function translateLcs(args: Args, database: number): Command | string {
   let shape: Uint8Array | null = null;
   let least: Uint8Array | null = null;
   for (let i = 2; i < args.length; i++) {
-    const word = optionWord(args[i]);
-    if (word === 'MINMATCHLEN' && i + 1 < args.length) {
+    const token = optionToken(args[i]);
+    if (token === 'MINMATCHLEN' && i + 1 < args.length) {
       const length = safeInteger(args[++i] as Uint8Array);
       if (length === null) return NOT_AN_INTEGER;
       least = Buffer.from(String(Math.max(length, 0)));
-    } else if (word === 'LEN' || word === 'IDX') {
-      const wanted = word === 'LEN' ? LEN : IDX;
-      if (shape !== null && shape !== wanted) {
+    } else if (token === 'LEN' || token === 'IDX') {
+      const requested = token === 'LEN' ? LEN : IDX;
+      if (shape !== null && shape !== requested) {
         return 'ERR If you want both the length and indexes, please just use IDX.';
       }
-      shape = wanted;
-    } else if (word !== 'WITHMATCHLEN') return SYNTAX_ERROR;
+      shape = requested;
+    } else if (token !== 'WITHMATCHLEN') return SYNTAX_ERROR;
   }
   const out = args.slice(0, 2);
   if (shape !== null) out.push(shape);
@@ -67,15 +67,15 @@ function writeRange(range: Reply | undefined, out: ReplyOut): void {
 }
 
 /** A map of the runs that both have, each with its length when that was asked for, and the sum. */
-function answerLcs(reply: ProperReply, out: ReplyOut, args: Args): void {
+function writeLcs(reply: SuccessReply, out: ReplyOut, args: Args): void {
   if (reply.kind !== 'list') {
     if (reply.kind === 'integer') out.integer(reply.value);
-    else answerValue(reply, out);
+    else writeValue(reply, out);
     return;
   }
   const [matches, length] = reply.items;
   if (length?.kind !== 'integer') unexpected(reply);
-  const withLengths = args.some((arg, i) => i > 1 && optionWord(arg) === 'WITHMATCHLEN');
+  const withLengths = args.some((arg, i) => i > 1 && optionToken(arg) === 'WITHMATCHLEN');
   out.map(2);
   out.text('matches');
   out.array(itemsOf(matches).length);
@@ -90,18 +90,18 @@ function answerLcs(reply: ProperReply, out: ReplyOut, args: Args): void {
   out.integer(length.value);
 }
 
-export const STRING_PART_DOOR_ROWS: readonly DataRow[] = [
+export const STRING_RANGE_SPECS: readonly DataSpec[] = [
   {
     ...DATA,
     name: 'strlen',
     arity: 2,
     flags: ['readonly', 'fast'],
-    keys: LOOK,
+    keys: READ_METADATA,
     acl: ['@read', '@string', '@fast'],
     since: '2.2.0',
     summary: 'Returns the length of a string value in bytes.',
     translate: (args, database) => ({ code: STRLEN, database, args }),
-    answer: answerInteger,
+    writeReply: writeInteger,
   },
   {
     ...DATA,
@@ -114,7 +114,7 @@ export const STRING_PART_DOOR_ROWS: readonly DataRow[] = [
     complexity: 'O(N) with N bytes returned',
     summary: 'Returns a part of a string value.',
     translate: getRange,
-    answer: answerValue,
+    writeReply: writeValue,
   },
   {
     ...DATA,
@@ -127,7 +127,7 @@ export const STRING_PART_DOOR_ROWS: readonly DataRow[] = [
     complexity: 'O(N) with N bytes returned',
     summary: 'Returns a part of a string value; the old name of GETRANGE.',
     translate: getRange,
-    answer: answerValue,
+    writeReply: writeValue,
   },
   {
     ...DATA,
@@ -141,7 +141,7 @@ export const STRING_PART_DOOR_ROWS: readonly DataRow[] = [
     summary: 'Overwrites a part of a string value from an offset on.',
     differs: 'A value has at most 8 MiB.',
     translate: setRange,
-    answer: answerInteger,
+    writeReply: writeInteger,
   },
   {
     ...DATA,
@@ -155,7 +155,10 @@ export const STRING_PART_DOOR_ROWS: readonly DataRow[] = [
     summary: 'Finds the longest common subsequence of two string values.',
     differs: 'Both keys in one shard; at most 16 million pairs of bytes, so two values of 4 KiB.',
     translate: translateLcs,
-    answer: (reply, out, { args }) => answerLcs(reply, out, args),
-    failures: { ...TOO_MUCH, WRONG_TYPE: 'ERR The specified keys must contain string values' },
+    writeReply: (reply, out, { args }) => writeLcs(reply, out, args),
+    failures: {
+      ...BUDGET_FAILURES,
+      WRONG_TYPE: 'ERR The specified keys must contain string values',
+    },
   },
 ];

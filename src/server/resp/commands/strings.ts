@@ -4,20 +4,20 @@ import { formatInteger, INT64_MIN, parseInteger } from '../../../common/commands
 import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
 import {
-  answerInteger,
-  answerPrevious,
-  answerValue,
-  answerValues,
-  answerWritten,
   ok,
   unexpected,
+  writeInteger,
+  writeOkOrNull,
+  writePrevious,
+  writeValue,
+  writeValues,
 } from './answers.js';
 import { ONE_KEY, OVERWRITE, READ, READ_AND_UPDATE } from './key-positions.js';
-import { NOT_AN_INTEGER, optionWord, parseExpiry, SYNTAX_ERROR, type TimeUnit } from './parse.js';
-import type { Args, CommandFlag, DataRow } from './row.js';
-import { expiryWords, parseSetOptions, problemOf } from './set-options.js';
-import { STRING_MOVE_DOOR_ROWS } from './string-moves.js';
-import { STRING_PART_DOOR_ROWS } from './string-parts.js';
+import { NOT_AN_INTEGER, optionToken, parseExpiry, SYNTAX_ERROR, type TimeUnit } from './parse.js';
+import type { Args, CommandFlag, DataSpec } from './row.js';
+import { expiryArgs, parseSetOptions, validationError } from './set-options.js';
+import { STRING_UPDATE_SPECS } from './string-moves.js';
+import { STRING_RANGE_SPECS } from './string-parts.js';
 
 const GET = commandCode('get');
 const SET = commandCode('set');
@@ -55,9 +55,9 @@ function translateSet(args: Args, database: number): Command | string {
   if (args.length === 2) return set(database, args);
   const options = parseSetOptions(args.slice(2));
   if (options === null) return SYNTAX_ERROR;
-  const problem = problemOf(options);
-  if (problem !== null) return problem;
-  const expiry = expiryWords(options.expiry, 'set');
+  const errorMessage = validationError(options);
+  if (errorMessage !== null) return errorMessage;
+  const expiry = expiryArgs(options.expiry, 'set');
   if (typeof expiry === 'string') return expiry;
   const get = options.get ? [WITH_GET] : [];
   return set(database, [key, value, ...get, ...options.condition, ...expiry]);
@@ -91,7 +91,7 @@ function decrBy([key, by]: Args, database: number): Command | string {
   return { code: INCR, database, args: [key as Uint8Array, formatInteger(-value)] };
 }
 
-export const STRING_DOOR_ROWS: readonly DataRow[] = [
+export const STRING_SPECS: readonly DataSpec[] = [
   {
     ...DATA,
     name: 'get',
@@ -101,7 +101,7 @@ export const STRING_DOOR_ROWS: readonly DataRow[] = [
     acl: READ_ACL,
     summary: 'Returns the string value of a key.',
     translate: (args, database) => ({ code: GET, database, args }),
-    answer: answerValue,
+    writeReply: writeValue,
   },
   {
     ...DATA,
@@ -110,16 +110,16 @@ export const STRING_DOOR_ROWS: readonly DataRow[] = [
     flags: WRITE,
     keys: READ_AND_UPDATE,
     keyFlags: (args) => {
-      const tells = args.slice(2).some((word) => optionWord(word) === 'GET');
+      const tells = args.slice(2).some((token) => optionToken(token) === 'GET');
       return tells ? READ_AND_UPDATE.flags : OVERWRITE.flags;
     },
     acl: SLOW_ACL,
     summary: 'Sets the string value of a key, whatever it held before.',
     translate: translateSet,
     // GET stands first among the words that `translateSet` wrote.
-    answer: (reply, out, { command }) => {
-      if (command.args[2] === WITH_GET) answerPrevious(reply, out);
-      else answerWritten(reply, out);
+    writeReply: (reply, out, { command }) => {
+      if (command.args[2] === WITH_GET) writePrevious(reply, out);
+      else writeOkOrNull(reply, out);
     },
   },
   {
@@ -132,7 +132,7 @@ export const STRING_DOOR_ROWS: readonly DataRow[] = [
     summary: 'Sets the string value of a key only if the key is not there.',
     translate: ([key, value], database) =>
       set(database, [key as Uint8Array, value as Uint8Array, NX]),
-    answer: (reply, out) => {
+    writeReply: (reply, out) => {
       if (reply.kind === 'written') out.integer(reply.applied ? 1 : 0);
       else unexpected(reply);
     },
@@ -147,7 +147,7 @@ export const STRING_DOOR_ROWS: readonly DataRow[] = [
     since: '2.0.0',
     summary: 'Sets the string value and the time to live of a key, in seconds.',
     translate: setFor('setex', 'EX'),
-    answer: answerWritten,
+    writeReply: writeOkOrNull,
   },
   {
     ...DATA,
@@ -159,7 +159,7 @@ export const STRING_DOOR_ROWS: readonly DataRow[] = [
     since: '2.6.0',
     summary: 'Sets the string value and the time to live of a key, in milliseconds.',
     translate: setFor('psetex', 'PX'),
-    answer: answerWritten,
+    writeReply: writeOkOrNull,
   },
   {
     ...DATA,
@@ -171,7 +171,7 @@ export const STRING_DOOR_ROWS: readonly DataRow[] = [
     summary: 'Sets the string value of a key and returns the one before.',
     translate: ([key, value], database) =>
       set(database, [key as Uint8Array, value as Uint8Array, WITH_GET]),
-    answer: answerPrevious,
+    writeReply: writePrevious,
   },
   {
     ...DATA,
@@ -182,7 +182,7 @@ export const STRING_DOOR_ROWS: readonly DataRow[] = [
     acl: FAST_ACL,
     summary: 'Adds one to the integer value of a key; 0 is what a missing key counts as.',
     translate: step(PLUS_ONE),
-    answer: answerInteger,
+    writeReply: writeInteger,
   },
   {
     ...DATA,
@@ -193,7 +193,7 @@ export const STRING_DOOR_ROWS: readonly DataRow[] = [
     acl: FAST_ACL,
     summary: 'Takes one from the integer value of a key; 0 is what a missing key counts as.',
     translate: step(MINUS_ONE),
-    answer: answerInteger,
+    writeReply: writeInteger,
   },
   {
     ...DATA,
@@ -204,7 +204,7 @@ export const STRING_DOOR_ROWS: readonly DataRow[] = [
     acl: FAST_ACL,
     summary: 'Adds a number to the integer value of a key.',
     translate: incrBy,
-    answer: answerInteger,
+    writeReply: writeInteger,
   },
   {
     ...DATA,
@@ -215,7 +215,7 @@ export const STRING_DOOR_ROWS: readonly DataRow[] = [
     acl: FAST_ACL,
     summary: 'Takes a number from the integer value of a key.',
     translate: decrBy,
-    answer: answerInteger,
+    writeReply: writeInteger,
   },
   {
     ...DATA,
@@ -227,7 +227,7 @@ export const STRING_DOOR_ROWS: readonly DataRow[] = [
     since: '2.0.0',
     summary: 'Adds a string to the end of a value, or sets it.',
     translate: (args, database) => ({ code: APPEND, database, args }),
-    answer: answerInteger,
+    writeReply: writeInteger,
   },
   {
     ...DATA,
@@ -240,7 +240,7 @@ export const STRING_DOOR_ROWS: readonly DataRow[] = [
     summary: 'Returns the string values of several keys.',
     differs: 'Keys of several shards: each value is linearizable, the whole is no snapshot.',
     translate: (args, database) => ({ code: MGET, database, args }),
-    answer: answerValues,
+    writeReply: writeValues,
   },
   {
     ...DATA,
@@ -257,8 +257,8 @@ export const STRING_DOOR_ROWS: readonly DataRow[] = [
       args.length % 2 === 0
         ? { code: MSET, database, args }
         : "ERR wrong number of arguments for 'mset' command",
-    answer: (_reply, out) => ok(out),
+    writeReply: (_reply, out) => ok(out),
   },
-  ...STRING_PART_DOOR_ROWS,
-  ...STRING_MOVE_DOOR_ROWS,
+  ...STRING_RANGE_SPECS,
+  ...STRING_UPDATE_SPECS,
 ];

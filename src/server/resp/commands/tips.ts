@@ -9,13 +9,13 @@ const ALL_SHARDS = 'request_policy:all_shards';
 const BY_SHARD = 'request_policy:multi_shard';
 const ALL_SUCCEED = 'response_policy:all_succeeded';
 const SUM = 'response_policy:agg_sum';
-const LEAST = 'response_policy:agg_min';
+const MIN = 'response_policy:agg_min';
 const SPECIAL = 'response_policy:special';
 
 const GROUPS: readonly (readonly [tips: readonly string[], names: string])[] = [
   [[ALL_SHARDS, ALL_SUCCEED], 'ping flushall flushdb'],
   [[ALL_SHARDS, SUM], 'dbsize'],
-  [[ALL_SHARDS, LEAST], 'wait waitaof'],
+  [[ALL_SHARDS, MIN], 'wait waitaof'],
   [[ALL_SHARDS, ANY_ORDER], 'keys'],
   [[ANY_OUTPUT, ALL_SHARDS, SPECIAL], 'info memory|doctor memory|stats randomkey'],
   [[ANY_OUTPUT, 'request_policy:special', SPECIAL], 'scan'],
@@ -40,6 +40,8 @@ const GROUPS: readonly (readonly [tips: readonly string[], names: string])[] = [
   ],
 ];
 
-const TIPS = new Map(GROUPS.flatMap(([tips, names]) => names.split(' ').map((one) => [one, tips])));
+const TIPS = new Map(
+  GROUPS.flatMap(([tips, names]) => names.split(' ').map((name) => [name, tips])),
+);
 
-export const tipsOf = (fullName: string): readonly string[] => TIPS.get(fullName) ?? [];
+export const commandTips = (fullName: string): readonly string[] => TIPS.get(fullName) ?? [];

@@ -10,16 +10,16 @@ import { RkvError } from '../../../common/errors.js';
 import { MAX_REPLY_BYTES, MAX_REQUEST_BYTES } from '../../../common/limits.js';
 import type { Reply } from '../../../common/reply.js';
 import type { Command } from '../../../common/request.js';
-import { writeAnswer } from '../answer.js';
-import { brokenText } from '../broken.js';
+import { writeResult } from '../answer.js';
+import { reportHandlerError } from '../broken.js';
 import type { Watched } from '../client.js';
 import { ReplyWriter } from '../codec/reply-writer.js';
-import { errorText, FAILURE_TEXT, REPLY_NOT_KEPT } from '../errors.js';
-import type { Entry } from '../registry.js';
-import { type Queued, Transaction } from '../transaction.js';
+import { errorText, FAILURE_TEXT, REPLY_NOT_RETAINED } from '../errors.js';
+import type { RegisteredCommand } from '../registry.js';
+import { type QueuedCommand, Transaction } from '../transaction.js';
 import { ok } from './answers.js';
 import type { LocalCall } from './local-call.js';
-import type { LocalRow } from './row.js';
+import type { LocalSpec } from './row.js';
 
 const REV = commandCode('rev');
 
@@ -28,7 +28,7 @@ const FLAGS = ['noscript', 'loading', 'stale', 'fast', 'allow_busy'] as const;
 const ACL = ['@fast', '@transaction'];
 
 /** Approximate memory per watched key, excluding the key itself. */
-const WATCHED_BYTES = 128;
+const WATCH_OVERHEAD_BYTES = 128;
 
 /** EXEC yields to the event loop after building its reply for this long. */
 const SLICE_MS = 5;
@@ -67,18 +67,21 @@ async function watch(call: LocalCall): Promise<void> {
   }
   const { database } = client;
   const watched = client.watched ?? new Map<string, Watched>();
-  const fresh = args.filter((key) => !watched.has(`${database}:${toByteKey(key)}`));
-  const bytes = fresh.reduce((sum, key) => sum + WATCHED_BYTES + key.length, client.watchedBytes);
+  const newKeys = args.filter((key) => !watched.has(`${database}:${toByteKey(key)}`));
+  const bytes = newKeys.reduce(
+    (sum, key) => sum + WATCH_OVERHEAD_BYTES + key.length,
+    client.watchedBytes,
+  );
   if (bytes > MAX_REQUEST_BYTES) {
     out.error(`ERR the watched keys exceed ${MAX_REQUEST_BYTES} bytes; watch fewer keys`);
     return;
   }
-  if (fresh.length > 0) {
-    const answer = await call.execute({ code: REV, database, args: fresh });
-    if (answer instanceof RkvError) throw answer;
-    if (answer.kind !== 'list') throw new RkvError('INTERNAL', 'expected a list of revisions');
-    fresh.forEach((key, i) => {
-      const item = answer.items[i];
+  if (newKeys.length > 0) {
+    const result = await call.execute({ code: REV, database, args: newKeys });
+    if (result instanceof RkvError) throw result;
+    if (result.kind !== 'list') throw new RkvError('INTERNAL', 'expected a list of revisions');
+    newKeys.forEach((key, i) => {
+      const item = result.items[i];
       const revision = item?.kind === 'integer' ? Number(item.value) : 0;
       const name = `${database}:${toByteKey(key)}`;
       watched.set(name, { database, key: copyBytes(key), revision });
@@ -89,7 +92,7 @@ async function watch(call: LocalCall): Promise<void> {
   ok(out);
 }
 
-const isCommand = (command: Queued['command']): command is Command =>
+const isCommand = (command: QueuedCommand['command']): command is Command =>
   command !== null && typeof command !== 'string';
 
 async function exec(call: LocalCall): Promise<void> {
@@ -104,36 +107,36 @@ async function exec(call: LocalCall): Promise<void> {
     out.error(ABORTED);
     return;
   }
-  const commands = transaction.queued.map((one) => one.command).filter(isCommand);
-  const replies = await runTogether(call, commands, [...(watched?.values() ?? [])]);
+  const commands = transaction.queued.map((item) => item.command).filter(isCommand);
+  const replies = await executeAtomically(call, commands, [...(watched?.values() ?? [])]);
   if (typeof replies === 'string') out.error(replies);
   else if (replies === null) out.nullArray();
-  else await writeAll(call, transaction.queued, replies);
+  else await writeExecReply(call, transaction.queued, replies);
 }
 
 /** Returns the replies in order, null if a watched key changed, or an error text. */
-async function runTogether(
-  { door, client, execute }: LocalCall,
+async function executeAtomically(
+  { context, client, execute }: LocalCall,
   commands: readonly Command[],
   watched: readonly Watched[],
 ): Promise<readonly Reply[] | string | null> {
   if (commands.length === 0 && watched.length === 0) return [];
   const command = encodeExec({ watched, commands }, client.database);
-  const refused = door.gate.check(command);
-  if (refused !== null) return `EXECABORT ${errorText(refused)}`;
-  const answer = await execute(command);
-  if (answer instanceof RkvError) return errorText(answer);
-  switch (answer.kind) {
+  const rejection = context.validator.check(command);
+  if (rejection !== null) return `EXECABORT ${errorText(rejection)}`;
+  const result = await execute(command);
+  if (result instanceof RkvError) return errorText(result);
+  switch (result.kind) {
     case 'list':
-      return answer.items;
+      return result.items;
     case 'null':
       return null;
     case 'failed':
-      return FAILURE_TEXT[answer.code];
+      return FAILURE_TEXT[result.code];
     case 'applied':
-      return REPLY_NOT_KEPT;
+      return REPLY_NOT_RETAINED;
     default:
-      throw new RkvError('INTERNAL', `unexpected reply kind ${answer.kind} from exec`);
+      throw new RkvError('INTERNAL', `unexpected reply kind ${result.kind} from exec`);
   }
 }
 
@@ -141,71 +144,71 @@ async function runTogether(
  * Runs the queued local commands and assembles the EXEC reply, yielding periodically. Uses a
  * separate writer, because MONITOR lines may be sent to this client in the meantime.
  */
-async function writeAll(
+async function writeExecReply(
   call: LocalCall,
-  queued: readonly Queued[],
+  queued: readonly QueuedCommand[],
   replies: readonly Reply[],
 ): Promise<void> {
-  const { door, client } = call;
-  const { clock, limits } = door;
+  const { context, client } = call;
+  const { clock, limits } = context;
   const out = new ReplyWriter(client.protocol);
   out.array(queued.length);
-  let turnEnds = clock.monotonic() + SLICE_MS;
+  let sliceEnd = clock.monotonic() + SLICE_MS;
   let next = 0;
-  let ownBytes = 0;
-  for (const one of queued) {
-    const entry = door.registry.getRunnable(one.fullName);
-    if (client.control.unsent + out.pendingBytes > limits.outputBytes) {
+  let localReplyBytes = 0;
+  for (const item of queued) {
+    const entry = context.registry.getRunnable(item.fullName);
+    if (client.control.unsentBytes + out.pendingBytes > limits.outputBytes) {
       client.control.destroy();
       return;
     }
-    if (clock.monotonic() >= turnEnds) {
-      await door.turns.next();
-      if (door.clients.get(client.id) === undefined) return;
-      turnEnds = clock.monotonic() + SLICE_MS;
+    if (clock.monotonic() >= sliceEnd) {
+      await context.scheduler.nextSlice();
+      if (context.clients.get(client.id) === undefined) return;
+      sliceEnd = clock.monotonic() + SLICE_MS;
     }
     // A queued HELLO may have changed the protocol.
     out.protocol = client.protocol;
     // Count the call only; its duration is attributed to EXEC.
-    if (typeof one.command !== 'string') entry.stats.calls++;
-    if (one.command === null) {
-      if (ownBytes > MAX_REPLY_BYTES) out.error(TOO_LONG);
-      else ownBytes += await runHere({ ...call, out, args: one.args }, entry);
-    } else if (typeof one.command === 'string') {
+    if (typeof item.command !== 'string') entry.stats.calls++;
+    if (item.command === null) {
+      if (localReplyBytes > MAX_REPLY_BYTES) out.error(TOO_LONG);
+      else localReplyBytes += await runLocal({ ...call, out, args: item.args }, entry);
+    } else if (typeof item.command === 'string') {
       entry.stats.rejected++;
-      door.stats.onError(one.command);
-      out.error(one.command);
+      context.stats.onError(item.command);
+      out.error(item.command);
     } else {
-      const { args, command } = one;
-      writeAnswer(door, entry, replies[next++] as Reply, out, { args, command });
+      const { args, command } = item;
+      writeResult(context, entry, replies[next++] as Reply, out, { args, command });
     }
   }
-  for (const part of out.take()) call.out.raw(part);
+  for (const chunk of out.take()) call.out.raw(chunk);
 }
 
 /** Runs a queued local command and returns the size of its reply in bytes. */
-async function runHere(call: LocalCall, entry: Entry): Promise<number> {
-  const { row } = entry;
-  if (row.kind !== 'local') return 0;
-  if (row.name === 'monitor') {
+async function runLocal(call: LocalCall, entry: RegisteredCommand): Promise<number> {
+  const { spec } = entry;
+  if (spec.kind !== 'local') return 0;
+  if (spec.name === 'monitor') {
     call.out.error(NO_MONITOR);
     return 0;
   }
-  const { client, door, out } = call;
+  const { client, context, out } = call;
   // Buffer the reply: a handler that throws midway must still produce exactly one value.
-  const own = new ReplyWriter(client.protocol);
+  const writer = new ReplyWriter(client.protocol);
   try {
-    await row.handle({ ...call, out: own });
-    const bytes = own.pendingBytes;
-    for (const part of own.take()) out.raw(part);
+    await spec.handle({ ...call, out: writer });
+    const bytes = writer.pendingBytes;
+    for (const chunk of writer.take()) out.raw(chunk);
     return bytes;
   } catch (thrown) {
-    out.error(brokenText(door, entry, thrown));
+    out.error(reportHandlerError(context, entry, thrown));
     return 0;
   }
 }
 
-export const TRANSACTION_DOOR_ROWS: readonly LocalRow[] = [
+export const TRANSACTION_SPECS: readonly LocalSpec[] = [
   {
     ...LOCAL,
     name: 'multi',
@@ -230,7 +233,7 @@ export const TRANSACTION_DOOR_ROWS: readonly LocalRow[] = [
       'All keys, including watched keys, must be in one shard (CROSSSLOT). Keyspace-wide ' +
       'commands such as KEYS, DBSIZE and FLUSHALL cannot be queued. The commands share one ' +
       'execution budget.',
-    waits: true,
+    isBarrier: true,
     handle: exec,
   },
   {
@@ -258,7 +261,7 @@ export const TRANSACTION_DOOR_ROWS: readonly LocalRow[] = [
       'A missing key also counts as changed when another key in its bucket (one of 256) is ' +
       'deleted, so EXEC may abort more often than in Redis, but never less. Watched keys are ' +
       'limited to 16 MiB per connection, including 128 bytes of overhead each.',
-    waits: true,
+    isBarrier: true,
     handle: watch,
   },
   {
@@ -270,7 +273,7 @@ export const TRANSACTION_DOOR_ROWS: readonly LocalRow[] = [
     since: '2.2.0',
     complexity: 'O(1)',
     summary: 'Unwatches all keys.',
-    waits: true,
+    isBarrier: true,
     handle: ({ client, out }) => {
       client.unwatch();
       ok(out);

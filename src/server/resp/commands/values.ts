@@ -3,11 +3,11 @@
 import { formatInteger } from '../../../common/commands/integer.js';
 import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
-import { answerValue, ok, unexpected } from './answers.js';
+import { ok, unexpected, writeValue } from './answers.js';
 import { withHelp } from './help.js';
-import { LOOK, OVERWRITE, READ } from './key-positions.js';
-import { NOT_AN_INTEGER, optionWord, SYNTAX_ERROR, safeInteger } from './parse.js';
-import type { Args, ContainerRow, DataRow, DoorRow, ProperReply, ReplyOut } from './row.js';
+import { OVERWRITE, READ, READ_METADATA } from './key-positions.js';
+import { NOT_AN_INTEGER, optionToken, SYNTAX_ERROR, safeInteger } from './parse.js';
+import type { Args, ContainerSpec, DataSpec, ReplyOut, RespSpec, SuccessReply } from './row.js';
 
 const DUMP = commandCode('dump');
 const RESTORE = commandCode('restore');
@@ -34,18 +34,18 @@ function restoreWords(args: Args): RestoreWords | string {
   const found: RestoreWords = { replace: false, absolute: false };
   let use = '';
   for (let i = 0; i < args.length; i++) {
-    const word = optionWord(args[i]);
+    const token = optionToken(args[i]);
     const value = args[i + 1];
-    if (word === 'REPLACE') found.replace = true;
-    else if (word === 'ABSTTL') found.absolute = true;
-    else if ((word === 'IDLETIME' || word === 'FREQ') && value !== undefined) {
-      if (use !== '' && use !== word) return SYNTAX_ERROR;
-      use = word;
+    if (token === 'REPLACE') found.replace = true;
+    else if (token === 'ABSTTL') found.absolute = true;
+    else if ((token === 'IDLETIME' || token === 'FREQ') && value !== undefined) {
+      if (use !== '' && use !== token) return SYNTAX_ERROR;
+      use = token;
       const number = safeInteger(value);
       i++;
       if (number === null) return NOT_AN_INTEGER;
-      if (word === 'IDLETIME' && number < 0) return 'ERR Invalid IDLETIME value, must be >= 0';
-      if (word === 'FREQ' && (number < 0 || number > LARGEST_FREQUENCY)) {
+      if (token === 'IDLETIME' && number < 0) return 'ERR Invalid IDLETIME value, must be >= 0';
+      if (token === 'FREQ' && (number < 0 || number > LARGEST_FREQUENCY)) {
         return 'ERR Invalid FREQ value, must be >= 0 and <= 255';
       }
     } else return SYNTAX_ERROR;
@@ -56,14 +56,14 @@ function restoreWords(args: Args): RestoreWords | string {
 /** RESTORE key ttl payload [REPLACE] [ABSTTL] [IDLETIME s | FREQ n]; a ttl of 0 is none. */
 function restore(args: Args, database: number): Command | string {
   const [key, ttl, payload] = args as readonly [Uint8Array, Uint8Array, Uint8Array];
-  const words = restoreWords(args.slice(3));
-  if (typeof words === 'string') return words;
+  const tokens = restoreWords(args.slice(3));
+  if (typeof tokens === 'string') return tokens;
   const milliseconds = safeInteger(ttl);
   if (milliseconds === null) return NOT_AN_INTEGER;
   if (milliseconds < 0) return 'ERR Invalid TTL value, must be >= 0';
   const out = [key, payload];
-  if (milliseconds > 0) out.push(words.absolute ? PXAT : PX, formatInteger(milliseconds));
-  if (words.replace) out.push(REPLACE);
+  if (milliseconds > 0) out.push(tokens.absolute ? PXAT : PX, formatInteger(milliseconds));
+  if (tokens.replace) out.push(REPLACE);
   return { code: RESTORE, database, args: out };
 }
 
@@ -71,17 +71,17 @@ function restore(args: Args, database: number): Command | string {
 function sortTarget(args: Args, mayStore: boolean): number | string {
   let target = -1;
   for (let i = 1; i < args.length; i++) {
-    const word = optionWord(args[i]);
-    const left = args.length - i - 1;
-    if (word === 'ASC' || word === 'DESC' || word === 'ALPHA') continue;
-    if (word === 'LIMIT' && left >= 2) {
+    const token = optionToken(args[i]);
+    const remaining = args.length - i - 1;
+    if (token === 'ASC' || token === 'DESC' || token === 'ALPHA') continue;
+    if (token === 'LIMIT' && remaining >= 2) {
       const isWrong = [args[i + 1], args[i + 2]].some(
         (one) => safeInteger(one as Uint8Array) === null,
       );
       if (isWrong) return NOT_AN_INTEGER;
       i += 2;
-    } else if ((word === 'BY' || word === 'GET') && left >= 1) i++;
-    else if (word === 'STORE' && mayStore && left >= 1) target = ++i;
+    } else if ((token === 'BY' || token === 'GET') && remaining >= 1) i++;
+    else if (token === 'STORE' && mayStore && remaining >= 1) target = ++i;
     else return SYNTAX_ERROR;
   }
   return target;
@@ -97,7 +97,7 @@ const sort =
     return { code: SORTSTORE, database, args: [key, args[target] as Uint8Array] };
   };
 
-function answerSort(reply: ProperReply, out: ReplyOut): void {
+function writeSort(reply: SuccessReply, out: ReplyOut): void {
   if (reply.kind === 'integer') out.integer(reply.value);
   else if (reply.kind === 'list') out.array(0);
   else unexpected(reply);
@@ -107,24 +107,24 @@ const NO_FREQUENCY =
   'ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that ' +
   'when switching between policies at runtime LRU and LFU data will take some time to adjust.';
 
-const objectRow = (
+const objectSpec = (
   name: string,
   summary: string,
   write: (encoding: Uint8Array, out: ReplyOut) => void,
   differs?: string,
-): DataRow => ({
+): DataSpec => ({
   ...DATA,
   name,
   usage: '<key>',
   arity: 3,
   flags: ['readonly'],
-  keys: { ...LOOK, first: 2, last: 2 },
+  keys: { ...READ_METADATA, first: 2, last: 2 },
   acl: READ_ACL,
   since: name === 'freq' ? '4.0.0' : '2.2.3',
   summary,
   ...(differs === undefined ? {} : { differs }),
   translate: (args, database) => ({ code: OBJECT, database, args }),
-  answer: (reply, out) => {
+  writeReply: (reply, out) => {
     if (reply.kind === 'null') out.null();
     else if (reply.kind === 'list' && reply.items[1]?.kind === 'bytes') {
       write(reply.items[1].bytes, out);
@@ -132,7 +132,7 @@ const objectRow = (
   },
 });
 
-const OBJECTS: ContainerRow = {
+const OBJECTS: ContainerSpec = {
   ...DATA,
   kind: 'container',
   name: 'object',
@@ -142,20 +142,20 @@ const OBJECTS: ContainerRow = {
   since: '2.2.3',
   summary: 'Says how a value is kept.',
   subcommands: [
-    objectRow(
+    objectSpec(
       'encoding',
       'Returns the encoding Redis would choose for such a value.',
       (encoding, out) => out.bulk(encoding),
       'By the value alone, not by how it came to be.',
     ),
-    objectRow('refcount', 'Returns 1.', (_encoding, out) => out.integer(1)),
-    objectRow(
+    objectSpec('refcount', 'Returns 1.', (_encoding, out) => out.integer(1)),
+    objectSpec(
       'idletime',
       'Returns 0.',
       (_encoding, out) => out.integer(0),
       'Access times are not kept.',
     ),
-    objectRow('freq', 'Fails: frequencies are not kept.', (_encoding, out) =>
+    objectSpec('freq', 'Fails: frequencies are not kept.', (_encoding, out) =>
       out.error(NO_FREQUENCY),
     ),
   ],
@@ -167,7 +167,7 @@ const TOO_LARGE_TO_DUMP =
 const SORT_DIFFERS =
   'Lists, sets and sorted sets come with later issues: only a missing key sorts.';
 
-export const VALUE_DOOR_ROWS: readonly DoorRow[] = [
+export const VALUE_SPECS: readonly RespSpec[] = [
   {
     ...DATA,
     name: 'dump',
@@ -180,7 +180,7 @@ export const VALUE_DOOR_ROWS: readonly DoorRow[] = [
     summary: 'Returns a value in a form that RESTORE reads, of Redis too.',
     differs: 'Not compressed. A hash of over 8 MiB (64 bytes a field added) is refused.',
     translate: (args, database) => ({ code: DUMP, database, args }),
-    answer: answerValue,
+    writeReply: writeValue,
     failures: { REPLY_TOO_LARGE: TOO_LARGE_TO_DUMP },
   },
   {
@@ -198,7 +198,7 @@ export const VALUE_DOOR_ROWS: readonly DoorRow[] = [
       'deadlines of fields; up to 8 MiB, for hashes 64 bytes a ' +
       'field added. IDLETIME and FREQ are forgotten.',
     translate: restore,
-    answer: (_reply, out) => ok(out),
+    writeReply: (_reply, out) => ok(out),
     failures: { TOO_LARGE: TOO_LARGE_TO_DUMP },
   },
   withHelp(OBJECTS, '6.2.0', ['@keyspace', '@slow']),
@@ -207,7 +207,7 @@ export const VALUE_DOOR_ROWS: readonly DoorRow[] = [
     name: 'sort',
     arity: -2,
     flags: ['write', 'denyoom', 'movablekeys'],
-    keys: { ...READ, others: ['OW', 'UPDATE'] },
+    keys: { ...READ, otherKeyFlags: ['OW', 'UPDATE'] },
     movableKeys: (args) => {
       const target = sortTarget(args, true);
       return typeof target === 'string' ? null : target < 0 ? [0] : [0, target];
@@ -218,7 +218,7 @@ export const VALUE_DOOR_ROWS: readonly DoorRow[] = [
     summary: 'Sorts the elements of a collection.',
     differs: SORT_DIFFERS,
     translate: sort(true),
-    answer: answerSort,
+    writeReply: writeSort,
   },
   {
     ...DATA,
@@ -232,6 +232,6 @@ export const VALUE_DOOR_ROWS: readonly DoorRow[] = [
     summary: 'Sorts the elements of a collection; writes nothing.',
     differs: SORT_DIFFERS,
     translate: sort(false),
-    answer: answerSort,
+    writeReply: writeSort,
   },
 ];

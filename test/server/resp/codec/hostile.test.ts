@@ -48,7 +48,7 @@ describe('memory', () => {
     parser.push(Buffer.from('*1048576\r\n$67108864\r\nabc'));
     expect(parser.next()).toBe(false);
     expect(parser.error).toBeNull();
-    expect(parser.ownBytes).toBeLessThan(512);
+    expect(parser.allocatedBytes).toBeLessThan(512);
   });
 
   it('is bounded by the bytes that came, at every byte', () => {
@@ -62,7 +62,7 @@ describe('memory', () => {
     for (const piece of cutEvery(sent, 1)) {
       parser.push(piece);
       arrived++;
-      if (parser.next() || parser.ownBytes > 512 + 5 * arrived) break;
+      if (parser.next() || parser.allocatedBytes > 512 + 5 * arrived) break;
     }
     expect(arrived).toBe(sent.length);
     expect(parser.error).toBeNull();
@@ -78,7 +78,7 @@ describe('memory', () => {
     }
     expect(parser.command.argc).toBe(200_000);
     expect(parser.next()).toBe(false);
-    expect(parser.ownBytes).toBeLessThan(512);
+    expect(parser.allocatedBytes).toBeLessThan(512);
     expect(parser.command.bytes.length).toBe(0);
   });
 
@@ -91,7 +91,7 @@ describe('memory', () => {
     for (let at = 0; at < sent.length; at += 65_536) {
       parser.push(sent.subarray(at, at + 65_536));
       found = parser.next();
-      most = Math.max(most, parser.ownBytes);
+      most = Math.max(most, parser.allocatedBytes);
     }
     expect(found).toBe(true);
     expect(parser.command.arg(2).equals(value)).toBe(true);

@@ -11,10 +11,10 @@ import {
   array,
   bulk,
   integer,
-  lowered,
   RespError,
   type RespValue,
   toPlain,
+  toResp2,
 } from '../../../../src/server/resp/codec/resp-value.js';
 import { cutAt, cutEvery } from './support.js';
 
@@ -84,7 +84,7 @@ describe('replies', () => {
       fc.property(fc.array(anyValue, { maxLength: 6 }), fc.array(fc.nat()), (values, cuts) => {
         const three = written(3, values);
         const two = written(2, values);
-        const seen = values.map(lowered);
+        const seen = values.map(toResp2);
         return (
           isDeepStrictEqual(readBack([three]), values) &&
           isDeepStrictEqual(readBack(cutAt(three, cuts)), values) &&
@@ -186,13 +186,13 @@ describe('replies', () => {
         for (let i = 0; i < 2000; i++) writer.bulk(Buffer.alloc(500));
       },
     ];
-    expect(new ReplyWriter().ownBytes).toBe(0);
+    expect(new ReplyWriter().allocatedBytes).toBe(0);
     for (const write of writes) {
       const writer = new ReplyWriter(3);
       write(writer);
       expect(writer.pendingBytes).toBeGreaterThanOrEqual(long.length);
       expect(Buffer.concat(writer.take()).length).toBeGreaterThanOrEqual(long.length);
-      expect(writer.ownBytes).toBeLessThanOrEqual(16 * 1024);
+      expect(writer.allocatedBytes).toBeLessThanOrEqual(16 * 1024);
     }
   });
 

@@ -139,7 +139,7 @@ describe('the request parser', () => {
     const chunk = encodeCommand(['SET', 'key', 'value']);
     parser.push(chunk);
     parser.next();
-    const kept = parser.command.keep();
+    const kept = parser.command.clone();
     chunk.fill(0);
     expect(parser.next()).toBe(false);
     expect(kept.args().map(String)).toEqual(['SET', 'key', 'value']);

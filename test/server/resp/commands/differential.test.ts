@@ -4,15 +4,15 @@
  */
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { BIT_DOOR_ROWS } from '../../../../src/server/resp/commands/bits.js';
-import { HYPERLOGLOG_DOOR_ROWS } from '../../../../src/server/resp/commands/hyperloglog.js';
-import { KEY_DOOR_ROWS } from '../../../../src/server/resp/commands/keys.js';
-import { STRING_DOOR_ROWS } from '../../../../src/server/resp/commands/strings.js';
-import { VALUE_DOOR_ROWS } from '../../../../src/server/resp/commands/values.js';
+import { BIT_SPECS } from '../../../../src/server/resp/commands/bits.js';
+import { HYPERLOGLOG_SPECS } from '../../../../src/server/resp/commands/hyperloglog.js';
+import { KEY_SPECS } from '../../../../src/server/resp/commands/keys.js';
+import { STRING_SPECS } from '../../../../src/server/resp/commands/strings.js';
+import { VALUE_SPECS } from '../../../../src/server/resp/commands/values.js';
 import { DoorMachine } from './door-machine.js';
 import { hasRedis, Redis } from './redis.js';
 
-const ROWS = [...STRING_DOOR_ROWS, ...KEY_DOOR_ROWS, ...BIT_DOOR_ROWS, ...HYPERLOGLOG_DOOR_ROWS];
+const ROWS = [...STRING_SPECS, ...KEY_SPECS, ...BIT_SPECS, ...HYPERLOGLOG_SPECS];
 
 /** Redis 7.0 does not know these yet, so there is nothing to hold them against. */
 const NEWER = new Set(['delex', 'delifeq', 'digest']);
@@ -200,7 +200,7 @@ describe.skipIf(!hasRedis)('against a real Redis', () => {
   });
 
   it('takes dumped strings to Redis and back', async () => {
-    const ours = await DoorMachine.open([...ROWS, ...VALUE_DOOR_ROWS]);
+    const ours = await DoorMachine.open([...ROWS, ...VALUE_SPECS]);
     await redis.ask([bytes('flushall')]);
     const values = ['', '0', '-1', '127', '128', '-32769', '2147483648', '007', 'x'.repeat(63)];
     for (const one of [...values, 'y'.repeat(20_000), 'z'.repeat(64), '\xff\0'.repeat(99)]) {

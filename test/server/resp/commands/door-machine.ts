@@ -7,24 +7,24 @@ import type { EpochMs } from '../../../../src/common/ids.js';
 import type { Reply } from '../../../../src/common/reply.js';
 import type { Command } from '../../../../src/common/request.js';
 import { ReplyWriter } from '../../../../src/server/resp/codec/reply-writer.js';
-import type { DataRow, DoorRow } from '../../../../src/server/resp/commands/row.js';
+import type { DataSpec, RespSpec } from '../../../../src/server/resp/commands/row.js';
 import { errorText, FAILURE_TEXT, wrongArity } from '../../../../src/server/resp/errors.js';
 import { fitsArity } from '../../../../src/server/resp/resolve.js';
 import { at, Driver } from '../../../kv/driver.js';
 
 export class DoorMachine {
   readonly #driver: Driver;
-  readonly #rows: ReadonlyMap<string, DataRow>;
+  readonly #rows: ReadonlyMap<string, DataSpec>;
   readonly exercised = new Set<string>();
   database = 0;
 
-  private constructor(driver: Driver, rows: ReadonlyMap<string, DataRow>) {
+  private constructor(driver: Driver, rows: ReadonlyMap<string, DataSpec>) {
     this.#driver = driver;
     this.#rows = rows;
   }
 
-  static async open(rows: readonly DoorRow[]): Promise<DoorMachine> {
-    const data = rows.filter((row): row is DataRow => row.kind === 'data');
+  static async open(rows: readonly RespSpec[]): Promise<DoorMachine> {
+    const data = rows.filter((row): row is DataSpec => row.kind === 'data');
     return new DoorMachine(await Driver.open(), new Map(data.map((row) => [row.name, row])));
   }
 
@@ -46,7 +46,7 @@ export class DoorMachine {
     return Buffer.concat(out.take()).toString('latin1');
   }
 
-  async #answer(row: DataRow, args: readonly Uint8Array[], out: ReplyWriter): Promise<void> {
+  async #answer(row: DataSpec, args: readonly Uint8Array[], out: ReplyWriter): Promise<void> {
     if (!fitsArity(row.arity, args.length + 1)) {
       out.error(wrongArity(row.name));
       return;
@@ -64,7 +64,7 @@ export class DoorMachine {
     const reply = await this.#run(command);
     if (reply.kind === 'failed') out.error(row.failures?.[reply.code] ?? FAILURE_TEXT[reply.code]);
     else if (reply.kind === 'applied') throw new Error('no retry was asked for');
-    else row.answer(reply, out, { args, command });
+    else row.writeReply(reply, out, { args, command });
   }
 
   async #run(command: Command): Promise<Reply> {

@@ -5,14 +5,14 @@
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ReplyWriter } from '../../../../src/server/resp/codec/reply-writer.js';
-import { HASH_TIME_DOOR_ROWS } from '../../../../src/server/resp/commands/hash-times.js';
-import { HASH_DOOR_ROWS } from '../../../../src/server/resp/commands/hashes.js';
-import { KEY_DOOR_ROWS } from '../../../../src/server/resp/commands/keys.js';
-import { STRING_DOOR_ROWS } from '../../../../src/server/resp/commands/strings.js';
+import { HASH_EXPIRY_SPECS } from '../../../../src/server/resp/commands/hash-times.js';
+import { HASH_SPECS } from '../../../../src/server/resp/commands/hashes.js';
+import { KEY_SPECS } from '../../../../src/server/resp/commands/keys.js';
+import { STRING_SPECS } from '../../../../src/server/resp/commands/strings.js';
 import { DoorMachine } from './door-machine.js';
 import { hasRedis, Redis } from './redis.js';
 
-const ROWS = [...HASH_DOOR_ROWS, ...HASH_TIME_DOOR_ROWS, ...STRING_DOOR_ROWS, ...KEY_DOOR_ROWS];
+const ROWS = [...HASH_SPECS, ...HASH_EXPIRY_SPECS, ...STRING_SPECS, ...KEY_SPECS];
 
 type Word = string | number | Uint8Array;
 const bytes = (word: Word): Uint8Array =>
@@ -91,7 +91,7 @@ const command = fc.oneof(
   words(name('set'), key, value),
   words(name('get', 'type', 'del', 'exists'), key),
   words(name('rename', 'copy'), key, key),
-  words(name(...HASH_DOOR_ROWS.map((row) => row.name)), many(key, 0, 2)),
+  words(name(...HASH_SPECS.map((row) => row.name)), many(key, 0, 2)),
 );
 
 const UNORDERED = new Set(['hgetall', 'hkeys', 'hvals', 'hscan']);
@@ -130,7 +130,7 @@ describe.skipIf(!hasRedis)('hashes against a real Redis', () => {
       }),
       { numRuns: 500 },
     );
-    expect(HASH_DOOR_ROWS.filter((row) => !exercised.has(row.name))).toEqual([]);
+    expect(HASH_SPECS.filter((row) => !exercised.has(row.name))).toEqual([]);
   });
 });
 
@@ -209,7 +209,7 @@ describe('newer commands on hashes', () => {
         reply,
       ]);
     }
-    const left = HASH_TIME_DOOR_ROWS.filter((row) => !ours.exercised.has(row.name));
+    const left = HASH_EXPIRY_SPECS.filter((row) => !ours.exercised.has(row.name));
     expect(left).toEqual([]);
   });
 
@@ -222,7 +222,7 @@ describe('newer commands on hashes', () => {
       const raw = args.map(bytes);
       const translated = rowNamed(text).translate(raw, 0);
       if (typeof translated === 'string') throw new Error(translated);
-      rowNamed(text).answer({ kind: 'list', items }, out, { args: raw, command: translated });
+      rowNamed(text).writeReply({ kind: 'list', items }, out, { args: raw, command: translated });
       return Buffer.concat(out.take()).toString('latin1');
     };
     expect(written('hgetall', ['h'])).toBe('%1\r\n$1\r\nf\r\n$1\r\nv\r\n');

@@ -3,7 +3,7 @@
  * one or two connections to each. What comes back must be equal.
  */
 import fc from 'fast-check';
-import { ROWS } from '../../../../src/server/resp/commands/table.js';
+import { RESP_SPECS } from '../../../../src/server/resp/commands/table.js';
 import { type Exchange, mismatch } from './compare.js';
 import { TRANSACTIONS } from './families/transactions.js';
 import { RawClient } from './raw-client.js';
@@ -32,7 +32,7 @@ export interface Row {
 
 /** Every row of the door and of its containers, by full name. */
 export const ALL_ROWS: ReadonlyMap<string, Row> = new Map(
-  ROWS.flatMap((row) => {
+  RESP_SPECS.flatMap((row) => {
     const subs = row.kind === 'container' ? row.subcommands : [];
     const own = row.kind === 'container' && row.bare === undefined ? [] : [row];
     return [

@@ -13,14 +13,14 @@ import { RkvError } from '../../../../src/common/errors.js';
 import type { Revision } from '../../../../src/common/ids.js';
 import type { Reply } from '../../../../src/common/reply.js';
 import type { Command, ReadMode } from '../../../../src/common/request.js';
-import { createGate } from '../../../../src/server/gate.js';
-import { startRespDoor } from '../../../../src/server/resp/door.js';
+import { createValidator } from '../../../../src/server/gate.js';
+import { startRespServer } from '../../../../src/server/resp/door.js';
 import type {
-  DoorNode,
-  DoorShard,
-  RespDoor,
-  RespDoorOptions,
   RespLimits,
+  RespNodeView,
+  RespServer,
+  RespServerOptions,
+  RespShardInfo,
 } from '../../../../src/server/resp/types.js';
 
 interface Stored {
@@ -172,21 +172,21 @@ export class FakeRouter implements Router {
 }
 
 export interface FakeDoor {
-  readonly door: RespDoor;
+  readonly door: RespServer;
   readonly router: FakeRouter;
   readonly address: string;
   readonly clusterAddress: string;
 }
 
 /** Three nodes, this is 1; shard n is led by node n. */
-export const SHARDS: readonly DoorShard[] = [
+export const SHARDS: readonly RespShardInfo[] = [
   { id: 1, firstSlot: 0, lastSlot: 8191, rangeEpoch: 1, leader: 1, nodes: [1, 2, 3] },
   { id: 2, firstSlot: 8192, lastSlot: 12287, rangeEpoch: 1, leader: 2, nodes: [1, 2, 3] },
   { id: 3, firstSlot: 12288, lastSlot: 16383, rangeEpoch: 1, leader: null, nodes: [2, 3] },
 ];
 
-function fakeNode(nodeId: number): DoorNode {
-  const shardOf = (bucket: number): DoorShard | undefined =>
+function fakeNode(nodeId: number): RespNodeView {
+  const shardOf = (bucket: number): RespShardInfo | undefined =>
     SHARDS.find((shard) => shard.firstSlot <= bucket * 64 && bucket * 64 <= shard.lastSlot);
   return {
     nodeId,
@@ -203,11 +203,11 @@ function fakeNode(nodeId: number): DoorNode {
         connectedAt: id === 2 ? 1_700_000_000_000 : null,
       })),
     leaderOf: (bucket) => shardOf(bucket)?.leader ?? null,
-    holds: (bucket) => shardOf(bucket)?.nodes.includes(nodeId) ?? false,
+    hasVoter: (bucket) => shardOf(bucket)?.nodes.includes(nodeId) ?? false,
     status: () => Promise.reject(new RkvError('NOT_READY', 'no status in this test')),
-    own: () => ({
+    localStats: () => ({
       shards: [
-        { id: 1, leads: true, keys: [3, 2], expires: [1, 0], bytes: 99, applied: 7, members: 3 },
+        { id: 1, isLeader: true, keys: [3, 2], expires: [1, 0], bytes: 99, applied: 7, members: 3 },
       ],
       forwarded: 5,
     }),
@@ -218,11 +218,11 @@ function fakeNode(nodeId: number): DoorNode {
 const quiet = { info: () => undefined, warn: () => undefined, error: () => undefined };
 
 /** A door of one of the three nodes over any router. */
-export const doorOptions = (router: Router, nodeId = 1): RespDoorOptions => ({
+export const doorOptions = (router: Router, nodeId = 1): RespServerOptions => ({
   listen: '127.0.0.1:0',
   listenCluster: '127.0.0.1:0',
   router,
-  gate: createGate(),
+  validator: createValidator(),
   clock: systemClock,
   logger: quiet,
   node: fakeNode(nodeId),
@@ -235,7 +235,7 @@ export async function startFakeDoor(
   debugCommand = false,
 ): Promise<FakeDoor> {
   const router = new FakeRouter(answering);
-  const door = await startRespDoor({ ...doorOptions(router), debugCommand, limits });
+  const door = await startRespServer({ ...doorOptions(router), debugCommand, limits });
   return {
     door,
     router,

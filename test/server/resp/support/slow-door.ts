@@ -4,12 +4,12 @@
 
 import { type Clock, systemClock } from '../../../../src/common/clock.js';
 import type { MonoMs } from '../../../../src/common/ids.js';
-import { startRespDoor } from '../../../../src/server/resp/door.js';
-import type { RespDoor } from '../../../../src/server/resp/types.js';
+import { startRespServer } from '../../../../src/server/resp/door.js';
+import type { RespServer } from '../../../../src/server/resp/types.js';
 import { doorOptions, FakeRouter } from './fake-door.js';
 
 export interface SlowDoor {
-  readonly door: RespDoor;
+  readonly door: RespServer;
   readonly address: string;
   readonly router: FakeRouter;
   /** Ends of turns that the door has asked for. */
@@ -32,6 +32,6 @@ export async function startSlowDoor(): Promise<SlowDoor> {
     },
   };
   const router = new FakeRouter(() => 0);
-  const door = await startRespDoor({ ...doorOptions(router), clock });
+  const door = await startRespServer({ ...doorOptions(router), clock });
   return { door, address: door.address as string, router, turns: () => turns };
 }
