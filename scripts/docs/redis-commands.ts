@@ -1,5 +1,6 @@
-import type { CommandGroup, RespSpec } from '../../src/server/resp/commands/row.js';
+import type { CommandGroup } from '../../src/server/resp/commands/spec.js';
 import { RESP_SPECS } from '../../src/server/resp/commands/table.js';
+import type { RespSpec } from '../../src/server/resp/registry.js';
 import { markdownTable } from '../lib/markdown.js';
 import { DIFFERENCES } from '../redis/differences.js';
 import { MISSING } from '../redis/missing.js';

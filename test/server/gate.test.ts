@@ -4,7 +4,7 @@ import { ARGUMENT_OVERHEAD_BYTES, requestBytes } from '../../src/common/commands
 import { commandCode } from '../../src/common/commands/table.js';
 import { MAX_KEY_BYTES, MAX_REQUEST_BYTES, MAX_VALUE_BYTES } from '../../src/common/limits.js';
 import type { Command } from '../../src/common/request.js';
-import { createValidator } from '../../src/server/gate.js';
+import { createValidator } from '../../src/server/validator.js';
 
 const gate = createValidator();
 const command = (name: string, ...args: (string | Buffer)[]): Command => ({

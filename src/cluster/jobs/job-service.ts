@@ -10,7 +10,7 @@ import { groupId, nodeId } from '../../common/ids.js';
 import type { JobRequest, JobStatus } from '../../common/jobs.js';
 import { SLOTS, SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
 import type { Options } from '../../config/options.js';
-import type { JobsAdmin } from '../../server/ports.js';
+import type { JobsAdmin } from '../../server/admin.js';
 import { type ClusterMetadata, findJob, findNode } from '../metadata/cluster-metadata.js';
 import { applyMetaCommand, type MetaCommand } from '../metadata/commands.js';
 import { readLatestMetadata } from '../metadata/linearizable-read.js';

@@ -19,7 +19,7 @@ import {
   type UnaryMethod,
 } from '../../rpc/codec/client/admin.js';
 import { encodeError } from '../../rpc/codec/client/error.js';
-import type { Admin, JobsAdmin } from '../ports.js';
+import type { Admin, JobsAdmin } from '../admin.js';
 import type { GrpcServerLimits } from './types.js';
 
 /** Status codes for generic gRPC clients. The rkv client reads the error trailer instead. */

@@ -23,7 +23,7 @@ import {
   type WireResponse,
 } from '../../rpc/codec/client/response.js';
 import { WireError } from '../../rpc/codec/wire.js';
-import { extractBucketRange } from './part.js';
+import { extractBucketRange } from './bucket-range.js';
 import type { GrpcServerLimits, GrpcServerOptions } from './types.js';
 
 /** A slice is decoded in full before it runs, so a malformed slice has no effect. */

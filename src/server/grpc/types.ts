@@ -2,8 +2,8 @@
 
 import type { Router } from '../../cluster/router/types.js';
 import type { Clock } from '../../common/clock.js';
-import type { CommandValidator } from '../gate.js';
-import type { Admin } from '../ports.js';
+import type { Admin } from '../admin.js';
+import type { CommandValidator } from '../validator.js';
 
 export interface GrpcServerLimits {
   /** Maximum message size: the largest request plus framing. */

@@ -24,7 +24,7 @@ import { keyBucket } from '../../common/shard/slot.js';
 import type { Topology } from '../../common/status.js';
 import type { Options } from '../../config/options.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
-import type { Admin } from '../ports.js';
+import type { Admin } from '../admin.js';
 
 export interface AdminDeps {
   readonly node: NodeId;

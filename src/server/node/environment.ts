@@ -25,9 +25,9 @@ import type { OrderedStore } from '../../storage/engine/ordered-store.js';
 import { type DiskSpaceFs, nodeDiskSpaceFs } from '../../storage/wal/disk-space.js';
 import { type LogFs, nodeLogFs } from '../../storage/wal/fs.js';
 import type { Log } from '../../storage/wal/log.js';
-import { startGrpcServer } from '../grpc/door.js';
+import { startGrpcServer } from '../grpc/server.js';
 import type { GrpcServer, GrpcServerOptions } from '../grpc/types.js';
-import { startRespServer } from '../resp/door.js';
+import { startRespServer } from '../resp/server.js';
 import type { RespServer, RespServerOptions } from '../resp/types.js';
 import { checkPortsAvailable } from './listen-ports.js';
 

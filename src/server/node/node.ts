@@ -26,8 +26,8 @@ import { createStateMachine, type StateMachineOptions } from '../../kv/state-mac
 import type { MetadataApplyContext, StateMachine } from '../../kv/types.js';
 import { RaftStore } from '../../raftstore/raft-store.js';
 import type { Transport } from '../../rpc/transport/transport.js';
-import { createValidator } from '../gate.js';
 import type { RespServer } from '../resp/types.js';
+import { createValidator } from '../validator.js';
 import { createAdmin } from './admin.js';
 import { bootstrapCluster } from './bootstrap.js';
 import type { NodeContext } from './context.js';

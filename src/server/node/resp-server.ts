@@ -10,8 +10,7 @@ import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
 import { OFF } from '../../config/option-spec.js';
 import type { Options } from '../../config/options.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
-import { type CommandValidator, MAX_USER_DATABASE } from '../gate.js';
-import type { Admin } from '../ports.js';
+import type { Admin } from '../admin.js';
 import type {
   RespLimits,
   RespLogger,
@@ -19,6 +18,7 @@ import type {
   RespServer,
   RespServerOptions,
 } from '../resp/types.js';
+import { type CommandValidator, MAX_USER_DATABASE } from '../validator.js';
 import { RELEASE } from './release.js';
 
 export interface NodeRespDeps {

@@ -1,7 +1,9 @@
 /** Per-connection state visible to commands: name, database, protocol, transaction and flags. */
+
+import type { Command } from '../../common/request.js';
 import { LINEARIZABLE, type ReadMode } from '../../common/request.js';
 import type { Protocol } from './codec/reply-writer.js';
-import type { Transaction } from './transaction.js';
+import type { Args } from './commands/spec.js';
 import type { RespLimits } from './types.js';
 
 export type Mode = 'standalone' | 'cluster';
@@ -107,3 +109,70 @@ export const selectReadMode = (
   { staleReadMs }: Pick<RespLimits, 'staleReadMs'>,
 ): ReadMode =>
   readonlyReads && watched === null ? { kind: 'stale', maxStalenessMs: staleReadMs } : LINEARIZABLE;
+
+/** The clients of both listeners, indexed by ID. */
+export class Clients {
+  readonly #byId = new Map<number, Client>();
+  #nextId = 1;
+  /** Total connections accepted since startup. */
+  accepted = 0;
+  rejected = 0;
+
+  get size(): number {
+    return this.#byId.size;
+  }
+
+  takeId(): number {
+    return this.#nextId++;
+  }
+
+  add(client: Client): void {
+    this.#byId.set(client.id, client);
+    this.accepted++;
+  }
+
+  remove(client: Client): void {
+    this.#byId.delete(client.id);
+  }
+
+  get(id: number): Client | undefined {
+    return this.#byId.get(id);
+  }
+
+  /** Returns the clients in connection order. */
+  all(): Client[] {
+    return [...this.#byId.values()];
+  }
+}
+
+export interface QueuedCommand {
+  readonly fullName: string;
+  /** Copied, so that a long-lived transaction does not pin socket buffers. */
+  readonly args: Args;
+  /** The translated data command, its error reply, or null for a local command. */
+  readonly command: Command | string | null;
+}
+
+/** The state of an open MULTI block. */
+export class Transaction {
+  readonly queued: QueuedCommand[] = [];
+  /** The database for subsequent commands, which a queued SELECT changes. */
+  database: number;
+  bytes = 0;
+  /** A command was rejected while queueing, so EXEC replies with EXECABORT. */
+  aborted = false;
+
+  constructor(database: number) {
+    this.database = database;
+  }
+}
+
+/** Commands that run immediately inside MULTI instead of being queued. */
+export const RUNS_IN_MULTI: ReadonlySet<string> = new Set([
+  'multi',
+  'exec',
+  'discard',
+  'watch',
+  'quit',
+  'reset',
+]);

@@ -9,8 +9,8 @@ import type { Socket } from 'node:net';
 import { Client, type ClientControl, type Mode } from './client.js';
 import { type Protocol, ReplyWriter } from './codec/reply-writer.js';
 import { RequestParser } from './codec/request-parser.js';
-import type { RespContext } from './context.js';
 import { Pipeline } from './pipeline.js';
+import type { RespContext } from './registry.js';
 
 /** While the pipeline is blocked, the socket is paused once this much input is buffered. */
 const MAX_UNREAD_BYTES = 64 * 1024;

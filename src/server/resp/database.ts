@@ -1,7 +1,7 @@
 /** Validates database selection for SELECT, COPY and MOVE. */
 import { parseInteger } from '../../common/commands/integer.js';
 import type { Command } from '../../common/request.js';
-import { MAX_USER_DATABASE } from '../gate.js';
+import { MAX_USER_DATABASE } from '../validator.js';
 import type { Mode } from './client.js';
 import { OUT_OF_INT_RANGE } from './commands/parse.js';
 

@@ -1,8 +1,8 @@
 /** Builds the INFO reply: sections of `name:value` lines. */
 import type { Client } from './client.js';
-import type { RespContext } from './context.js';
+import type { RespContext } from './registry.js';
 import type { LocalStats } from './types.js';
-import { REDIS_VERSION } from './version.js';
+import { REDIS_VERSION } from './types.js';
 
 type Fields = readonly (readonly [string, string | number])[];
 

@@ -3,7 +3,7 @@
  * its keys, and a read waits for the last write. Consecutive writes cannot overlap, because the
  * router might retry the first after the second has succeeded.
  */
-import type { PendingCommand } from './pending.js';
+import type { PendingCommand } from './pending-command.js';
 
 interface KeyUse {
   /** The most recent write, until it completes. */

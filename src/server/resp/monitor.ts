@@ -2,9 +2,8 @@
 import { toByteKey } from '../../common/bytes.js';
 import type { Client } from './client.js';
 import type { Command as Parsed } from './codec/command.js';
-import type { RespContext } from './context.js';
-import type { RegisteredCommand } from './registry.js';
-import { redactSecrets } from './secrets.js';
+import { redactSecrets } from './redact.js';
+import type { RegisteredCommand, RespContext } from './registry.js';
 
 const ESCAPES: Readonly<Record<string, string>> = {
   '\\': '\\\\',

@@ -1,12 +1,10 @@
 /** Validates and queues commands inside MULTI. EXEC is in `commands/transactions.ts`. */
 import { MAX_REQUEST_BYTES } from '../../common/limits.js';
-import type { Client } from './client.js';
+import type { Client, Transaction } from './client.js';
 import type { Command as Parsed } from './codec/command.js';
-import type { RespContext } from './context.js';
 import { checkCrossDatabase, parseDatabase } from './database.js';
 import { errorText, wrongArity } from './errors.js';
-import type { RegisteredCommand } from './registry.js';
-import type { Transaction } from './transaction.js';
+import type { RegisteredCommand, RespContext } from './registry.js';
 
 const KEYSPACE_WIDE_ERROR =
   'ERR this command touches the keys of every shard and cannot be part of a transaction; run ' +

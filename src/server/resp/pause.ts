@@ -1,7 +1,7 @@
 /** Implements CLIENT PAUSE for this node's Redis clients. */
 import type { Clock, Timer } from '../../common/clock.js';
 import type { Client } from './client.js';
-import type { CommandInfo } from './commands/row.js';
+import type { CommandInfo } from './commands/spec.js';
 
 export class ClientPause {
   readonly #clock: Clock;

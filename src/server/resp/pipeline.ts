@@ -12,25 +12,22 @@ import type { RoutedResponse } from '../../cluster/router/types.js';
 import { toByteKey } from '../../common/bytes.js';
 import type { MonoMs } from '../../common/ids.js';
 import { type Command, LINEARIZABLE, type ReadMode } from '../../common/request.js';
-import { resultBytes, writeResult } from './answer.js';
-import { reportHandlerError } from './broken.js';
-import { HTTP_REFUSED, speaksHttp } from './browser.js';
-import { type Client, selectReadMode } from './client.js';
+import { type Client, RUNS_IN_MULTI, selectReadMode } from './client.js';
 import type { Command as Parsed } from './codec/command.js';
 import { ReplyWriter } from './codec/reply-writer.js';
-import type { DataSpec, LocalSpec } from './commands/row.js';
-import type { RespContext } from './context.js';
+import type { DataSpec } from './commands/spec.js';
 import { checkCrossDatabase } from './database.js';
 import { errorText } from './errors.js';
+import { InFlightWindow } from './in-flight-window.js';
 import { KeyOrder } from './key-order.js';
 import { feedMonitors } from './monitor.js';
 import { enqueue, flagTransactionError } from './multi.js';
-import { PendingCommand } from './pending.js';
+import { PendingCommand } from './pending-command.js';
+import type { LocalSpec, RespContext } from './registry.js';
 import { keyIndexes } from './registry.js';
 import { resolveCommand } from './resolve.js';
-import { collectBatch, encodeBatch, splitBatchResult } from './together.js';
-import { RUNS_IN_MULTI } from './transaction.js';
-import { InFlightWindow } from './window.js';
+import { reportHandlerError, resultBytes, writeResult } from './results.js';
+import { collectBatch, encodeBatch, splitBatchResult } from './write-batching.js';
 
 /** Immediate replies (errors, QUEUED) are cheap, so they are timed in groups. */
 const REPLIES_PER_CLOCK_CHECK = 64;
@@ -403,3 +400,14 @@ export class Pipeline {
       writeResult(this.#context, entry, result, silent ? null : this.#out, pending);
   }
 }
+
+/**
+ * A web page can make a browser POST commands to this port (cross-protocol scripting). Like Redis's
+ * processCommand, close any connection that looks like HTTP.
+ */
+const HTTP_TOKENS: ReadonlySet<string> = new Set(['post', 'host:']);
+const HTTP_REFUSED =
+  'closed a Redis connection that sent HTTP: possible cross-protocol scripting attack';
+
+const looksLikeHttp = (parsed: Command): boolean =>
+  parsed.length(0) <= 5 && HTTP_TOKENS.has(parsed.latin1(0).toLowerCase());

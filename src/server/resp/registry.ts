@@ -3,17 +3,24 @@
  * because their types are mutually recursive: handlers such as COMMAND and INFO inspect the
  * registry.
  */
-import { assert, must } from '../../common/assert.js';
-import { NameTable } from './codec/name-table.js';
-import type { RespSpec } from './commands/row.js';
 
-/** Counters for INFO commandstats. Time is measured from arrival to completion. */
-export interface CommandStats {
-  calls: number;
-  microseconds: number;
-  rejected: number;
-  failed: number;
-}
+import type { RoutedRequest, RoutedResponse, Router } from '../../cluster/router/types.js';
+import { assert, must } from '../../common/assert.js';
+import type { Clock } from '../../common/clock.js';
+import { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
+import { type Command } from '../../common/request.js';
+import type { CommandValidator } from '../validator.js';
+import type { Client } from './client.js';
+import { Clients } from './client.js';
+import { NameTable } from './codec/name-table.js';
+import type { Args, BaseSpec, CommandStats, DataSpec, ReplyOut } from './commands/spec.js';
+import { IdleSweeper } from './idle-sweeper.js';
+import { ClientPause } from './pause.js';
+import { LocalScheduler } from './scheduler.js';
+import { Settings } from './settings.js';
+import { Slowlog } from './slowlog.js';
+import { RespStats } from './stats.js';
+import { type RespLimits, type RespLogger, type RespNodeView } from './types.js';
 
 export interface RegisteredCommand {
   readonly spec: RespSpec;
@@ -124,3 +131,76 @@ export function keyIndexes(
     indexes.push(i);
   return indexes;
 }
+
+/** State shared by all connections of the RESP server. */
+export interface RespContext {
+  readonly router: Router;
+  readonly validator: CommandValidator;
+  readonly clock: Clock;
+  readonly logger: RespLogger;
+  /** Rate-limited log for warnings that clients can trigger. */
+  readonly clientLog: RateLimitedLog;
+  readonly node: RespNodeView;
+  readonly limits: RespLimits;
+  readonly registry: CommandRegistry;
+  readonly clients: Clients;
+  readonly stats: RespStats;
+  /** Clients in MONITOR mode. */
+  readonly monitors: Set<Client>;
+  readonly settings: Settings;
+  readonly slowlog: Slowlog;
+  readonly pause: ClientPause;
+  readonly scheduler: LocalScheduler;
+  readonly idle: IdleSweeper;
+  readonly debugCommand: boolean;
+  /** Monotonic milliseconds. */
+  readonly startedAt: number;
+  /** Set during shutdown, to reject new connections. */
+  draining: boolean;
+  /** Routes a command directly, bypassing the connection's pipeline. */
+  execute(command: Command, scope?: Pick<RoutedRequest, 'buckets'>): Promise<RoutedResponse>;
+  /** Returns the redirection error for a cluster client, or null to serve the command here. */
+  checkRedirect(
+    client: Client,
+    entry: RegisteredCommand,
+    args: readonly Uint8Array[],
+  ): string | null;
+  onDisconnect(client: Client): void;
+  /** Calls `flush` once at the end of this event-loop iteration. */
+  atIterationEnd(flush: () => void): void;
+}
+
+/** The argument of a local command's handler. */
+export interface LocalCall {
+  readonly args: Args;
+  readonly client: Client;
+  readonly context: RespContext;
+  /** Receives the reply. Inside MULTI, this becomes one element of the EXEC reply. */
+  readonly out: ReplyOut;
+  /** Routes an internal command with the server's request timeout. */
+  execute(command: Command): Promise<RoutedResponse>;
+}
+
+/**
+ * A command handled by this node, possibly using several shard requests. It blocks later commands
+ * on its connection until it completes.
+ */
+export interface LocalSpec extends BaseSpec {
+  readonly kind: 'local';
+  /** Writes exactly one RESP value to `call.out`, unless it turns replies off. */
+  readonly handle: (call: LocalCall) => void | Promise<void>;
+  /** Waits for all earlier commands on the connection to complete. */
+  readonly isBarrier?: true;
+  /** Reads many shards, so it is not allowed inside MULTI. */
+  readonly isKeyspaceWide?: true;
+}
+
+export interface ContainerSpec extends BaseSpec {
+  readonly kind: 'container';
+  readonly subcommands: readonly RunnableSpec[];
+  /** Runs when no subcommand is given (COMMAND). If absent, a subcommand is required. */
+  readonly bare?: RunnableSpec;
+}
+
+export type RunnableSpec = DataSpec | LocalSpec;
+export type RespSpec = RunnableSpec | ContainerSpec;

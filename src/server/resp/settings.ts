@@ -4,7 +4,7 @@
  * value.
  */
 import { MAX_VALUE_BYTES } from '../../common/limits.js';
-import { MAX_USER_DATABASE } from '../gate.js';
+import { MAX_USER_DATABASE } from '../validator.js';
 import type { RespLimits } from './types.js';
 
 interface Setting {

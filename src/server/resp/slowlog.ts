@@ -6,8 +6,8 @@ import { asBuffer } from '../../common/bytes.js';
 import type { Clock } from '../../common/clock.js';
 import type { Client } from './client.js';
 
-import type { CommandInfo } from './commands/row.js';
-import { redactSecrets } from './secrets.js';
+import type { CommandInfo } from './commands/spec.js';
+import { redactSecrets } from './redact.js';
 import { LATENCY_THRESHOLD, type Settings, SLOWLOG_LENGTH, SLOWLOG_THRESHOLD } from './settings.js';
 
 export interface SlowCommand {

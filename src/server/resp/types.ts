@@ -3,7 +3,7 @@
 import type { Router } from '../../cluster/router/types.js';
 import type { Clock } from '../../common/clock.js';
 import type { ClusterStatus } from '../../common/status.js';
-import type { CommandValidator } from '../gate.js';
+import type { CommandValidator } from '../validator.js';
 import type { RequestLimits } from './codec/request-parser.js';
 
 export interface RespLimits extends RequestLimits {
@@ -126,3 +126,6 @@ export interface RespServer {
   /** Waits up to `graceMs` for in-flight requests, then closes every connection. */
   close(graceMs?: number): Promise<void>;
 }
+
+/** The Redis version that rkv emulates, reported by INFO and HELLO. */
+export const REDIS_VERSION = '7.4.0';

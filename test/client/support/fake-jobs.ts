@@ -2,7 +2,7 @@
 
 import { RkvError } from '../../../src/common/errors.js';
 import type { JobRequest, JobStatus } from '../../../src/common/jobs.js';
-import type { JobsAdmin } from '../../../src/server/ports.js';
+import type { JobsAdmin } from '../../../src/server/admin.js';
 
 export const fakeJob = (overrides: Partial<JobStatus> = {}): JobStatus => ({
   id: 12,

@@ -11,14 +11,14 @@ import type { Reply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
 import { keyBucket } from '../../../src/common/shard/slot.js';
 import type { ClusterStatus, Topology } from '../../../src/common/status.js';
-import { createValidator } from '../../../src/server/gate.js';
-import { startGrpcServer } from '../../../src/server/grpc/door.js';
+import type { Admin } from '../../../src/server/admin.js';
+import { startGrpcServer } from '../../../src/server/grpc/server.js';
 import type {
   GrpcServer,
   GrpcServerLimits,
   GrpcServerOptions,
 } from '../../../src/server/grpc/types.js';
-import type { Admin } from '../../../src/server/ports.js';
+import { createValidator } from '../../../src/server/validator.js';
 import { FakeJobs } from './fake-jobs.js';
 
 interface Stored {

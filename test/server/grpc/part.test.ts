@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { commandCode } from '../../../src/common/commands/table.js';
 import type { MonoMs } from '../../../src/common/ids.js';
 import { LINEARIZABLE } from '../../../src/common/request.js';
-import { extractBucketRange } from '../../../src/server/grpc/part.js';
+import { extractBucketRange } from '../../../src/server/grpc/bucket-range.js';
 
 const request = (name: string, ...words: string[]) => ({
   command: { code: commandCode(name), database: 0, args: words.map((word) => Buffer.from(word)) },

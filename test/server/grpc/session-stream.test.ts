@@ -4,13 +4,13 @@ import { commandCode } from '../../../src/common/commands/table.js';
 import type { RkvError } from '../../../src/common/errors.js';
 import { encodeClientFrame, type WireRequest } from '../../../src/rpc/codec/client/request.js';
 import { readServerFrame } from '../../../src/rpc/codec/client/response.js';
-import { createValidator } from '../../../src/server/gate.js';
 import { SessionStream } from '../../../src/server/grpc/session-stream.js';
 import {
   DEFAULT_GRPC_LIMITS,
   type GrpcServerLimits,
   type GrpcServerOptions,
 } from '../../../src/server/grpc/types.js';
+import { createValidator } from '../../../src/server/validator.js';
 import { manualClock } from '../../support/manual-clock.js';
 
 const get = (id: number): WireRequest => ({

@@ -1,6 +1,6 @@
 /** Cluster discovery and MOVED: node 1 of three leads shard 1, node 2 shard 2, nobody shard 3. */
 import { afterEach, describe, expect, it } from 'vitest';
-import { startRespServer } from '../../../src/server/resp/door.js';
+import { startRespServer } from '../../../src/server/resp/server.js';
 import { doorOptions, FakeRouter, SHARDS, startFakeDoor } from './support/fake-door.js';
 import { type Plain, RespClient } from './support/resp-client.js';
 

@@ -36,7 +36,7 @@ async function until(condition: () => boolean): Promise<void> {
 describe('the Redis door', () => {
   it('says which port another process has', async () => {
     const { fake } = await open();
-    const { startRespServer } = await import('../../../src/server/resp/door.js');
+    const { startRespServer } = await import('../../../src/server/resp/server.js');
     const options = { listen: fake.address, listenCluster: null } as Parameters<
       typeof startRespServer
     >[0];
@@ -287,7 +287,7 @@ describe('bad news', () => {
 });
 
 async function parts({ router }: FakeDoor) {
-  const { createValidator } = await import('../../../src/server/gate.js');
+  const { createValidator } = await import('../../../src/server/validator.js');
   const { systemClock } = await import('../../../src/common/clock.js');
   const quiet = { info: () => undefined, warn: () => undefined, error: () => undefined };
   return {

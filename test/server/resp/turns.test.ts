@@ -2,7 +2,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { systemClock } from '../../../src/common/clock.js';
 import type { MonoMs } from '../../../src/common/ids.js';
-import { LocalScheduler } from '../../../src/server/resp/turns.js';
+import { LocalScheduler } from '../../../src/server/resp/scheduler.js';
 import { type Plain, plain, RespClient } from './support/resp-client.js';
 import { startSlowDoor } from './support/slow-door.js';
 

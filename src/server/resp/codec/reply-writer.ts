@@ -24,7 +24,7 @@ import {
   ZERO,
 } from './ascii.js';
 import { formatDouble } from './double.js';
-import { ReplyBuffer } from './reply-chunk.js';
+import { ReplyBuffer } from './reply-buffer.js';
 import type { Collection, RespValue } from './resp-value.js';
 
 export type Protocol = 2 | 3;

@@ -19,9 +19,9 @@ import { assert } from '../../../common/assert.js';
 import { asBuffer } from '../../../common/bytes.js';
 import { CR, DOLLAR, LF, STAR, ZERO } from './ascii.js';
 import { Command } from './command.js';
-import { RequestBuffer } from './gathered.js';
 import { splitInline } from './inline.js';
-import { INCOMPLETE, INVALID, LengthParser } from './number-line.js';
+import { INCOMPLETE, INVALID, LengthParser } from './length-parser.js';
+import { RequestBuffer } from './request-buffer.js';
 
 /** Read on every use, so they can be changed at runtime. */
 export interface RequestLimits {

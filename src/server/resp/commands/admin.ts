@@ -1,7 +1,8 @@
 /** Spec builders shared by SLOWLOG, LATENCY and MEMORY. */
+
+import type { ContainerSpec, RunnableSpec } from '../registry.js';
 import { withHelp } from './help.js';
-import { localSpecBuilder } from './local-rows.js';
-import type { ContainerSpec, RunnableSpec } from './row.js';
+import { localSpecBuilder } from './local-spec.js';
 
 export const ADMIN_ACL = ['@admin', '@slow', '@dangerous'];
 export const NODE_LOCAL_NOTE = 'Applies to this node only.';

@@ -10,10 +10,10 @@ import { formatInteger, parseInteger } from '../../../common/commands/integer.js
 import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
 import { BUDGET_FAILURES } from '../errors.js';
-import { unexpected, writeInteger } from './answers.js';
 import { READ, READ_AND_UPDATE } from './key-positions.js';
 import { NOT_AN_INTEGER, optionToken, SYNTAX_ERROR, safeInteger } from './parse.js';
-import type { Args, DataSpec, ReplyOut, SuccessReply } from './row.js';
+import { unexpected, writeInteger } from './replies.js';
+import type { Args, DataSpec, ReplyOut, SuccessReply } from './spec.js';
 
 const SETBIT = commandCode('setbit');
 const GETBIT = commandCode('getbit');

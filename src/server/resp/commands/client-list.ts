@@ -3,10 +3,9 @@ import { toByteKey } from '../../../common/bytes.js';
 import { parseInteger } from '../../../common/commands/integer.js';
 import { MAX_REPLY_BYTES } from '../../../common/limits.js';
 import type { Client } from '../client.js';
-import { clientLine } from '../client-line.js';
-import { ok } from './answers.js';
-import type { LocalCall } from './local-call.js';
+import type { LocalCall } from '../registry.js';
 import { optionToken, SYNTAX_ERROR } from './parse.js';
+import { ok } from './replies.js';
 
 const TYPES = ['normal', 'master', 'replica', 'slave', 'pubsub'];
 
@@ -140,4 +139,54 @@ export function kill(call: LocalCall): void {
     .filter((candidate) => parsed.filters.every((filter) => filter(candidate)));
   for (const victim of victims) disconnect(victim, client);
   out.integer(victims.length);
+}
+
+function clientFlags(client: Client): string {
+  let flags = '';
+  if (client.isMonitor) flags += 'O';
+  if (client.transaction !== null) flags += 'x';
+  if (client.noEvict) flags += 'e';
+  if (client.noTouch) flags += 'T';
+  if (client.readonlyReads) flags += 'r';
+  return flags === '' ? 'N' : flags;
+}
+
+/** Formats one line of CLIENT LIST. `now` is in monotonic milliseconds. */
+function formatClientLine(client: Client, now: number): string {
+  const seconds = (ms: number): number => Math.max(0, Math.floor((now - ms) / 1000));
+  const { transaction, watched, control } = client;
+  const fields: readonly (readonly [string, string | number])[] = [
+    ['id', client.id],
+    ['addr', client.address],
+    ['laddr', client.localAddress],
+    ['fd', client.id],
+    ['name', client.name],
+    ['age', seconds(client.connectedAt)],
+    ['idle', seconds(client.lastActiveAt)],
+    ['flags', clientFlags(client)],
+    ['db', client.database],
+    ['sub', 0],
+    ['psub', 0],
+    ['ssub', 0],
+    ['multi', transaction?.queued.length ?? -1],
+    ['watch', watched?.size ?? 0],
+    ['qbuf', control.unreadBytes],
+    ['qbuf-free', 0],
+    ['argv-mem', 0],
+    ['multi-mem', transaction?.bytes ?? 0],
+    ['rbs', 0],
+    ['rbp', 0],
+    ['obl', 0],
+    ['oll', 0],
+    ['omem', control.unsentBytes],
+    ['tot-mem', control.unreadBytes + control.unsentBytes],
+    ['events', 'r'],
+    ['cmd', client.lastCommand],
+    ['user', 'default'],
+    ['redir', -1],
+    ['resp', client.protocol],
+    ['lib-name', client.libName],
+    ['lib-ver', client.libVersion],
+  ];
+  return fields.map(([name, value]) => `${name}=${value}`).join(' ');
 }

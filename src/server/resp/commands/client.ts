@@ -2,14 +2,14 @@
 import { toByteKey } from '../../../common/bytes.js';
 import { parseInteger } from '../../../common/commands/integer.js';
 import type { Client } from '../client.js';
-import { ok } from './answers.js';
+import type { ContainerSpec, LocalCall, LocalSpec } from '../registry.js';
 import { formatClients, kill, list, text } from './client-list.js';
 import { CLIENT_NAMES, LABEL_LIMIT, validateLabel } from './connection.js';
 import { withHelp } from './help.js';
-import type { LocalCall } from './local-call.js';
-import { localSpecBuilder } from './local-rows.js';
+import { localSpecBuilder } from './local-spec.js';
 import { NOT_AN_INTEGER, optionToken, SYNTAX_ERROR } from './parse.js';
-import type { CommandFlag, ContainerSpec, LocalSpec } from './row.js';
+import { ok } from './replies.js';
+import type { CommandFlag } from './spec.js';
 
 const FLAGS: readonly CommandFlag[] = ['noscript', 'loading', 'stale'];
 

@@ -9,7 +9,7 @@ import {
 import { commandCode } from '../../../common/commands/table.js';
 import { RkvError } from '../../../common/errors.js';
 import { SLOTS, SLOTS_PER_BUCKET } from '../../../common/shard/slot.js';
-import type { LocalCall } from './local-call.js';
+import type { LocalCall } from '../registry.js';
 import { NOT_AN_INTEGER } from './parse.js';
 
 const WALK = commandCode('walk');

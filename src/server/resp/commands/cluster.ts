@@ -5,6 +5,7 @@
 import { toByteKey } from '../../../common/bytes.js';
 import { keySlot } from '../../../common/shard/slot.js';
 import { redisNodeId } from '../info.js';
+import type { ContainerSpec, LocalCall, LocalSpec, RespSpec } from '../registry.js';
 import {
   type Endpoint,
   endpoints,
@@ -12,12 +13,11 @@ import {
   type SlotRange,
   slotRanges,
 } from '../topology.js';
-import { ok } from './answers.js';
 import { countKeysInSlot, getKeysInSlot } from './cluster-slots.js';
 import { withHelp } from './help.js';
-import type { LocalCall } from './local-call.js';
-import { type LocalSpecInit, localSpecBuilder } from './local-rows.js';
-import type { ContainerSpec, LocalSpec, ReplyOut, RespSpec } from './row.js';
+import { type LocalSpecInit, localSpecBuilder } from './local-spec.js';
+import { ok } from './replies.js';
+import type { ReplyOut } from './spec.js';
 
 const ACL = ['@slow'];
 /** rkv has no cluster bus, but the CLUSTER NODES format requires its port. */

@@ -2,13 +2,13 @@
 import { toByteKey } from '../../../common/bytes.js';
 import { ReplyWriter } from '../codec/reply-writer.js';
 import { glob } from '../glob.js';
+import type { ContainerSpec, LocalCall, LocalSpec, RespSpec } from '../registry.js';
 import { type CommandRegistry, keyIndexes, type RegisteredCommand } from '../registry.js';
 import { fitsArity } from '../resolve.js';
 import { withHelp } from './help.js';
-import type { LocalCall } from './local-call.js';
-import { localSpecBuilder } from './local-rows.js';
+import { localSpecBuilder } from './local-spec.js';
 import { MAX_NAMES, optionToken, SYNTAX_ERROR, TOO_MANY_NAMES } from './parse.js';
-import type { ContainerSpec, KeyFlag, KeyPositions, LocalSpec, ReplyOut, RespSpec } from './row.js';
+import type { KeyFlag, KeyPositions, ReplyOut } from './spec.js';
 import { commandTips } from './tips.js';
 
 const LOCAL = { kind: 'local', group: 'server', acl: ['@slow', '@connection'] } as const;

@@ -2,11 +2,10 @@
 import { toByteKey } from '../../../common/bytes.js';
 import { parseInteger } from '../../../common/commands/integer.js';
 import { parseDatabase } from '../database.js';
-import { REDIS_VERSION } from '../version.js';
-import { ok } from './answers.js';
-import type { LocalCall } from './local-call.js';
+import type { LocalCall, LocalSpec } from '../registry.js';
+import { REDIS_VERSION } from '../types.js';
 import { optionToken } from './parse.js';
-import type { LocalSpec } from './row.js';
+import { ok } from './replies.js';
 
 const LOCAL = { kind: 'local', group: 'connection', complexity: 'O(1)' } as const;
 const ACL = ['@fast', '@connection'];

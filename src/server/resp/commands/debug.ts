@@ -3,11 +3,10 @@ import { toByteKey } from '../../../common/bytes.js';
 import { commandCode } from '../../../common/commands/table.js';
 import { RkvError } from '../../../common/errors.js';
 import { glob } from '../glob.js';
-import { ok } from './answers.js';
+import type { LocalCall, LocalSpec } from '../registry.js';
 import { type HelpEntry, writeHelp } from './help.js';
-import type { LocalCall } from './local-call.js';
 import { optionToken } from './parse.js';
-import type { LocalSpec } from './row.js';
+import { ok } from './replies.js';
 
 const OBJECT = commandCode('object');
 const NOT_ENABLED =

@@ -3,10 +3,10 @@
 import { formatInteger } from '../../../common/commands/integer.js';
 import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
-import { unexpected, writeInteger } from './answers.js';
 import { READ, UPDATE } from './key-positions.js';
 import { isRelative, optionToken, parseTime, type TimeUnit } from './parse.js';
-import type { Args, DataSpec, ReplyOut, SuccessReply } from './row.js';
+import { unexpected, writeInteger } from './replies.js';
+import type { Args, DataSpec, ReplyOut, SuccessReply } from './spec.js';
 
 const EXPIRE = commandCode('expire');
 const PERSIST = commandCode('persist');

@@ -7,12 +7,12 @@ import { commandCode } from '../../../common/commands/table.js';
 import type { Reply } from '../../../common/reply.js';
 import type { Command } from '../../../common/request.js';
 import { BUDGET_FAILURES, wrongArity } from '../errors.js';
-import { ok, unexpected, writeInteger, writeValue, writeValues } from './answers.js';
 import { ONE_KEY, READ, READ_AND_UPDATE, READ_METADATA, UPDATE } from './key-positions.js';
 import { NOT_AN_INTEGER, optionToken, SYNTAX_ERROR, safeInteger } from './parse.js';
-import type { Args, CommandFlag, DataRequest, DataSpec, ReplyOut, SuccessReply } from './row.js';
-import { parseScan } from './scan-words.js';
+import { ok, unexpected, writeInteger, writeValue, writeValues } from './replies.js';
+import { parseScan } from './scan-options.js';
 import { randomSeed } from './seed.js';
+import type { Args, CommandFlag, DataRequest, DataSpec, ReplyOut, SuccessReply } from './spec.js';
 
 const HSET = commandCode('hset');
 const HINCRBY = commandCode('hincrby');

@@ -1,5 +1,7 @@
 /** Generates a container command's HELP subcommand from its specs, in Redis's format. */
-import type { ContainerSpec, LocalSpec, ReplyOut } from './row.js';
+
+import type { ContainerSpec, LocalSpec } from '../registry.js';
+import type { ReplyOut } from './spec.js';
 
 export interface HelpEntry {
   readonly name: string;

@@ -2,9 +2,9 @@
 
 import { commandCode } from '../../../common/commands/table.js';
 import { BUDGET_FAILURES } from '../errors.js';
-import { ok, writeInteger } from './answers.js';
 import { ONE_KEY } from './key-positions.js';
-import type { DataSpec } from './row.js';
+import { ok, writeInteger } from './replies.js';
+import type { DataSpec } from './spec.js';
 
 const PFADD = commandCode('pfadd');
 const PFCOUNT = commandCode('pfcount');

@@ -2,12 +2,11 @@
 import { toByteKey } from '../../../common/bytes.js';
 import { glob } from '../glob.js';
 import { infoText } from '../info.js';
-import { ok } from './answers.js';
+import type { ContainerSpec, LocalCall, RespSpec } from '../registry.js';
 import { withHelp } from './help.js';
-import type { LocalCall } from './local-call.js';
-import { localSpecBuilder } from './local-rows.js';
+import { localSpecBuilder } from './local-spec.js';
 import { MAX_NAMES, optionToken, SYNTAX_ERROR, TOO_MANY_NAMES } from './parse.js';
-import type { ContainerSpec, RespSpec } from './row.js';
+import { ok } from './replies.js';
 
 const ACL = ['@admin', '@slow', '@dangerous'];
 /**

@@ -2,8 +2,7 @@
 
 import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
-import { MAX_USER_DATABASE } from '../../gate.js';
-import { ok, unexpected, writeInteger } from './answers.js';
+import { MAX_USER_DATABASE } from '../../validator.js';
 import { READ_AND_UPDATE, READ_METADATA } from './key-positions.js';
 import {
   NOT_AN_INTEGER,
@@ -12,7 +11,8 @@ import {
   SYNTAX_ERROR,
   safeInteger,
 } from './parse.js';
-import type { Args, DataSpec } from './row.js';
+import { ok, unexpected, writeInteger } from './replies.js';
+import type { Args, DataSpec } from './spec.js';
 
 const TYPE = commandCode('type');
 const RENAME = commandCode('rename');

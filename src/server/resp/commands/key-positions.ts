@@ -1,5 +1,5 @@
 /** Key positions and access flags of single-key commands. */
-import type { KeyPositions } from './row.js';
+import type { KeyPositions } from './spec.js';
 
 export const ONE_KEY = { first: 1, last: 1, step: 1 } as const;
 

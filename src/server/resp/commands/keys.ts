@@ -1,10 +1,10 @@
 /** Commands on keys of any type (Redis documentation, group "generic"). */
 import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
-import { writeInteger } from './answers.js';
 import { EXPIRY_SPECS } from './expiry.js';
 import { KEY_MOVE_SPECS } from './key-moves.js';
-import type { Args, DataSpec, KeyPositions } from './row.js';
+import { writeInteger } from './replies.js';
+import type { Args, DataSpec, KeyPositions } from './spec.js';
 
 const DEL = commandCode('del');
 const MDEL = commandCode('mdel');

@@ -21,13 +21,12 @@ import { contains } from '../../../common/shard/descriptor.js';
 import { keyBucket } from '../../../common/shard/slot.js';
 import { ReplyWriter } from '../codec/reply-writer.js';
 import { glob, literalPrefix } from '../glob.js';
+import type { LocalCall, RespSpec } from '../registry.js';
 import { ALL_BUCKETS, visibleBuckets } from '../topology.js';
-import { ok, writeValue } from './answers.js';
-import type { LocalCall } from './local-call.js';
+import { cacheCursor, cachedKey, hasCursorCollision } from './cursor-cache.js';
 import { optionToken, SYNTAX_ERROR } from './parse.js';
-import type { RespSpec } from './row.js';
-import { cacheCursor, cachedKey, hasCursorCollision } from './scan-cursors.js';
-import { parseScan, type ScanOptions } from './scan-words.js';
+import { ok, writeValue } from './replies.js';
+import { parseScan, type ScanOptions } from './scan-options.js';
 import { randomSeed } from './seed.js';
 
 const WALK = commandCode('walk');

@@ -1,12 +1,12 @@
 /** The MEMORY subcommands: stored size per key and process memory use. */
 import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
+import type { ContainerSpec, LocalCall } from '../registry.js';
 import { admin, container } from './admin.js';
-import { unexpected } from './answers.js';
 import { READ_METADATA } from './key-positions.js';
-import type { LocalCall } from './local-call.js';
 import { NOT_AN_INTEGER, optionToken, SYNTAX_ERROR, safeInteger } from './parse.js';
-import type { Args, ContainerSpec, DataSpec, ReplyOut, SuccessReply } from './row.js';
+import { unexpected } from './replies.js';
+import type { Args, DataSpec, ReplyOut, SuccessReply } from './spec.js';
 
 const OBJECT = commandCode('object');
 /** Position of the stored size in the reply of the internal `object` command. */

@@ -1,10 +1,9 @@
 /** TIME, LASTSAVE, ROLE, WAIT, WAITAOF and MONITOR. */
 import { parseInteger } from '../../../common/commands/integer.js';
+import type { LocalCall, RespSpec } from '../registry.js';
 import { ADMIN_ACL, NODE_LOCAL_NOTE } from './admin.js';
-import { ok } from './answers.js';
-import type { LocalCall } from './local-call.js';
 import { NOT_AN_INTEGER } from './parse.js';
-import type { RespSpec } from './row.js';
+import { ok } from './replies.js';
 
 /** Reports cluster time rather than this node's wall clock. */
 function time({ context, out }: LocalCall): void {

@@ -3,6 +3,8 @@
 import { formatInteger, INT64_MIN, parseInteger } from '../../../common/commands/integer.js';
 import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
+import { ONE_KEY, OVERWRITE, READ, READ_AND_UPDATE } from './key-positions.js';
+import { NOT_AN_INTEGER, optionToken, parseExpiry, SYNTAX_ERROR, type TimeUnit } from './parse.js';
 import {
   ok,
   unexpected,
@@ -11,13 +13,11 @@ import {
   writePrevious,
   writeValue,
   writeValues,
-} from './answers.js';
-import { ONE_KEY, OVERWRITE, READ, READ_AND_UPDATE } from './key-positions.js';
-import { NOT_AN_INTEGER, optionToken, parseExpiry, SYNTAX_ERROR, type TimeUnit } from './parse.js';
-import type { Args, CommandFlag, DataSpec } from './row.js';
+} from './replies.js';
 import { expiryArgs, parseSetOptions, validationError } from './set-options.js';
-import { STRING_UPDATE_SPECS } from './string-moves.js';
-import { STRING_RANGE_SPECS } from './string-parts.js';
+import type { Args, CommandFlag, DataSpec } from './spec.js';
+import { STRING_RANGE_SPECS } from './string-ranges.js';
+import { STRING_UPDATE_SPECS } from './string-updates.js';
 
 const GET = commandCode('get');
 const SET = commandCode('set');

@@ -10,16 +10,13 @@ import { RkvError } from '../../../common/errors.js';
 import { MAX_REPLY_BYTES, MAX_REQUEST_BYTES } from '../../../common/limits.js';
 import type { Reply } from '../../../common/reply.js';
 import type { Command } from '../../../common/request.js';
-import { writeResult } from '../answer.js';
-import { reportHandlerError } from '../broken.js';
 import type { Watched } from '../client.js';
+import { type QueuedCommand, Transaction } from '../client.js';
 import { ReplyWriter } from '../codec/reply-writer.js';
 import { errorText, FAILURE_TEXT, REPLY_NOT_RETAINED } from '../errors.js';
-import type { RegisteredCommand } from '../registry.js';
-import { type QueuedCommand, Transaction } from '../transaction.js';
-import { ok } from './answers.js';
-import type { LocalCall } from './local-call.js';
-import type { LocalSpec } from './row.js';
+import type { LocalCall, LocalSpec, RegisteredCommand } from '../registry.js';
+import { reportHandlerError, writeResult } from '../results.js';
+import { ok } from './replies.js';
 
 const REV = commandCode('rev');
 

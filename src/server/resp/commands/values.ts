@@ -3,11 +3,12 @@
 import { formatInteger } from '../../../common/commands/integer.js';
 import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
-import { ok, unexpected, writeValue } from './answers.js';
+import type { ContainerSpec, RespSpec } from '../registry.js';
 import { withHelp } from './help.js';
 import { OVERWRITE, READ, READ_METADATA } from './key-positions.js';
 import { NOT_AN_INTEGER, optionToken, SYNTAX_ERROR, safeInteger } from './parse.js';
-import type { Args, ContainerSpec, DataSpec, ReplyOut, RespSpec, SuccessReply } from './row.js';
+import { ok, unexpected, writeValue } from './replies.js';
+import type { Args, DataSpec, ReplyOut, SuccessReply } from './spec.js';
 
 const DUMP = commandCode('dump');
 const RESTORE = commandCode('restore');

@@ -7,8 +7,9 @@ import type { EpochMs } from '../../../../src/common/ids.js';
 import type { Reply } from '../../../../src/common/reply.js';
 import type { Command } from '../../../../src/common/request.js';
 import { ReplyWriter } from '../../../../src/server/resp/codec/reply-writer.js';
-import type { DataSpec, RespSpec } from '../../../../src/server/resp/commands/row.js';
+import type { DataSpec } from '../../../../src/server/resp/commands/spec.js';
 import { errorText, FAILURE_TEXT, wrongArity } from '../../../../src/server/resp/errors.js';
+import type { RespSpec } from '../../../../src/server/resp/registry.js';
 import { fitsArity } from '../../../../src/server/resp/resolve.js';
 import { at, Driver } from '../../../kv/driver.js';
 

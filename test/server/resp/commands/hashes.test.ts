@@ -5,7 +5,7 @@
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { ReplyWriter } from '../../../../src/server/resp/codec/reply-writer.js';
-import { HASH_EXPIRY_SPECS } from '../../../../src/server/resp/commands/hash-times.js';
+import { HASH_EXPIRY_SPECS } from '../../../../src/server/resp/commands/hash-expiry.js';
 import { HASH_SPECS } from '../../../../src/server/resp/commands/hashes.js';
 import { KEY_SPECS } from '../../../../src/server/resp/commands/keys.js';
 import { STRING_SPECS } from '../../../../src/server/resp/commands/strings.js';

@@ -13,8 +13,7 @@ import { RkvError } from '../../../../src/common/errors.js';
 import type { Revision } from '../../../../src/common/ids.js';
 import type { Reply } from '../../../../src/common/reply.js';
 import type { Command, ReadMode } from '../../../../src/common/request.js';
-import { createValidator } from '../../../../src/server/gate.js';
-import { startRespServer } from '../../../../src/server/resp/door.js';
+import { startRespServer } from '../../../../src/server/resp/server.js';
 import type {
   RespLimits,
   RespNodeView,
@@ -22,6 +21,7 @@ import type {
   RespServerOptions,
   RespShardInfo,
 } from '../../../../src/server/resp/types.js';
+import { createValidator } from '../../../../src/server/validator.js';
 
 interface Stored {
   readonly value: Uint8Array;

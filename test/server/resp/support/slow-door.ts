@@ -4,7 +4,7 @@
 
 import { type Clock, systemClock } from '../../../../src/common/clock.js';
 import type { MonoMs } from '../../../../src/common/ids.js';
-import { startRespServer } from '../../../../src/server/resp/door.js';
+import { startRespServer } from '../../../../src/server/resp/server.js';
 import type { RespServer } from '../../../../src/server/resp/types.js';
 import { doorOptions, FakeRouter } from './fake-door.js';
 

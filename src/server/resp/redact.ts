@@ -1,6 +1,6 @@
 /** Redacts passwords from the arguments shown by MONITOR and SLOWLOG. */
 
-import type { Args, CommandInfo } from './commands/row.js';
+import type { Args, CommandInfo } from './commands/spec.js';
 
 const REDACTED = Buffer.from('(redacted)');
 

@@ -7,10 +7,23 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { splitAddress, withPort } from '../../common/address.js';
 import { sleep } from '../../common/clock.js';
 import { listenError } from '../../common/errors.js';
-import type { Mode } from './client.js';
+import type { MonoMs } from '../../common/ids.js';
+import { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
+import { LINEARIZABLE } from '../../common/request.js';
+import type { Client, Mode } from './client.js';
+import { Clients } from './client.js';
+import { RESP_SPECS } from './commands/table.js';
 import { Connection } from './connection.js';
-import { createContext, type RespContext } from './context.js';
+import { IdleSweeper } from './idle-sweeper.js';
+import { ClientPause } from './pause.js';
+import { checkRedirect } from './redirect.js';
+import { CommandRegistry, type RespContext } from './registry.js';
+import { LocalScheduler } from './scheduler.js';
+import { Settings } from './settings.js';
+import { Slowlog } from './slowlog.js';
+import { RespStats } from './stats.js';
 import type { RespServer, RespServerOptions } from './types.js';
+import { DEFAULT_RESP_LIMITS } from './types.js';
 
 const CLOSE_POLL_MS = 10;
 const MAX_CLIENTS_ERROR = '-ERR max number of clients reached\r\n';
@@ -105,4 +118,56 @@ export async function startRespServer(options: RespServerOptions): Promise<RespS
     await close(0);
     throw error;
   }
+}
+
+function createContext(options: RespServerOptions): RespContext {
+  const { router, validator, clock, logger, node } = options;
+  let waiting: (() => void)[] = [];
+  const flushAll = (): void => {
+    const flushes = waiting;
+    waiting = [];
+    for (const flush of flushes) flush();
+  };
+  const atIterationEnd = (flush: () => void): void => {
+    if (waiting.push(flush) === 1) clock.defer(flushAll);
+  };
+  const limits = { ...DEFAULT_RESP_LIMITS, ...options.limits };
+  const clients = new Clients();
+  const monitors = new Set<Client>();
+  const settings = new Settings(limits);
+  const pause = new ClientPause(clock);
+  return {
+    router,
+    validator,
+    clock,
+    logger,
+    clientLog: new RateLimitedLog(clock, logger),
+    node,
+    limits,
+    registry: new CommandRegistry(RESP_SPECS),
+    clients,
+    stats: new RespStats(clock.monotonic()),
+    monitors,
+    settings,
+    slowlog: new Slowlog(clock, settings),
+    pause,
+    scheduler: new LocalScheduler(clock, atIterationEnd),
+    idle: new IdleSweeper(clock, clients, settings),
+    debugCommand: options.debugCommand,
+    startedAt: clock.monotonic(),
+    draining: false,
+    execute: (command, scope) =>
+      new Promise((resolve) => {
+        const deadline = (clock.monotonic() + limits.timeoutMs) as MonoMs;
+        const request = { command, stamp: null, read: LINEARIZABLE, deadline, ...scope };
+        router.execute(request, resolve);
+      }),
+    checkRedirect: (client, entry, args) => checkRedirect(node, client, entry, args),
+    onDisconnect(client) {
+      clients.remove(client);
+      monitors.delete(client);
+      pause.removeClient(client);
+    },
+    atIterationEnd,
+  };
 }

@@ -4,10 +4,10 @@ import { formatInteger, parseInteger } from '../../../common/commands/integer.js
 import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
 import { BUDGET_FAILURES } from '../errors.js';
-import { unexpected, writeInteger, writeValues } from './answers.js';
 import { ONE_KEY, READ, READ_AND_UPDATE, UPDATE } from './key-positions.js';
 import { invalidExpire, optionToken, parseTime, SYNTAX_ERROR, type TimeUnit } from './parse.js';
-import type { Args, CommandFlag, DataSpec, ReplyOut, SuccessReply } from './row.js';
+import { unexpected, writeInteger, writeValues } from './replies.js';
+import type { Args, CommandFlag, DataSpec, ReplyOut, SuccessReply } from './spec.js';
 
 const NO_FIELDS = 'ERR Mandatory argument FIELDS is missing or not at the right position';
 const TOO_FEW = 'ERR Number of fields must be a positive integer';

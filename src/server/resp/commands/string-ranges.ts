@@ -5,10 +5,10 @@ import { commandCode } from '../../../common/commands/table.js';
 import type { Reply } from '../../../common/reply.js';
 import type { Command } from '../../../common/request.js';
 import { BUDGET_FAILURES } from '../errors.js';
-import { unexpected, writeInteger, writeValue } from './answers.js';
 import { READ, READ_METADATA, UPDATE } from './key-positions.js';
 import { NOT_AN_INTEGER, optionToken, SYNTAX_ERROR, safeInteger } from './parse.js';
-import type { Args, DataSpec, ReplyOut, SuccessReply } from './row.js';
+import { unexpected, writeInteger, writeValue } from './replies.js';
+import type { Args, DataSpec, ReplyOut, SuccessReply } from './spec.js';
 
 const STRLEN = commandCode('strlen');
 const GETRANGE = commandCode('getrange');

@@ -9,7 +9,6 @@
 import type { FailureCode, Reply } from '../../../common/reply.js';
 import type { Command } from '../../../common/request.js';
 import type { ReplyWriter } from '../codec/reply-writer.js';
-import type { LocalCall } from './local-call.js';
 
 /** Flags reported by COMMAND INFO in Redis 7. */
 export type CommandFlag =
@@ -123,30 +122,6 @@ export interface DataSpec extends BaseSpec {
   readonly writeApplied?: (out: ReplyOut) => void;
 }
 
-/**
- * A command handled by this node, possibly using several shard requests. It blocks later commands
- * on its connection until it completes.
- */
-export interface LocalSpec extends BaseSpec {
-  readonly kind: 'local';
-  /** Writes exactly one RESP value to `call.out`, unless it turns replies off. */
-  readonly handle: (call: LocalCall) => void | Promise<void>;
-  /** Waits for all earlier commands on the connection to complete. */
-  readonly isBarrier?: true;
-  /** Reads many shards, so it is not allowed inside MULTI. */
-  readonly isKeyspaceWide?: true;
-}
-
-export interface ContainerSpec extends BaseSpec {
-  readonly kind: 'container';
-  readonly subcommands: readonly RunnableSpec[];
-  /** Runs when no subcommand is given (COMMAND). If absent, a subcommand is required. */
-  readonly bare?: RunnableSpec;
-}
-
-export type RunnableSpec = DataSpec | LocalSpec;
-export type RespSpec = RunnableSpec | ContainerSpec;
-
 /** The destination of a reply. For an aggregate, write the header and then its items. */
 export type ReplyOut = ReplyWriter;
 
@@ -156,4 +131,12 @@ export interface CommandInfo {
   readonly fullName: string;
   readonly writes: boolean;
   readonly stats: CommandStats;
+}
+
+/** Counters for INFO commandstats. Time is measured from arrival to completion. */
+export interface CommandStats {
+  calls: number;
+  microseconds: number;
+  rejected: number;
+  failed: number;
 }

@@ -2,7 +2,7 @@
 import { EMPTY_BYTES, toByteKey } from '../../../common/bytes.js';
 import { glob, literalPrefix } from '../glob.js';
 import { NOT_AN_INTEGER, optionToken, SYNTAX_ERROR, safeInteger } from './parse.js';
-import type { Args } from './row.js';
+import type { Args } from './spec.js';
 
 /**
  * Redis defaults to 10, but returns hashes of up to 128 fields in full. Here each page costs a

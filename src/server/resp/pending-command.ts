@@ -2,7 +2,7 @@
 
 import type { RoutedResponse } from '../../cluster/router/types.js';
 import type { Command } from '../../common/request.js';
-import type { Args, DataRequest } from './commands/row.js';
+import type { Args, DataRequest } from './commands/spec.js';
 import type { RegisteredCommand } from './registry.js';
 
 const NO_ARGS: Args = [];

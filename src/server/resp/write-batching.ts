@@ -8,7 +8,7 @@ import { encodeExec } from '../../common/commands/exec.js';
 import { RkvError } from '../../common/errors.js';
 import type { FailureCode } from '../../common/reply.js';
 import type { Command } from '../../common/request.js';
-import type { PendingCommand } from './pending.js';
+import type { PendingCommand } from './pending-command.js';
 
 /** Keeps a batch well below the limits of a log entry. */
 const MAX_COMMANDS = 128;

@@ -3,11 +3,9 @@
 import type { RoutedResponse } from '../../cluster/router/types.js';
 import { RkvError } from '../../common/errors.js';
 import type { Reply } from '../../common/reply.js';
-import { reportHandlerError } from './broken.js';
-import type { DataRequest, DataSpec, ReplyOut } from './commands/row.js';
-import type { RespContext } from './context.js';
+import type { DataRequest, DataSpec, ReplyOut } from './commands/spec.js';
 import { errorText, FAILURE_TEXT, REPLY_NOT_RETAINED } from './errors.js';
-import type { RegisteredCommand } from './registry.js';
+import type { RegisteredCommand, RespContext } from './registry.js';
 
 /** Returns the RESP error text, or null if the command succeeded. */
 function resultError(spec: DataSpec, result: RoutedResponse): string | null {
@@ -69,4 +67,24 @@ export function resultBytes(result: RoutedResponse): number {
     default:
       return 16;
   }
+}
+
+/**
+ * Counts an exception from a handler, logs it if it indicates a bug, and returns the RESP error.
+ */
+export function reportHandlerError(
+  { logger, stats }: RespContext,
+  entry: RegisteredCommand,
+  thrown: unknown,
+): string {
+  const error = thrown instanceof RkvError ? thrown : null;
+  const text =
+    error === null ? "ERR internal error; see this node's log for details" : errorText(error);
+  if (error === null || error.code === 'INTERNAL') {
+    stats.unexpected++;
+    logger.error({ command: entry.fullName, error: String(thrown) }, 'redis command failed');
+  }
+  stats.onError(text);
+  entry.stats.failed++;
+  return text;
 }

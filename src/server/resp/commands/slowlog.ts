@@ -1,10 +1,9 @@
 /** The SLOWLOG and LATENCY subcommands. */
 import { parseInteger } from '../../../common/commands/integer.js';
+import type { ContainerSpec, LocalCall } from '../registry.js';
 import { COMMAND_EVENT } from '../slowlog.js';
 import { admin, container, NODE_LOCAL_NOTE } from './admin.js';
-import { ok } from './answers.js';
-import type { LocalCall } from './local-call.js';
-import type { ContainerSpec } from './row.js';
+import { ok } from './replies.js';
 
 function slowlogGet({ args, context, out }: LocalCall): void {
   const requested = args.length === 0 ? 10n : parseInteger(args[0] as Uint8Array);

@@ -1,7 +1,7 @@
 /** Shared encoders from internal replies to RESP values. */
 import { unreachable } from '../../../common/assert.js';
 import { RkvError } from '../../../common/errors.js';
-import type { ReplyOut, SuccessReply } from './row.js';
+import type { ReplyOut, SuccessReply } from './spec.js';
 
 /** Reports a reply kind that the command should never produce. */
 export function unexpected(reply: SuccessReply): never {

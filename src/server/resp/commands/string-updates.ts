@@ -3,11 +3,11 @@
 import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
 import { BUDGET_FAILURES, wrongArity } from '../errors.js';
-import { writeInteger, writeValue } from './answers.js';
 import { ONE_KEY, READ, READ_AND_UPDATE } from './key-positions.js';
 import { optionToken, SYNTAX_ERROR } from './parse.js';
-import type { Args, DataSpec } from './row.js';
+import { writeInteger, writeValue } from './replies.js';
 import { comparisonArgs, expiryArgs, parseGetexOptions } from './set-options.js';
+import type { Args, DataSpec } from './spec.js';
 
 const GET = commandCode('get');
 const GETDEL = commandCode('getdel');

@@ -1,6 +1,6 @@
 /** Closes connections that have been idle for longer than the `timeout` setting, as Redis does. */
 import type { Clock, Timer } from '../../common/clock.js';
-import type { Clients } from './clients.js';
+import type { Clients } from './client.js';
 import { IDLE_TIMEOUT, type Settings } from './settings.js';
 
 const SWEEP_INTERVAL_MS = 1000;

@@ -1,5 +1,5 @@
 /** Builds subcommand specs from shared defaults. */
-import type { LocalSpec } from './row.js';
+import type { LocalSpec } from '../registry.js';
 
 /** A subcommand's required fields, plus any overrides of the defaults. */
 export type LocalSpecInit = Pick<LocalSpec, 'name' | 'arity' | 'since' | 'summary' | 'handle'> &
