@@ -2,8 +2,13 @@
  * Detects silent divergence. Every replica reports a digest of its state at the same log index, and
  * the leader quarantines replicas that disagree with the majority of voters.
  */
-import type { GroupId, LogIndex, ReplicaId } from '../common/ids.js';
-import type { DigestReport } from './types.js';
+
+import type { GroupId, LogIndex, MonoMs, ReplicaId } from '../common/ids.js';
+import type { ClusterClock } from './cluster-clock.js';
+import type { LeaderCache } from './leader-cache.js';
+import type { Quarantine } from './quarantine.js';
+import { Replica } from './replica/replica.js';
+import type { DigestReport, RaftStoreDeps } from './types.js';
 
 export interface ReportedDigest {
   readonly index: LogIndex;
@@ -60,9 +65,75 @@ export class DigestTracker {
     for (const replica of divergent) round.flagged.add(replica);
     return divergent;
   }
+}
 
-  forget(group: GroupId): void {
-    this.#rounds.delete(group);
-    this.#last.delete(group);
+export interface ConsistencyCheckerDeps
+  extends Pick<RaftStoreDeps, 'node' | 'clock' | 'peers' | 'limits'> {
+  readonly replicas: ReadonlyMap<GroupId, Replica>;
+  readonly clusterClock: Pick<ClusterClock, 'now'>;
+  readonly quarantine: Pick<Quarantine, 'add'>;
+  readonly leaders: Pick<LeaderCache, 'get'>;
+}
+
+export class ConsistencyChecker {
+  readonly #deps: ConsistencyCheckerDeps;
+  readonly digests = new DigestTracker();
+  readonly #lastCheckedIndex = new Map<GroupId, LogIndex>();
+  #nextCheckAt: MonoMs;
+
+  constructor(deps: ConsistencyCheckerDeps) {
+    this.#deps = deps;
+    this.#nextCheckAt = (deps.clock.monotonic() + deps.limits.digestEveryMs) as MonoMs;
+  }
+
+  onTick(now: MonoMs): void {
+    if (now < this.#nextCheckAt) return;
+    this.#nextCheckAt = (now + this.#deps.limits.digestEveryMs) as MonoMs;
+    this.#proposeDigests();
+  }
+
+  #proposeDigests(): void {
+    for (const [group, replica] of this.#deps.replicas) {
+      if (!replica.isLeader) continue;
+      const { applied } = replica;
+      if (applied <= (this.#lastCheckedIndex.get(group) ?? 0)) continue;
+      // Count the digest entry itself, so that an idle group is not checked again.
+      this.#lastCheckedIndex.set(group, (applied + 1) as LogIndex);
+      replica.proposeInternal({ kind: 'digest', timestamp: this.#deps.clusterClock.now() });
+    }
+  }
+
+  /**
+   * Records a local replica's digest and reports it to the leader.
+   *
+   * @param index - Log index at which the digest was computed.
+   */
+  onLocalDigest(group: GroupId, index: LogIndex, digest: string): void {
+    const replica = this.#deps.replicas.get(group);
+    if (replica === undefined) return;
+    const report: DigestReport = { group, replica: replica.self, index, digest };
+    this.onDigestReport(report);
+    const leader = this.#deps.leaders.get(group);
+    if (leader !== null && leader !== this.#deps.node)
+      this.#deps.peers.reportDigest(leader, report);
+  }
+
+  onDigestReport(report: DigestReport): void {
+    const replica = this.#deps.replicas.get(report.group);
+    if (replica === undefined || replica.machine === null) return;
+    const voters = replica.descriptor.members.filter((member) => member.role === 'voter');
+    const divergent = this.digests.onReport(
+      report,
+      voters.map((member) => member.replica),
+    );
+    if (!replica.isLeader) return;
+    for (const other of divergent) this.#quarantineDivergent(replica, other, report.index);
+  }
+
+  #quarantineDivergent(leader: Replica, replica: ReplicaId, index: LogIndex): void {
+    const reason = `its digest at index ${index} differs from the majority's`;
+    const node = leader.locations.nodeForReplica(replica);
+    if (replica === leader.self) this.#deps.quarantine.add(leader.group, reason);
+    else if (node !== null) this.#deps.peers.quarantine(node, leader.group, replica, reason);
   }
 }

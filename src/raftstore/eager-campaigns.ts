@@ -6,8 +6,11 @@
  * Startup campaigns require all nodes to be alive. Otherwise the normal timeout applies, which
  * gives the nodes time to agree on the cluster clock.
  */
+
 import type { GroupId, MonoMs } from '../common/ids.js';
-import type { RaftStore } from './raft-store.js';
+import type { NodeHeartbeats } from './node-heartbeats.js';
+import type { Replica } from './replica/replica.js';
+import type { Scheduler } from './scheduler.js';
 import type { RaftStoreDeps } from './types.js';
 
 interface Campaign {
@@ -15,13 +18,17 @@ interface Campaign {
   readonly requireAllNodes: boolean;
 }
 
+export interface EagerCampaignsDeps extends Pick<RaftStoreDeps, 'clock' | 'limits'> {
+  readonly replicas: ReadonlyMap<GroupId, Replica>;
+  readonly scheduler: Pick<Scheduler, 'wake'>;
+  readonly heartbeats: Pick<NodeHeartbeats, 'allAlive'>;
+}
+
 export class EagerCampaigns {
-  readonly #host: RaftStore;
-  readonly #deps: RaftStoreDeps;
+  readonly #deps: EagerCampaignsDeps;
   readonly #groups = new Map<GroupId, Campaign>();
 
-  constructor(host: RaftStore, deps: RaftStoreDeps) {
-    this.#host = host;
+  constructor(deps: EagerCampaignsDeps) {
     this.#deps = deps;
   }
 
@@ -36,7 +43,7 @@ export class EagerCampaigns {
   onTick(): void {
     const now = this.#deps.clock.monotonic();
     for (const [group, { until, requireAllNodes }] of this.#groups) {
-      const view = this.#host.replicas.get(group)?.view();
+      const view = this.#deps.replicas.get(group)?.view();
       if (view === undefined || view.leader !== null || now >= until) this.#groups.delete(group);
       // Retry, since vote requests to replicas that were not open yet are lost.
       else if (view.role !== 'candidate') this.#campaign(group, requireAllNodes);
@@ -44,8 +51,8 @@ export class EagerCampaigns {
   }
 
   #campaign(group: GroupId, requireAllNodes: boolean): void {
-    if (requireAllNodes && !this.#host.heartbeats.allAlive) return;
-    this.#host.replicas.get(group)?.raft.campaign();
-    this.#host.wake(group);
+    if (requireAllNodes && !this.#deps.heartbeats.allAlive) return;
+    this.#deps.replicas.get(group)?.raft.campaign();
+    this.#deps.scheduler.wake(group);
   }
 }

@@ -11,6 +11,7 @@
  * first have to recreate the source by replaying the split that created it. The only shortcut is a
  * snapshot from a target replica that has already applied the merge.
  */
+
 import type { GroupId, LogIndex, MonoMs, ReplicaId } from '../common/ids.js';
 import type { Descriptor } from '../common/shard/descriptor.js';
 import {
@@ -21,9 +22,12 @@ import {
 } from '../common/shard/merge.js';
 import type { CommittedEntry } from '../kv/types.js';
 import { decodeEntry } from '../rpc/codec/entry/codec.js';
-import type { CompletedMerge } from './desired-state.js';
-import type { RaftStore } from './raft-store.js';
+import type { CompletedMerge, DesiredState } from './desired-state.js';
+import type { LeaderCache } from './leader-cache.js';
+import type { NodeHealth } from './node-health.js';
 import type { Replica } from './replica/replica.js';
+import type { ReplicaLifecycle } from './replica-lifecycle.js';
+import type { Scheduler } from './scheduler.js';
 import type { RaftStoreDeps } from './types.js';
 
 export interface MergeEvent {
@@ -50,16 +54,24 @@ interface PendingTombstone {
   readonly index: LogIndex;
 }
 
+export interface MergeApplierDeps
+  extends Pick<RaftStoreDeps, 'node' | 'clock' | 'peers' | 'logEvent' | 'onFatal'> {
+  readonly replicas: Map<GroupId, Replica>;
+  readonly desired: () => DesiredState;
+  readonly scheduler: Pick<Scheduler, 'wake' | 'write'>;
+  readonly health: Pick<NodeHealth, 'mayLead'>;
+  readonly leaders: Pick<LeaderCache, 'get'>;
+  readonly lifecycle: Pick<ReplicaLifecycle, 'hasTombstone' | 'markMerged' | 'remove'>;
+}
+
 export class MergeApplier {
-  readonly #host: RaftStore;
-  readonly #deps: RaftStoreDeps;
+  readonly #deps: MergeApplierDeps;
   readonly #blocked = new Map<GroupId, BlockedMerge>();
   #pendingTombstones: readonly PendingTombstone[] = [];
   readonly #listeners: ((merge: MergeEvent) => void)[] = [];
   #nextCheckAt: MonoMs;
 
-  constructor(host: RaftStore, deps: RaftStoreDeps) {
-    this.#host = host;
+  constructor(deps: MergeApplierDeps) {
     this.#deps = deps;
     this.#nextCheckAt = deps.clock.monotonic();
   }
@@ -85,18 +97,18 @@ export class MergeApplier {
     }
     if (!this.#blocked.has(group)) {
       this.#blocked.set(group, { request, since: this.#deps.clock.monotonic() });
-      this.#host.replicas.get(request.source)?.learnCommit(request.frozenAt);
+      this.#deps.replicas.get(request.source)?.learnCommit(request.frozenAt);
     }
     return true;
   }
 
   #unblock(group: GroupId): void {
     if (!this.#blocked.delete(group)) return;
-    this.#host.replicas.get(group)?.raft.setMayLead(this.#host.duties.mayLead);
+    this.#deps.replicas.get(group)?.raft.setMayLead(this.#deps.health.mayLead);
   }
 
   #isSourceFrozen({ source, attempt }: CommitMergeRequest): boolean {
-    const replica = this.#host.replicas.get(source);
+    const replica = this.#deps.replicas.get(source);
     if (replica === undefined || replica.unavailable) return false;
     const { pact } = replica.descriptor;
     return pact.kind === 'frozen' && pact.attempt === attempt;
@@ -105,14 +117,14 @@ export class MergeApplier {
   /** Wakes any target that is waiting for `group` to freeze. */
   onMergeStepApplied(group: GroupId): void {
     for (const [target, { request }] of this.#blocked) {
-      if (request.source === group) this.#host.wake(target);
+      if (request.source === group) this.#deps.scheduler.wake(target);
     }
   }
 
   /** Step 2. Runs synchronously after the entry is applied. */
   afterApply(target: Replica, { request, source }: AppliedMerge): void {
     const { source: group } = request;
-    const { replicas, lifecycle } = this.#host;
+    const { replicas, lifecycle } = this.#deps;
     const { group: mergedInto, descriptor, isLeader } = target;
     this.#deps.logEvent('shards merged', { group: mergedInto, source: group });
     const replica = replicas.get(group);
@@ -141,7 +153,7 @@ export class MergeApplier {
     const records = safe.map(({ group, replica }) => {
       return { kind: 'tombstone', group, replica } as const;
     });
-    this.#host.write(records, true, () => undefined);
+    this.#deps.scheduler.write(records, true, () => undefined);
   }
 
   onTick(): void {
@@ -149,12 +161,12 @@ export class MergeApplier {
     if (now < this.#nextCheckAt) return;
     this.#nextCheckAt = (now + CHECK_INTERVAL_MS) as MonoMs;
     for (const [group, blocked] of this.#blocked) this.#retryBlocked(group, blocked, now);
-    for (const { group, self } of [...this.#host.replicas.values()]) {
-      const merged = this.#host.desired.merged(group);
+    for (const { group, self } of [...this.#deps.replicas.values()]) {
+      const merged = this.#deps.desired().merged(group);
       if (merged === null) continue;
       // A replica that was removed before the merge, and missed its removal, can go immediately.
       if (merged.replicas.includes(self) && !this.#isSourceObsolete(merged)) continue;
-      this.#host.lifecycle.remove(
+      this.#deps.lifecycle.remove(
         group,
         self,
         `shard ${group} was merged into shard ${merged.into}`,
@@ -163,7 +175,7 @@ export class MergeApplier {
   }
 
   #retryBlocked(group: GroupId, { request, since }: BlockedMerge, now: MonoMs): void {
-    const target = this.#host.replicas.get(group);
+    const target = this.#deps.replicas.get(group);
     if (target === undefined || target.unavailable) {
       this.#blocked.delete(group);
       return;
@@ -173,14 +185,14 @@ export class MergeApplier {
       this.#unblock(group);
       return;
     }
-    this.#host.wake(group);
-    this.#host.replicas.get(request.source)?.learnCommit(request.frozenAt);
+    this.#deps.scheduler.wake(group);
+    this.#deps.replicas.get(request.source)?.learnCommit(request.frozenAt);
     if (now - since < SOURCE_CATCH_UP_TIMEOUT_MS) return;
     // Let a node with an up-to-date source replica lead instead.
     target.raft.setMayLead(false);
-    const leader = this.#host.leaders.get(group);
-    const isMergedElsewhere = this.#host.desired.merged(request.source) !== null;
-    if (!isMergedElsewhere || leader === null || leader === this.#host.node) return;
+    const leader = this.#deps.leaders.get(group);
+    const isMergedElsewhere = this.#deps.desired().merged(request.source) !== null;
+    if (!isMergedElsewhere || leader === null || leader === this.#deps.node) return;
     this.#deps.peers.requestSnapshot(leader, group, target.self);
   }
 
@@ -189,8 +201,8 @@ export class MergeApplier {
    * may need it until the target passes the merge through a snapshot or is removed from this node.
    */
   #isSourceObsolete({ into, attempt }: CompletedMerge): boolean {
-    const target = this.#host.replicas.get(into);
-    if (target === undefined) return this.#host.lifecycle.hasTombstone(into);
+    const target = this.#deps.replicas.get(into);
+    if (target === undefined) return this.#deps.lifecycle.hasTombstone(into);
     return target.machine !== null && isAttemptFinished(target.descriptor.pact, attempt);
   }
 }

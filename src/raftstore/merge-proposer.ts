@@ -10,13 +10,15 @@
  *
  * Only timers are kept in memory, so a new leader resumes from the replicated state.
  */
+
 import type { GroupId, MonoMs } from '../common/ids.js';
 import type { Descriptor } from '../common/shard/descriptor.js';
 import { createPrepareMergeRequest, isAttemptFinished } from '../common/shard/merge.js';
 import { isJoint } from '../common/shard/split.js';
 import type { EntryPayload } from '../rpc/codec/entry/types.js';
-import type { DesiredMerge } from './desired-state.js';
-import type { RaftStore } from './raft-store.js';
+import type { ClusterClock } from './cluster-clock.js';
+import type { DesiredMerge, DesiredState } from './desired-state.js';
+import type { NodeHeartbeats } from './node-heartbeats.js';
 import type { Replica } from './replica/replica.js';
 import type { RaftStoreDeps } from './types.js';
 
@@ -41,9 +43,15 @@ interface Stage {
   readonly since: MonoMs;
 }
 
+export interface MergeProposerDeps extends Pick<RaftStoreDeps, 'clock' | 'limits' | 'logEvent'> {
+  readonly replicas: ReadonlyMap<GroupId, Replica>;
+  readonly desired: () => DesiredState;
+  readonly heartbeats: Pick<NodeHeartbeats, 'isAlive'>;
+  readonly clusterClock: Pick<ClusterClock, 'now'>;
+}
+
 export class MergeProposer {
-  readonly #host: RaftStore;
-  readonly #deps: RaftStoreDeps;
+  readonly #deps: MergeProposerDeps;
   #decide: (request: DecisionRequest) => void = () => undefined;
   /** The current merge stage of each shard this node leads, and when it began. */
   readonly #stages = new Map<GroupId, Stage>();
@@ -53,8 +61,7 @@ export class MergeProposer {
   readonly #replicatingFreeze = new Set<GroupId>();
   readonly #listeners: ((shard: Descriptor) => void)[] = [];
 
-  constructor(host: RaftStore, deps: RaftStoreDeps) {
-    this.#host = host;
+  constructor(deps: MergeProposerDeps) {
     this.#deps = deps;
   }
 
@@ -65,9 +72,9 @@ export class MergeProposer {
 
   onTick(): void {
     const now = this.#deps.clock.monotonic();
-    for (const replica of this.#host.replicas.values()) {
+    for (const replica of this.#deps.replicas.values()) {
       const isLeader = replica.isLeader && !replica.unavailable;
-      const desired = isLeader ? this.#host.desired.merge(replica.group) : null;
+      const desired = isLeader ? this.#deps.desired().merge(replica.group) : null;
       if (desired !== null) this.#advance(replica, desired, now);
       else this.#forget(replica);
     }
@@ -79,7 +86,7 @@ export class MergeProposer {
   }
 
   onMergeStepApplied(group: GroupId): void {
-    const replica = this.#host.replicas.get(group);
+    const replica = this.#deps.replicas.get(group);
     if (replica?.isLeader === true) {
       for (const listener of this.#listeners) listener(replica.descriptor);
     }
@@ -137,7 +144,7 @@ export class MergeProposer {
           const request = { step: 'release', attempt: desired.attempt } as const;
           this.#propose(replica, {
             kind: 'mergeStep',
-            timestamp: this.#host.clusterClock.now(),
+            timestamp: this.#deps.clusterClock.now(),
             request,
           });
         }
@@ -147,7 +154,7 @@ export class MergeProposer {
           const { request } = desired;
           this.#propose(replica, {
             kind: 'commitMerge',
-            timestamp: this.#host.clusterClock.now(),
+            timestamp: this.#deps.clusterClock.now(),
             request,
           });
         }
@@ -179,7 +186,7 @@ export class MergeProposer {
     if (step === 'freeze') raft.setLeaseAllowed(false);
     this.#propose(replica, {
       kind: 'mergeStep',
-      timestamp: this.#host.clusterClock.now(),
+      timestamp: this.#deps.clusterClock.now(),
       request,
     });
   }
@@ -208,7 +215,7 @@ export class MergeProposer {
     if (isJoint(descriptor)) return `shard ${group} has a membership change in progress`;
     const { progress, lastIndex } = replica.view();
     for (const { replica: self, node } of descriptor.members) {
-      if (!this.#host.heartbeats.isAlive(node)) return `node ${node} is unreachable`;
+      if (!this.#deps.heartbeats.isAlive(node)) return `node ${node} is unreachable`;
       const member = progress.find((peer) => peer.replica === self);
       const isCaughtUp = member?.state === 'replicate' && lastIndex - member.match <= MAX_LAG;
       if (!isCaughtUp) return `the replica of shard ${group} on node ${node} is behind`;

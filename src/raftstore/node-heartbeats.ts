@@ -3,10 +3,15 @@
  * groups it leads. Quiesced groups rely on this instead of Raft heartbeats: when a node goes
  * silent, every group it led is woken.
  */
+
 import type { Timer } from '../common/clock.js';
-import type { MonoMs, NodeId } from '../common/ids.js';
+import type { GroupId, MonoMs, NodeId } from '../common/ids.js';
 import type { NodeHeartbeat } from '../rpc/transport/transport.js';
-import type { RaftStore } from './raft-store.js';
+import type { ClusterClock } from './cluster-clock.js';
+import type { LeaderCache } from './leader-cache.js';
+import type { NodeHealth } from './node-health.js';
+import type { Replica } from './replica/replica.js';
+import type { Scheduler } from './scheduler.js';
 import type { RaftStoreDeps } from './types.js';
 
 /** The list of led groups is resent this often, in case a heartbeat was lost. */
@@ -19,9 +24,18 @@ const NO_NODES: ReadonlySet<NodeId> = new Set();
 /** Heartbeats per election timeout while all groups are quiesced. */
 const QUIESCED_HEARTBEATS_PER_ELECTION = 4;
 
+export interface NodeHeartbeatsDeps
+  extends Pick<RaftStoreDeps, 'node' | 'clock' | 'transport' | 'limits'> {
+  readonly replicas: ReadonlyMap<GroupId, Replica>;
+  readonly scheduler: Pick<Scheduler, 'wake' | 'wakeAll'>;
+  readonly clusterClock: ClusterClock;
+  readonly health: Pick<NodeHealth, 'acceptsLeadership'>;
+  readonly leaders: Pick<LeaderCache, 'get' | 'invalidateNode' | 'update'>;
+  readonly allQuiesced: () => boolean;
+}
+
 export class NodeHeartbeats {
-  readonly #host: RaftStore;
-  readonly #deps: RaftStoreDeps;
+  readonly #deps: NodeHeartbeatsDeps;
   readonly #lastSeenAt = new Map<NodeId, MonoMs>();
   readonly #ineligible = new Set<NodeId>();
   /** For nodes that are down, the time at which they were last seen. */
@@ -39,11 +53,10 @@ export class NodeHeartbeats {
   #sendScheduled = false;
   readonly #clockListeners: (() => void)[] = [];
 
-  constructor(host: RaftStore, deps: RaftStoreDeps) {
-    this.#host = host;
+  constructor(deps: NodeHeartbeatsDeps) {
     this.#deps = deps;
     this.#startedAt = deps.clock.monotonic();
-    this.#votingNodes = [host.node];
+    this.#votingNodes = [deps.node];
   }
 
   start(): void {
@@ -54,7 +67,7 @@ export class NodeHeartbeats {
   #arm(): void {
     const { heartbeatMs, electionMs } = this.#deps.limits;
     // An idle cluster does not need fast failure detection.
-    const ms = this.#host.allQuiesced
+    const ms = this.#deps.allQuiesced()
       ? Math.max(heartbeatMs, electionMs / QUIESCED_HEARTBEATS_PER_ELECTION)
       : heartbeatMs;
     this.#timer = this.#deps.clock.after(ms, () => this.#onTimer());
@@ -72,9 +85,9 @@ export class NodeHeartbeats {
   setPeers(peers: readonly NodeId[], nonVoting: ReadonlySet<NodeId> = NO_NODES): void {
     const changed = peers.join() !== this.#peers.join();
     this.#peers = peers;
-    const voting = [this.#host.node, ...peers].filter((node) => !nonVoting.has(node));
+    const voting = [this.#deps.node, ...peers].filter((node) => !nonVoting.has(node));
     this.#nonVoting = voting.length === 0 ? NO_NODES : nonVoting;
-    this.#votingNodes = voting.length === 0 ? [this.#host.node, ...peers] : voting;
+    this.#votingNodes = voting.length === 0 ? [this.#deps.node, ...peers] : voting;
     if (changed) this.onLeadershipChanged();
   }
 
@@ -101,7 +114,7 @@ export class NodeHeartbeats {
 
   /** Whether `node` is this node or sent a heartbeat within the last election timeout. */
   isAlive(node: NodeId): boolean {
-    if (node === this.#host.node) return true;
+    if (node === this.#deps.node) return true;
     const lastSeenAt = this.#lastSeenAt.get(node);
     if (lastSeenAt === undefined) return false;
     return this.#deps.clock.monotonic() - lastSeenAt <= this.#deps.limits.electionMs;
@@ -121,13 +134,13 @@ export class NodeHeartbeats {
 
   /** Whether the node is alive and eligible for a leadership transfer. */
   acceptsLeadership(node: NodeId): boolean {
-    if (node === this.#host.node) return this.#isEligible;
+    if (node === this.#deps.node) return this.#isEligible;
     return this.isAlive(node) && !this.#ineligible.has(node);
   }
 
   /** A node cut off from the majority cannot win an election and would only disrupt the group. */
   get #isEligible(): boolean {
-    return this.#host.duties.fit && this.majorityAlive;
+    return this.#deps.health.acceptsLeadership && this.majorityAlive;
   }
 
   get allAlive(): boolean {
@@ -148,26 +161,26 @@ export class NodeHeartbeats {
   onPeerDown(peer: NodeId): void {
     this.#connected.delete(peer);
     this.#markDown(peer);
-    this.#host.clusterClock.onPeerDown(peer);
+    this.#deps.clusterClock.onPeerDown(peer);
   }
 
   onHeartbeat(from: NodeId, heartbeat: NodeHeartbeat): void {
     this.#lastSeenAt.set(from, this.#deps.clock.monotonic());
     if (heartbeat.ineligible) this.#ineligible.add(from);
     else this.#ineligible.delete(from);
-    const { clusterClock } = this.#host;
+    const { clusterClock } = this.#deps;
     clusterClock.onHeartbeat(from, heartbeat.wallMs, heartbeat.clusterMs);
     if (!clusterClock.trusted) this.#adjustClock();
-    for (const led of heartbeat.leads ?? []) this.#host.leaders.update(led.group, from, led.term);
+    for (const led of heartbeat.leads ?? []) this.#deps.leaders.update(led.group, from, led.term);
   }
 
   #adjustClock(): void {
-    const { clusterClock, node } = this.#host;
+    const { clusterClock, node } = this.#deps;
     const wasTrusted = clusterClock.trusted;
     clusterClock.adjust(this.#votingNodes.length, this.#nonVoting, this.#nonVoting.has(node));
     if (wasTrusted || !clusterClock.trusted) return;
     // Resume proposals that were waiting for a trusted clock.
-    this.#host.wakeAll();
+    this.#deps.scheduler.wakeAll();
     for (const listener of this.#clockListeners) listener();
   }
 
@@ -184,12 +197,12 @@ export class NodeHeartbeats {
     for (const [node, at] of this.#lastSeenAt) {
       if (now - at <= this.#deps.limits.electionMs) continue;
       this.#markDown(node);
-      for (const [group, replica] of this.#host.replicas) {
-        if (this.#host.leaders.get(group) !== node) continue;
+      for (const [group, replica] of this.#deps.replicas) {
+        if (this.#deps.leaders.get(group) !== node) continue;
         replica.raft.wake();
-        this.#host.wake(group);
+        this.#deps.scheduler.wake(group);
       }
-      this.#host.leaders.invalidateNode(node);
+      this.#deps.leaders.invalidateNode(node);
     }
   }
 
@@ -205,9 +218,9 @@ export class NodeHeartbeats {
       this.#leadershipChanged || this.#count % LEADERSHIP_RESEND_HEARTBEATS === 0;
     this.#count++;
     this.#leadershipChanged = false;
-    const { clusterClock } = this.#host;
+    const { clusterClock } = this.#deps;
     const heartbeat: NodeHeartbeat = {
-      node: this.#host.node,
+      node: this.#deps.node,
       wallMs: this.#deps.clock.wall(),
       clusterMs: clusterClock.trusted ? clusterClock.now() : 0,
       leads: includeLeadership ? this.#ledGroups() : null,
@@ -221,7 +234,7 @@ export class NodeHeartbeats {
 
   #ledGroups(): NodeHeartbeat['leads'] {
     const led = [];
-    for (const [group, replica] of this.#host.replicas) {
+    for (const [group, replica] of this.#deps.replicas) {
       // Read role and term from the same view. `replica.isLeader` lags behind the Raft core, which
       // may already be in another leader's term.
       const { role, term } = replica.view();

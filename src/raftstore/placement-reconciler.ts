@@ -2,22 +2,29 @@
  * Moves each group that this node leads toward its desired placement, one membership change at a
  * time. It tracks no proposals, because the descriptor shows which changes were applied.
  */
+
+import type { GroupId } from '../common/ids.js';
 import { META_GROUP, type MonoMs } from '../common/ids.js';
+import type { DesiredState } from './desired-state.js';
 import { nextMembershipStep, type Placement } from './membership-planner.js';
-import type { RaftStore } from './raft-store.js';
+import type { NodeHeartbeats } from './node-heartbeats.js';
 import type { Replica } from './replica/replica.js';
 import type { RaftStoreDeps } from './types.js';
 
 /** Polling interval when idle. During a move, the reconciler runs on every tick. */
 const IDLE_INTERVAL_MS = 200;
 
+export interface PlacementReconcilerDeps extends Pick<RaftStoreDeps, 'clock' | 'logEvent'> {
+  readonly replicas: ReadonlyMap<GroupId, Replica>;
+  readonly desired: () => DesiredState;
+  readonly heartbeats: Pick<NodeHeartbeats, 'isAlive'>;
+}
+
 export class PlacementReconciler {
-  readonly #host: RaftStore;
-  readonly #deps: RaftStoreDeps;
+  readonly #deps: PlacementReconcilerDeps;
   #nextCheckAt: MonoMs;
 
-  constructor(host: RaftStore, deps: RaftStoreDeps) {
-    this.#host = host;
+  constructor(deps: PlacementReconcilerDeps) {
     this.#deps = deps;
     this.#nextCheckAt = deps.clock.monotonic();
   }
@@ -31,9 +38,9 @@ export class PlacementReconciler {
     const now = this.#deps.clock.monotonic();
     if (now < this.#nextCheckAt) return;
     let busy = false;
-    for (const replica of this.#host.replicas.values()) {
+    for (const replica of this.#deps.replicas.values()) {
       if (!replica.isLeader || replica.unavailable) continue;
-      const desired = this.#host.desired.members(replica.group);
+      const desired = this.#deps.desired().members(replica.group);
       if (desired === null) continue;
       this.#reconcile(replica, desired);
       // The metadata group always has a desired placement, even when nothing is moving.
@@ -47,11 +54,11 @@ export class PlacementReconciler {
     const step = nextMembershipStep(desired, {
       descriptor,
       progress: replica.view().progress,
-      isAlive: (node) => this.#host.heartbeats.isAlive(node),
+      isAlive: (node) => this.#deps.heartbeats.isAlive(node),
     });
     if (step === null) return;
     const { change, placed } = step;
-    const proposal = this.#host.changeMembers(group, change, placed);
+    const proposal = replica.changeMembers(change, placed);
     if (proposal.ok) this.#deps.logEvent('membership change proposed', { group, change, placed });
   }
 }

@@ -3,10 +3,17 @@
  * restart. The preferred replica must stay caught up for a while first, so flapping nodes are
  * skipped.
  */
+
 import type { GroupId, LogIndex, MonoMs, NodeId, ReplicaId } from '../common/ids.js';
 import type { Descriptor } from '../common/shard/descriptor.js';
 import { preferredLeader } from '../common/shard/preferred-leader.js';
 import type { RaftStatus } from '../raft/types.js';
+import type { DesiredState } from './desired-state.js';
+import type { NodeHealth } from './node-health.js';
+import type { NodeHeartbeats } from './node-heartbeats.js';
+import type { Replica } from './replica/replica.js';
+import type { Scheduler } from './scheduler.js';
+import type { RaftStoreDeps } from './types.js';
 
 const MIN_CAUGHT_UP_MS = 2_000;
 /** Each failed transfer doubles the wait before the next, up to this many times. */
@@ -67,3 +74,56 @@ export class LeaderTransferPolicy {
 }
 
 const lag = (last: LogIndex, match: LogIndex): number => last - match;
+
+const CHECK_INTERVAL_MS = 500;
+
+export interface PreferredLeadersDeps extends Pick<RaftStoreDeps, 'node' | 'clock'> {
+  readonly replicas: ReadonlyMap<GroupId, Replica>;
+  readonly desired: () => DesiredState;
+  readonly scheduler: Pick<Scheduler, 'wake'>;
+  readonly heartbeats: Pick<NodeHeartbeats, 'acceptsLeadership'>;
+  readonly health: Pick<NodeHealth, 'diskSpaceLow'>;
+}
+
+export class PreferredLeaders {
+  readonly #deps: PreferredLeadersDeps;
+  readonly #policy = new LeaderTransferPolicy();
+  #nextCheckAt: MonoMs;
+
+  constructor(deps: PreferredLeadersDeps) {
+    this.#deps = deps;
+    this.#nextCheckAt = deps.clock.monotonic();
+  }
+
+  onTick(now: MonoMs): void {
+    if (now < this.#nextCheckAt) return;
+    this.#nextCheckAt = (now + CHECK_INTERVAL_MS) as MonoMs;
+    for (const [group, replica] of this.#deps.replicas) {
+      if (!replica.isLeader || replica.machine === null) continue;
+      const to = this.#policy.pickTransferee(
+        replica.descriptor,
+        replica.view(),
+        this.#deps.node,
+        this.#deps.health.diskSpaceLow
+          ? this.#pickOtherVoter(replica)
+          : this.#deps.desired().leader(group),
+        (node) => this.#deps.heartbeats.acceptsLeadership(node),
+        now,
+      );
+      if (to === null) continue;
+      replica.raft.transferLeader(to);
+      this.#deps.scheduler.wake(group);
+    }
+  }
+
+  /** A node that is low on disk space prefers any other eligible voter as the leader. */
+  #pickOtherVoter(replica: Replica): NodeId | null {
+    const others = replica.descriptor.members.filter(
+      ({ role, node }) =>
+        role === 'voter' &&
+        node !== this.#deps.node &&
+        this.#deps.heartbeats.acceptsLeadership(node),
+    );
+    return others[0]?.node ?? this.#deps.desired().leader(replica.group);
+  }
+}

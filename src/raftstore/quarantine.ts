@@ -7,23 +7,29 @@ import { RkvError } from '../common/errors.js';
 import type { GroupId, MonoMs } from '../common/ids.js';
 import type { StateMachine } from '../kv/types.js';
 import type { Message } from '../raft/types.js';
-import type { RaftStore } from './raft-store.js';
+import type { LeaderCache } from './leader-cache.js';
+import type { NodeHealth } from './node-health.js';
 import type { Replica } from './replica/replica.js';
 import type { RaftStoreDeps } from './types.js';
 
 const REBUILD_INTERVAL_MS = 1_000;
 
+export interface QuarantineDeps
+  extends Pick<RaftStoreDeps, 'node' | 'clock' | 'peers' | 'logEvent' | 'onFatal'> {
+  readonly replicas: ReadonlyMap<GroupId, Replica>;
+  readonly health: Pick<NodeHealth, 'acceptsAppends'>;
+  readonly leaders: Pick<LeaderCache, 'get'>;
+}
+
 export class Quarantine {
-  readonly #host: RaftStore;
-  readonly #deps: RaftStoreDeps;
+  readonly #deps: QuarantineDeps;
   /** The corruption found in each group since its last snapshot install. */
   readonly #reasons = new Map<GroupId, string>();
   /** Groups whose appends were dropped for lack of disk space since the last snapshot request. */
   readonly #droppedAppends = new Set<GroupId>();
   #nextRebuildAt: MonoMs;
 
-  constructor(host: RaftStore, deps: RaftStoreDeps) {
-    this.#host = host;
+  constructor(deps: QuarantineDeps) {
     this.#deps = deps;
     this.#nextRebuildAt = deps.clock.monotonic();
   }
@@ -50,28 +56,28 @@ export class Quarantine {
 
   add(group: GroupId, reason: string): void {
     this.#reasons.set(group, reason);
-    const replica = this.#host.replicas.get(group);
+    const replica = this.#deps.replicas.get(group);
     if (replica === undefined || replica.quarantined) return;
     this.#deps.logEvent('replica quarantined', { group, replica: replica.self, reason });
     replica.quarantine();
   }
 
   #rebuildQuarantined(): void {
-    for (const [group, replica] of this.#host.replicas) {
+    for (const [group, replica] of this.#deps.replicas) {
       if (replica.quarantined && !replica.stopped) this.#requestSnapshot(group, replica);
     }
   }
 
   /** Does nothing unless another node is known to be the leader. */
   #requestSnapshot(group: GroupId, { self }: Replica): void {
-    const leader = this.#host.leaders.get(group);
-    if (leader === null || leader === this.#host.node) return;
+    const leader = this.#deps.leaders.get(group);
+    if (leader === null || leader === this.#deps.node) return;
     this.#deps.peers.requestSnapshot(leader, group, self);
   }
 
   /** Returns false for appends while disk space is critical. Other messages are always admitted. */
   admitMessage(group: GroupId, kind: Message['kind']): boolean {
-    if (kind !== 'append' || this.#host.duties.takesAppends) return true;
+    if (kind !== 'append' || this.#deps.health.acceptsAppends) return true;
     this.#droppedAppends.add(group);
     return false;
   }
@@ -84,8 +90,8 @@ export class Quarantine {
   #requestSmallerSnapshots(): void {
     const groups = [...this.#droppedAppends];
     this.#droppedAppends.clear();
-    for (const group of this.#host.duties.takesAppends ? [] : groups) {
-      const replica = this.#host.replicas.get(group);
+    for (const group of this.#deps.health.acceptsAppends ? [] : groups) {
+      const replica = this.#deps.replicas.get(group);
       if (replica === undefined || replica.stopped || replica.quarantined) continue;
       const bytes = replica.machine?.state.counts().bytes ?? 0;
       if (bytes > 0) this.#requestSnapshot(group, replica);

@@ -3,6 +3,7 @@
  * ticks and transport events. All groups share one WAL, one ticker and one node heartbeat. Client
  * protocols and request routing are handled by higher layers.
  */
+
 import {
   epochMs,
   type GroupId,
@@ -21,75 +22,126 @@ import type {
   SnapshotHeader,
   TransportHandler,
 } from '../rpc/transport/transport.js';
-import type { LogRecord } from '../storage/wal/log.js';
 import { ClusterClock } from './cluster-clock.js';
+import { ConsistencyChecker } from './consistency-checker.js';
 import { type DesiredState, EMPTY_DESIRED_STATE } from './desired-state.js';
 import { EagerCampaigns } from './eager-campaigns.js';
 import { ExpiryScheduler } from './expiry.js';
 import { LeaderCache } from './leader-cache.js';
 import { MergeApplier } from './merge-applier.js';
 import { MergeProposer } from './merge-proposer.js';
+import { NodeHealth } from './node-health.js';
 import { NodeHeartbeats } from './node-heartbeats.js';
-import { PeriodicTasks } from './periodic-tasks.js';
+import { PeerMonitor } from './peer-monitor.js';
 import { PlacementReconciler } from './placement-reconciler.js';
-import { preferredNode } from './preferred-leaders.js';
+import { PreferredLeaders, preferredNode } from './preferred-leaders.js';
 import { Quarantine } from './quarantine.js';
 import { ReadIndexBatcher } from './read-index-batcher.js';
 import type { Replica } from './replica/replica.js';
-import type { ReplicaHost } from './replica/types.js';
+import type { ReplicaObserver, ReplicaServices } from './replica/types.js';
 import { ReplicaFactory } from './replica-factory.js';
 import { ReplicaLifecycle } from './replica-lifecycle.js';
+import { Scheduler } from './scheduler.js';
 import { SnapshotManager } from './snapshot-manager.js';
 import { SplitManager } from './split-manager.js';
 import { Ticker } from './ticker.js';
 import type { RaftStoreDeps } from './types.js';
-import { WalBatcher } from './wal-batcher.js';
 
 export class RaftStore implements Omit<TransportHandler, 'onCall'> {
   readonly node: NodeId;
   readonly clusterClock: ClusterClock;
   readonly leaders = new LeaderCache();
   readonly replicas = new Map<GroupId, Replica>();
-  readonly duties: PeriodicTasks;
-  readonly expiry = new ExpiryScheduler(this);
-  readonly quarantine: Quarantine;
+  readonly scheduler: Scheduler;
+  readonly health: NodeHealth;
   readonly heartbeats: NodeHeartbeats;
+  readonly quarantine: Quarantine;
+  readonly consistency: ConsistencyChecker;
   readonly lifecycle: ReplicaLifecycle;
-  readonly reconciler: PlacementReconciler;
   readonly splits: SplitManager;
-  readonly campaigns: EagerCampaigns;
   readonly merges: MergeProposer;
   readonly mergeApplier: MergeApplier;
   readonly #deps: RaftStoreDeps;
-  readonly #snapshots: SnapshotManager;
   readonly #ticker: Ticker;
   readonly #factory: ReplicaFactory;
-  readonly #readGate: ReadIndexBatcher;
-  readonly #frames: WalBatcher;
+  readonly #peerMonitor: PeerMonitor;
+  readonly #expiry: ExpiryScheduler;
+  readonly #preferredLeaders: PreferredLeaders;
+  readonly #campaigns: EagerCampaigns;
+  readonly #reconciler: PlacementReconciler;
+  readonly #snapshots: SnapshotManager;
   #desired = EMPTY_DESIRED_STATE;
-  #dirty = new Set<GroupId>();
-  /** True until all replicas are there: what one applies may make another, and none twice. */
-  #scheduled = true;
-  #inTurn = false;
-  #stopped = false;
 
   constructor(deps: RaftStoreDeps) {
+    const { clock, limits, wal, transport } = deps;
+    const { replicas, leaders } = this;
     this.node = deps.node;
     this.#deps = deps;
-    this.#frames = new WalBatcher(deps.wal);
-    this.#readGate = new ReadIndexBatcher(deps.clock, (group) => this.wake(group));
     const times = [...deps.store.descriptors.values()].map(({ clusterTime }) => clusterTime);
     this.clusterClock = new ClusterClock(deps.clock, epochMs(Math.max(0, ...times)));
-    this.heartbeats = new NodeHeartbeats(this, deps);
-    this.duties = new PeriodicTasks(this, deps);
-    this.quarantine = new Quarantine(this, deps);
-    this.#factory = new ReplicaFactory(deps, this.#replicaHost, createPrng(deps.seed));
-    this.splits = new SplitManager(this, deps, this.#factory);
-    this.campaigns = new EagerCampaigns(this, deps);
-    this.merges = new MergeProposer(this, deps);
-    this.mergeApplier = new MergeApplier(this, deps);
-    this.lifecycle = new ReplicaLifecycle(this, deps, this.#factory);
-    this.reconciler = new PlacementReconciler(this, deps);
+
+    const allQuiesced = (): boolean => this.#allQuiesced();
+    const electionTicks = Math.ceil(limits.electionMs / limits.tickMs);
+    this.#ticker = new Ticker(
+      clock,
+      limits.tickMs,
+      electionTicks,
+      (count) => this.#onTicks(count),
+      allQuiesced,
+    );
+    const readBatcher = new ReadIndexBatcher(clock, (group) => this.scheduler.wake(group));
+    this.scheduler = new Scheduler({
+      clock,
+      wal,
+      transport,
+      replicas,
+      readBatcher,
+      ticker: this.#ticker,
+      onReplicaFatal: (group, error) => this.quarantine.onReplicaFatal(group, error),
+    });
+    const { scheduler, clusterClock } = this;
+    this.health = new NodeHealth({ ...deps, replicas, scheduler });
+    const { health } = this;
+
+    // Each component's Deps type declares the subset of these that it uses.
+    const desired = (): DesiredState => this.#desired;
+    const shared = { ...deps, replicas, leaders, scheduler, clusterClock, health, desired };
+    this.heartbeats = new NodeHeartbeats({ ...shared, allQuiesced });
+    this.quarantine = new Quarantine(shared);
+    const { heartbeats, quarantine } = this;
+    this.consistency = new ConsistencyChecker({ ...shared, quarantine });
+    this.#expiry = new ExpiryScheduler({ ...shared, quarantine });
+    this.#peerMonitor = new PeerMonitor({ ...shared, heartbeats });
+    this.#preferredLeaders = new PreferredLeaders({ ...shared, heartbeats });
+    this.#campaigns = new EagerCampaigns({ ...shared, heartbeats });
+    this.#reconciler = new PlacementReconciler({ ...shared, heartbeats });
+    this.merges = new MergeProposer({ ...shared, heartbeats });
+
+    const services: ReplicaServices = {
+      clock,
+      clusterClock,
+      scheduler,
+      readBatcher,
+      wal,
+      health,
+      ticker: this.#ticker,
+      clusterVersion: deps.clusterVersion,
+      transport: {
+        send: (group, to, message, payloads) => transport.send(to, { group, message, payloads }),
+        sendSnapshot: (group, to) => this.#snapshots.send(group, to),
+      },
+      observer: this.#observer,
+    };
+    this.#factory = new ReplicaFactory(deps, services, createPrng(deps.seed));
+    this.lifecycle = new ReplicaLifecycle({ ...shared, factory: this.#factory });
+    this.mergeApplier = new MergeApplier({ ...shared, lifecycle: this.lifecycle });
+    this.splits = new SplitManager({
+      ...shared,
+      factory: this.#factory,
+      lifecycle: this.lifecycle,
+      campaigns: this.#campaigns,
+      deliver: (from, messages) => this.onMessages(from, messages),
+    });
     this.#snapshots = new SnapshotManager({
       store: deps.store,
       wal: deps.wal,
@@ -103,21 +155,35 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
       logEvent: deps.logEvent,
       rateLimiter: createRateLimiter(deps.limits.jobBytesPerSecond, deps.clock),
       diskSpace: deps,
-      wake: (group) => this.wake(group),
+      wake: (group) => this.scheduler.wake(group),
     });
     deps.wal.setFrameListener(() => {
       // Propose the writes that queued up while the frame was being written.
       for (const replica of this.replicas.values()) if (replica.isLeader) replica.wakeIfNeeded();
     });
-    const electionTicks = Math.ceil(deps.limits.electionMs / deps.limits.tickMs);
-    this.#ticker = new Ticker(
-      deps.clock,
-      deps.limits.tickMs,
-      electionTicks,
-      (count) => this.#onTicks(count),
-      () => this.allQuiesced,
-    );
   }
+
+  readonly #observer: ReplicaObserver = {
+    onSoftState: (group, soft) => this.#onSoftState(group, soft),
+    beforeSplit: (parent, entry) => this.splits.beforeApply(parent, entry),
+    onSplit: (group, split) => {
+      const parent = this.replicas.get(group);
+      if (parent !== undefined) this.splits.afterApply(parent, split);
+    },
+    isMergeBlocked: (target, entry) => this.mergeApplier.mustWait(target, entry),
+    onMerge: (group, merge) => {
+      const target = this.replicas.get(group);
+      if (target !== undefined) this.mergeApplier.afterApply(target, merge);
+    },
+    onMergeStep: (group) => {
+      this.mergeApplier.onMergeStepApplied(group);
+      this.merges.onMergeStepApplied(group);
+    },
+    onExpired: (group) => this.#expiry.onExpired(group),
+    onConfigApplied: (group, before) => this.lifecycle.onConfigApplied(group, before),
+    onDigest: (group, index, digest) => this.consistency.onLocalDigest(group, index, digest),
+    onFatal: (group, error) => this.quarantine.onReplicaFatal(group, error),
+  };
 
   /**
    * Opens every replica found in the store or the WAL.
@@ -132,114 +198,26 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
     for (const [group, restored] of wal.restored.groups) {
       if (!this.replicas.has(group)) this.replicas.set(group, this.#factory.fromWal(restored));
     }
-    this.#scheduled = false;
+    this.scheduler.start();
     this.lifecycle.start();
     this.#ticker.start();
     this.heartbeats.start();
     for (const [group, replica] of this.replicas) {
-      if (preferredNode(replica.descriptor, null) === this.node) this.campaigns.start(group, true);
-      this.wake(group);
+      if (preferredNode(replica.descriptor, null) === this.node) this.#campaigns.start(group, true);
+      this.scheduler.wake(group);
     }
-  }
-
-  readonly #replicaHost: ReplicaHost = {
-    readPace: {
-      canStartRound: (group) => this.#readGate.canStartRound(group),
-      startRound: (reads) => this.#readGate.startRound(reads),
-      endRound: (batch) => this.#readGate.endRound(batch),
-    },
-    monotonic: () => this.#deps.clock.monotonic(),
-    clusterNow: () => this.clusterClock.now(),
-    clusterLatest: () => this.clusterClock.upperBound(),
-    atLeast: (time) => this.clusterClock.advanceTo(time),
-    clockTrusted: () => this.clusterClock.trusted,
-    clusterVersion: () => this.#deps.clusterVersion(),
-    wake: (group) => this.wake(group),
-    stir: () => this.#ticker.resumeFullRate(),
-    onTime: () => this.#ticker.upToDate,
-    spaceLow: () => this.duties.spaceLow,
-    logBusy: () => this.#deps.wal.busy,
-    logFloor: (group) => this.#deps.wal.floor(group),
-    write: (records, sync, onDurable) => this.write(records, sync, onDurable),
-    send: (group, to, message, payloads) =>
-      this.#deps.transport.send(to, { group, message, payloads }),
-    onSoftState: (group, soft) => this.#onSoftState(group, soft),
-    mayLead: () => this.duties.mayLead,
-    beforeSplit: (parent, entry) => this.splits.beforeApply(parent, entry),
-    onSplit: (group, split) => {
-      const parent = this.replicas.get(group);
-      if (parent !== undefined) this.splits.afterApply(parent, split);
-    },
-    mustWait: (target, entry) => this.mergeApplier.mustWait(target, entry),
-    onMerge: (group, merge) => {
-      const target = this.replicas.get(group);
-      if (target !== undefined) this.mergeApplier.afterApply(target, merge);
-    },
-    onPact: (group) => {
-      this.mergeApplier.onMergeStepApplied(group);
-      this.merges.onMergeStepApplied(group);
-    },
-    onExpired: (group) => this.expiry.onExpired(group),
-    onMembers: (group, before) => this.lifecycle.onConfigApplied(group, before),
-    sendSnapshot: (group, to) => this.#snapshots.send(group, to),
-    onDigest: (group, index, digest) => this.duties.onOwnDigest(group, index, digest),
-    onFatal: (group, error) => this.quarantine.onReplicaFatal(group, error),
-  };
-
-  get desired(): DesiredState {
-    return this.#desired;
   }
 
   /** Called whenever the cluster metadata changes. */
   setDesiredState(desired: DesiredState): void {
     this.#desired = desired;
-    this.reconciler.scheduleCheck();
+    this.#reconciler.scheduleCheck();
     this.merges.scheduleCheck();
   }
 
-  /** Every group rests: nothing here waits for the next tick. */
-  get allQuiesced(): boolean {
+  #allQuiesced(): boolean {
     for (const replica of this.replicas.values()) if (!replica.view().quiesced) return false;
     return true;
-  }
-
-  wake(group: GroupId): void {
-    this.#dirty.add(group);
-    this.#ticker.resumeFullRate();
-    this.#schedule();
-  }
-
-  #schedule(): void {
-    if (this.#scheduled || this.#stopped) return;
-    this.#scheduled = true;
-    this.#deps.clock.defer(() => this.#turn());
-  }
-
-  #turn(): void {
-    this.#scheduled = false;
-    if (this.#stopped) return;
-    this.#inTurn = true;
-    this.#readGate.beginIteration();
-    const dirty = this.#dirty;
-    this.#dirty = new Set();
-    for (const group of dirty) this.#turnOf(group);
-    this.#inTurn = false;
-    this.#deps.transport.flush();
-    this.#frames.flush();
-  }
-
-  #turnOf(group: GroupId): void {
-    try {
-      this.replicas.get(group)?.process();
-    } catch (error) {
-      this.quarantine.onReplicaFatal(group, error);
-    }
-  }
-
-  /** Into this turn's frame, or that of one soon to come. */
-  write(records: readonly LogRecord[], sync: boolean, onDurable: () => void): void {
-    this.#frames.add(records, sync, onDurable);
-    if (!this.#inTurn) this.#schedule();
   }
 
   #onSoftState(group: GroupId, soft: SoftState): void {
@@ -255,19 +233,19 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
       for (let i = 0; i < count; i++) replica.tick();
       replica.rejectTimedOut();
     }
-    this.duties.onTick();
+    const now = this.#deps.clock.monotonic();
+    this.health.onTick();
+    this.#expiry.onTick();
+    this.consistency.onTick(now);
+    this.#preferredLeaders.onTick(now);
+    this.quarantine.onTick();
     this.lifecycle.onTick();
-    this.reconciler.onTick();
+    this.#reconciler.onTick();
     this.splits.onTick();
-    this.campaigns.onTick();
+    this.#campaigns.onTick();
     this.merges.onTick();
     this.mergeApplier.onTick();
     this.#snapshots.onTick();
-  }
-
-  /** What held every group up is over (a full overlay, an unknown time): all go on. */
-  wakeAll(): void {
-    for (const group of this.replicas.keys()) this.wake(group);
   }
 
   onMessages(from: NodeId, messages: readonly PeerMessage[]): void {
@@ -276,6 +254,7 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
     if (this.#deps.limits.leaseReads) this.#ticker.catchUp();
     for (const peerMessage of messages) {
       const { group, message, payloads } = peerMessage;
+      if (this.splits.bufferIfPending(from, peerMessage)) continue;
       const replica = this.lifecycle.getOrCreate(from, peerMessage);
       if (replica === null || !this.quarantine.admitMessage(group, message.kind)) continue;
       try {
@@ -293,52 +272,15 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
   }
 
   onPeerUp(peer: NodeId): void {
-    this.heartbeats.onPeerUp(peer);
-    for (const [group, replica] of this.replicas) {
-      if (replica.stopped) continue;
-      if (!replica.isLeader) {
-        if (this.#leaderNode(replica) === peer) replica.raft.setLeaderConnected(true);
-      } else if (replica.locations.replicaOnNode(peer) !== null) {
-        // Wake a quiesced leader to probe the peer. A learner never campaigns, so nothing else
-        // would.
-        replica.raft.wake();
-        this.wake(group);
-      }
-    }
+    this.#peerMonitor.onPeerUp(peer);
   }
 
-  /**
-   * Followers treat a lost connection to the leader's node as a hint that the leader has failed.
-   */
   onPeerDown(peer: NodeId): void {
-    for (const [group, replica] of this.replicas) {
-      const member = replica.locations.replicaOnNode(peer);
-      if (member === null || replica.stopped) continue;
-      if (replica.isLeader) replica.raft.reportUnreachable(member);
-      else if (this.#leaderNode(replica) === peer) {
-        replica.raft.setLeaderConnected(false);
-        replica.raft.connectionLost();
-      }
-      this.wake(group);
-    }
-    this.leaders.invalidateNode(peer);
-    this.heartbeats.onPeerDown(peer);
+    this.#peerMonitor.onPeerDown(peer);
   }
 
-  #leaderNode(replica: Replica): NodeId | null {
-    const { leader } = replica.view();
-    return leader === null ? null : replica.locations.nodeForReplica(leader);
-  }
-
-  /**
-   * An append was dropped because the peer's send queue is full. Switches the follower to probing.
-   */
   onDropped(peer: NodeId, group: GroupId): void {
-    const replica = this.replicas.get(group);
-    const member = replica?.locations.replicaOnNode(peer) ?? null;
-    if (replica === undefined || member === null || replica.stopped) return;
-    replica.raft.reportUnreachable(member);
-    this.wake(group);
+    this.#peerMonitor.onDropped(peer, group);
   }
 
   onSnapshot(from: NodeId, header: SnapshotHeader) {
@@ -359,7 +301,7 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
     const member = replica?.locations.replicaOnNode(to) ?? null;
     if (replica === undefined || member === null || !replica.isLeader) return;
     replica.raft.transferLeader(member);
-    this.wake(group);
+    this.scheduler.wake(group);
   }
 
   /**
@@ -387,13 +329,13 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
 
   /** Starts transferring all leaderships away before shutdown. Does not wait for the transfers. */
   drainLeaders(): void {
-    this.duties.handingOver = true;
+    this.health.shuttingDown = true;
     // Announce it now, since peers may be about to transfer leadership to this node.
     this.heartbeats.onLeadershipChanged();
     for (const [group, replica] of this.replicas) {
       if (!replica.isLeader) continue;
       replica.raft.setMayLead(false);
-      this.wake(group);
+      this.scheduler.wake(group);
     }
   }
 
@@ -413,6 +355,6 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
     this.heartbeats.stop();
     for (const replica of this.replicas.values()) replica.stop();
     this.#deps.transport.flush();
-    this.#stopped = true;
+    this.scheduler.stop();
   }
 }

@@ -2,6 +2,7 @@
  * Constructs replicas from the store and the WAL, from the WAL alone (their data was never flushed
  * or never received), or uninitialized.
  */
+
 import { assert } from '../common/assert.js';
 import { type GroupId, META_GROUP, type ReplicaId, ZERO_INDEX, ZERO_TERM } from '../common/ids.js';
 import type { Prng } from '../common/prng.js';
@@ -13,7 +14,7 @@ import { createRaft } from '../raft/raw-node.js';
 import type { ConfState, InitialState } from '../raft/types.js';
 import type { RestoredGroup } from '../storage/wal/log.js';
 import { Replica } from './replica/replica.js';
-import type { ReplicaHost } from './replica/types.js';
+import type { ReplicaServices } from './replica/types.js';
 import type { RaftStoreDeps, RaftStoreLimits } from './types.js';
 
 type LogState = Pick<InitialState, 'hardState' | 'floor' | 'entries'>;
@@ -39,12 +40,12 @@ interface ReplicaIdentity {
 
 export class ReplicaFactory {
   readonly #deps: RaftStoreDeps;
-  readonly #host: ReplicaHost;
+  readonly #services: ReplicaServices;
   readonly #random: Prng;
 
-  constructor(deps: RaftStoreDeps, host: ReplicaHost, random: Prng) {
+  constructor(deps: RaftStoreDeps, services: ReplicaServices, random: Prng) {
     this.#deps = deps;
-    this.#host = host;
+    this.#services = services;
     this.#random = random;
   }
 
@@ -116,7 +117,7 @@ export class ReplicaFactory {
       self,
       raft,
       machine,
-      host: this.#host,
+      ...this.#services,
       limits,
       recentLog: (from, to, maxBytes) => wal.cachedEntries(group, from, to, maxBytes),
       readLog: (from, to, maxBytes) => wal.entries(group, from, to, maxBytes),

@@ -9,14 +9,17 @@
  * Only learners are removed (see `replica/conf-change.ts`). No quorum depends on a removed replica,
  * so it can be destroyed without waiting for the other members to learn of the removal.
  */
+
 import type { GroupId, MonoMs, NodeId, ReplicaId } from '../common/ids.js';
 import type { Descriptor, Member } from '../common/shard/descriptor.js';
 import { isJoint } from '../common/shard/split.js';
 import type { Message } from '../raft/types.js';
 import type { PeerMessage } from '../rpc/transport/transport.js';
-import type { RaftStore } from './raft-store.js';
+import type { DesiredState } from './desired-state.js';
+import type { LeaderCache } from './leader-cache.js';
 import type { Replica } from './replica/replica.js';
 import type { ReplicaFactory } from './replica-factory.js';
+import type { Scheduler } from './scheduler.js';
 import type { AppliedGroup, RaftStoreDeps, ReplicaRef } from './types.js';
 
 /** How often a replica without a leader asks its peers whether it has been removed. */
@@ -32,10 +35,20 @@ const CREATES_REPLICA: ReadonlySet<Message['kind']> = new Set([
   'pre-vote',
 ]);
 
+export interface ReplicaLifecycleDeps
+  extends Pick<
+    RaftStoreDeps,
+    'node' | 'clock' | 'wal' | 'store' | 'peers' | 'lostReplicas' | 'logEvent' | 'onFatal'
+  > {
+  readonly replicas: Map<GroupId, Replica>;
+  readonly desired: () => DesiredState;
+  readonly factory: ReplicaFactory;
+  readonly scheduler: Pick<Scheduler, 'write'>;
+  readonly leaders: Pick<LeaderCache, 'get'>;
+}
+
 export class ReplicaLifecycle {
-  readonly #host: RaftStore;
-  readonly #deps: RaftStoreDeps;
-  readonly #factory: ReplicaFactory;
+  readonly #deps: ReplicaLifecycleDeps;
   readonly #tombstones: Map<GroupId, ReplicaId>;
   /** Groups whose local replica is being destroyed. */
   readonly #destroying = new Set<GroupId>();
@@ -44,10 +57,8 @@ export class ReplicaLifecycle {
   #nextCheckAt: MonoMs;
   #checkCount = 0;
 
-  constructor(host: RaftStore, deps: RaftStoreDeps, factory: ReplicaFactory) {
-    this.#host = host;
+  constructor(deps: ReplicaLifecycleDeps) {
     this.#deps = deps;
-    this.#factory = factory;
     this.#tombstones = new Map(deps.wal.restored.tombstones);
     for (const [group, replica] of deps.lostReplicas ?? []) {
       if (replica > (this.#tombstones.get(group) ?? 0)) this.#tombstones.set(group, replica);
@@ -65,11 +76,10 @@ export class ReplicaLifecycle {
     this.#started = true;
   }
 
-  /** Returns the message's recipient, or null if the message was buffered or should be dropped. */
+  /** Returns the message's recipient, or null if the message should be dropped. */
   getOrCreate(from: NodeId, peerMessage: PeerMessage): Replica | null {
     const { group, message } = peerMessage;
-    if (this.#host.splits.bufferIfPending(from, peerMessage)) return null;
-    const replica = this.#host.replicas.get(group);
+    const replica = this.#deps.replicas.get(group);
     if (replica === undefined || replica.self !== message.to) {
       return CREATES_REPLICA.has(message.kind)
         ? this.#createUninitialized(group, message.to)
@@ -102,22 +112,22 @@ export class ReplicaLifecycle {
 
   #createUninitialized(group: GroupId, self: ReplicaId): Replica | null {
     if (!this.#started || !this.canCreate(group, self)) return null;
-    const existing = this.#host.replicas.get(group);
+    const existing = this.#deps.replicas.get(group);
     if (existing !== undefined) {
       // A node holds at most one replica per group, so the older one must have missed its removal.
       // The sender will retry the message.
       if (existing.self < self) this.remove(group, existing.self, 'superseded by a newer replica');
       return null;
     }
-    const created = this.#factory.uninitialized(group, self);
-    this.#host.replicas.set(group, created);
+    const created = this.#deps.factory.uninitialized(group, self);
+    this.#deps.replicas.set(group, created);
     this.#deps.logEvent('uninitialized replica created', { group, replica: self });
     return created;
   }
 
   /** Whether the replica is a former member, according to the locally applied configuration. */
   isRemoved({ group, replica }: ReplicaRef): boolean {
-    const descriptor = this.#host.replicas.get(group)?.descriptor;
+    const descriptor = this.#deps.replicas.get(group)?.descriptor;
     if (descriptor === undefined || replica >= descriptor.nextReplica) return false;
     return !descriptor.members.some((member) => member.replica === replica);
   }
@@ -126,7 +136,7 @@ export class ReplicaLifecycle {
    * Destroys the local replica if the change removed it. The leader also notifies removed peers.
    */
   onConfigApplied(group: GroupId, before: readonly Member[]): void {
-    const local = this.#host.replicas.get(group);
+    const local = this.#deps.replicas.get(group);
     const isLeader = local?.isLeader === true;
     // A joint change is reported only when it completes.
     if (isLeader && !isJoint(local.descriptor)) {
@@ -134,7 +144,7 @@ export class ReplicaLifecycle {
     }
     for (const { replica, node } of before) {
       if (!this.isRemoved({ group, replica })) continue;
-      if (node === this.#host.node) {
+      if (node === this.#deps.node) {
         // Deferred because the replica is in the middle of applying entries.
         this.#deps.clock.defer(() => this.remove(group, replica, 'removed by a membership change'));
       } else if (isLeader) this.#deps.peers.notifyRemoved(node, { group, replica });
@@ -143,13 +153,13 @@ export class ReplicaLifecycle {
 
   /** Permanently destroys a replica. Does nothing if it is not on this node. */
   remove(group: GroupId, self: ReplicaId, reason: string): void {
-    const replica = this.#host.replicas.get(group);
+    const replica = this.#deps.replicas.get(group);
     if (replica === undefined || replica.self !== self) return;
     this.#deps.logEvent('replica removed', { group, replica: self, reason });
     this.#destroying.add(group);
     replica.stop();
-    this.#host.replicas.delete(group);
-    this.#host.write([{ kind: 'tombstone', group, replica: self }], true, () => {
+    this.#deps.replicas.delete(group);
+    this.#deps.scheduler.write([{ kind: 'tombstone', group, replica: self }], true, () => {
       this.#tombstones.set(group, self);
       this.#destroy(replica).catch((error: unknown) => this.#deps.onFatal(error));
     });
@@ -169,7 +179,7 @@ export class ReplicaLifecycle {
     const checkAll = this.#checkCount++ % FULL_CHECK_PERIOD === 0;
     const queries = new Map<NodeId, ReplicaRef[]>();
     const leaderless = new Set<GroupId>();
-    for (const [group, replica] of this.#host.replicas) {
+    for (const [group, replica] of this.#deps.replicas) {
       if (replica.isLeader) continue;
       if (replica.view().leader === null) leaderless.add(group);
       else if (!checkAll) continue;
@@ -195,12 +205,12 @@ export class ReplicaLifecycle {
 
   /** An entry that any member has applied is committed. */
   readonly #onApplied = ({ group, ...entry }: AppliedGroup): void =>
-    this.#host.replicas.get(group)?.learnCommit(entry);
+    this.#deps.replicas.get(group)?.learnCommit(entry);
 
   #nodesToQuery({ group, locations }: Replica): readonly NodeId[] {
-    const leader = this.#host.leaders.get(group);
+    const leader = this.#deps.leaders.get(group);
     const nodes =
-      leader === null ? [...locations.nodes, ...this.#host.desired.nodes(group)] : [leader];
-    return [...new Set(nodes)].filter((node) => node !== this.#host.node);
+      leader === null ? [...locations.nodes, ...this.#deps.desired().nodes(group)] : [leader];
+    return [...new Set(nodes)].filter((node) => node !== this.#deps.node);
   }
 }

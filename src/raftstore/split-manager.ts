@@ -9,6 +9,7 @@
  * A crash before the flush leaves a child log without data. The parent then replays the split;
  * until it does, the child votes using its log alone (`ReplicaFactory.fromWal`).
  */
+
 import type { GroupId, MonoMs, NodeId } from '../common/ids.js';
 import type { Descriptor } from '../common/shard/descriptor.js';
 import { createSplitRequest, planSplit } from '../common/shard/split.js';
@@ -16,9 +17,13 @@ import type { AppliedSplit, CommittedEntry, StateMachine } from '../kv/types.js'
 import { decodeEntry } from '../rpc/codec/entry/codec.js';
 import type { PeerMessage } from '../rpc/transport/transport.js';
 import type { LogRecord } from '../storage/wal/log.js';
-import type { RaftStore } from './raft-store.js';
+import type { ClusterClock } from './cluster-clock.js';
+import type { DesiredState } from './desired-state.js';
+import type { EagerCampaigns } from './eager-campaigns.js';
 import type { Replica } from './replica/replica.js';
 import type { ReplicaFactory } from './replica-factory.js';
+import type { ReplicaLifecycle } from './replica-lifecycle.js';
+import type { Scheduler } from './scheduler.js';
 import type { RaftStoreDeps } from './types.js';
 
 /** Per pending child. Enough for the few milliseconds it takes to open. */
@@ -39,10 +44,24 @@ export interface SplitEvent {
   readonly isLeader: boolean;
 }
 
+export interface SplitManagerDeps
+  extends Pick<
+    RaftStoreDeps,
+    'clock' | 'wal' | 'store' | 'limits' | 'wrapChildMachine' | 'logEvent' | 'onFatal'
+  > {
+  readonly replicas: Map<GroupId, Replica>;
+  readonly desired: () => DesiredState;
+  readonly factory: ReplicaFactory;
+  readonly scheduler: Pick<Scheduler, 'wake' | 'write'>;
+  readonly clusterClock: Pick<ClusterClock, 'now'>;
+  readonly lifecycle: Pick<ReplicaLifecycle, 'canCreate'>;
+  readonly campaigns: Pick<EagerCampaigns, 'start'>;
+  /** Redelivers buffered messages as if they had just arrived. */
+  readonly deliver: (from: NodeId, messages: readonly PeerMessage[]) => void;
+}
+
 export class SplitManager {
-  readonly #host: RaftStore;
-  readonly #deps: RaftStoreDeps;
-  readonly #factory: ReplicaFactory;
+  readonly #deps: SplitManagerDeps;
   readonly #listeners: ((split: SplitEvent) => void)[] = [];
   /**
    * Messages for these groups, typically vote requests, are buffered and must not create replicas.
@@ -51,10 +70,8 @@ export class SplitManager {
   /** When to retry each group's outstanding split proposal. */
   readonly #retryAt = new Map<GroupId, MonoMs>();
 
-  constructor(host: RaftStore, deps: RaftStoreDeps, factory: ReplicaFactory) {
-    this.#host = host;
+  constructor(deps: SplitManagerDeps) {
     this.#deps = deps;
-    this.#factory = factory;
   }
 
   /** Subscribes to splits applied on this node. */
@@ -74,24 +91,24 @@ export class SplitManager {
   #registerChild(group: GroupId, replica: Replica): void {
     const buffered = this.#pendingChildren.get(group)?.buffered ?? [];
     this.#pendingChildren.delete(group);
-    this.#host.replicas.set(group, replica);
+    this.#deps.replicas.set(group, replica);
     if (buffered.length === 0) return;
     // Deferred because the parent is in the middle of applying entries.
     this.#deps.clock.defer(() => {
-      for (const { from, message } of buffered) this.#host.onMessages(from, [message]);
+      for (const { from, message } of buffered) this.#deps.deliver(from, [message]);
     });
   }
 
   onTick(): void {
     const now = this.#deps.clock.monotonic();
-    for (const replica of this.#host.replicas.values()) {
+    for (const replica of this.#deps.replicas.values()) {
       if (replica.isLeader && !replica.unavailable) this.#maybePropose(replica, now);
     }
   }
 
   #maybePropose(replica: Replica, now: MonoMs): void {
     const { group, raft, descriptor } = replica;
-    const desired = this.#host.desired.split(group);
+    const desired = this.#deps.desired().split(group);
     const isObsolete = desired === null || descriptor.pact.attempt >= desired.attempt;
     const request = isObsolete ? null : createSplitRequest(descriptor, desired.at, desired.child);
     if (request === null) {
@@ -103,7 +120,7 @@ export class SplitManager {
     // The child may soon elect another leader and modify keys that this lease covers.
     raft.setLeaseAllowed(false);
     this.#deps.logEvent('splitting a shard', { group, at: request.at, child: request.child });
-    replica.proposeInternal({ kind: 'split', timestamp: this.#host.clusterClock.now(), request });
+    replica.proposeInternal({ kind: 'split', timestamp: this.#deps.clusterClock.now(), request });
   }
 
   /** Step 1. The parent applies nothing until the returned promise, if any, resolves. */
@@ -113,8 +130,8 @@ export class SplitManager {
     if (plan === null) return undefined;
     const { shard: group, replica: self } = plan.child;
     if (this.#deps.store.descriptors.has(group)) return undefined;
-    const existing = this.#host.replicas.get(group);
-    if (!this.#host.lifecycle.canCreate(group, self) || (existing && existing.self !== self)) {
+    const existing = this.#deps.replicas.get(group);
+    if (!this.#deps.lifecycle.canCreate(group, self) || (existing && existing.self !== self)) {
       return undefined;
     }
     return this.#initChildLog(plan.child, existing);
@@ -126,7 +143,7 @@ export class SplitManager {
     this.#pendingChildren.set(group, { buffered: [], opening: false });
     if (existing !== undefined) {
       existing.stop();
-      this.#host.replicas.delete(group);
+      this.#deps.replicas.delete(group);
       await existing.close();
     }
     const identity = { group, replica };
@@ -141,7 +158,7 @@ export class SplitManager {
       logState !== null && logState.hardState.term >= term ? logState.hardState : initial;
     const commit = hardState.commit > index ? hardState.commit : index;
     records.push({ kind: 'hard-state', ...identity, state: { ...hardState, commit } });
-    await new Promise<void>((resolve) => this.#host.write(records, true, resolve));
+    await new Promise<void>((resolve) => this.#deps.scheduler.write(records, true, resolve));
     if (!store.descriptors.has(group)) store.expectSplitChild(group);
     // If the split is not applied by then, a snapshot moved the parent past it or the parent was
     // removed.
@@ -160,7 +177,7 @@ export class SplitManager {
       return;
     }
     const logState = wal.groupState(group);
-    if (logState !== null) this.#registerChild(group, this.#factory.fromWal(logState));
+    if (logState !== null) this.#registerChild(group, this.#deps.factory.fromWal(logState));
   }
 
   /** Step 3. Runs synchronously after the entry is applied. */
@@ -170,7 +187,7 @@ export class SplitManager {
     this.#deps.logEvent('shard split', {
       group: parent.group,
       child: group,
-      born: stateMachine !== null,
+      initialized: stateMachine !== null,
     });
     if (this.#pendingChildren.has(group)) {
       this.#open(group, stateMachine, isLeader).catch((error: unknown) =>
@@ -178,10 +195,10 @@ export class SplitManager {
       );
     }
     // If the child is tombstoned here, leave reporting it to the nodes that still have it.
-    if (!this.#host.lifecycle.canCreate(group, child.replica)) return;
+    if (!this.#deps.lifecycle.canCreate(group, child.replica)) return;
     // Propose an entry so that followers learn of the split's commit before the next heartbeat.
     if (isLeader)
-      parent.proposeInternal({ kind: 'time', timestamp: this.#host.clusterClock.now() });
+      parent.proposeInternal({ kind: 'time', timestamp: this.#deps.clusterClock.now() });
     const event = { parent: { ...descriptor }, child, leads: isLeader };
     for (const listener of this.#listeners) listener(event);
   }
@@ -196,13 +213,17 @@ export class SplitManager {
     if (pending !== undefined) pending.opening = true;
     const replica =
       machine === null
-        ? await this.#factory.fromStore(group, false)
-        : this.#factory.fromStateMachine(group, this.#deps.wrapChildMachine(group, machine), false);
+        ? await this.#deps.factory.fromStore(group, false)
+        : this.#deps.factory.fromStateMachine(
+            group,
+            this.#deps.wrapChildMachine(group, machine),
+            false,
+          );
     // Quarantine at this point means that a snapshot reset the child's log before the split
     // applied.
     replica.awaitingInitialSnapshot = replica.quarantined;
     this.#registerChild(group, replica);
-    this.#host.wake(group);
-    if (shouldCampaign) this.#host.campaigns.start(group, false);
+    this.#deps.scheduler.wake(group);
+    if (shouldCampaign) this.#deps.campaigns.start(group, false);
   }
 }

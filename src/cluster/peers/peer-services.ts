@@ -42,7 +42,7 @@ export function peerServices(deps: PeerServicesDeps): PeerServices {
         replica.read({ command, mode, deadline, done, ...epochCheck });
       }
     },
-    digest: (report) => raftStore.duties.onDigestReport(report),
+    digest: (report) => raftStore.consistency.onDigestReport(report),
     quarantine(group, replica, reason) {
       const local = raftStore.replicas.get(groupId(group));
       if (local?.self === replica) raftStore.quarantine.add(local.group, reason);

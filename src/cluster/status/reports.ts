@@ -143,7 +143,7 @@ export class GroupReporter {
         replica: member,
         state,
         match,
-        digest: this.#raftStore.duties.digests.latest(replica.group, member),
+        digest: this.#raftStore.consistency.digests.latest(replica.group, member),
         sentBytes: this.#raftStore.snapshotBytesSent(replica.group, member),
       })),
     };

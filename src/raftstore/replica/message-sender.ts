@@ -3,18 +3,22 @@
  * attached here, from memory or from the WAL (pausing replication to that follower during the
  * read). If the entries were compacted, the core is notified and falls back to a snapshot.
  */
+
 import { must } from '../../common/assert.js';
 import { EMPTY_BYTES } from '../../common/bytes.js';
 import type { GroupId, LogIndex, NodeId, ReplicaId } from '../../common/ids.js';
 import type { Message, MessageOf, Raft } from '../../raft/types.js';
 import type { LogEntry } from '../../storage/wal/log.js';
+import type { Scheduler } from '../scheduler.js';
 import type { EntryCache } from './entry-cache.js';
-import type { ReadLog, RecentLog, ReplicaHost } from './types.js';
+import type { ReadLog, RecentLog, ReplicaObserver, ReplicaTransport } from './types.js';
 
 export interface MessageSenderDeps {
   readonly group: GroupId;
   readonly raft: Raft;
-  readonly host: ReplicaHost;
+  readonly transport: ReplicaTransport;
+  readonly scheduler: Pick<Scheduler, 'wake'>;
+  readonly observer: Pick<ReplicaObserver, 'onFatal'>;
   readonly cache: EntryCache;
   readonly readLog: ReadLog;
   readonly recentLog: RecentLog;
@@ -37,20 +41,20 @@ export class MessageSender {
   }
 
   send(message: Message): void {
-    const { group, host, nodeForReplica } = this.#deps;
+    const { group, transport, nodeForReplica } = this.#deps;
     const node = nodeForReplica(message.to);
     if (node === null) return;
     if (message.kind === 'snapshot') {
-      host.sendSnapshot(group, message.to);
+      transport.sendSnapshot(group, message.to);
       return;
     }
     if (message.kind !== 'append') {
-      host.send(group, node, message, []);
+      transport.send(group, node, message, []);
       return;
     }
     const queued = this.#queuedAppends.get(message.to);
     const payloads = queued === undefined ? this.#cachedPayloads(message) : null;
-    if (payloads !== null) host.send(group, node, message, payloads);
+    if (payloads !== null) transport.send(group, node, message, payloads);
     else if (queued !== undefined) queued.push(message);
     else this.#readBack(node, message);
   }
@@ -75,12 +79,12 @@ export class MessageSender {
   }
 
   #readBack(node: NodeId, first: MessageOf<'append'>): void {
-    const { group, raft, host } = this.#deps;
+    const { group, raft, observer } = this.#deps;
     const appends = [first];
     this.#queuedAppends.set(first.to, appends);
     raft.pauseAppends(first.to);
     this.#sendInOrder(node, first.to, appends).catch((error: unknown) =>
-      host.onFatal(group, error),
+      observer.onFatal(group, error),
     );
   }
 
@@ -90,7 +94,7 @@ export class MessageSender {
     member: ReplicaId,
     appends: readonly MessageOf<'append'>[],
   ): Promise<void> {
-    const { group, raft, host, compact, stopped } = this.#deps;
+    const { group, raft, transport, scheduler, compact, stopped } = this.#deps;
     for (const append of appends) {
       const payloads = this.#cachedPayloads(append) ?? (await this.#readPayloads(append));
       if (stopped()) return;
@@ -99,12 +103,12 @@ export class MessageSender {
         raft.reportUnreachable(member);
         break;
       }
-      host.send(group, node, append, payloads);
-      host.wake(group);
+      transport.send(group, node, append, payloads);
+      scheduler.wake(group);
     }
     this.#queuedAppends.delete(member);
     raft.resumeAppends(member);
-    host.wake(group);
+    scheduler.wake(group);
   }
 
   async #readPayloads(message: MessageOf<'append'>): Promise<Uint8Array[] | null> {

@@ -18,8 +18,8 @@ import type {
   PendingMeta,
   PendingRead,
   PendingWrite,
-  ReplicaHost,
   ReplicaLimits,
+  ReplicaServices,
 } from './types.js';
 import { type CacheEntry, WriteQueue } from './write-queue.js';
 
@@ -32,10 +32,10 @@ export interface ReplicaStatus {
   readonly machine: StateMachine | null;
 }
 
-export interface PendingRequestsDeps {
+export interface PendingRequestsDeps
+  extends Omit<ReplicaServices, 'scheduler' | 'transport' | 'observer'> {
   readonly group: GroupId;
   readonly raft: Raft;
-  readonly host: ReplicaHost;
   readonly limits: ReplicaLimits;
   readonly replica: ReplicaStatus;
   readonly wake: () => void;
@@ -54,20 +54,20 @@ export class PendingRequests {
   constructor(deps: PendingRequestsDeps) {
     this.#deps = deps;
     this.loadSampler = new LoadSampler(deps.group);
-    const { raft, host, limits, replica } = deps;
-    this.#writes = new WriteQueue(limits, () => host.clusterVersion());
+    const { raft, clock, clusterClock, ticker, readBatcher, limits, replica } = deps;
+    this.#writes = new WriteQueue(limits, deps.clusterVersion);
     this.#reads = new ReadQueue(limits, {
       machine: () => replica.machine,
       applied: () => replica.applied,
-      monotonic: () => host.monotonic(),
-      clusterNow: () => host.clusterNow(),
+      monotonic: () => clock.monotonic(),
+      clusterNow: () => clusterClock.now(),
       advanceLogTime: (read) => this.#advanceLogTime(read),
-      leaseHolds: () => host.onTime() && raft.hasValidLease(),
+      leaseHolds: () => ticker.upToDate && raft.hasValidLease(),
       wake: deps.wake,
       fail: deps.fail,
-      canStartRound: () => host.readPace.canStartRound(deps.group),
-      startRound: (reads) => host.readPace.startRound(reads),
-      endRound: (batch) => host.readPace.endRound(batch),
+      canStartRound: () => readBatcher.canStartRound(deps.group),
+      startRound: (reads) => readBatcher.startRound(reads),
+      endRound: (batch) => readBatcher.endRound(batch),
     });
   }
 
@@ -86,13 +86,13 @@ export class PendingRequests {
       pending.done({ kind: 'moved' });
       return;
     }
-    if (this.#deps.host.spaceLow() && growsData(pending.write.command)) {
+    if (this.#deps.health.diskSpaceLow && growsData(pending.write.command)) {
       pending.done({ kind: 'refused', code: 'FULL' });
       return;
     }
     const write = this.#resolveTtls(pending.write, machine);
     // A relative TTL needs a trusted clock. Make the router retry, here or on another node.
-    if (write !== pending.write && !this.#deps.host.clockTrusted()) {
+    if (write !== pending.write && !this.#deps.clusterClock.trusted) {
       pending.done({ kind: 'not-leader' });
       return;
     }
@@ -105,7 +105,7 @@ export class PendingRequests {
 
   /** Converts relative TTLs to absolute expiry times, so that apply is deterministic. */
   #resolveTtls(write: ShardWrite, machine: StateMachine): ShardWrite {
-    const now = this.#deps.host.clusterLatest();
+    const now = this.#deps.clusterClock.upperBound();
     const from = now > machine.clusterTime ? now : machine.clusterTime;
     const command = resolveRelativeExpiry(write.command, from);
     return command === write.command ? write : { ...write, command };
@@ -151,25 +151,25 @@ export class PendingRequests {
 
   /** Proposes the queued writes and starts a ReadIndex round for the queued reads. */
   submit(cacheEntry: CacheEntry): void {
-    const { raft, host, replica } = this.#deps;
-    if (replica.isLeader && host.clockTrusted()) {
+    const { raft, clusterClock, ticker, replica } = this.#deps;
+    if (replica.isLeader && clusterClock.trusted) {
       const propose = (sizes: readonly number[]) => raft.propose(sizes);
-      const timestamp = host.clusterNow();
+      const timestamp = clusterClock.now();
       if (this.#mayPropose) this.#writes.propose(timestamp, propose, cacheEntry);
       if (this.#internal.hasWork) this.#internal.propose(timestamp, propose, cacheEntry);
     }
     // The lease is measured in ticks, so it may have expired if ticks are overdue.
     this.#reads.submit((context, mode) => {
-      raft.readIndex(context, mode === 'lease' && host.onTime() ? 'lease' : 'confirmed');
+      raft.readIndex(context, mode === 'lease' && ticker.upToDate ? 'lease' : 'confirmed');
     });
   }
 
   /** Lets the next batch grow while the WAL is busy or earlier entries are uncommitted. */
   get #mayPropose(): boolean {
-    const { host, limits } = this.#deps;
+    const { wal, limits } = this.#deps;
     const { waiting: hasWork, waitingBytes, entriesInFlight, writesInFlight } = this.#writes;
     if (waitingBytes >= limits.maxBatchBytes) return true;
-    if (host.logBusy() || entriesInFlight >= limits.maxEntriesInFlight) return false;
+    if (wal.busy || entriesInFlight >= limits.maxEntriesInFlight) return false;
     return isBatchLargeEnough(hasWork, writesInFlight);
   }
 

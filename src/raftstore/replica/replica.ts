@@ -3,6 +3,7 @@
  * state machine and pending requests. The scheduler calls `process` when there is work, and all
  * queued requests then share one proposal, one ReadIndex round and one Ready.
  */
+
 import { must } from '../../common/assert.js';
 import type { GroupId, LogIndex, ReplicaId, Term } from '../../common/ids.js';
 import type { Descriptor } from '../../common/shard/descriptor.js';
@@ -21,24 +22,23 @@ import type {
   Ready,
   SoftState,
 } from '../../raft/types.js';
+import { isCommitMerge, isSplit } from '../../rpc/codec/entry/codec.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
 import { Applier, FETCH_BYTES } from './applier.js';
 import { applyConfChange, proposeConfChange } from './conf-change.js';
 import { EntryCache } from './entry-cache.js';
-import { gatesOf } from './gates.js';
 import { MessageSender } from './message-sender.js';
 import { PendingRequests, type ReplicaStatus } from './pending-requests.js';
 import { type PendingReady, ReadyQueue, toWalRecords } from './ready-queue.js';
 import { ReplicaLocations } from './replica-locations.js';
 import { type ReceivedSnapshot, SnapshotInstaller } from './snapshot-installer.js';
-import type { PendingMeta, PendingRead, PendingWrite, ReplicaDeps, ReplicaHost } from './types.js';
+import type { PendingMeta, PendingRead, PendingWrite, ReplicaDeps } from './types.js';
 import type { CacheEntry } from './write-queue.js';
 
 export class Replica implements ReplicaStatus {
   readonly group: GroupId;
   readonly self: ReplicaId;
   readonly raft: Raft;
-  readonly #host: ReplicaHost;
   readonly #deps: ReplicaDeps;
   readonly #cache: EntryCache;
   readonly #requests: PendingRequests;
@@ -47,7 +47,7 @@ export class Replica implements ReplicaStatus {
   readonly #installer: SnapshotInstaller;
   /** Errors from a stopped replica are ignored. */
   readonly #fail = (error: unknown): void => {
-    if (!this.#stopped) this.#host.onFatal(this.group, error);
+    if (!this.#stopped) this.#deps.observer.onFatal(this.group, error);
   };
   readonly locations = new ReplicaLocations(() => this.descriptor);
   readonly #readyQueue: ReadyQueue;
@@ -71,15 +71,16 @@ export class Replica implements ReplicaStatus {
     this.self = deps.self;
     this.raft = deps.raft;
     this.#deps = deps;
-    this.#host = deps.host;
     this.#machine = deps.machine;
     if (deps.machine === null) this.#fallbackDescriptor = emptyDescriptor(deps.group, deps.self);
     this.#cache = new EntryCache(deps.limits.maxUnappliedBytes);
-    const { group, raft, host, readLog, recentLog } = deps;
+    const { group, raft, scheduler, transport, observer, readLog, recentLog } = deps;
     this.#sender = new MessageSender({
       group,
       raft,
-      host,
+      scheduler,
+      transport,
+      observer,
       cache: this.#cache,
       readLog,
       recentLog,
@@ -91,7 +92,7 @@ export class Replica implements ReplicaStatus {
     this.#installer = new SnapshotInstaller({
       group,
       self: deps.self,
-      host,
+      scheduler,
       onAccepted: () => this.#applier.pause(),
       onInstallStart: () => {
         this.#fallbackDescriptor = this.descriptor;
@@ -100,12 +101,9 @@ export class Replica implements ReplicaStatus {
       onInstalled: (machine, index) => this.#onInstalled(machine, index),
     });
     this.#requests = new PendingRequests({
-      group,
-      raft,
-      host,
-      limits: deps.limits,
+      ...deps,
       replica: this,
-      wake: () => host.wake(group),
+      wake: () => scheduler.wake(group),
       fail: this.#fail,
     });
     this.#applier = new Applier(
@@ -113,12 +111,19 @@ export class Replica implements ReplicaStatus {
         machine: () => this.#machine,
         entry: (index) => this.#cache.get(index, null),
         fetch: (from, to) => this.#fetchForApply(from, to),
-        ...gatesOf(this.#host, () => this.descriptor),
+        mustWait: (entry) =>
+          entry.kind === 'normal' &&
+          isCommitMerge(entry.bytes) &&
+          observer.isMergeBlocked(this.descriptor, entry),
+        prepare: (entry) =>
+          entry.kind === 'normal' && isSplit(entry.bytes)
+            ? observer.beforeSplit(this.descriptor, entry)
+            : undefined,
         saturated: deps.saturated,
-        monotonic: () => this.#host.monotonic(),
+        monotonic: () => this.#deps.clock.monotonic(),
         onEntryApplied: (entry, applied) => this.#onEntryApplied(entry, applied),
         onBatchApplied: (applied) => this.#onBatchApplied(applied),
-        reschedule: () => this.#host.wake(this.group),
+        reschedule: () => this.#deps.scheduler.wake(this.group),
         fail: this.#fail,
       },
       deps.limits,
@@ -187,7 +192,7 @@ export class Replica implements ReplicaStatus {
       this.#cache.put({ index, term, kind: 'config', bytes, payload });
     };
     const proposal = proposeConfChange(this.raft, this.descriptor, change, placed, cacheEntry);
-    this.#host.wake(this.group);
+    this.#deps.scheduler.wake(this.group);
     return proposal;
   }
 
@@ -196,8 +201,8 @@ export class Replica implements ReplicaStatus {
     if (this.#stopped) return;
     if (message.kind === 'append') this.#cache.stage(message.entries, payloads);
     this.raft.step(message);
-    if (message.kind === 'append' || this.raft.hasReady()) this.#host.wake(this.group);
-    else this.#host.stir();
+    if (message.kind === 'append' || this.raft.hasReady()) this.#deps.scheduler.wake(this.group);
+    else this.#deps.ticker.resumeFullRate();
   }
 
   /** Advances the commit index to an entry known to be committed, without involving the leader. */
@@ -210,11 +215,11 @@ export class Replica implements ReplicaStatus {
   tick(): void {
     if (this.#stopped) return;
     this.raft.tick();
-    if (this.raft.hasReady()) this.#host.wake(this.group);
+    if (this.raft.hasReady()) this.#deps.scheduler.wake(this.group);
   }
 
   rejectTimedOut(): void {
-    this.#requests.rejectTimedOut(this.#host.monotonic());
+    this.#requests.rejectTimedOut(this.#deps.clock.monotonic());
   }
 
   /** Submits queued requests, handles every Ready and applies committed entries. */
@@ -233,7 +238,7 @@ export class Replica implements ReplicaStatus {
       this.#processing = false;
       this.#cache.clearStaged();
       // Completed proposals may have freed capacity for queued requests.
-      if (this.#madeProgress && this.#requests.hasWork) this.#host.wake(this.group);
+      if (this.#madeProgress && this.#requests.hasWork) this.#deps.scheduler.wake(this.group);
     }
   }
 
@@ -241,7 +246,7 @@ export class Replica implements ReplicaStatus {
   wakeIfNeeded(): void {
     if (this.#processing) this.#madeProgress = true;
     else if (this.raft.hasReady() || this.#applier.hasWork || this.#requests.hasWork) {
-      this.#host.wake(this.group);
+      this.#deps.scheduler.wake(this.group);
     }
   }
 
@@ -258,7 +263,7 @@ export class Replica implements ReplicaStatus {
     );
     const inFlight = this.#readyQueue.add(ready);
     if (records.length === 0) this.#complete(inFlight);
-    else this.#host.write(records, ready.mustSync, () => this.#onDurable(inFlight));
+    else this.#deps.scheduler.write(records, ready.mustSync, () => this.#onDurable(inFlight));
     if (ready.committed !== null) this.#applier.onCommitted(ready.committed.to);
     for (const state of ready.reads) this.#requests.onReadState(state);
   }
@@ -284,7 +289,7 @@ export class Replica implements ReplicaStatus {
     this.awaitingInitialSnapshot = false;
     // The snapshot may cover config entries that will now never be applied individually.
     this.raft.restoreConfState(toRaftMembers(machine.state.descriptor), index);
-    this.raft.setMayLead(this.#host.mayLead());
+    this.raft.setMayLead(this.#deps.health.mayLead);
     this.#applier.restart(index);
     this.#requests.onBatchApplied(this.#applier.applied);
   }
@@ -293,7 +298,7 @@ export class Replica implements ReplicaStatus {
     if (this.#stopped) return;
     const sent = this.#readyQueue.complete(inFlight);
     // The transport is flushed only by the scheduler, so schedule a run.
-    if (sent && !this.#processing) this.#host.wake(this.group);
+    if (sent && !this.#processing) this.#deps.scheduler.wake(this.group);
     else this.wakeIfNeeded();
   }
 
@@ -304,7 +309,7 @@ export class Replica implements ReplicaStatus {
     this.#isLeader = isLeader;
     this.#term = term;
     if (lost) this.#requests.onLeadershipLost();
-    this.#host.onSoftState(this.group, soft);
+    this.#deps.observer.onSoftState(this.group, soft);
   }
 
   async #fetchForApply(from: LogIndex, to: LogIndex): Promise<void> {
@@ -316,22 +321,23 @@ export class Replica implements ReplicaStatus {
     const { index } = entry;
     this.#requests.onEntryApplied(entry, applied);
     if (entry.kind === 'config') this.#onConfig(index, applied.payload);
-    if (applied.payload?.kind === 'mergeStep') this.#host.onPact(this.group);
-    if (applied.payload?.kind === 'expire') this.#host.onExpired(this.group);
-    if (applied.merge !== undefined) this.#host.onMerge(this.group, applied.merge);
-    if (applied.split !== undefined) this.#host.onSplit(this.group, applied.split);
-    if (applied.digest !== undefined) this.#host.onDigest(this.group, index, applied.digest);
+    if (applied.payload?.kind === 'mergeStep') this.#deps.observer.onMergeStep(this.group);
+    if (applied.payload?.kind === 'expire') this.#deps.observer.onExpired(this.group);
+    if (applied.merge !== undefined) this.#deps.observer.onMerge(this.group, applied.merge);
+    if (applied.split !== undefined) this.#deps.observer.onSplit(this.group, applied.split);
+    if (applied.digest !== undefined)
+      this.#deps.observer.onDigest(this.group, index, applied.digest);
   }
 
   #onConfig(index: LogIndex, payload: EntryPayload | null): void {
     const { state } = must(this.#machine, 'machine');
     const { members } = state.descriptor;
     state.update(applyConfChange(this.raft, state.descriptor, payload, index));
-    this.#host.onMembers(this.group, members);
+    this.#deps.observer.onConfigApplied(this.group, members);
   }
 
   #onBatchApplied(applied: LogIndex): void {
-    if (this.#machine !== null) this.#host.atLeast(this.#machine.clusterTime);
+    if (this.#machine !== null) this.#deps.clusterClock.advanceTo(this.#machine.clusterTime);
     this.raft.advance({ kind: 'applied', index: applied });
     this.#cache.trim(applied);
     this.#requests.onBatchApplied(applied);
@@ -340,7 +346,7 @@ export class Replica implements ReplicaStatus {
 
   /** Tells the Raft core which entries the WAL has discarded. */
   compact(): void {
-    const floor = this.#host.logFloor(this.group);
+    const floor = this.#deps.wal.floor(this.group);
     if (this.#stopped || floor === null || floor.index > this.#applier.applied) return;
     this.raft.compact(floor.index);
   }
@@ -359,7 +365,7 @@ export class Replica implements ReplicaStatus {
     this.#machine?.state.update({ state: 'fenced' });
     this.raft.setMayLead(false);
     this.#requests.rejectAll();
-    this.#host.wake(this.group);
+    this.#deps.scheduler.wake(this.group);
   }
 
   /** Installs a fully received snapshot, or rejects it if it is obsolete. */
@@ -370,10 +376,10 @@ export class Replica implements ReplicaStatus {
     }
     const { index } = received.record;
     const { commit, applied, term } = this.raft.status();
-    const floor = this.#host.logFloor(this.group)?.index ?? 0;
+    const floor = this.#deps.wal.floor(this.group)?.index ?? 0;
     // If the log already covers the snapshot, install it without the Raft core. While this node may
     // not lead, the core would accept it and then redeliver entries that the applier already has.
-    const maySkipAhead = this.#applier.blocked || !this.#host.mayLead();
+    const maySkipAhead = this.#applier.blocked || !this.#deps.health.mayLead;
     const isUseful = this.#quarantined ? index >= applied : maySkipAhead && index > applied;
     if (isUseful && index <= commit && index >= floor) {
       this.#installer.rebuild(() => this.#onBatchApplied(index), this.#fail);
@@ -384,7 +390,7 @@ export class Replica implements ReplicaStatus {
       this.raft.step(message);
       // Skip apply, so that an unrelated corrupt record cannot fail the snapshot.
       this.process(false);
-      this.#host.wake(this.group);
+      this.#deps.scheduler.wake(this.group);
     }
     this.#installer.rejectIfNotAccepted(message.term < term);
   }

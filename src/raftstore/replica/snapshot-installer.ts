@@ -2,11 +2,12 @@
  * Installs a fully received snapshot once Raft accepts it. The WAL's snapshot record is the commit
  * point. After it is durable, the store switches to the new data and the replica resumes.
  */
+
 import { assert, must } from '../../common/assert.js';
 import type { GroupId, LogIndex, ReplicaId } from '../../common/ids.js';
 import type { StateMachine } from '../../kv/types.js';
 import type { LogRecord } from '../../storage/wal/log.js';
-import type { ReplicaHost } from './types.js';
+import type { ReplicaServices } from './types.js';
 
 export interface ReceivedSnapshot {
   readonly record: Extract<LogRecord, { readonly kind: 'snapshot' }>;
@@ -22,10 +23,9 @@ export interface ReceivedSnapshot {
   onFailed(error: Error): void;
 }
 
-export interface SnapshotInstallerDeps {
+export interface SnapshotInstallerDeps extends Pick<ReplicaServices, 'scheduler'> {
   readonly group: GroupId;
   readonly self: ReplicaId;
-  readonly host: ReplicaHost;
   /**
    * The WAL record is about to be written. Apply must pause, or it could pass the snapshot index.
    */
@@ -76,7 +76,7 @@ export class SnapshotInstaller {
 
   /** Replaces the state machine with a snapshot that the log already covers, keeping the log. */
   rebuild(done: () => void, fail: (error: unknown) => void): void {
-    this.#deps.host.write([this.accept(true)], true, () => {
+    this.#deps.scheduler.write([this.accept(true)], true, () => {
       if (!this.#closed) this.complete().then(done).catch(fail);
     });
   }
@@ -102,14 +102,14 @@ export class SnapshotInstaller {
   }
 
   async #install(): Promise<void> {
-    const { group, self, host, onInstallStart, onInstalled } = this.#deps;
+    const { group, self, scheduler, onInstallStart, onInstalled } = this.#deps;
     const received = must(this.#received, 'received snapshot');
     assert(this.#onAccepted, 'a snapshot must be accepted before it is installed');
     onInstallStart();
     try {
       const machine = await received.install();
       const { index } = received.record;
-      host.write([{ kind: 'installed', group, replica: self, index }], false, () => undefined);
+      scheduler.write([{ kind: 'installed', group, replica: self, index }], false, () => undefined);
       this.#received = null;
       onInstalled(machine, index);
       received.onInstalled();

@@ -1,21 +1,18 @@
 /** A replica's request types and its dependencies on the node. */
 
+import type { Clock } from '../../common/clock.js';
 import type { RouteResult } from '../../common/forward.js';
-import type {
-  Epoch,
-  EpochMs,
-  GroupId,
-  LogIndex,
-  MonoMs,
-  NodeId,
-  ReplicaId,
-} from '../../common/ids.js';
+import type { Epoch, GroupId, LogIndex, MonoMs, NodeId, ReplicaId } from '../../common/ids.js';
 import type { Command, ReadConsistency, ShardWrite } from '../../common/request.js';
 import type { Descriptor, Member } from '../../common/shard/descriptor.js';
 import type { AppliedMerge } from '../../common/shard/merge.js';
 import type { AppliedSplit, CommittedEntry, StateMachine } from '../../kv/types.js';
-import type { EntryId, Message, Raft, SoftState } from '../../raft/types.js';
-import type { LogEntry, LogRecord } from '../../storage/wal/log.js';
+import type { Message, Raft, SoftState } from '../../raft/types.js';
+import type { Log, LogEntry } from '../../storage/wal/log.js';
+import type { ClusterClock } from '../cluster-clock.js';
+import type { ReadIndexBatcher } from '../read-index-batcher.js';
+import type { Scheduler } from '../scheduler.js';
+import type { Ticker } from '../ticker.js';
 
 /** The result of a request to a local replica. */
 export type ShardResult = Exclude<RouteResult, { readonly kind: 'unreachable' }>;
@@ -50,62 +47,46 @@ export type MetaResult =
   | { readonly kind: 'reply'; readonly reply: Uint8Array }
   | { readonly kind: 'not-leader' | 'dropped' | 'late' };
 
-/** Paces ReadIndex rounds across all groups on the node. */
-export interface ReadPacer {
-  /** If this returns false, the group is woken later. */
-  canStartRound(group: GroupId): boolean;
-  /** Registers a round and returns the batch number to pass to `endRound`. */
-  startRound(reads: number): number;
-  endRound(batch: number): void;
+export interface ReplicaTransport {
+  send(group: GroupId, to: NodeId, message: Message, payloads: readonly Uint8Array[]): void;
+  /** Streams this replica's state to a follower. */
+  sendSnapshot(group: GroupId, to: ReplicaId): void;
 }
 
-/** The host's side of a replica: one turn for all groups, one log, one transport. */
-export interface ReplicaHost {
-  monotonic(): MonoMs;
-  clusterNow(): EpochMs;
-  /** What the time may turn out to be: from here a time to live counts. */
-  clusterLatest(): EpochMs;
-  /** An entry applied here carries this time: the cluster clock is never behind it. */
-  atLeast(time: EpochMs): void;
-  /** What every node of the cluster speaks. */
-  clusterVersion(): number;
-  /** False until enough clocks were heard: nothing is stamped before. */
-  clockTrusted(): boolean;
-  /** The replica has something to do at the end of this turn. */
-  wake(group: GroupId): void;
-  /** A group that may have rested does so no longer: ticks come at their full rate again. */
-  stir(): void;
-  /** Every tick that is due was given; after a pause of the process it comes later. */
-  onTime(): boolean;
-  /** Free disk space is below the reserve: what makes data grow is refused. */
-  spaceLow(): boolean;
-  readonly readPace: ReadPacer;
-  /** True while a frame is being written and little has gathered: proposals had better wait. */
-  logBusy(): boolean;
-  /** Up to where the log has let go of the group's entries. */
-  logFloor(group: GroupId): EntryId | null;
-  write(records: readonly LogRecord[], sync: boolean, onDurable: () => void): void;
-  send(group: GroupId, to: NodeId, message: Message, payloads: readonly Uint8Array[]): void;
+/** Hooks for events that affect more than the replica itself. */
+export interface ReplicaObserver {
   onSoftState(group: GroupId, soft: SoftState): void;
-  /** Whether this node leads anything now. */
-  mayLead(): boolean;
-  /** The entry splits a shard: what the node must have done before it is applied. */
+  /** Prepares the node for a split entry, which is applied once the promise, if any, resolves. */
   beforeSplit(parent: Descriptor, entry: CommittedEntry): Promise<void> | undefined;
   onSplit(group: GroupId, split: AppliedSplit): void;
-  /** The entry takes a neighbour over that does not stand at its freeze here yet. */
-  mustWait(target: Descriptor, entry: CommittedEntry): boolean;
+  /** Whether a commit-merge entry must wait for the local source replica to freeze. */
+  isMergeBlocked(target: Descriptor, entry: CommittedEntry): boolean;
   onMerge(group: GroupId, merge: AppliedMerge): void;
-  /** A merge has bound the shard, or let it go. */
-  onPact(group: GroupId): void;
-  /** Keys that were due are gone. */
+  /** A hold, freeze or release entry was applied. */
+  onMergeStep(group: GroupId): void;
+  /** A batch of expired keys was deleted. */
   onExpired(group: GroupId): void;
-  /** A change of members is applied; `before`: who they were. */
-  onMembers(group: GroupId, before: readonly Member[]): void;
-  /** A follower needs this replica's state, streamed. */
-  sendSnapshot(group: GroupId, to: ReplicaId): void;
-  /** This replica's digest at an index, for the leader. */
+  /** A membership change was applied. `before` lists the previous members. */
+  onConfigApplied(group: GroupId, before: readonly Member[]): void;
+  /** A consistency-check digest was computed at `index`. */
   onDigest(group: GroupId, index: LogIndex, digest: string): void;
   onFatal(group: GroupId, error: unknown): void;
+}
+
+/** Services shared by all replicas on a node. */
+export interface ReplicaServices {
+  readonly clock: Pick<Clock, 'monotonic'>;
+  readonly clusterClock: Pick<ClusterClock, 'now' | 'upperBound' | 'advanceTo' | 'trusted'>;
+  readonly ticker: Pick<Ticker, 'upToDate' | 'resumeFullRate'>;
+  readonly scheduler: Pick<Scheduler, 'wake' | 'write'>;
+  readonly readBatcher: Pick<ReadIndexBatcher, 'canStartRound' | 'startRound' | 'endRound'>;
+  readonly wal: Pick<Log, 'busy' | 'floor'>;
+  /** See `NodeHealth`. */
+  readonly health: { readonly mayLead: boolean; readonly diskSpaceLow: boolean };
+  readonly transport: ReplicaTransport;
+  readonly observer: ReplicaObserver;
+  /** The highest version that every node in the cluster supports. */
+  readonly clusterVersion: () => number;
 }
 
 export interface ReplicaLimits {
@@ -123,13 +104,12 @@ export interface ReplicaLimits {
   readonly runMs: number;
 }
 
-export interface ReplicaDeps {
+export interface ReplicaDeps extends ReplicaServices {
   readonly group: GroupId;
   readonly self: ReplicaId;
   readonly raft: Raft;
   /** Null for a replica that is waiting for a snapshot. */
   readonly machine: StateMachine | null;
-  readonly host: ReplicaHost;
   readonly limits: ReplicaLimits;
   readonly readLog: ReadLog;
   readonly recentLog: RecentLog;

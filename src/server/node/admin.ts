@@ -76,7 +76,7 @@ export function createAdmin(deps: AdminDeps): Admin {
     transferLeader: (shard, toNode, timeoutMs) => transfer(deps, shard, toNode, timeoutMs),
     probe: (timeoutMs) =>
       probe(deps, timeoutMs).catch((thrown: unknown) => {
-        throw deps.raftStore.duties.takesAppends ? thrown : diskFullError(deps.node, thrown);
+        throw deps.raftStore.health.acceptsAppends ? thrown : diskFullError(deps.node, thrown);
       }),
     options: () => deps.options,
     jobs: new JobService(deps),

@@ -42,13 +42,13 @@ export async function monitorNodeDiskSpace(context: NodeContext): Promise<NodeDi
     logger: (line) => logger.warn({ part: 'space' }, line),
     onChange(level) {
       logger.warn({ level, reserve: options.diskReserveBytes }, 'disk space level changed');
-      context.raftStore?.duties.setSpace(level);
+      context.raftStore?.health.setDiskSpace(level);
     },
   });
   if (diskSpace.level !== 'ok') await diskSpace.dropBallast();
   return {
     onReady() {
-      context.raftStore?.duties.setSpace(diskSpace.level);
+      context.raftStore?.health.setDiskSpace(diskSpace.level);
       // If there is no space now, later checks retry.
       diskSpace.createBallast().catch((error: unknown) => {
         logger.warn({ part: 'space', error: String(error) }, 'could not write the ballast file');

@@ -58,7 +58,7 @@ function openNodeStorage(context: NodeContext): Promise<Storage> {
     hooks: {
       onFlushed: (groups) => context.raftStore?.onFlushed(groups),
       onFatal: failure.report,
-      onDrained: () => context.raftStore?.wakeAll(),
+      onDrained: () => context.raftStore?.scheduler.wakeAll(),
       onCorrupt: (group, reason) => context.raftStore?.quarantine.add(group, reason),
     },
   });

@@ -69,7 +69,7 @@ export class Registration {
       labels: nodeOptions.labels,
       release: RELEASE,
       versions: { min: this.#persistedVersion, max: SUPPORTED_VERSIONS.max },
-      ...(this.#deps.raftStore.duties.spaceLow ? { nearlyFull: true } : {}),
+      ...(this.#deps.raftStore.health.diskSpaceLow ? { nearlyFull: true } : {}),
     };
   }
 

@@ -24,7 +24,7 @@ export function missing(
   for (const { id, host } of nodes) {
     if (host === null) return `node ${id} does not run`;
     // It looks once a second, and refuses writes until then.
-    if (host.duties.spaceLow) return `node ${id} takes its disk for full`;
+    if (host.health.diskSpaceLow) return `node ${id} takes its disk for full`;
   }
   for (let group = 0; group < groups; group++) {
     const replicas = nodes.flatMap(({ id, host }) => {

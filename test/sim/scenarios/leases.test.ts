@@ -70,7 +70,7 @@ describe('a lease', () => {
     const candidate = stage.node(3).running;
     candidate?.process.later(0, 'campaign', () => {
       replicaOf(stage, 3)?.raft.campaign();
-      candidate.host?.wake(SHARD);
+      candidate.host?.scheduler.wake(SHARD);
     });
     await stage.until('another leads', () => leads(stage, 2) || leads(stage, 3));
     await stage.set('k', 'two', [], stage.node(3));

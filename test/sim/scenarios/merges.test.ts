@@ -182,11 +182,11 @@ it.each([{ shortOfSpace: false }, { shortOfSpace: true }])(
     await stage.until('the source is frozen there', isFrozen);
     const host = stage.node(3).running?.host;
     host?.quarantine.add(SOURCE, 'a row is rotten');
-    host?.duties.setSpace(shortOfSpace ? 'low' : 'ok');
+    host?.health.setDiskSpace(shortOfSpace ? 'low' : 'ok');
     await stage.until('the target is merged there', () => isMerged(stage, 3));
     // Nobody writes: no entry tells that the snapshot was all that it had waited for.
     await stage.pass(3_000);
-    host?.duties.setSpace('ok');
+    host?.health.setDiskSpace('ok');
     handOver(stage, TARGET, 3);
     await stage.until('it leads', () => stage.leader(TARGET)?.id === 3);
     await mustHaveAll(stage);
