@@ -1,4 +1,4 @@
-/** Questions before something is given up: who is asked, and what each answer means. */
+/** Confirmation prompts for destructive commands. */
 import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -32,7 +32,7 @@ afterEach(async () => {
   await rm(home, { recursive: true });
 });
 
-/** A terminal on which these keys are pressed. */
+/** Fakes a terminal and types `keys` into it. */
 function press(keys: string, isSeen = true): PassThrough {
   const terminal = Object.assign(new PassThrough(), { isTTY: true, setRawMode: () => undefined });
   vi.spyOn(process, 'stdin', 'get').mockReturnValue(terminal as never);
@@ -43,11 +43,11 @@ function press(keys: string, isSeen = true): PassThrough {
 
 const isThere = (): boolean => existsSync(clusterDir(home, 'old'));
 
-it.each(['table', 'json', 'yaml'])('prune -o %s asks first, on stderr', async (format) => {
+it.each(['table', 'json', 'yaml'])('prune -o %s prompts on stderr', async (format) => {
   press('n\r');
   const refused = await runCommand(ClusterPrune, ['-o', format]);
   expect(refused.code).toBe(0);
-  expect(refused.stderr).toContain('remove old with all data? [y/N]');
+  expect(refused.stderr).toContain('Delete old, including all data? [y/N]');
   expect(refused.stdout).not.toContain('[y/N]');
   expect(isThere()).toBe(true);
   press('y\r');
@@ -55,7 +55,7 @@ it.each(['table', 'json', 'yaml'])('prune -o %s asks first, on stderr', async (f
   expect(isThere()).toBe(false);
 });
 
-it('prune asks nobody who would not see it, nor who says --force', async () => {
+it('prune requires --force if stderr is not a terminal', async () => {
   press('', false);
   expect(await runCommand(ClusterPrune, ['--json'])).toMatchObject({ code: 2, stdout: '' });
   expect(isThere()).toBe(true);
@@ -66,13 +66,13 @@ it('prune asks nobody who would not see it, nor who says --force', async () => {
   });
 });
 
-it('Ctrl-D is no answer', async () => {
+it('Ctrl-D declines', async () => {
   press(CTRL_D);
   expect(await runCommand(ClusterPrune, [])).toMatchObject({ code: 0 });
   expect(isThere()).toBe(true);
 });
 
-it('Ctrl-C ends the process as a signal would', async () => {
+it('Ctrl-C exits with 130', async () => {
   vi.spyOn(process.stderr, 'write').mockReturnValue(true);
   const terminal = press(CTRL_C);
   const code = await new Promise((resolve) => {

@@ -1,4 +1,4 @@
-/** Bad input to the cluster and wal commands: one sentence, the code of the contract. */
+/** Output, error messages and exit codes of the cluster and wal commands. */
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -23,7 +23,7 @@ let home: string;
 beforeEach(async () => {
   home = await mkdtemp(join(tmpdir(), 'rkv-cli-'));
   process.env.RKV_HOME = home;
-  // A node that runs on this machine is not the tests' to ask.
+  // Never connect to a real node that happens to run on this machine.
   process.env.RKV_ENDPOINTS = '127.0.0.1:1';
 });
 afterEach(async () => {
@@ -35,17 +35,29 @@ afterEach(async () => {
 describe('cluster commands', () => {
   it.each<[string, typeof Command, string[], number, string]>([
     ['status', ClusterStatus, [], 3, "no local cluster 'default' is running"],
-    ['status of a name', ClusterStatus, ['--name', 'x'], 3, 'rkv cluster up --name x'],
+    ['status of an unknown cluster', ClusterStatus, ['--name', 'x'], 3, 'rkv cluster up --name x'],
     ['down', ClusterDown, ['--cluster', 'x'], 3, "no local cluster 'x' is running"],
     ['env', ClusterEnv, [], 3, 'no local cluster'],
     ['wait', ClusterWait, [], 3, 'no local cluster'],
     ['logs', ClusterLogs, [], 3, 'no local cluster'],
-    ['restart of no node', ClusterRestart, ['one'], 2, "'one' is no node"],
-    ['kill of no node', ClusterKill, ['one'], 2, "'one' is no node"],
-    ['kill with no signal', ClusterKill, ['1', '--signal', 'NOPE'], 2, "no signal 'NOPE'"],
+    ['restart with an invalid node ID', ClusterRestart, ['one'], 2, "invalid node ID 'one'"],
+    ['kill with an invalid node ID', ClusterKill, ['one'], 2, "invalid node ID 'one'"],
+    [
+      'kill with an unknown signal',
+      ClusterKill,
+      ['1', '--signal', 'NOPE'],
+      2,
+      "unknown signal 'NOPE'",
+    ],
     ['kill without a node', ClusterKill, [], 2, 'Missing 1 required arg'],
-    ['a name that is a path', ClusterStatus, ['--name', '../x'], 2, "'../x' is no cluster name"],
-    ['wait for no time', ClusterWait, ['--timeout', 'soon'], 2, "'soon' is no time"],
+    ['a name that is a path', ClusterStatus, ['--name', '../x'], 2, "invalid cluster name '../x'"],
+    [
+      'wait with an invalid timeout',
+      ClusterWait,
+      ['--timeout', 'soon'],
+      2,
+      "invalid duration 'soon'",
+    ],
   ])('%s', async (_, command, argv, code, words) => {
     const ran = await runCommand(command, argv);
     expect(ran).toMatchObject({ code, stdout: '' });
@@ -53,7 +65,7 @@ describe('cluster commands', () => {
     expect(ran.stderr.trimEnd().split('\n')).toHaveLength(1);
   });
 
-  it('logs of all nodes say whose each line is; as JSON the lines alone', async () => {
+  it('logs prefixes each line with its node, except with --json', async () => {
     const folder = join(home, 'clusters', 'default');
     await mkdir(folder, { recursive: true });
     const ends = { addresses: null, ports: null, process: null };
@@ -72,7 +84,7 @@ describe('cluster commands', () => {
     expect((await runCommand(ClusterLogs, ['--json'])).stdout).toBe('{"node":1}\n{"node":2}\n');
   });
 
-  it('status names ports, ends and logs, in 80 columns', async () => {
+  it('status shows ports and log paths within 80 columns', async () => {
     const folder = join(home, 'clusters', 'default');
     await mkdir(folder, { recursive: true });
     const ports = { grpc: 7410, redis: 7411, peer: 7413, redisCluster: 7414 };
@@ -92,17 +104,17 @@ describe('cluster commands', () => {
     expect(JSON.parse((await runCommand(ClusterStatus, [])).stdout).nodes[0].log).toBe(node.log);
   });
 
-  it('up suggests a command that is one, whatever the cluster is called', async () => {
+  it('up suggests a valid command for any cluster name', async () => {
     for (const name of ['default', 'example']) {
       const [program, command, ...argv] = exampleCommand(name).split(' ');
       expect([program, command]).toEqual(['rkv', 'set']);
       const ran = await runCommand(DataSet, argv);
-      // Nobody is there, but all words are understood.
+      // Exit code 3 (unreachable) shows that the arguments were parsed.
       expect(ran).toMatchObject({ code: 3, stdout: '' });
     }
   });
 
-  it('list nothing where nothing is', async () => {
+  it('list is empty when there are no clusters', async () => {
     const ran = await runCommand(ClusterList, ['--json']);
     expect(ran).toEqual({ code: 0, stdout: '{"clusters":[]}\n', stderr: '' });
   });
@@ -112,13 +124,13 @@ describe('wal commands', () => {
   it.each<[string, typeof Command]>([
     ['verify', WalVerify],
     ['dump', WalDump],
-  ])('%s needs a log', async (_, command) => {
+  ])('%s rejects a directory without a WAL', async (_, command) => {
     const missing = await runCommand(command, [join(home, 'none')]);
     expect(missing).toMatchObject({ code: 2, stdout: '' });
     expect(missing.stderr).toContain('cannot read the directory');
     const empty = await runCommand(command, [home]);
     expect(empty).toMatchObject({ code: 2, stdout: '' });
-    expect(empty.stderr).toContain('there is no log in');
+    expect(empty.stderr).toContain('no WAL found in');
     await writeFile(join(home, 'other.wal'), '');
     expect(await runCommand(command, [home])).toEqual(empty);
     await writeFile(join(home, 'wal'), '');
@@ -130,7 +142,7 @@ describe('wal commands', () => {
   it.each<[string, typeof Command]>([
     ['verify', WalVerify],
     ['dump', WalDump],
-  ])('%s ends as a node would that starts on the log', async (_, command) => {
+  ])('%s exits with the same code as a node starting on that WAL', async (_, command) => {
     const segment = join(home, '000000000001.wal');
     const place = { number: 1, firstSequence: 1, repeats: false };
     const header = newHeader({ clusterId: 'c', nodeId: 1 }, place);
@@ -143,7 +155,7 @@ describe('wal commands', () => {
     expect(await runCommand(command, [home])).toMatchObject({ code: 8, stdout: '' });
   });
 
-  it('refuse the log of a running node', async () => {
+  it('reject the WAL of a running node', async () => {
     const { acquireLock } = await import('../../src/common/lockfile.js');
     await mkdir(join(home, 'wal'));
     await writeFile(join(home, 'wal', '000000000001.wal'), '');
@@ -151,10 +163,10 @@ describe('wal commands', () => {
     const ran = await runCommand(WalVerify, [home]);
     if (lock.kind === 'held') await lock.lock.release();
     expect(ran).toMatchObject({ code: 7, stdout: '' });
-    expect(ran.stderr).toContain(`is running as process ${process.pid}`);
+    expect(ran.stderr).toContain(`running as process ${process.pid}`);
   });
 
-  it('verify says where a log is broken, and exits 8', async () => {
+  it('verify reports the location of corruption and exits with 8', async () => {
     await writeFile(join(home, '000000000001.wal'), Buffer.alloc(8192, 1));
     const ran = await runCommand(WalVerify, [home, '--json']);
     expect(ran).toMatchObject({ code: 8, stdout: '' });

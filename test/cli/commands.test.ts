@@ -1,4 +1,4 @@
-/** What holds for every command, whoever writes the next one. */
+/** Properties that every command must have. */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Command, Config } from '@oclif/core';
@@ -21,12 +21,12 @@ it.each(names)('%s takes no argument from stdin', async (name) => {
   const looks = vi.spyOn(process, 'stdin', 'get').mockReturnValue({ isTTY: true } as never);
   const Made = command as unknown as new (argv: string[], config: Config) => Command;
   const made = new Made([], await Config.load(ROOT)) as unknown as { init(): Promise<void> };
-  // Where an argument is needed this fails, after the look.
+  // This fails if an argument is required, but only after oclif would have read stdin.
   await made.init().catch(() => undefined);
   expect(looks).not.toHaveBeenCalled();
 });
 
-it('an argument that is no number where one is needed is wrong by the words alone', async () => {
+it('an invalid numeric argument is a usage error', async () => {
   const counted: string[] = [];
   for (const name of names) {
     const command = await load(name);
@@ -43,7 +43,7 @@ it('an argument that is no number where one is needed is wrong by the words alon
         const argv = args.map((_, i) => (i === at ? wrong : '1'));
         const ran = await runCommand(command, [...argv, '--json']);
         expect(ran, `${name} ${argv.join(' ')}`).toMatchObject({ code: 2, stdout: '' });
-        expect(ran.stderr).toContain(`'${wrong}' is no`);
+        expect(ran.stderr).toContain(`'${wrong}'`);
       }
     }
   }

@@ -1,4 +1,4 @@
-/** Data commands: every JSON shape and exit code of the contract, against a real gRPC door. */
+/** JSON output and exit codes of the key-value commands, tested against a real gRPC server. */
 import type { Command } from '@oclif/core';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import Append from '../../commands/append.js';
@@ -62,7 +62,7 @@ describe('JSON shapes', () => {
     expect((await json(Get, 'k')).stdout).toContain('"expiresAt":"2027-01-02T03:04:05.006Z"');
   });
 
-  it('bytes that are no text come as base64', async () => {
+  it('binary keys and values are base64-encoded', async () => {
     await run(SetCommand, 'ff00', 'c328', '--hex');
     const { stdout } = await json(Get, 'ff00', '--hex');
     expect(JSON.parse(stdout)).toMatchObject({ keyBase64: '/wA=', valueBase64: 'wyg=' });
@@ -138,7 +138,7 @@ describe('JSON shapes', () => {
 });
 
 describe('plain output', () => {
-  it('get prints the value and a newline, raw the bytes alone, absent nothing', async () => {
+  it('get prints the value with a newline, without one for raw, and nothing if missing', async () => {
     await run(SetCommand, 'k', 'v');
     expect(lines(await run(Get, 'k'))).toEqual(['v\n', 0]);
     expect(lines(await run(Get, 'k', '-o', 'raw'))).toEqual(['v', 0]);
@@ -146,22 +146,22 @@ describe('plain output', () => {
     expect(await run(Get, 'x', '-o', 'raw')).toMatchObject({ stdout: '', code: 1 });
   });
 
-  it('set says OK, or prints the old value when asked', async () => {
+  it('set prints OK, or the previous value with --get-old', async () => {
     expect(lines(await run(SetCommand, 'k', 'v'))).toEqual(['OK\n', 0]);
     expect(lines(await run(SetCommand, 'k', 'w', '--get-old'))).toEqual(['v\n', 0]);
     expect(await run(SetCommand, 'k', 'x', '--if-absent')).toEqual({
       stdout: '',
-      stderr: 'not set: the condition is false\n',
+      stderr: 'not set: the condition was not met\n',
       code: 1,
     });
     expect(lines(await run(SetCommand, '--', '-k', '-v'))).toEqual(['OK\n', 0]);
   });
 });
 
-describe('flags with =true and =false, as kubectl and etcdctl take them', () => {
+describe('boolean flags with =true and =false', () => {
   beforeEach(() => run(Mset, 'k', 'v', 'true', 'v', 'false', 'v'));
 
-  it('are no arguments', async () => {
+  it('are not treated as positional arguments', async () => {
     expect(lines(await run(Del, 'k', '--must-exist=true', '--json=true'))).toEqual([
       '{"deleted":1}\n',
       0,
@@ -174,7 +174,7 @@ describe('flags with =true and =false, as kubectl and etcdctl take them', () => 
     });
   });
 
-  it('say nothing where they are values or arguments', async () => {
+  it('are left alone as flag values and after --', async () => {
     expect(lines(await run(Scan, '--prefix', '--json=true'))).toEqual(['', 0]);
     expect(lines(await run(SetCommand, '--', 'k', '--json=true'))).toEqual(['OK\n', 0]);
     expect(lines(await run(Get, 'k'))).toEqual(['--json=true\n', 0]);
@@ -188,7 +188,7 @@ describe('scan', () => {
     }
   });
 
-  it('prints key TAB value of all pages, or keys, or how many', async () => {
+  it('prints all pages as key-value pairs, keys only, or a count', async () => {
     expect((await run(Scan, '--prefix', 'u:')).stdout).toBe('u:1\t0\nu:2\t1\nu:3\t2\nu:4\t3\n');
     expect((await run(Scan, '--keys-only', '-0', '--from', 'u:3')).stdout).toBe('u:3\0u:4\0v:1\0');
     expect(lines(await run(Scan, '--count-only'))).toEqual(['5\n', 0]);
@@ -203,16 +203,16 @@ describe('scan', () => {
       node.store.data.set('u:6', hash);
     });
 
-    it('prints its type, never an empty value, and says so once', async () => {
+    it('prints the type instead of a value, with one note on stderr', async () => {
       const { stdout, stderr } = await run(Scan, '--from', 'u:4', '--to', 'v');
       expect(stdout).toBe('u:4\t3\nu:5\t\nu:6\t(hash)\n');
-      expect(stderr).toMatch(/^[^\n]*no strings[^\n]*\n$/);
+      expect(stderr).toMatch(/^[^\n]*not strings[^\n]*\n$/);
       expect((await run(Scan, '--hex', '--from', '753a36', '--to', '76')).stdout).toBe(
         '753a36\t(hash)\n',
       );
     });
 
-    it('leaves stderr to the cursor when there is a limit, and keys as they are', async () => {
+    it('omits the note with --limit or --keys-only', async () => {
       const limited = await run(Scan, '--from', 'u:6', '--to', 'v', '--limit', '9');
       expect(limited).toEqual({ stdout: 'u:6\t(hash)\n', stderr: '', code: 0 });
       const keys = await run(Scan, '--from', 'u:6', '--to', 'v', '--keys-only');
@@ -238,7 +238,7 @@ describe('scan', () => {
     });
   });
 
-  it('with --limit the next cursor goes to stderr, and goes on where it stopped', async () => {
+  it('with --limit, prints a cursor to stderr that resumes the scan', async () => {
     const first = await run(Scan, '--limit', '2', '--prefix', 'u:');
     expect(first).toMatchObject({ stdout: 'u:1\t0\nu:2\t1\n', code: 0 });
     const cursor = first.stderr.trim();
@@ -248,9 +248,9 @@ describe('scan', () => {
 
   it.each([
     ['the empty key', ''],
-    ['a key that is written with a dash first', 'f8'],
-    ['one that would be a flag', 'fb4d'],
-  ])('a cursor on %s goes on', async (_what, key) => {
+    ['a key whose base64url starts with a dash', 'f8'],
+    ['a key whose base64url looks like a flag', 'fb4d'],
+  ])('resumes from a cursor at %s', async (_what, key) => {
     node.store.data.clear();
     for (const one of [key, 'ff']) await run(SetCommand, one, '00', '--hex', '--allow-empty-key');
     const view = ['--keys-only', '--hex', '--limit', '1'];
@@ -278,28 +278,28 @@ describe('scan', () => {
   });
 });
 
-describe('bad words: exit 2, one line, nothing done', () => {
+describe('usage errors exit with 2, print one line and send no request', () => {
   const cases: [string, typeof Command, string[]][] = [
     ['a missing argument', Get, []],
-    ['an argument too many', Get, ['a', 'b']],
+    ['an extra argument', Get, ['a', 'b']],
     ['an unknown flag', Get, ['k', '--nope']],
     ['an unknown output format', Get, ['k', '-o', 'xml']],
     ['an empty key', Get, ['']],
     ['an empty key among others', Mget, ['a', '']],
     ['a key over the limit', Get, ['k'.repeat(MAX_KEY_BYTES + 1)]],
     ['odd hex', Get, ['abc', '--hex']],
-    ['bytes that Node could not read as text', Del, ['a', 'b\ufffd']],
-    ['no hex', Get, ['zz', '--hex']],
-    ['a time that is none', Get, ['k', '--timeout', 'soon']],
-    ['a time of nothing', SetCommand, ['k', 'v', '--ttl', '0s']],
+    ['invalid UTF-8', Del, ['a', 'b\ufffd']],
+    ['invalid hex', Get, ['zz', '--hex']],
+    ['an invalid duration', Get, ['k', '--timeout', 'soon']],
+    ['a zero duration', SetCommand, ['k', 'v', '--ttl', '0s']],
     ['two conditions', SetCommand, ['k', 'v', '--if-absent', '--if-present']],
     ['a key without its value', Mset, ['a', '1', 'b']],
-    ['a number that is none', Incr, ['n', '--by', '1.5']],
+    ['a non-integer increment', Incr, ['n', '--by', '1.5']],
     ['a number over 64 bits', Incr, ['n', '--by', '9223372036854775808']],
     ['stale without a bound', Get, ['k', '--read', 'stale']],
     ['a bound without stale', Get, ['k', '--max-staleness', '1s']],
-    ['a cursor that is none', Scan, ['--cursor', '%%']],
-    ['a limit of nothing', Scan, ['--limit', '0']],
+    ['an invalid cursor', Scan, ['--cursor', '%%']],
+    ['a zero limit', Scan, ['--limit', '0']],
     ['a flag that is neither true nor false', Get, ['k', '--hex=maybe']],
   ];
   it.each(cases)('%s', async (_what, command, argv) => {
@@ -313,16 +313,16 @@ describe('bad words: exit 2, one line, nothing done', () => {
     expect(node.requests.length).toBe(before);
   });
 
-  it('an empty key is taken when it is meant', async () => {
+  it('an empty key is accepted with --allow-empty-key', async () => {
     expect((await run(SetCommand, '', 'v', '--allow-empty-key')).code).toBe(0);
     expect(lines(await run(Get, '', '--allow-empty-key'))).toEqual(['v\n', 0]);
   });
 });
 
-describe('bad news', () => {
+describe('errors', () => {
   const refusal = { code: 'NO_LEADER', kind: 'refused', retryable: true, exitCode: 5 };
 
-  it('the error object', async () => {
+  it('prints an error object with -o json', async () => {
     const { RkvError } = await import('../../src/common/errors.js');
     node.setHandler((_request, answer) => {
       answer(new RkvError('NO_LEADER', 'shard 3 has no leader', { shard: 3, leader: null }));
@@ -345,24 +345,24 @@ describe('bad news', () => {
     );
   });
 
-  it('a write without an answer is unknown: exit 6; a read timed out: exit 5', async () => {
+  it('a timeout exits with 6 for a write and 5 for a read', async () => {
     node.setHandler(() => undefined);
     expect((await run(SetCommand, 'k', 'v', '--timeout', '400ms')).code).toBe(6);
     expect((await run(Get, 'k', '--timeout', '400ms')).code).toBe(5);
   });
 
-  it('nobody there: exit 3', async () => {
+  it('unreachable endpoints exit with 3', async () => {
     const ran = await runCommand(Get, ['k', '--endpoints', '127.0.0.1:1']);
     expect(ran).toEqual({
       stdout: '',
       stderr:
         'rkv: cannot reach any node at 127.0.0.1:1 (connection refused) ' +
-        '(try: other nodes of the cluster in --endpoints)\n',
+        '(try: check the addresses in --endpoints, or add other nodes)\n',
       code: 3,
     });
   });
 
-  it('a value of another kind: exit 1', async () => {
+  it('a non-integer value exits with 1', async () => {
     node.setHandler((_request, answer) => answer({ kind: 'failed', code: 'NOT_INTEGER' }));
     expect((await run(Incr, 'k')).code).toBe(1);
   });

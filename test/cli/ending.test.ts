@@ -1,4 +1,3 @@
-/** A process that runs a cluster and loses its output stops the cluster before it ends. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, openSync } from 'node:fs';
@@ -9,9 +8,9 @@ import { expect, it } from 'vitest';
 const ENDING = pathToFileURL(join(import.meta.dirname, '../../src/cli/exit.ts')).href;
 const PROGRAM = `
   import '@oclif/core';
-  import { endWithOutput, stopBeforeEnding } from '${ENDING}';
-  endWithOutput(false);
-  stopBeforeEnding(async () => {
+  import { exitOnOutputError, setShutdownHook } from '${ENDING}';
+  exitOnOutputError(false);
+  setShutdownHook(async () => {
     await new Promise((resolve) => setTimeout(resolve, 20));
     process.stderr.write('stopped');
   });
@@ -19,7 +18,7 @@ const PROGRAM = `
   setInterval(() => undefined, 1000);
 `;
 
-it('in order, with the code of the loss', async () => {
+it('runs the shutdown hook, then exits with 5, when stdout cannot be written', async () => {
   const full = openSync('/dev/full', 'w');
   const words = ['--import', 'tsx', '--input-type=module', '--eval', PROGRAM];
   const child = spawn(process.execPath, words, { stdio: ['ignore', full, 'pipe'] });
@@ -29,5 +28,5 @@ it('in order, with the code of the loss', async () => {
     said += String(bytes);
   });
   expect(await once(child, 'close')).toEqual([5, null]);
-  expect(said).toMatch(/^rkv: the output cannot be written: [^\n]+\nstopped$/);
+  expect(said).toMatch(/^rkv: cannot write output: [^\n]+\nstopped$/);
 });

@@ -1,4 +1,4 @@
-/** shard split, move, create and job list, watch, cancel: what they ask for, print and refuse. */
+/** Requests, output and errors of the commands that start or follow jobs. */
 import type { Command } from '@oclif/core';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import JobCancel from '../../commands/job/cancel.js';
@@ -34,12 +34,12 @@ const run = (command: typeof Command, ...argv: string[]) =>
 const usage = { stdout: '', code: 2 };
 
 describe('shard split', () => {
-  it('waits for the end and prints the ids of all parts', async () => {
+  it('waits for the job and prints the resulting shard IDs', async () => {
     expect(await run(ShardSplit, '4')).toEqual({ stdout: '4 5\n', stderr: '', code: 0 });
     expect(node.jobs.started).toEqual([{ kind: 'split', shard: 4, at: null, into: 2 }]);
   });
 
-  it('has one shape for programs, at the end and with --no-wait', async () => {
+  it('prints the same JSON shape with and without --no-wait', async () => {
     expect((await run(ShardSplit, '4', '-o', 'json')).stdout).toBe(
       `${JSON.stringify({ job: done })}\n`,
     );
@@ -50,7 +50,7 @@ describe('shard split', () => {
     `);
   });
 
-  it('takes a slot on a border, or the nearest when told to round', async () => {
+  it('accepts an aligned slot, or rounds with --round', async () => {
     await run(ShardSplit, '4', '--at', '14336');
     await run(ShardSplit, '4', '--at', '14330', '--round');
     await run(ShardSplit, '4', '--into', '4');
@@ -61,11 +61,11 @@ describe('shard split', () => {
     ]);
   });
 
-  it('refuses by the words alone what cannot be meant: exit 2, nothing asked for', async () => {
+  it('rejects invalid arguments with exit code 2 and starts no job', async () => {
     const off = await run(ShardSplit, '4', '--at', '14330');
     expect(off).toMatchObject(usage);
     expect(off.stderr).toBe(
-      'rkv: slot 14330 is on no border (try: --at 14336, or --round to take the nearest)\n',
+      'rkv: slot 14330 is not a multiple of 64 (try: --at 14336 or --round)\n',
     );
     expect(await run(ShardSplit, '4', '--at', '64', '--into', '3')).toMatchObject(usage);
     expect(await run(ShardSplit, '4', '--into', '1')).toMatchObject(usage);
@@ -74,7 +74,7 @@ describe('shard split', () => {
     expect(node.jobs.started).toEqual([]);
   });
 
-  it('passes on why the cluster refuses', async () => {
+  it('reports the error from the cluster', async () => {
     node.jobs.states = [new RkvError('NOT_FOUND', 'there is no shard 9')];
     expect(await run(ShardSplit, '9')).toEqual({
       stdout: '',
@@ -84,8 +84,8 @@ describe('shard split', () => {
   });
 });
 
-describe('a job that is only looked at', () => {
-  it('is printed as it would begin, and not begun', async () => {
+describe('--dry-run', () => {
+  it('prints the planned job without starting it', async () => {
     node.jobs.states = [fakeJob()];
     const shown = await run(ShardMove, '2', '--from', '1', '--to', '4', '--dry-run', '-o', 'json');
     expect(JSON.parse(shown.stdout)).toMatchObject({ job: { state: 'queued' } });
@@ -94,8 +94,8 @@ describe('a job that is only looked at', () => {
 });
 
 describe('shard move, merge and create', () => {
-  it('ask for what the words say', async () => {
-    expect((await run(ShardMerge, '4', '5')).stdout).toBe('shard 5 is part of shard 4\n');
+  it('send the job request that matches their arguments', async () => {
+    expect((await run(ShardMerge, '4', '5')).stdout).toBe('shard 5 merged into shard 4\n');
     const moved = await run(ShardMove, '2', '--from', '1', '--to', '4');
     expect(moved.stdout).toBe('shard 2 moved from node 1 to node 4\n');
     await run(ShardCreate, '--slots', '12288-13311', '--nodes', '1,2,3', '--no-wait');
@@ -121,15 +121,15 @@ describe('shard move, merge and create', () => {
     [ShardCreate, ['--slots', '0-63', '--nodes', 'one']],
     [NodeDrain, ['2', '--undo', '--no-wait']],
     [NodeDrain, ['2', '--undo', '--dry-run']],
-  ])('refuse malformed words: %#', async (command, argv) => {
+  ])('reject invalid arguments: %#', async (command, argv) => {
     expect(await run(command as typeof Command, ...argv)).toMatchObject(usage);
     expect(node.jobs.started).toEqual([]);
   });
 });
 
 describe('node remove', () => {
-  it('that is interrupted or hears nothing says that the drain alone does not take it out', async () => {
-    const silence = new RkvError('NO_LEADER', 'nobody leads');
+  it('explains how to finish the removal after an interrupt or a timeout', async () => {
+    const silence = new RkvError('NO_LEADER', 'no leader');
     node.jobs.states = [fakeJob(), fakeJob(), fakeJob(), silence];
     const exit = vi.spyOn(process, 'exit').mockImplementation(() => undefined as never);
     const looks = node.jobs.watchCalls;
@@ -140,14 +140,14 @@ describe('node remove', () => {
     expect(exit).toHaveBeenCalledWith(130);
     exit.mockRestore();
     expect(stderr.split('\n')).toEqual([
-      'job 12 goes on; to watch it: rkv job watch 12; then run again: rkv node remove 2',
-      'rkv: job 12 goes on, but nobody leads (try: rkv job watch 12 && rkv node remove 2)',
+      'job 12 is still running; to watch it: rkv job watch 12; then run again: rkv node remove 2',
+      'rkv: stopped watching job 12, which is still running: no leader (try: rkv job watch 12 && rkv node remove 2)',
       '',
     ]);
     expect(code).toBe(5);
   });
 
-  it('--no-wait begins the drain, and says what is left to do', async () => {
+  it('--no-wait starts the drain and prints the remaining step', async () => {
     node.jobs.states = [fakeJob({ kind: 'drain', shards: [] })];
     const ran = await run(NodeRemove, '2', '--no-wait');
     expect(JSON.parse(ran.stdout)).toMatchObject({ job: { kind: 'drain', state: 'running' } });
@@ -156,23 +156,24 @@ describe('node remove', () => {
   });
 });
 
-describe('a job that is followed', () => {
-  it('is not lost when a node is silent for a moment', async () => {
+describe('waiting for a job', () => {
+  it('retries transient errors', async () => {
     const silence = new RkvError('NO_LEADER', 'no leader');
     node.jobs.states = [silence, fakeJob(), silence, fakeJob(), done];
     expect(await run(JobWatch, '12')).toMatchObject({ code: 0, stderr: '' });
   });
 
-  it('says how to go on when nobody answers any more', async () => {
-    node.jobs.states = [fakeJob(), new RkvError('NO_LEADER', 'nobody leads')];
+  it('explains how to resume after a timeout', async () => {
+    node.jobs.states = [fakeJob(), new RkvError('NO_LEADER', 'no leader')];
     expect(await run(ShardSplit, '4', '--timeout', '200ms')).toEqual({
       stdout: '',
-      stderr: 'rkv: job 12 goes on, but nobody leads (try: rkv job watch 12)\n',
+      stderr:
+        'rkv: stopped watching job 12, which is still running: no leader (try: rkv job watch 12)\n',
       code: 5,
     });
   });
 
-  it('that fails or is cancelled ends with exit 7 and the reason', async () => {
+  it('exits with 7 and the reason if the job fails or is cancelled', async () => {
     node.jobs.states = [fakeJob(), fakeJob({ state: 'failed', error: 'shard 4 is gone' })];
     expect(await run(JobWatch, '12')).toEqual({
       stdout: '',
@@ -189,7 +190,7 @@ describe('a job that is followed', () => {
 });
 
 describe('job list and cancel', () => {
-  it('are a table for eyes', async () => {
+  it('list prints a table', async () => {
     const moving = { etaMs: 61_000, progress: 0.424, bytesDone: 2048, bytesTotal: 4096 } as const;
     node.jobs.states = [fakeJob({ ...moving, kind: 'move', shards: [2] })];
     expect((await run(JobList, '-o', 'table')).stdout).toMatchInlineSnapshot(`

@@ -1,4 +1,4 @@
-/** What has to leave the process before it ends: real processes on pipes whose readers are slow. */
+/** Runs the CLI as a real process with slow, closed or full output streams. */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
@@ -20,10 +20,10 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type FakeNode, startFakeNode } from '../client/support/fake-node.js';
 
 const PROGRAM = join(dirname(fileURLToPath(import.meta.url)), '..', '..', 'bin', 'dev.js');
-/** Pages of 1000 keys, each less than what a stream calls full. */
+/** Many pages of 1000 keys, each smaller than the stream's high-water mark. */
 const KEYS = 21_000;
 const BYTES_OF_KEY = 15;
-/** Between two reads of 4 KiB: the pipe empties more slowly than a process ends. */
+/** Delay between 4 KiB reads, so that the pipe drains more slowly than a process exits. */
 const PAUSE_MS = 20;
 const TIME_TO_END_MS = 500;
 
@@ -53,12 +53,12 @@ const rkv = (stdio: ('ignore' | 'pipe' | number)[], ...argv: string[]): ChildPro
     env: environment(),
   });
 
-/** Leaves the processors to the processes that are waited for. */
+/** Polls with a delay, leaving the CPU to the child processes. */
 async function until(condition: () => boolean): Promise<void> {
   while (!condition()) await delay(10);
 }
 
-/** A pipe as a shell makes it, its reader in this process. */
+/** A real OS pipe whose read end is in this process. */
 class Pipe {
   readonly #path = join(folder, 'pipe');
   readonly #reader: number;
@@ -71,7 +71,7 @@ class Pipe {
     rmSync(this.#path);
   }
 
-  /** Until not one byte more goes in. Returns how many there are now. */
+  /** Fills the pipe completely and returns the number of bytes written. */
   fill(): number {
     let bytes = 0;
     for (const size of [4096, 1]) {
@@ -86,7 +86,7 @@ class Pipe {
     return bytes;
   }
 
-  /** What is there, at most 4 KiB; null: nothing now, empty: nothing ever more. */
+  /** Reads up to 4 KiB. Returns null if no data is available, and an empty buffer at EOF. */
   read(): Buffer | null {
     const piece = Buffer.alloc(4096);
     try {
@@ -96,7 +96,7 @@ class Pipe {
     }
   }
 
-  /** All that comes until no writer is left, with pauses. */
+  /** Reads until EOF, pausing between chunks. */
   async readSlowly(): Promise<Buffer> {
     const pieces: Buffer[] = [];
     for (;;) {
@@ -113,8 +113,8 @@ class Pipe {
 }
 
 /**
- * Its stdout is a full pipe, and so is its stderr; both are read once it has ended, or has had time
- * to end although nobody reads.
+ * Runs rkv with full pipes as stdout and stderr, and reads them only after it has had time to exit
+ * prematurely.
  */
 async function runUnread(...argv: string[]): Promise<{ code: number; out: Buffer; err: string }> {
   const pipes = [new Pipe(), new Pipe()] as const;
@@ -149,7 +149,7 @@ it('a slow reader gets a small result, and an error', async () => {
   expect([code, err]).toEqual([1, 'rkv: the key holds another kind of value\n']);
 });
 
-it('a reader that has seen enough ends it at once', async () => {
+it('exits with 141 when the reader closes the pipe', async () => {
   const pipe = new Pipe();
   const child = rkv(['ignore', pipe.writer, 'ignore'], 'scan');
   const ended = once(child, 'exit');
@@ -159,7 +159,7 @@ it('a reader that has seen enough ends it at once', async () => {
   expect(await ended).toEqual([141, null]);
 });
 
-it('help and version are asked for in any of the usual ways', () => {
+it('supports the common spellings of help and version', () => {
   const said = (...argv: string[]): string =>
     execFileSync(process.execPath, ['--import', 'tsx', PROGRAM, ...argv], { encoding: 'utf8' });
   const help = said('cluster', 'up', '--help');
@@ -169,7 +169,7 @@ it('help and version are asked for in any of the usual ways', () => {
   expect(said('version')).toBe(said('--version'));
 });
 
-it('a folder behind stdin is no empty value', async () => {
+it('rejects a directory as stdin instead of storing an empty value', async () => {
   const stdin = openSync(folder, 'r');
   const asked = node.requests.length;
   const child = rkv([stdin, 'ignore', 'ignore'], 'set', keyOf(1), '-');
@@ -178,8 +178,8 @@ it('a folder behind stdin is no empty value', async () => {
   expect(node.requests.length).toBe(asked);
 });
 
-describe('a full disk behind stdout is one line on stderr, exit 5', () => {
-  const LINE = /^rkv: the output cannot be written: (no space left|file too large)[^\n]*\n$/;
+describe('stdout on a full disk gives one error line and exit code 5', () => {
+  const LINE = /^rkv: cannot write output: (no space left|file too large)[^\n]*\n$/;
 
   async function ended(child: ChildProcess): Promise<[number, string]> {
     let err = '';
@@ -197,7 +197,7 @@ describe('a full disk behind stdout is one line on stderr, exit 5', () => {
     expect(await ended(child)).toEqual([5, expect.stringMatching(LINE)]);
   });
 
-  it('and no script is told to ask again for what was done', async () => {
+  it('with an error that is not retryable', async () => {
     const full = openSync('/dev/full', 'w');
     const child = rkv(['ignore', full, 'pipe'], 'get', '--help', '--json');
     closeSync(full);
@@ -208,8 +208,8 @@ describe('a full disk behind stdout is one line on stderr, exit 5', () => {
     });
   });
 
-  it('when a part can be written', async () => {
-    // The limit of a file's size stands for the disk's: 1 MiB, in blocks of 512 bytes.
+  it('after a short write', async () => {
+    // Simulate a full disk with a 1 MiB file size limit (ulimit counts 512-byte blocks).
     const path = join(folder, 'file');
     writeFileSync(path, '');
     truncateSync(path, 2 ** 20 - 100);

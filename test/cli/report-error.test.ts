@@ -1,4 +1,4 @@
-/** Words that oclif cannot make a command of. */
+/** Error messages for unknown commands. */
 import { expect, it } from 'vitest';
 import { errorLine, toCliError } from '../../src/cli/report-error.js';
 
@@ -7,8 +7,8 @@ const COMMANDS = ['status', 'cluster:up', 'cluster:down'];
 it.each([
   ['status:foo', 'Unexpected argument: foo'],
   ['cluster:down:mine', 'Unexpected argument: mine'],
-  ['statsu:foo', "there is no command 'statsu' (try: rkv status)"],
-  ['cluster:upp', "there is no command 'cluster upp' (try: rkv cluster up)"],
+  ['statsu:foo', "unknown command 'statsu' (try: rkv status)"],
+  ['cluster:upp', "unknown command 'cluster upp' (try: rkv cluster up)"],
 ])('%s', (id, line) => {
   const thrown = Object.assign(new Error(`command ${id} not found`), { oclif: { exit: 2 } });
   expect(errorLine(toCliError(thrown, COMMANDS))).toBe(`rkv: ${line}`);

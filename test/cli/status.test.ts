@@ -1,4 +1,4 @@
-/** status, health, shard and node: shapes, tables, exit codes. */
+/** Output and exit codes of the status, health, shard and node commands. */
 import type { Command } from '@oclif/core';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import Health from '../../commands/health.js';
@@ -78,13 +78,13 @@ const run = (command: typeof Command, ...argv: string[]) =>
   runCommand(command, ['--endpoints', node.address, ...argv]);
 
 describe('status', () => {
-  it('is one JSON document on one line when nobody looks', async () => {
+  it('prints one line of JSON when piped', async () => {
     const ran = await run(Status);
     expect(ran).toEqual({ stdout: `${JSON.stringify(status())}\n`, stderr: '', code: 0 });
     expect((await run(Status, '-o', 'json')).stdout).toBe(ran.stdout);
   });
 
-  it('is a table for eyes', async () => {
+  it('prints tables with -o table', async () => {
     const { stdout, code } = await run(Status, '-o', 'table');
     expect(code).toBe(0);
     expect(stdout).toMatchInlineSnapshot(`
@@ -101,7 +101,7 @@ describe('status', () => {
     `);
   });
 
-  it('shows the whole address of a door at another host', async () => {
+  it('shows the full address of a listener on a different host', async () => {
     const now = status();
     const [one] = now.nodes as [NodeStatus];
     const addresses = { ...one.addresses, redis: null, peer: '10.0.0.1:7413' };
@@ -110,18 +110,18 @@ describe('status', () => {
     expect(stdout.split('\n')[1]).toMatch(/^1 +up +127\.0\.0\.1 +7410 +- +10\.0\.0\.1:7413 /);
   });
 
-  it('says why it is degraded, and says it once', async () => {
+  it('shows why the cluster is degraded, if known', async () => {
     const [member] = shard(2).members;
     const now = status({ members: [{ ...member, state: 'snapshot' } as never] });
     const degraded = { ...now, cluster: { ...now.cluster, health: 'degraded' as const } };
     node.setStatus(degraded);
     const { stdout } = await run(Status, '-o', 'table');
-    expect(stdout).toContain('version 1: degraded, a replica catches up: shard 2\n');
+    expect(stdout).toContain('version 1: degraded, replica catching up: shard 2\n');
     node.setStatus({ ...degraded, shards: [] });
     expect((await run(Status, '-o', 'table')).stdout).toContain('version 1: degraded\n');
   });
 
-  it('exits 5 when a shard does not serve', async () => {
+  it('exits with 5 when a shard has no leader', async () => {
     node.setStatus(status({ state: 'no-leader', leader: null }));
     expect((await run(Status)).code).toBe(5);
     expect((await run(Status, '-o', 'table')).stdout).toContain('ok, no leader: shard 2');
@@ -134,7 +134,7 @@ describe('health', () => {
     expect((await run(Health, '--json')).stdout).toBe('{"health":"ok","reason":null}\n');
   });
 
-  it('is 5 with the reason when a shard does not serve', async () => {
+  it('exits with 5 and the reason when a shard has no leader', async () => {
     node.setStatus(status({ state: 'no-leader', leader: null }));
     expect(await run(Health)).toMatchObject({
       stdout: 'unavailable: no leader: shard 2\n',
@@ -143,16 +143,16 @@ describe('health', () => {
   });
 
   it.each([
-    ['OUTCOME_UNKNOWN', 'shard 2 left a write unanswered'],
+    ['OUTCOME_UNKNOWN', 'shard 2 did not acknowledge a write'],
     ['NO_LEADER', 'an election'],
-  ] as const)('is 5 when a shard does not take the probe: %s', async (code, reason) => {
+  ] as const)('exits with 5 when the probe fails with %s', async (code, reason) => {
     node.failProbes(new RkvError(code, 'an election', { shard: 2 }));
     const ran = await run(Health);
     node.failProbes(null);
     expect(ran).toEqual({ stdout: `unavailable: ${reason}\n`, stderr: '', code: 5 });
   });
 
-  it('tells of a node that is down, and still serves', async () => {
+  it('reports a down node as degraded and exits with 0', async () => {
     const now = status();
     node.setStatus({
       ...now,
@@ -175,7 +175,7 @@ describe('a node whose disk is nearly full', () => {
   };
   const sentence = 'disk nearly full: node 1 (90.0 MiB free)';
 
-  it('is named with what is left, and the cluster serves', async () => {
+  it('is reported with its free space, with exit code 0', async () => {
     node.setStatus(fullStatus());
     expect(await run(Health)).toMatchObject({ stdout: `degraded: ${sentence}\n`, code: 0 });
     const { stdout, code } = await run(Status, '-o', 'table');
@@ -186,7 +186,7 @@ describe('a node whose disk is nearly full', () => {
     expect((await run(NodeList, '-o', 'table')).stdout).toContain(`\n${sentence}\n`);
   });
 
-  it('is named beside what may have come of it', async () => {
+  it('is reported alongside other problems', async () => {
     node.setStatus(fullStatus({ state: 'no-leader', leader: null }));
     expect(await run(Health)).toMatchObject({
       stdout: `unavailable: no leader: shard 2; ${sentence}\n`,
@@ -224,7 +224,7 @@ describe('shards and nodes', () => {
     expect((await run(ShardList, '-o', 'table')).stdout).not.toContain('user:1');
   });
 
-  it('moves a leader, or says why not', async () => {
+  it('transfers leadership, with an exit code for each failure', async () => {
     expect(await run(ShardTransfer, '1', '--to', '2', '--json')).toEqual({
       stdout: '{"shard":1,"leader":2}\n',
       stderr: '',

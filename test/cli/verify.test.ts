@@ -1,4 +1,4 @@
-/** `rkv verify`: exit codes, sentences, and a real recording of a real node. */
+/** Exit codes and output of `rkv verify`, including on a recording from a real node. */
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -58,7 +58,7 @@ describe('rkv verify', () => {
     expect((await verify(path, '-o', 'raw')).stdout).toBe('linearizable\n');
     expect((await verify(path, '-o', 'yaml')).stdout).toContain('verdict: linearizable');
     const table = await verify(path, '-o', 'table');
-    expect(table.stdout).toMatch(/^linearizable: 3 operations on 1 keys, 1 faults meanwhile, /);
+    expect(table.stdout).toMatch(/^linearizable: 3 operations on 1 keys, 1 faults injected, /);
   });
 
   it('exits 8 on a violation and names the operations that show it', async () => {
@@ -69,7 +69,7 @@ describe('rkv verify', () => {
     const ran = await verify(path, '-o', 'table');
     expect(ran.code).toBe(8);
     expect(ran.stdout).toMatch(/^violation: 504 operations on 4 keys/);
-    expect(ran.stdout).toContain('key "k": no order explains these 2 operations (by 7 ');
+    expect(ran.stdout).toContain('key "k": these 2 operations are not linearizable (by 7\x20');
     expect(ran.stdout).toContain('4 to 5  client 1  set "new" -> applied true');
     expect(ran.stdout).toContain('6 to 7  client 9  get -> "old"');
     const json = JSON.parse((await verify(path, '--json')).stdout);
@@ -77,24 +77,24 @@ describe('rkv verify', () => {
     expect(json.violations[0].part).toEqual(STALE.slice(2));
   });
 
-  it('says undecided when a key takes too long, and nothing else', async () => {
+  it('reports undecided when a key exceeds its time budget', async () => {
     const many = { operations: 3000, clients: 8, keys: 1, unknownPerMille: 40, seed: 4, values: 2 };
     const path = await file('hard.jsonl', generateHistory(many));
     const checked = await checkHistoryFile(path, -1);
     expect(checked.verdict.kind).toBe('undecided');
-    expect(verdictText(checked)).toContain('undecided: the time for "k0" ran out');
+    expect(verdictText(checked)).toContain('undecided: timed out checking "k0"');
     for (const told of [verdictText(checked), JSON.stringify(verdictObject(checked))]) {
       expect(told).not.toContain('linearizable');
     }
   });
 
-  it('does not blame a store for what a recording lacks that was cut off', async () => {
+  it('does not report a violation for a truncated recording', async () => {
     const stale = [RECORDING_BEGIN, ...STALE];
     const torn = formatHistoryLine(STALE[0] as HistoryOp).slice(0, 40);
     for (const [name, lines] of Object.entries({ killed: stale, torn: [...stale, torn] })) {
       const ran = await verify(await file(`${name}.jsonl`, lines), '-o', 'table');
       expect(ran.code).toBe(5);
-      expect(ran.stdout).toMatch(/^undecided: "k": the recording was cut off/);
+      expect(ran.stdout).toMatch(/^undecided: "k": the recording is truncated/);
     }
     const good = await verify(await file('short.jsonl', stale.slice(0, -1)), '--json');
     expect(good.code).toBe(0);
@@ -108,11 +108,15 @@ describe('rkv verify', () => {
 
   it.each([
     ['a missing file', null, 'ENOENT'],
-    ['another file', ['# README', 'hello'], 'is not a history: line 1: it is not JSON'],
-    ['a line in the midst', [STALE[0] as HistoryOp, '{"op":"get"}'], 'line 2: client is no whole'],
-    ['an empty file', [], 'holds no operation'],
-    ['nothing but faults', [FAULT], 'holds no operation'],
-  ])('exits 2 with a sentence: %s', async (name, lines, problem) => {
+    [
+      'a file that is not a valid history',
+      ['# README', 'hello'],
+      'is not a valid history: line 1: it is not JSON',
+    ],
+    ['a malformed line', [STALE[0] as HistoryOp, '{"op":"get"}'], 'line 2: client is no whole'],
+    ['an empty file', [], 'contains no operations'],
+    ['nothing but faults', [FAULT], 'contains no operations'],
+  ])('exits 2 with a one-line error for %s', async (name, lines, problem) => {
     const path = lines === null ? join(dir, 'nowhere') : await file(`${name}.jsonl`, lines);
     const ran = await verify(path);
     expect(ran).toMatchObject({ code: 2, stdout: '' });
@@ -120,11 +124,11 @@ describe('rkv verify', () => {
     expect(ran.stderr.trim().split('\n')).toHaveLength(1);
   });
 
-  it('exits 2 on a folder', async () => {
+  it('exits 2 for a directory', async () => {
     expect(await verify(dir)).toMatchObject({ code: 2, stdout: '' });
   });
 
-  it('accepts what bench --record wrote, and finds the one answer that was changed', async () => {
+  it('accepts a bench recording and detects one altered reply', async () => {
     const node = await startNode({
       options: {
         dataDir: join(dir, 'data'),

@@ -1,4 +1,4 @@
-/** Each relation between limits holds by default, and breaks when one side is pushed. */
+/** Every cross-option constraint holds for the defaults and detects a violation. */
 import { describe, expect, it } from 'vitest';
 import { defaultOptions, type Options } from '../../src/config/options.js';
 import {
@@ -44,7 +44,7 @@ const PUSHED: readonly (readonly [string, Partial<Options>])[] = [
   ['redisPipelineRequests <= maxWaitingRequests', { maxWaitingRequests: 1000 }],
 ];
 
-describe('limits', () => {
+describe('option constraints', () => {
   it('all hold with the defaults', () => {
     expect(evaluateConstraints(defaultOptions()).filter((limit) => !limit.holds)).toEqual([]);
   });
@@ -55,7 +55,7 @@ describe('limits', () => {
     for (const limit of broken) expect(limit.reason).not.toBe('');
   });
 
-  it('are each pushed by a case above, but for those between constants', () => {
+  it('each have a violation case, except those between constants', () => {
     const names = evaluateConstraints(defaultOptions()).map((limit) => limit.name);
     const constant = names.filter((name) => name.startsWith('MAX_'));
     expect(names.filter((name) => !constant.includes(name)).sort()).toEqual(
@@ -63,11 +63,11 @@ describe('limits', () => {
     );
   });
 
-  it('count as many numbered batches as the store keeps', () => {
+  it('use the same batch retention size as the store', () => {
     expect(NUMBERED_BATCH_BYTES).toBe(NUMBERED_BYTES);
   });
 
-  it('plan less memory than the goal of 180 MB', () => {
+  it('keep the default memory use within 180 MB', () => {
     expect(plannedMemoryBytes(defaultOptions())).toBeLessThanOrEqual(180_000_000);
   });
 });

@@ -1,4 +1,4 @@
-/** Where option values come from, what is refused, and in which words. */
+/** Option precedence, validation and error messages. */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -30,7 +30,7 @@ const refusal = async (promise: Promise<unknown>): Promise<string> => {
 };
 
 describe('precedence', () => {
-  it('is file < environment < flag, and says where each value is from', async () => {
+  it('is file < environment < flag, and records the origin of each value', async () => {
     const file = await fileOf('nodeId: 2\nshards: 8\nelectionMs: 2s\n');
     const env = { RKV_SHARDS: '16', RKV_HEARTBEAT_MS: '200ms' };
     const loaded = await loadOptions({ file, env, flags: { heartbeatMs: 250 } });
@@ -59,14 +59,14 @@ describe('precedence', () => {
     expect(options.flushAgeMs).toBe(1000);
   });
 
-  it('hands back allowed keys that are no options, with their lines', async () => {
+  it('returns allowed extra keys with their line numbers', async () => {
     const file = await fileOf('nodeId: 1\nlabels:\n  zone: a\n');
     const { extras } = await loadOptions({ file, extraKeys: ['labels'] });
     expect(extras.get('labels')?.line).toBe(2);
   });
 });
 
-describe('refusals name the place', () => {
+describe('validation', () => {
   it.each([
     ['nodeId: 1\nshard: 4\n', ":2: unknown key 'shard'; did you mean 'shards'?"],
     ['frobnicate: 4\n', ":1: unknown key 'frobnicate'"],
@@ -74,8 +74,8 @@ describe('refusals name the place', () => {
     ['shards: 4\nshards: 5\n', ':2: Map keys must be unique'],
     ['- 1\n', ": expected 'name: value' lines"],
     ['shards:\n  - 1\n', ':1: shards takes one value, not a list or map'],
-    ['\nshards: 257\n', ":2: shards must be a whole number from 1 to 256, not '257'"],
-    ['shards: 4.5\n', ":1: shards must be a whole number from 1 to 256, not '4.5'"],
+    ['\nshards: 257\n', ":2: shards must be an integer from 1 to 256, not '257'"],
+    ['shards: 4.5\n', ":1: shards must be an integer from 1 to 256, not '4.5'"],
     ['engine: rocks\n', ":1: engine must be one of level, memory, not 'rocks'"],
     ['leaseReads: yes please\n', ":1: leaseReads must be true or false, not 'yes please'"],
     ['listenGrpc: "7410"\n', ":1: listenGrpc must be an address like 127.0.0.1:7410, not '7410'"],
@@ -90,20 +90,19 @@ describe('refusals name the place', () => {
     expect(await refusal(loadOptions({ flags: { nodeId: 0 } }))).toContain('--node-id: ');
   });
 
-  it('names a file that is not there', async () => {
+  it('names a missing file', async () => {
     const path = join(dir, 'none.yaml');
     expect(await refusal(loadOptions({ file: path }))).toBe(`cannot read ${path}: ENOENT`);
   });
 
-  it('refuses contradictions between options with their reason', async () => {
+  it('rejects inconsistent options and gives the reason', async () => {
     const message = await refusal(loadOptions({ flags: { maxAppendBytes: 4096 } }));
     expect(message).toBe(
-      'options contradict each other: maxBatchBytes <= maxAppendBytes ' +
-        '(one entry of several commands fits one append message)',
+      'invalid configuration: expected maxBatchBytes <= maxAppendBytes (a batched entry must fit in one append message)',
     );
   });
 
-  it('refuses to listen beyond loopback unless told so', async () => {
+  it('rejects a non-loopback listener without insecureListen', async () => {
     const flags = { listenGrpc: '0.0.0.0:7410' };
     expect(await refusal(loadOptions({ flags }))).toContain('listenGrpc 0.0.0.0:7410');
     const told = { advertiseGrpc: 'db1:7410', insecureListen: true };
@@ -115,20 +114,22 @@ describe('refusals name the place', () => {
     [{ listenPeer: '0.0.0.0:7413' }, 'listenPeer 0.0.0.0:7413'],
     [{ listenGrpc: '[::]:7410' }, 'listenGrpc [::]:7410'],
     [{ listenPeer: '10.0.0.1:7413', advertisePeer: '0.0.0.0:7413' }, 'advertisePeer 0.0.0.0:7413'],
-  ])('refuses to tell others %j', async (flags, told) => {
+  ])('rejects advertising a wildcard address: %j', async (flags, told) => {
     const message = await refusal(loadOptions({ flags: { ...flags, insecureListen: true } }));
-    expect(message).toBe(`${told}: at that address nobody else finds this node`);
+    expect(message).toBe(
+      `${told} is a wildcard address, which clients and peers cannot connect to`,
+    );
   });
 
-  it('lets Redis clients in at every address: they are told the host they know', async () => {
+  it('allows wildcard addresses for the Redis listeners', async () => {
     const flags = { listenRedis: '0.0.0.0:7411', listenRedisCluster: '0.0.0.0:7414' };
     const { options } = await loadOptions({ flags: { ...flags, insecureListen: true } });
     expect(options).toMatchObject(flags);
   });
 });
 
-describe('options of a program that starts a node itself', () => {
-  it('are the defaults where it gives nothing, or undefined', () => {
+describe('options of an embedded node', () => {
+  it('use the defaults for missing and undefined values', () => {
     const given = { shards: 8, nodeId: undefined, dataDir: undefined, electionMs: '2s' };
     const dataDir = resolve('data');
     expect(resolveEmbeddedOptions(given)).toEqual(
@@ -137,24 +138,24 @@ describe('options of a program that starts a node itself', () => {
   });
 
   it.each([
-    [{ shards: 0 }, "startNode: shards must be a whole number from 1 to 256, not '0'"],
-    [{ shards: 3.5 }, "startNode: shards must be a whole number from 1 to 256, not '3.5'"],
-    [{ shards: null }, "startNode: shards must be a whole number from 1 to 256, not 'null'"],
-    [{ tickMs: -5 }, "startNode: tickMs must be a time from 5ms to 1000ms, not '-5'"],
+    [{ shards: 0 }, "startNode: shards must be an integer from 1 to 256, not '0'"],
+    [{ shards: 3.5 }, "startNode: shards must be an integer from 1 to 256, not '3.5'"],
+    [{ shards: null }, "startNode: shards must be an integer from 1 to 256, not 'null'"],
+    [{ tickMs: -5 }, "startNode: tickMs must be a duration from 5ms to 1000ms, not '-5'"],
     [{ shard: 4 }, "startNode: unknown option 'shard'; did you mean 'shards'?"],
     [{ frobnicate: 4 }, "startNode: unknown option 'frobnicate'"],
     [{ dataDir: new URL('file:///d') }, 'startNode: dataDir takes one value, not a list or map'],
-    [{ maxAppendBytes: 4096 }, 'options contradict each other: maxBatchBytes <= maxAppendBytes'],
+    [{ maxAppendBytes: 4096 }, 'invalid configuration: expected maxBatchBytes <= maxAppendBytes'],
     [{ listenGrpc: '0.0.0.0:7410' }, 'listenGrpc 0.0.0.0:7410 is not loopback'],
-    [{ requirepass: 'secret' }, 'requirepass: a password on one door of four'],
-  ])('are refused like those of people: %j', async (given, message) => {
+    [{ requirepass: 'secret' }, 'requirepass is not supported yet'],
+  ])('are validated like flags: %j', async (given, message) => {
     const checked = Promise.resolve().then(() => resolveEmbeddedOptions(given));
     expect(await refusal(checked)).toContain(message);
   });
 });
 
-describe('rows', () => {
-  it('derive flag and environment names that never meet', () => {
+describe('option specs', () => {
+  it('derive unique flag and environment variable names', () => {
     expect(flagName('listenRedisCluster')).toBe('listen-redis-cluster');
     expect(envVarName('listenRedisCluster')).toBe('RKV_LISTEN_REDIS_CLUSTER');
     expect(new Set(OPTION_NAMES.map(envVarName)).size).toBe(OPTION_NAMES.length);
@@ -172,7 +173,7 @@ describe('rows', () => {
     }
   });
 
-  it('go to a child as flags and come back the same', async () => {
+  it('round-trip through command-line flags', async () => {
     const options = defaultOptions({ shards: 7, leaseReads: true, clusterId: 'abc', tickMs: 25 });
     const flags: Record<string, string | boolean> = {};
     for (const text of toFlags(options)) {
@@ -182,7 +183,7 @@ describe('rows', () => {
     expect((await loadOptions({ flags })).options).toEqual(options);
   });
 
-  it('fingerprint hard options only, and the election timeout once leases rest on it', () => {
+  it('make the election timeout immutable only with lease reads', () => {
     const fixed = { slots: 16_384, buckets: 256, keyFormat: 1 };
     expect(immutableOptions(defaultOptions())).toEqual({ ...fixed, shards: 4, leaseReads: false });
     expect(immutableOptions(defaultOptions({ leaseReads: true }))).toEqual({

@@ -24,7 +24,7 @@ describe('units', () => {
     ['0x10', null],
   ])('time %j', (text, ms) => expect(parseMs(text)).toBe(ms));
 
-  it('counts a bare time in seconds when asked to', () => expect(parseMs('3', 's')).toBe(3000));
+  it('applies the default unit to a bare number', () => expect(parseMs('3', 's')).toBe(3000));
 
   it.each([0, 1, 1000, 1024, 4096, 180_000_000, 3 * 1024 ** 3])(
     'describes %d so that it parses back',

@@ -9,7 +9,7 @@ import { consecutivePorts } from '../../src/launcher/ports.js';
 afterEach(() => vi.unstubAllEnvs());
 
 describe('the environment of a node process', () => {
-  it('has what the runtime reads before the first module runs', () => {
+  it('sets the thread pool size and the malloc arena limit', () => {
     vi.stubEnv('MALLOC_ARENA_MAX', undefined);
     expect(childEnvironment(defaultOptions({ threadPoolSize: 9 }))).toMatchObject({
       UV_THREADPOOL_SIZE: '9',
@@ -17,18 +17,18 @@ describe('the environment of a node process', () => {
     });
   });
 
-  it('leaves the number of heaps to who has set it', () => {
+  it('keeps an existing MALLOC_ARENA_MAX', () => {
     vi.stubEnv('MALLOC_ARENA_MAX', '5');
     expect(childEnvironment(defaultOptions({})).MALLOC_ARENA_MAX).toBe('5');
   });
 
-  it('has no options: they come as flags', () => {
+  it('omits option variables', () => {
     vi.stubEnv('RKV_FLUSH_BYTES', '1000000');
     expect(childEnvironment(defaultOptions({}))).not.toHaveProperty('RKV_FLUSH_BYTES');
   });
 });
 
-it('a process that cannot be started leaves the reason in the log of its node', async () => {
+it("a spawn failure is written to the node's log", async () => {
   const folder = await mkdtemp(join(tmpdir(), 'rkv-child-'));
   const log = join(folder, 'node-1.log');
   const child = startChild(await loadSpawn(), {

@@ -1,4 +1,4 @@
-/** How long each start of a node may wait for ports that another process has got. */
+/** How long a starting node waits for ports that are in use. */
 import { readFile } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { sendControlRequest } from '../../src/launcher/control.js';
@@ -13,13 +13,13 @@ beforeEach(async () => {
 });
 afterEach(() => home.dispose());
 
-/** What node 1 was told at each of its starts; 0: nothing. */
+/** Returns the --port-timeout of each start of node 1, or 0 where it was not passed. */
 async function waits(): Promise<number[]> {
   const starts = (await readFile(home.folder('node-1.log'), 'utf8')).trim().split('\n');
   return starts.map((argv) => Number(/--port-timeout=(\d+)ms/.exec(argv)?.[1] ?? 0));
 }
 
-it('none at the first, two minutes when it comes back by itself, less when asked for', async () => {
+it('the port timeout is zero on up, two minutes after a crash, and shorter on a manual restart', async () => {
   const first = await home.up({ nodes: 2 });
   process.kill((await home.status()).nodes[0]?.pid ?? expect.fail('no pid'), 'SIGKILL');
   await waitUntil('a restart', async () => (await home.status()).nodes[0]?.restarts === 1);
@@ -29,7 +29,7 @@ it('none at the first, two minutes when it comes back by itself, less when asked
   await restart(home.cluster, 1, 10_000);
   const asked = (await waits())[2];
   expect(asked).toBeGreaterThan(0);
-  // Half of the time: the answer shall name the port.
+  // Half the restart timeout, so that the port error is reported first.
   expect(asked).toBeLessThanOrEqual(5000);
 
   const record = readRecord(home.path, 't') ?? expect.fail('no record');

@@ -1,4 +1,4 @@
-/** The door of a supervisor: where it is, and one behind which nobody answers. */
+/** The control socket's location, and unresponsive supervisors. */
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -8,7 +8,7 @@ import { sendControlRequest, startControlServer } from '../../src/launcher/contr
 
 afterEach(() => vi.unstubAllEnvs());
 
-it('is given up after the time it was given, or when nobody listens', async () => {
+it('a request fails on timeout or when no supervisor is listening', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'rkv-control-'));
   const path = join(folder, 'control');
   const silent: Socket[] = [];
@@ -22,7 +22,9 @@ it('is given up after the time it was given, or when nobody listens', async () =
     { timeoutMs: 50 },
   );
   await expect(named).rejects.toMatchObject(
-    late('if it was stopped with Ctrl-Z: fg; else rkv cluster down --name x, then up --name x'),
+    late(
+      'fg if it was suspended with Ctrl-Z; otherwise rkv cluster down --name x, then up --name x',
+    ),
   );
   for (const socket of silent) socket.destroy();
   await new Promise((resolve) => server.close(resolve));
@@ -34,8 +36,8 @@ it('is given up after the time it was given, or when nobody listens', async () =
 it.each([
   ['a path too long in bytes', `/tmp/${'ö'.repeat(40)}`],
   ['a relative path', '.'],
-  ['a folder that is not there', '/tmp/rkv-none/none'],
-])('TMPDIR with %s: it is below /tmp', async (_, folder) => {
+  ['a missing directory', '/tmp/rkv-none/none'],
+])('the socket falls back to /tmp if TMPDIR is %s', async (_, folder) => {
   if (folder.includes('ö')) await mkdir(folder, { recursive: true });
   vi.stubEnv('TMPDIR', folder);
   const door = await startControlServer(async () => 'here');

@@ -1,4 +1,4 @@
-/** A cluster's folder that was copied beside it, as a backup or to try something out. */
+/** A cluster directory that was copied within the same RKV_HOME. */
 import { cp } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
@@ -17,11 +17,11 @@ afterEach(() => home.dispose());
 const copy = (...parts: string[]) => join(home.path, 'clusters', 'copy', ...parts);
 const nodesOf = (name: string) => readRecord(home.path, name)?.nodes.map(({ id }) => id);
 
-it('is known by the name of its folder', async () => {
+it('a copy is named after its directory', async () => {
   expect((await listClusters(home.path)).map(({ name }) => name)).toEqual(['copy', 't']);
 });
 
-it('loses its nodes alone when it is recovered, wherever it lies', async () => {
+it('recovering a copy does not change the record of the original', async () => {
   const cluster = { id: readRecord(home.path, 't')?.clusterId ?? '' };
   const from = (dir: string) => ({ cluster, survivors: [{ node: 1, dir }], lost: [{ node: 2 }] });
   await cp(copy(), join(home.path, 'away'), { recursive: true });

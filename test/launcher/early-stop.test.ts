@@ -1,4 +1,3 @@
-/** Ctrl-C in the first moment of a start. */
 import { readdir } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { planCluster } from '../../src/launcher/plan.js';
@@ -17,11 +16,11 @@ afterEach(async () => {
   await home.dispose();
 });
 
-it('leaves a cluster that is stopped, and no socket', async () => {
+it('stopping at the very beginning of startup leaves a stopped cluster and no socket', async () => {
   const spec = await loadClusterSpec({ env: {}, flags: { name: 't', nodes: 1, ports: 'auto' } });
   const plan = {
     ...planCluster(spec, null, { home: home.path, waitMs: 20_000 }),
-    // the first that is read of it under the lock
+    // The first property that the supervisor reads after taking the lock.
     get envFile() {
       void supervisor.stop();
       return null;

@@ -1,4 +1,4 @@
-/** A home that another container, or another machine, shares: pids say nothing there. */
+/** An RKV_HOME shared with another container or machine, whose PIDs cannot be checked. */
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
@@ -17,7 +17,7 @@ afterEach(() => home.dispose());
 
 const IN_USE = { code: 'IN_USE', exitCode: 7, message: expect.stringContaining('container') };
 
-/** As a supervisor in another container would have left it, running or killed. */
+/** Writes the record and lock of a supervisor in another PID namespace. */
 async function runElsewhere(engine = 'level'): Promise<void> {
   await (await home.up({ nodes: 2, engine })).stop();
   const record = readRecord(home.path, 't');
@@ -27,23 +27,23 @@ async function runElsewhere(engine = 'level'): Promise<void> {
   await writeFile(clusterLockPath(home.path, 't'), JSON.stringify({ ...supervisor, nonce: 'x' }));
 }
 
-it('nothing is deleted of a cluster that may run there', async () => {
+it('does not delete a cluster that may be running elsewhere', async () => {
   await runElsewhere();
-  expect(await prune(home.path, ['t'])).toMatchObject({ removed: [], refusal: IN_USE });
+  expect(await prune(home.path, ['t'])).toMatchObject({ removed: [], firstError: IN_USE });
   await expect(down(home.cluster, true)).rejects.toMatchObject(IN_USE);
   expect(await home.startsOf(2)).toBe(1);
-  // one that is gone is started by nobody's hand, and is this one's from then on
+  // Starting the cluster here takes it over, after which it can be wiped.
   await (await home.up({})).stop();
   await down(home.cluster, true);
   expect(existsSync(home.folder())).toBe(false);
 });
 
-it('one in memory, which has no store to look at, is not taken for stopped', async () => {
+it('does not assume that a memory-engine cluster elsewhere has stopped', async () => {
   await runElsewhere('memory');
   await expect(down(home.cluster, false)).rejects.toMatchObject(IN_USE);
 });
 
-it('a node that has its store open keeps its cluster, whatever the marks say', async () => {
+it('a held store lock protects the cluster regardless of the recorded processes', async () => {
   await runElsewhere();
   await mkdir(home.folder('node-2', 'db'));
   const end = await holdStore(home.folder('node-2', 'db'));
@@ -54,7 +54,7 @@ it('a node that has its store open keeps its cluster, whatever the marks say', a
   const record = JSON.parse(before) as object;
   await writeFile(home.folder('cluster.json'), JSON.stringify({ ...record, supervisor: null }));
   await writeFile(clusterLockPath(home.path, 't'), '');
-  expect(await prune(home.path, ['t'])).toMatchObject({ removed: [], refusal: IN_USE });
+  expect(await prune(home.path, ['t'])).toMatchObject({ removed: [], firstError: IN_USE });
   await end();
   expect((await prune(home.path, ['t'])).removed).toEqual(['t']);
 });

@@ -1,4 +1,3 @@
-/** CLI contract, "Finding a cluster": the order, and what each step needs. */
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -43,8 +42,8 @@ async function record(name: string, base: number, changes: Partial<ClusterRecord
 
 const resolve = (flags = {}, env = {}) => resolveEndpoints(flags, { RKV_HOME: home, ...env });
 
-describe('finding a cluster', () => {
-  it('goes by flag, variable, name, name variable, default, lone node', async () => {
+describe('resolveEndpoints', () => {
+  it('prefers flags, then environment variables, then the default cluster', async () => {
     await record('default', 7400);
     await record('five', 7500);
     await record('six', 7600);
@@ -62,7 +61,7 @@ describe('finding a cluster', () => {
     expect(await resolve()).toEqual(['127.0.0.1:7410', '127.0.0.1:7420']);
   });
 
-  it('takes the lone node when no supervisor of `default` lives', async () => {
+  it('falls back to the default endpoint if the default cluster is not running', async () => {
     expect(await resolve()).toEqual(['127.0.0.1:7410']);
     await record('default', 7700, {
       supervisor: { ...identifyProcess(process.pid), startTicks: 1 },
@@ -72,7 +71,7 @@ describe('finding a cluster', () => {
     expect(await resolve()).toEqual(['127.0.0.1:7410']);
   });
 
-  it('refuses a named cluster that does not run, with what to type', async () => {
+  it('rejects a named cluster that is not running, with a hint', async () => {
     await record('old', 7500, { supervisor: null });
     for (const name of ['old', 'never']) {
       await expect(resolve({ cluster: name })).rejects.toMatchObject({
@@ -84,7 +83,7 @@ describe('finding a cluster', () => {
     }
   });
 
-  it('refuses lists that name nobody, and names that are paths', async () => {
+  it('rejects invalid endpoint lists and cluster names', async () => {
     await expect(resolve({ endpoints: '' })).rejects.toMatchObject({ exitCode: 2 });
     await expect(resolve({ endpoints: 'localhost' })).rejects.toMatchObject({ exitCode: 2 });
     await expect(resolve({ cluster: '../etc' })).rejects.toMatchObject({ exitCode: 2 });

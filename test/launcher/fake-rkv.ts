@@ -1,7 +1,6 @@
 /**
- * A whole `rkv` for tests of processes: `cluster supervise` and `up` are the launcher's own code
- * with fake nodes and a probe that always answers. `up` prints its view, then stays if it
- * is in the foreground.
+ * A minimal `rkv` for process tests. Runs the real `up` and `supervise` with fake nodes and a probe
+ * that always succeeds. `up` prints the cluster view and, in the foreground, keeps running.
  */
 import { currentProgram } from '../../src/launcher/child.js';
 import { loadClusterSpec } from '../../src/launcher/spec.js';

@@ -1,6 +1,6 @@
-// Stands for `rkv serve` in tests of the launcher: binds its client port, reports over IPC, ends as
-// a node does. FAKE_SERVE (JSON, by node id) makes a node misbehave:
-//   {"2": {"exit": 8, "code": "CORRUPT", "message": "…", "times": 1, "hang": true, "deaf": true}}
+// A fake `rkv serve` that binds its gRPC port, reports over IPC and exits like a real node.
+// FAKE_SERVE (JSON, keyed by node ID) makes it misbehave: {"2": {"exit": 8, "code": "CORRUPT",
+// "message": "…", "times": 1, "hang": true, "ignoreSigterm": true}}
 import {
   appendFileSync,
   existsSync,
@@ -12,26 +12,32 @@ import {
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 
-const flag = (name) => process.argv.find((word) => word.startsWith(`--${name}=`))?.split('=')[1];
+const flag = (name) => process.argv.find((arg) => arg.startsWith(`--${name}=`))?.split('=')[1];
 const id = Number(flag('node-id'));
 const dir = flag('data-dir');
-const behaviour = JSON.parse(process.env.FAKE_SERVE ?? '{}')[id] ?? {};
+const behavior = JSON.parse(process.env.FAKE_SERVE ?? '{}')[id] ?? {};
 const report = (message) => new Promise((done) => process.send(message, () => done()));
 
 process.on('disconnect', () => process.exit(0));
 process.on('SIGTERM', () => {
-  if (!behaviour.deaf) process.exit(0);
+  if (!behavior.ignoreSigterm) process.exit(0);
 });
 
-// Counts orders as hits, and keeps the last one where a test can read it.
-let orders = 0;
+// Reports the request count as fault hits, and saves the last payload to a file for tests to read.
+let requests = 0;
 process.on('message', (message) => {
   if (!process.argv.includes('--inject-faults')) return;
-  const [name, order] = Object.entries(message).find(([key]) => key === 'faults' || key === 'list');
-  writeFileSync(join(dir, `${name}.new`), JSON.stringify(order));
+  const [name, payload] = Object.entries(message).find(
+    ([key]) => key === 'faults' || key === 'list',
+  );
+  writeFileSync(join(dir, `${name}.new`), JSON.stringify(payload));
   renameSync(join(dir, `${name}.new`), join(dir, name));
-  orders += 1;
-  void report({ kind: 'ack', order: message.order, hits: { disk: orders, clock: orders * 10 } });
+  requests += 1;
+  void report({
+    kind: 'ack',
+    requestId: message.requestId,
+    hits: { disk: requests, clock: requests * 10 },
+  });
 });
 
 mkdirSync(dir, { recursive: true });
@@ -44,11 +50,11 @@ if (!existsSync(join(dir, 'node.json'))) {
 const count = readFileSync(starts).length;
 process.stdout.write(`fake node ${id}, start ${count}, argv ${process.argv.slice(2).join(' ')}\n`);
 
-const misbehaves = count <= (behaviour.times ?? Number.POSITIVE_INFINITY);
-if (behaviour.exit !== undefined && misbehaves) {
-  if (behaviour.code)
-    await report({ kind: 'failed', code: behaviour.code, message: behaviour.message });
-  process.exit(behaviour.exit);
+const misbehaves = count <= (behavior.times ?? Number.POSITIVE_INFINITY);
+if (behavior.exit !== undefined && misbehaves) {
+  if (behavior.code)
+    await report({ kind: 'failed', code: behavior.code, message: behavior.message });
+  process.exit(behavior.exit);
 }
 
 const port = Number(flag('listen-grpc').split(':')[1]);
@@ -58,7 +64,7 @@ server.on('error', async () => {
   process.exit(7);
 });
 server.listen(port, '127.0.0.1', () => {
-  if (behaviour.hang) return;
+  if (behavior.hang) return;
   const grpc = `127.0.0.1:${port}`;
   const peer = flag('listen-peer');
   const addresses = { grpc, redis: null, http: null, peer, redisCluster: null };

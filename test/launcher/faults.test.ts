@@ -1,4 +1,4 @@
-/** Faults that the supervisor does: each ends by itself, healing ends all, and counts are told. */
+/** Fault injection by the supervisor: expiry, healing and hit counts. */
 import { readFile } from 'node:fs/promises';
 import { createConnection } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -20,7 +20,7 @@ const cluster = () => ({ home: home.path, name: 't' });
 const inject = (fault: Fault) => injectFault(cluster(), fault);
 const faultsOf = async (node: number): Promise<unknown> =>
   JSON.parse(await readFile(home.folder(`node-${node}`, 'faults'), 'utf8'));
-/** Ended by healing; a test that waits for it would not end. */
+/** Longer than any test, so these faults end only by healing. */
 const LONG_MS = 500_000;
 
 async function stateOf(id: number): Promise<string> {
@@ -28,14 +28,14 @@ async function stateOf(id: number): Promise<string> {
   return nodes.find((node) => node.id === id)?.state ?? expect.fail('no such node');
 }
 
-/** T: stopped, as the kernel sees it. */
+/** Returns the kernel's process state letter; T means suspended. */
 async function letterOf(pid: number): Promise<string> {
   const line = await readFile(`/proc/${pid}/stat`, 'latin1');
   return line.slice(line.lastIndexOf(')') + 2, line.lastIndexOf(')') + 3);
 }
 
 describe('a proxied cluster', () => {
-  it('starts its nodes with proxies to dial and with faults, and says so', async () => {
+  it('starts its nodes with proxy addresses and fault injection', async () => {
     await home.up({ nodes: 2 }, PROXIED);
     const log = await readFile(home.folder('node-1.log'), 'utf8');
     expect(log).toMatch(/--inject-faults --dial-peers=2=127\.0\.0\.1:\d+/);
@@ -46,7 +46,7 @@ describe('a proxied cluster', () => {
     expect((await clusterStatus(cluster())).proxied).toBe(true);
   });
 
-  it('is not what a cluster of the usual kind is', async () => {
+  it('cannot be requested while the cluster runs without proxies', async () => {
     await home.up({ nodes: 2 });
     expect((await clusterStatus(cluster())).proxied).toBeUndefined();
     expect(await readFile(home.folder('node-1.log'), 'utf8')).not.toContain('--inject-faults');
@@ -63,7 +63,7 @@ describe('a proxied cluster', () => {
     await expect(asked).rejects.toMatchObject({
       code: 'CONFLICT',
       exitCode: 7,
-      message: "cluster 't' runs without proxies",
+      message: "cluster 't' is already running without proxies",
     });
   });
 
@@ -80,19 +80,19 @@ describe('a proxied cluster', () => {
 });
 
 describe('faults', () => {
-  it('kill: the node is gone for its time, then comes back', async () => {
+  it('kill: keeps the node down for the duration, then restarts it', async () => {
     await home.up({ nodes: 2 });
     const over = inject({ kind: 'kill', node: 2, forMs: 200 });
-    await waitUntil('its end', async () => (await stateOf(2)) === 'down');
+    await waitUntil('the node to exit', async () => (await stateOf(2)) === 'down');
     expect(await over).toEqual({ hits: 1 });
     expect(await stateOf(2)).toBe('up');
     expect(await readFile(home.folder('node-2', 'starts'), 'utf8')).toHaveLength(2);
   });
 
-  it('kill: a node that is down already is not met', async () => {
+  it('kill: has no effect on a node that is already down', async () => {
     await home.up({ nodes: 2 });
     const over = inject({ kind: 'kill', node: 2, forMs: LONG_MS });
-    await waitUntil('its end', async () => (await stateOf(2)) === 'down');
+    await waitUntil('the node to exit', async () => (await stateOf(2)) === 'down');
     expect(await inject({ kind: 'kill', node: 2, forMs: 1 })).toEqual({ hits: 0 });
     expect(await inject({ kind: 'pause', node: 2, forMs: 1 })).toEqual({ hits: 0 });
     await healFaults(cluster());
@@ -100,35 +100,35 @@ describe('faults', () => {
     expect(await stateOf(2)).toBe('up');
   });
 
-  it('pause: stopped until the last of two pauses is over', async () => {
+  it('pause: lasts until the last overlapping pause ends', async () => {
     const supervisor = await home.up({ nodes: 1 });
     const pid = supervisor.view().nodes[0]?.pid ?? expect.fail('no pid');
     const long = inject({ kind: 'pause', node: 1, forMs: LONG_MS });
-    await waitUntil('the stop', async () => (await letterOf(pid)) === 'T');
+    await waitUntil('the process to be suspended', async () => (await letterOf(pid)) === 'T');
     expect(await inject({ kind: 'pause', node: 1, forMs: 1 })).toEqual({ hits: 1 });
     expect(await letterOf(pid)).toBe('T');
     await healFaults(cluster());
     expect(await long).toEqual({ hits: 1 });
-    await waitUntil('it to go on', async () => (await letterOf(pid)) !== 'T');
+    await waitUntil('the process to resume', async () => (await letterOf(pid)) !== 'T');
   });
 
-  it('pause: one that began before the process was killed does not keep the next one stopped', async () => {
+  it('pause: does not carry over to a restarted process', async () => {
     const supervisor = await home.up({ nodes: 1 });
     const pidNow = () => supervisor.view().nodes[0]?.pid ?? 0;
     const killed = pidNow();
     const long = inject({ kind: 'pause', node: 1, forMs: LONG_MS });
-    await waitUntil('the stop', async () => (await letterOf(killed)) === 'T');
+    await waitUntil('the process to be suspended', async () => (await letterOf(killed)) === 'T');
     process.kill(killed, 'SIGKILL');
     await waitUntil('the next process', async () => {
       return ![0, killed].includes(pidNow()) && (await stateOf(1)) === 'up';
     });
     expect(await inject({ kind: 'pause', node: 1, forMs: 1 })).toEqual({ hits: 1 });
-    await waitUntil('it to go on', async () => (await letterOf(pidNow())) !== 'T');
+    await waitUntil('the process to resume', async () => (await letterOf(pidNow())) !== 'T');
     await healFaults(cluster());
     await long;
   });
 
-  it('ends when its time is over, also when nobody waits for it any more', async () => {
+  it('a fault expires even if its client disconnects', async () => {
     const supervisor = await home.up({ nodes: 1 });
     const pid = supervisor.view().nodes[0]?.pid ?? expect.fail('no pid');
     const control = readRecord(home.path, 't')?.control ?? expect.fail('no control socket');
@@ -136,16 +136,19 @@ describe('faults', () => {
     const asker = createConnection(control, () => {
       asker.write(`${JSON.stringify({ op: 'fault', fault })}\n`);
     });
-    await waitUntil('the stop', async () => (await letterOf(pid)) === 'T');
+    await waitUntil('the process to be suspended', async () => (await letterOf(pid)) === 'T');
     asker.destroy();
-    await waitUntil('it to go on', async () => (await letterOf(pid)) !== 'T');
+    await waitUntil('the process to resume', async () => (await letterOf(pid)) !== 'T');
     expect(await stateOf(1)).toBe('up');
   });
 
-  it('slow disk and clock: ordered, replaced by the newest, taken back', async () => {
+  it('slow disk and clock: the newest fault wins and healing clears them', async () => {
     await home.up({ nodes: 2 }, PROXIED);
     const slow = inject({ kind: 'slow-disk', node: 2, delayMs: 70, forMs: LONG_MS });
-    await waitUntil('the order', async () => (await faultsOf(2).catch(() => null)) !== null);
+    await waitUntil(
+      'the node to receive the fault',
+      async () => (await faultsOf(2).catch(() => null)) !== null,
+    );
     expect(await faultsOf(2)).toEqual({ disk: { kind: 'slow', delayMs: 70 }, clockOffsetMs: 0 });
     const hang = inject({ kind: 'slow-disk', node: 2, delayMs: null, forMs: LONG_MS });
     const clock = inject({ kind: 'clock', node: 2, offsetMs: -5000, forMs: LONG_MS });
@@ -160,17 +163,20 @@ describe('faults', () => {
     expect(await faultsOf(2)).toEqual({ disk: { kind: 'none' }, clockOffsetMs: 0 });
   });
 
-  it('slow disk: over also when its node is killed meanwhile', async () => {
+  it('slow disk: ends cleanly if the node is killed', async () => {
     await home.up({ nodes: 2 }, PROXIED);
     const slow = inject({ kind: 'slow-disk', node: 2, delayMs: 70, forMs: LONG_MS });
-    await waitUntil('the order', async () => (await faultsOf(2).catch(() => null)) !== null);
+    await waitUntil(
+      'the node to receive the fault',
+      async () => (await faultsOf(2).catch(() => null)) !== null,
+    );
     expect(await inject({ kind: 'kill', node: 2, forMs: 1 })).toEqual({ hits: 1 });
     await healFaults(cluster());
     expect(await slow).toEqual({ hits: 0 });
     expect(await stateOf(2)).toBe('up');
   });
 
-  it('a node that is asked for must be there, and a time must be one', async () => {
+  it('rejects unknown nodes and excessive durations', async () => {
     await home.up({ nodes: 2 }, PROXIED);
     await expect(inject({ kind: 'pause', node: 7, forMs: 1 })).rejects.toMatchObject({
       code: 'NOT_FOUND',
@@ -182,14 +188,14 @@ describe('faults', () => {
     await expect(endless).rejects.toMatchObject({ code: 'USAGE' });
   });
 
-  it('a cluster that stops ends them all', async () => {
+  it('stopping the cluster ends all faults', async () => {
     const supervisor = await home.up({ nodes: 2 }, PROXIED);
     const over = [
       inject({ kind: 'kill', node: 1, forMs: LONG_MS }),
       inject({ kind: 'pause', node: 2, forMs: LONG_MS }),
       inject({ kind: 'partition', links: [{ from: 1, to: 2 }], clog: true, forMs: LONG_MS }),
     ];
-    await waitUntil('the first', async () => (await stateOf(1)) === 'down');
+    await waitUntil('node 1 to exit', async () => (await stateOf(1)) === 'down');
     await supervisor.stop();
     await Promise.allSettled(over);
     expect(supervisor.view().nodes.map((node) => node.state)).toEqual(['down', 'down']);

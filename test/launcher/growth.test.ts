@@ -1,4 +1,4 @@
-/** Local clusters that grow and shrink, with fake nodes, with and without proxies between them. */
+/** Adding, removing and replacing the nodes of a local cluster. */
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -23,8 +23,8 @@ afterEach(() => home.dispose());
 const recorded = () => readRecord(home.path, 't')?.nodes ?? [];
 const argvOf = async (id: number) => readFile(home.folder(`node-${id}.log`), 'utf8');
 
-describe('growth', () => {
-  it('a new node joins the others, and is there again at the next start', async () => {
+describe('membership changes', () => {
+  it('a new node joins and is included in the next start', async () => {
     const first = await home.up({ nodes: 2 });
     const view = await addNode(home.cluster, { zone: 'b' }, 20_000);
     expect(view.nodes.map(({ id, state }) => [id, state])).toEqual([
@@ -41,12 +41,12 @@ describe('growth', () => {
     expect(await home.startsOf(10)).toBe(2);
     const [born, again] = (await argvOf(1)).split('\n');
     expect(born?.endsWith(` --bootstrap=1=${doors[0]},2=${doors[1]}`)).toBe(true);
-    // It founds nothing any more, but may have to look for all of them.
+    // After bootstrap, the list is only for peer discovery and includes every node.
     const all = `1=${doors[0]},2=${doors[1]},10=${doors[2]}`;
     expect(again?.endsWith(` --bootstrap=${all}`)).toBe(true);
   });
 
-  it('one that cannot join says why and leaves nothing here', async () => {
+  it('a node that fails to join is reported and cleaned up', async () => {
     await home.up({ nodes: 1 });
     misbehave({ 10: { exit: 7, code: 'WRONG_IDENTITY', message: 'it was removed' } });
     await expect(addNode(home.cluster, {}, 20_000)).rejects.toMatchObject({
@@ -59,7 +59,7 @@ describe('growth', () => {
     expect((await addNode(home.cluster, {}, 20_000)).nodes.map(({ id }) => id)).toEqual([1, 11]);
   });
 
-  it('one that is late is waited for by the next call, and comes once', async () => {
+  it('retrying after a timeout reuses the same node', async () => {
     await home.up({ nodes: 1 });
     misbehave({ 10: { hang: true } });
     await expect(addNode(home.cluster, {}, 300)).rejects.toMatchObject({ code: 'NOT_READY' });
@@ -78,13 +78,13 @@ describe('growth', () => {
     expect(await home.alive()).toHaveLength(2);
   });
 
-  it('two at once come one after the other', async () => {
+  it('concurrent additions are serialized', async () => {
     await home.up({ nodes: 1 });
     await Promise.all([addNode(home.cluster, {}, 20_000), addNode(home.cluster, {}, 20_000)]);
     expect((await home.status()).nodes.map(({ id }) => id)).toEqual([1, 10, 11]);
   });
 
-  it('a node that was removed is forgotten with its directory', async () => {
+  it('a removed node is stopped and its directory deleted', async () => {
     await home.up({ nodes: 3 });
     await forgetNode(home.cluster, 2);
     expect((await home.status()).nodes.map(({ id }) => id)).toEqual([1, 3]);
@@ -92,7 +92,7 @@ describe('growth', () => {
     expect(await home.alive()).toHaveLength(2);
   });
 
-  it('is known by its id to who names no cluster, beside one whose record is broken', async () => {
+  it('removes and replaces nodes by cluster ID, ignoring damaged records of other clusters', async () => {
     await home.up({ nodes: 3 });
     const broken = join(home.path, 'clusters', 'a');
     await mkdir(broken);
@@ -103,18 +103,18 @@ describe('growth', () => {
       await cleanUpRemovedNode(id, 2);
       const isThere = (name: string) => existsSync(home.folder(name));
       for (const job of [7, 7, 8]) {
-        // Asked for twice, the disk that is on its way is not lost again.
+        // Repeating a request for the same job must not discard the replacement disk.
         expect(isThere('node-3.lost-2')).toBe(false);
         expect(await replaceLocalNode(id, 3, job)).toBe(true);
         await waitUntil('its new directory', () => isThere('node-3/starts'));
       }
       expect(isThere('node-3.lost-2')).toBe(true);
-      // The new ones are lost, too: one that rots, and one whose node somebody has ended.
+      // The same job may replace the disk again if the node has failed or been killed.
       const third = async () => (await home.status()).nodes.find((node) => node.id === 3);
       const becomes = (state: string) =>
         waitUntil(state, async () => (await third())?.state === state);
       await becomes('up');
-      misbehave({ 3: { exit: 8, code: 'CORRUPT', message: 'it rots' } });
+      misbehave({ 3: { exit: 8, code: 'CORRUPT', message: 'checksum mismatch' } });
       process.kill((await third())?.pid ?? expect.fail('a process'), 'SIGKILL');
       await becomes('failed');
       misbehave({});
@@ -134,7 +134,7 @@ describe('growth', () => {
     ]);
   });
 
-  it('the last node of a cluster that it had joined starts by its directory alone', async () => {
+  it('a joined node that is the only one left starts without --join or --bootstrap', async () => {
     const first = await home.up({ nodes: 1 });
     await addNode(home.cluster, {}, 20_000);
     await forgetNode(home.cluster, 1);
@@ -148,7 +148,7 @@ describe('growth', () => {
 });
 
 describe('behind proxies', () => {
-  it('each node is told a way of its own to the new one before that starts', async () => {
+  it('each existing node gets its own proxy to the new node', async () => {
     await home.up({ nodes: 2 }, { proxied: true });
     await addNode(home.cluster, {}, 20_000);
     const told = [1, 2].map((id) => readFile(home.folder(`node-${id}`, 'list'), 'utf8'));
@@ -163,7 +163,7 @@ describe('behind proxies', () => {
     expect(await injectFault(home.cluster, fault)).toEqual({ hits: 0 });
   });
 
-  it('nobody comes while a node cannot hear of it', async () => {
+  it('adding a node fails while an existing node is paused', async () => {
     await home.up({ nodes: 2 }, { proxied: true });
     const pid = (await home.status()).nodes[1]?.pid ?? 0;
     process.kill(pid, 'SIGSTOP');

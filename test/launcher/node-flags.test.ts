@@ -1,11 +1,10 @@
-/** Flags of Node that hold in any folder. */
 import { resolve } from 'node:path';
 import { expect, it } from 'vitest';
 import { resolveExecArgs, resolveNodeOptions } from '../../src/launcher/exec-args.js';
 
 const TSX = resolve('node_modules/tsx/dist/loader.mjs');
 
-it('name modules and files in full, and leave the rest as it is', () => {
+it('makes module and file paths absolute and leaves other flags unchanged', () => {
   const words = [
     '--import',
     'tsx',
@@ -26,7 +25,7 @@ it('name modules and files in full, and leave the rest as it is', () => {
   expect(resolveExecArgs(known)).toEqual(known);
 });
 
-it('the same in NODE_OPTIONS', () => {
+it('resolves paths in NODE_OPTIONS', () => {
   expect(resolveNodeOptions('--import tsx  --no-warnings')).toBe(`--import ${TSX} --no-warnings`);
   expect(resolveNodeOptions('')).toBe('');
 });

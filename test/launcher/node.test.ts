@@ -1,4 +1,4 @@
-/** What people do to single nodes: signals, and restarts at the same time. */
+/** Signals and concurrent restarts of individual nodes. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { killNode, restart } from '../../src/launcher/operations.js';
 import { Home, waitUntil } from './support.js';
@@ -11,7 +11,7 @@ afterEach(() => home.dispose());
 
 const nodeOne = async () => (await home.status()).nodes[0];
 
-it('restarts by several people take their turns: each shard keeps its majority', async () => {
+it('concurrent restarts are serialized to preserve quorum', async () => {
   let proven = Promise.resolve();
   await home.up({ nodes: 3 }, { probe: (...asked) => proven.then(() => home.probe(...asked)) });
   let prove = (): void => undefined;
@@ -21,7 +21,7 @@ it('restarts by several people take their turns: each shard keeps its majority',
   const first = restart(home.cluster, 1, 20_000);
   await waitUntil('node 1 to start again', async () => (await home.startsOf(1)) === 2);
   const second = restart(home.cluster, 2, 20_000);
-  // The supervisor has heard of the second before it is asked for this.
+  // The supervisor receives the second restart before this status request.
   expect((await home.status()).nodes[1]).toMatchObject({ state: 'up', lastExit: null });
   prove();
   await Promise.all([first, second]);
@@ -29,7 +29,7 @@ it('restarts by several people take their turns: each shard keeps its majority',
 });
 
 it.each(['SIGABRT', 'SIGUSR2', 'SIGALRM'] as const)(
-  'a node that %s ends stays down',
+  'a node killed with %s stays down',
   async (signal) => {
     await home.up({ nodes: 1 });
     await killNode(home.cluster, 1, signal, false);
@@ -37,7 +37,7 @@ it.each(['SIGABRT', 'SIGUSR2', 'SIGALRM'] as const)(
   },
 );
 
-it('one that outlives a signal is restarted when it is killed from outside', async () => {
+it('a node that received non-fatal signals is still restarted after a crash', async () => {
   await home.up({ nodes: 1 });
   for (const signal of ['SIGSTOP', 'SIGCONT', 'SIGWINCH'] as const) {
     await killNode(home.cluster, 1, signal, false);

@@ -1,4 +1,7 @@
-/** Nodes whose data are elsewhere: unmounted volumes, lost disks, moved and copied homes. */
+/**
+ * Missing or foreign node data: unmounted volumes, lost disks, and moved or copied state
+ * directories.
+ */
 import { existsSync } from 'node:fs';
 import { cp, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -21,14 +24,14 @@ afterEach(() => root.dispose());
 const nodesOf = async (one = home) => (await one.status()).nodes;
 const statesOf = async (one = home) => (await nodesOf(one)).map(({ state }) => state);
 
-/** What `rkv cluster up` says when it must not begin; a folder for its files is not made either. */
+/** Returns the error from `up`, after checking that it created no files. */
 async function refused(one = home) {
   const spec = await loadClusterSpec({ env: {}, flags: { name: 't' } });
   const readyFile = join(root.path, 'new', 'ready');
   const request = { spec, home: one.path, program: FAKE, waitMs: 1000, readyFile };
   const before = await everyFile();
   const error = await up({ ...request, detach: false, onProgress: () => undefined }).then(
-    () => expect.fail('it runs'),
+    () => expect.fail('the cluster started'),
     (thrown: unknown) => thrown,
   );
   expect(await everyFile()).toEqual(before);
@@ -37,18 +40,18 @@ async function refused(one = home) {
 
 const everyFile = async () => (await readdir(root.path, { recursive: true })).sort();
 
-it('a cluster begins with no data of another, and says what a backup needs', async () => {
+it('a new cluster refuses the data of another and explains how to restore a backup', async () => {
   await (await home.up({ nodes: 3 })).stop();
   await rm(home.folder('cluster.json'));
   expect(await refused()).toMatchObject({
     code: 'CONFLICT',
-    message: expect.stringContaining(`${home.folder('node-1')} has data of cluster`),
+    message: expect.stringContaining(`${home.folder('node-1')} contains data of another cluster`),
     details: { hint: expect.stringContaining('cluster.json') },
   });
 });
 
-describe('a cluster that was up', () => {
-  it('does not begin anew where its volume is not mounted', async () => {
+describe('an existing cluster', () => {
+  it('refuses to start if its volume is not mounted', async () => {
     const [volume, away] = [join(root.path, 'volume'), join(root.path, 'away')];
     await (await home.up({ nodes: 3, dataDir: volume })).stop();
     await rename(volume, away);
@@ -64,24 +67,24 @@ describe('a cluster that was up', () => {
     expect((await readFile(join(volume, 'node-1', 'starts'))).length).toBe(2);
   });
 
-  it('does not begin anew from one copy of three, and says how that one is saved', async () => {
+  it('refuses to start with one of three data directories and suggests recovery', async () => {
     await (await home.up({ nodes: 3 })).stop();
     for (const id of [1, 2]) await rm(home.folder(`node-${id}`), { recursive: true });
     expect(await refused()).toMatchObject({
       exitCode: 7,
-      message: expect.stringMatching(/node-1, \S+node-2:/),
+      message: expect.stringMatching(/node-1, \S+node-2$/),
       details: { hint: expect.stringContaining('rkv recover plan') },
     });
     expect(await home.startsOf(3)).toBe(1);
   });
 
-  it('comes up without a node that misses its data, which comes back with them', async () => {
+  it('starts without a node whose data is missing, and restarts it once the data is back', async () => {
     await (await home.up({ nodes: 3 })).stop();
     const [dir, away] = [home.folder('node-2'), home.folder('away')];
     await rename(dir, away);
     await home.up({});
     expect(await statesOf()).toEqual(['up', 'failed', 'up']);
-    const reason = expect.stringContaining(`${dir}: mount the volume, or replace the node`);
+    const reason = expect.stringContaining(`${dir}; mount the volume, or replace the node`);
     expect((await nodesOf())[1]).toMatchObject({ reason });
     const refusal = { exitCode: 7, message: reason };
     await expect(restart(home.cluster, 2, 10_000)).rejects.toMatchObject(refusal);
@@ -91,7 +94,7 @@ describe('a cluster that was up', () => {
     expect(await statesOf()).toEqual(['up', 'up', 'up']);
   });
 
-  it('restarts no node by itself on a directory that is gone; a new disk is asked for', async () => {
+  it('does not restart a node whose directory is gone until it is replaced', async () => {
     await home.up({ nodes: 3 });
     const dir = home.folder('node-1');
     const pid = (await nodesOf())[0]?.pid ?? expect.fail('no pid');
@@ -103,12 +106,12 @@ describe('a cluster that was up', () => {
     await sendControlRequest(record, { op: 'replace', node: 1, job: 7 });
     await waitUntil('its new disk', async () => (await statesOf())[0] === 'up');
     expect(await readFile(home.folder('node-1.log'), 'utf8')).toMatch(/ --join=\S+ \S+\n$/);
-    // From then on it has data to lose.
+    // The replacement has been up, so its directory is now required.
     await rm(dir, { recursive: true });
     await expect(restart(home.cluster, 1, 10_000)).rejects.toMatchObject({ exitCode: 7 });
   });
 
-  it('starts no node on the data of another, but on damaged ones, of which it says more', async () => {
+  it("starts nodes on damaged directories, but not on another node's directory", async () => {
     await (await home.up({ nodes: 5 })).stop();
     await rename(home.folder('node-1'), home.folder('one'));
     await rename(home.folder('node-2'), home.folder('node-1'));
@@ -122,7 +125,7 @@ describe('a cluster that was up', () => {
     expect((await nodesOf())[0]?.reason).toContain('belongs to node 2 of cluster');
   });
 
-  it('lets in at the next start who was late to join', async () => {
+  it('starts a node that never finished joining with an empty directory', async () => {
     const first = await home.up({ nodes: 1 });
     misbehave({ 10: { hang: true } });
     await expect(addNode(home.cluster, {}, 300)).rejects.toMatchObject({ code: 'NOT_READY' });
@@ -133,7 +136,7 @@ describe('a cluster that was up', () => {
     expect(await statesOf()).toEqual(['up', 'up']);
   });
 
-  it('has nothing to miss with the memory engine', async () => {
+  it('needs no data directories with the memory engine', async () => {
     await (await home.up({ nodes: 1, engine: 'memory' })).stop();
     await rm(home.folder('node-1'), { recursive: true });
     await home.up({});
@@ -156,7 +159,7 @@ describe.each([
   ['as it is written', async () => undefined],
   ['of an older record', nameInFull],
 ])('a home %s', (_, age) => {
-  it('that is moved has its data with it', async () => {
+  it('keeps its data when moved', async () => {
     await (await home.up({ nodes: 2 })).stop();
     await age(home);
     const moved = root.below('moved');
@@ -166,7 +169,7 @@ describe.each([
     expect(existsSync(home.path)).toBe(false);
   });
 
-  it('that is copied is another: what ends there, or is removed, leaves the original', async () => {
+  it('can be copied, and the copy stopped or wiped, without affecting the original', async () => {
     const first = await home.up({ nodes: 2 });
     await age(home);
     const [early, late] = [root.below('early'), root.below('late')];
@@ -185,14 +188,14 @@ describe.each([
   });
 });
 
-it('a copy neither uses nor removes the data that its original has elsewhere', async () => {
+it('a copy neither uses nor deletes the external data directories of the original', async () => {
   const volume = join(root.path, 'volume');
   await (await home.up({ nodes: 1, dataDir: volume })).stop();
   const copy = root.below('copy');
   await cp(home.path, copy.path, { recursive: true });
   expect(await refused(copy)).toMatchObject({
     exitCode: 7,
-    message: `cluster 't' is a copy of the one in ${home.folder()}, which has its data in ${volume}/node-1`,
+    message: `cluster 't' is a copy of the one in ${home.folder()}, which owns the data in ${volume}/node-1`,
     details: { hint: expect.stringContaining(`RKV_HOME=${home.path} `) },
   });
   expect((await prune(copy.path, ['t'])).removed).toEqual(['t']);

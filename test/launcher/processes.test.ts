@@ -1,4 +1,4 @@
-/** Real processes above fake nodes: nobody outlives his supervisor, whatever ends it. */
+/** Real supervisor processes with fake nodes. No node may outlive its supervisor. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdir, readlink, rm, writeFile } from 'node:fs/promises';
@@ -22,7 +22,7 @@ const TSX = pathToFileURL(join(import.meta.dirname, '../../node_modules/tsx/dist
 const FAKE_RKV = join(import.meta.dirname, 'fake-rkv.ts');
 
 let home: Home;
-/** Where somebody types `rkv`. */
+/** The directory from which `rkv` is run. */
 let caller: string;
 beforeEach(async () => {
   home = await Home.create();
@@ -66,7 +66,7 @@ async function upDetached(): Promise<ClusterView> {
 const noneAlive = async (): Promise<boolean> => (await home.alive()).length === 0;
 
 describe('detached', () => {
-  it('runs on after `up` has ended, and `down` ends all of it', async () => {
+  it('keeps running after `up` exits, until `down`', async () => {
     const view = await upDetached();
     expect(view).toMatchObject({ state: 'running', nodes: [{ state: 'up' }, { state: 'up' }] });
     const supervisor = identifyProcess(view.supervisor?.pid ?? 0);
@@ -76,12 +76,12 @@ describe('detached', () => {
     expect(await home.alive()).toEqual([]);
   });
 
-  it('needs the folder no more from which it was started', async () => {
+  it('survives deletion of the directory it was started from', async () => {
     const { supervisor, nodes } = await upDetached();
     await rm(caller, { recursive: true });
     process.kill(nodes[0]?.pid ?? 0, 'SIGKILL');
     const nodeOne = async () => (await clusterStatus(cluster())).nodes[0];
-    await waitUntil('its end', async () => (await nodeOne())?.lastExit !== null);
+    await waitUntil('the node to exit', async () => (await nodeOne())?.lastExit !== null);
     await waitUntilReady(cluster(), 20_000);
     const after = await nodeOne();
     expect(after).toMatchObject({ state: 'up', restarts: 1 });
@@ -90,14 +90,14 @@ describe('detached', () => {
     }
   });
 
-  it('a second `up` of the same shape tells what runs', async () => {
+  it('a second `up` with the same spec reports the running cluster', async () => {
     const view = await upDetached();
     const again = await firstLine(start());
     expect(again.kind).toBe('was-running');
     expect(again.view.nodes.map(({ pid }) => pid)).toEqual(view.nodes.map(({ pid }) => pid));
   });
 
-  it('of two `up` at the same time one starts it, and both tell what runs', async () => {
+  it('two concurrent `up` commands start one cluster and both report it', async () => {
     const both = [start('-d'), start('-d')];
     const codes = Promise.all(both.map((child) => once(child, 'exit')));
     const told = await Promise.all(both.map(firstLine));
@@ -109,7 +109,7 @@ describe('detached', () => {
     expect(told[0]?.view).toEqual(told[1]?.view);
   });
 
-  it('nodes end when the supervisor is killed -9, and the cluster can be started again', async () => {
+  it('nodes exit when the supervisor gets SIGKILL, and the cluster can start again', async () => {
     const view = await upDetached();
     process.kill(view.supervisor?.pid ?? 0, 'SIGKILL');
     await waitUntil('the nodes to end', noneAlive);
@@ -117,7 +117,7 @@ describe('detached', () => {
     expect((await upDetached()).state).toBe('running');
   });
 
-  it('a node that is stopped meanwhile is ended by the next command that looks', async () => {
+  it('prune kills a suspended node that outlived its supervisor', async () => {
     const view = await upDetached();
     await killNode(cluster(), 1, 'SIGSTOP', false);
     process.kill(view.supervisor?.pid ?? 0, 'SIGKILL');
@@ -142,7 +142,7 @@ describe('detached', () => {
     expect(await listClusters(home.path)).toEqual([]);
   });
 
-  it('is seen and stopped though its socket was deleted', async () => {
+  it('can be listed and stopped after its socket was deleted', async () => {
     const { supervisor, nodes } = await upDetached();
     const mark = identifyProcess(supervisor?.pid ?? 0);
     const socket = readRecord(home.path, 't')?.control ?? '';
@@ -158,7 +158,7 @@ describe('detached', () => {
   });
 
   it('an `up` that is interrupted leaves no supervisor and no node', async () => {
-    // or it might be ready before it is seen
+    // Hang a node, so that startup cannot finish before the interrupt.
     misbehave({ 1: { hang: true } });
     const child = start('-d');
     await waitUntil('a node', async () => (await home.alive()).length > 0);
@@ -168,7 +168,7 @@ describe('detached', () => {
       const view = await clusterStatus(cluster());
       return view.supervisor === null && view.state !== 'running';
     });
-    // It writes for a moment longer than its record says.
+    // The supervisor still touches files briefly after recording that it stopped.
     await waitUntil('its process to be gone', async () => (await home.inhabitants()).length === 0);
   });
 });
@@ -177,7 +177,7 @@ describe('in the foreground', () => {
   it.each([
     ['SIGINT', 130],
     ['SIGTERM', 143],
-  ] as const)('%s stops all in order and exits %d; the data stays', async (signal, code) => {
+  ] as const)('%s stops the nodes gracefully and exits with %d', async (signal, code) => {
     const child = start();
     const ended = once(child, 'exit');
     expect((await firstLine(child)).kind).toBe('foreground');
@@ -196,7 +196,7 @@ describe('in the foreground', () => {
     expect(await ended).toEqual([0, null]);
   });
 
-  it('ends though its home is gone, and says what it could not write', async () => {
+  it('exits and logs the failure if its state directory was deleted', async () => {
     const child = start();
     const ended = once(child, 'close');
     let said = '';
@@ -211,7 +211,7 @@ describe('in the foreground', () => {
     expect(await home.alive()).toEqual([]);
   });
 
-  it('nodes end when it is killed -9', async () => {
+  it('nodes exit when the supervisor gets SIGKILL', async () => {
     const child = start();
     await firstLine(child);
     child.kill('SIGKILL');

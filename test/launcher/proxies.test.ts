@@ -1,6 +1,4 @@
-/**
- * The network between proxied nodes: what passes, what is lost, held or late, and in which order.
- */
+/** Link modes of the proxies between nodes. */
 import { once } from 'node:events';
 import {
   type AddressInfo,
@@ -19,7 +17,7 @@ afterEach(() => {
   for (const end of endings.splice(0)) end();
 });
 
-/** A peer door: says who connects, and keeps what it is told. */
+/** A TCP server that records its connections and the text it receives. */
 class Door {
   readonly sockets: Socket[] = [];
   readonly #server: Server;
@@ -54,7 +52,7 @@ class Door {
   }
 }
 
-/** A node that dials. */
+/** A TCP client that records the text it receives. */
 class Caller {
   text = '';
   closed = false;
@@ -95,7 +93,8 @@ async function network(): Promise<Network> {
   return { proxies, doors, call };
 }
 
-const doorOf = ({ doors }: Network, id: number): Door => doors.get(id) ?? expect.fail('no door');
+const doorOf = ({ doors }: Network, id: number): Door =>
+  doors.get(id) ?? expect.fail('no such server');
 
 async function connected(net: Network, from: number, to: number): Promise<Caller> {
   const before = doorOf(net, to).sockets.length;
@@ -107,11 +106,11 @@ async function connected(net: Network, from: number, to: number): Promise<Caller
 const CUT: LinkMode = { kind: 'cut' };
 const CLOG: LinkMode = { kind: 'clog' };
 const PASS: LinkMode = { kind: 'pass' };
-/** Long enough for loopback to have delivered what it delivers. */
+/** Waits long enough for any pending loopback traffic to arrive. */
 const pause = (ms = 60): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 describe('proxies', () => {
-  it('give each node an address of its own for each peer, and pass both ways', async () => {
+  it('use one address per ordered node pair and forward in both directions', async () => {
     const net = await network();
     const addresses = [1, 2, 3].flatMap((id) => [...net.proxies.addressesFor(id).values()]);
     expect(new Set(addresses).size).toBe(6);
@@ -119,23 +118,23 @@ describe('proxies', () => {
     const caller = await connected(net, 1, 2);
     caller.socket.write('hello');
     doorOf(net, 2).say('welcome');
-    await waitUntil('both words', () => doorOf(net, 2).text === 'hello' && caller.text !== '');
+    await waitUntil('both messages', () => doorOf(net, 2).text === 'hello' && caller.text !== '');
     expect(caller.text).toBe('welcome');
     expect(net.proxies.hitCount({ from: 1, to: 2 })).toBe(0);
   });
 
-  it('pass the end of a connection on, in either direction', async () => {
+  it('propagate a close in either direction', async () => {
     const net = await network();
     const first = await connected(net, 1, 2);
     first.socket.end('last');
-    await waitUntil('the end at the door', () => doorOf(net, 2).closed === 1);
+    await waitUntil('the server side to close', () => doorOf(net, 2).closed === 1);
     expect(doorOf(net, 2).text).toBe('last');
     const second = await connected(net, 1, 2);
     doorOf(net, 2).sockets.at(-1)?.destroy();
-    await waitUntil('the end at the caller', () => second.closed);
+    await waitUntil('the client side to close', () => second.closed);
   });
 
-  it('end a connection at once when nobody is there', async () => {
+  it('close the connection if the target is not listening', async () => {
     const net = await network();
     doorOf(net, 2).sockets.forEach((socket) => void socket.destroy());
     const ghost = await Proxies.open(
@@ -146,10 +145,10 @@ describe('proxies', () => {
     );
     endings.push(() => ghost.close());
     const caller = new Caller(ghost.addressesFor(1).get(2) ?? '');
-    await waitUntil('the end', () => caller.closed);
+    await waitUntil('the connection to close', () => caller.closed);
   });
 
-  it('cut: nothing arrives and nobody is told; healed, the connection with a hole ends', async () => {
+  it('cut: drops data silently, and closes the connection once healed', async () => {
     const net = await network();
     const caller = await connected(net, 1, 2);
     net.proxies.setMode({ from: 1, to: 2 }, CUT);
@@ -170,7 +169,7 @@ describe('proxies', () => {
     expect(doorOf(net, 2).text).toBe('');
   });
 
-  it('cut: the death of one side is not seen by the other', async () => {
+  it('cut: hides a close from the other side', async () => {
     const net = await network();
     const caller = await connected(net, 1, 2);
     net.proxies.setMode({ from: 1, to: 2 }, CUT);
@@ -179,10 +178,10 @@ describe('proxies', () => {
     await pause();
     expect(doorOf(net, 2).closed).toBe(0);
     net.proxies.setMode({ from: 1, to: 2 }, PASS);
-    await waitUntil('the end', () => doorOf(net, 2).closed === 1);
+    await waitUntil('the connection to close', () => doorOf(net, 2).closed === 1);
   });
 
-  it('cut one way: the other direction goes on, on connections dialled by either', async () => {
+  it('cut one way: the other direction works, whichever node dialed', async () => {
     const net = await network();
     const forth = await connected(net, 1, 2);
     const back = await connected(net, 2, 1);
@@ -191,14 +190,14 @@ describe('proxies', () => {
     doorOf(net, 2).say('heard by 1');
     back.socket.write('heard by 1 too');
     doorOf(net, 1).say('lost');
-    await waitUntil('what 2 says', () => forth.text !== '' && doorOf(net, 1).text !== '');
+    await waitUntil('the data from node 2', () => forth.text !== '' && doorOf(net, 1).text !== '');
     await waitUntil('both losses', () => net.proxies.hitCount({ from: 1, to: 2 }) === 2);
     await pause();
     expect([forth.text, doorOf(net, 1).text]).toEqual(['heard by 1', 'heard by 1 too']);
     expect([doorOf(net, 2).text, back.text]).toEqual(['', '']);
   });
 
-  it('cut: no new connection comes about, and other links are whole', async () => {
+  it('cut: blocks new connections and leaves other links intact', async () => {
     const net = await network();
     net.proxies.setMode({ from: 2, to: 1 }, CUT);
     const caller = net.call(1, 2);
@@ -210,11 +209,11 @@ describe('proxies', () => {
     expect(doorOf(net, 2).sockets).toHaveLength(0);
     expect(caller.closed).toBe(false);
     net.proxies.setMode({ from: 2, to: 1 }, PASS);
-    await waitUntil('its end', () => caller.closed);
+    await waitUntil('the connection to close', () => caller.closed);
     await connected(net, 1, 2);
   });
 
-  it('clog: bytes wait, then come whole and in order on the same connection', async () => {
+  it('clog: holds bytes, then delivers them in order on the same connection', async () => {
     const net = await network();
     const caller = await connected(net, 1, 2);
     caller.socket.write('a');
@@ -234,21 +233,27 @@ describe('proxies', () => {
     expect(caller.closed).toBe(false);
   });
 
-  it('delay: so much later, order kept over a change of the delay', async () => {
+  it('delay: preserves order when the delay changes', async () => {
     const net = await network();
     const caller = await connected(net, 1, 2);
     net.proxies.setMode({ from: 1, to: 2 }, { kind: 'delay', ms: 150 });
     const begin = performance.now();
     caller.socket.write('1');
-    await waitUntil('the first to be met', () => net.proxies.hitCount({ from: 1, to: 2 }) === 1);
+    await waitUntil(
+      'the first chunk to be delayed',
+      () => net.proxies.hitCount({ from: 1, to: 2 }) === 1,
+    );
     net.proxies.setMode({ from: 1, to: 2 }, { kind: 'delay', ms: 1 });
     caller.socket.write('2');
-    await waitUntil('the second to be met', () => net.proxies.hitCount({ from: 1, to: 2 }) === 2);
+    await waitUntil(
+      'the second chunk to be delayed',
+      () => net.proxies.hitCount({ from: 1, to: 2 }) === 2,
+    );
     net.proxies.setMode({ from: 1, to: 2 }, PASS);
     caller.socket.end('3');
     doorOf(net, 2).say('at once');
     await waitUntil('the other direction', () => caller.text === 'at once');
-    // On a busy machine its time may have come by now.
+    // On a busy machine, the delay may already have elapsed.
     expect(doorOf(net, 2).text === '' || performance.now() - begin >= 149).toBe(true);
     await waitUntil('all three', () => doorOf(net, 2).text === '123');
     expect(performance.now() - begin).toBeGreaterThanOrEqual(149);
@@ -260,7 +265,7 @@ describe('proxies', () => {
     const caller = await connected(net, 1, 2);
     net.proxies.setMode({ from: 1, to: 3 }, CUT);
     const held = net.call(1, 3);
-    await waitUntil('the call that is held', () => net.proxies.hitCount({ from: 1, to: 3 }) > 0);
+    await waitUntil('the blocked connection', () => net.proxies.hitCount({ from: 1, to: 3 }) > 0);
     net.proxies.close();
     await waitUntil(
       'all to end',

@@ -1,4 +1,4 @@
-/** A recorded cluster of which a node cannot start: the others serve, or all of it says why not. */
+/** Readiness of an existing cluster with failed or killed nodes. */
 import { existsSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -8,8 +8,8 @@ import { killNode, restart, waitUntilReady } from '../../src/launcher/operations
 import { readRecord } from '../../src/launcher/record.js';
 import { Home, misbehave, waitUntil } from './support.js';
 
-const ROTTEN = { exit: 8, code: 'CORRUPT', message: 'segment 3 is rotten' };
-const rotten = { code: 'CORRUPT', exitCode: 8, message: 'node 3: segment 3 is rotten' };
+const ROTTEN = { exit: 8, code: 'CORRUPT', message: 'segment 3 is corrupt' };
+const rotten = { code: 'CORRUPT', exitCode: 8, message: 'node 3: segment 3 is corrupt' };
 const noLeader = () => Promise.reject(new RkvError('NO_LEADER', 'shard 2 has no leader'));
 
 let home: Home;
@@ -23,7 +23,7 @@ afterEach(() => home.dispose());
 const statesOf = async () => (await home.status()).nodes.map(({ state }) => state);
 
 describe('a node that cannot start', () => {
-  it('keeps nobody down while every shard serves, and can be tried again', async () => {
+  it('does not block startup if all shards are available, and can be restarted', async () => {
     misbehave({ 3: ROTTEN });
     await home.up({}, { readyFile: home.folder('ready') });
     expect(await statesOf()).toEqual(['up', 'up', 'failed']);
@@ -31,8 +31,7 @@ describe('a node that cannot start', () => {
     const view = await waitUntilReady(home.cluster, 10_000);
     expect(view).toMatchObject({ state: 'running', nodes: [{}, {}, { reason: rotten.message }] });
     expect(failureNotes(view)).toEqual([
-      'node 3: segment 3 is rotten; every shard serves without it ' +
-        '(with an empty disk it comes back: rkv node replace 3 --cluster t)',
+      'node 3: segment 3 is corrupt; all shards are available without this node (to rebuild it from the other replicas: rkv node replace 3 --cluster t)',
     ]);
     await restart(home.cluster, 1, 10_000);
     await expect(restart(home.cluster, 3, 10_000)).rejects.toMatchObject(rotten);
@@ -41,7 +40,7 @@ describe('a node that cannot start', () => {
     expect(await statesOf()).toEqual(['up', 'up', 'up']);
   });
 
-  it('is the reason when the others do not serve alone; all data stay', async () => {
+  it('is reported as the cause if shards are unavailable, and no data is deleted', async () => {
     misbehave({ 3: ROTTEN });
     const supervisor = await home.supervisor({}, { waitMs: 5000, probe: noLeader });
     await expect(supervisor.start()).rejects.toMatchObject(rotten);
@@ -49,7 +48,7 @@ describe('a node that cannot start', () => {
     expect(await home.startsOf(1)).toBe(2);
   });
 
-  it('is told beside one that is late', async () => {
+  it('is reported together with a node that timed out', async () => {
     misbehave({ 2: { hang: true }, 3: ROTTEN });
     const supervisor = await home.supervisor({}, { waitMs: 5000 });
     await expect(supervisor.start()).rejects.toMatchObject({
@@ -58,12 +57,12 @@ describe('a node that cannot start', () => {
     });
   });
 
-  it('is the reason at once when no other is up', async () => {
+  it('fails startup immediately if no other node is up', async () => {
     misbehave({ 1: ROTTEN, 2: ROTTEN, 3: ROTTEN });
     await expect((await home.supervisor({})).start()).rejects.toMatchObject({ code: 'CORRUPT' });
   });
 
-  it('for want of its port ends the start', async () => {
+  it('fails startup if the cause is a port conflict', async () => {
     const port = readRecord(home.path, 't')?.nodes[2]?.ports?.grpc ?? 0;
     const server = createServer();
     await new Promise<void>((resolve) => server.listen(port, '127.0.0.1', resolve));
@@ -72,7 +71,7 @@ describe('a node that cannot start', () => {
     server.close();
   });
 
-  it('any more while the others are asked is left out of the proof', async () => {
+  it('is skipped if it fails during the probe', async () => {
     let isFirst = true;
     await home.up(
       {},
@@ -92,7 +91,7 @@ describe('a node that cannot start', () => {
   });
 });
 
-describe('a cluster that has lost its majority to kills', () => {
+describe('a cluster whose majority was killed', () => {
   const countUp = async () => (await statesOf()).filter((state) => state === 'up').length;
   beforeEach(async () => {
     const probe = async (endpoint: string) =>
@@ -101,7 +100,7 @@ describe('a cluster that has lost its majority to kills', () => {
     for (const id of [2, 3]) await killNode(home.cluster, id, 'SIGKILL', false);
   });
 
-  it('says who is down, and what starts them', async () => {
+  it('lists the down nodes and suggests a restart', async () => {
     await expect(waitUntilReady(home.cluster, 300)).rejects.toMatchObject({
       code: 'NOT_READY',
       message: expect.stringMatching(/shard 2 has no leader; down: node 2, 3$/),
@@ -109,7 +108,7 @@ describe('a cluster that has lost its majority to kills', () => {
     });
   });
 
-  it('comes back by a restart, which begins with those that are down', async () => {
+  it('recovers on restart, which starts the down nodes first', async () => {
     await restart(home.cluster, null, 10_000);
     expect(await statesOf()).toEqual(['up', 'up', 'up']);
     expect(await Promise.all([1, 2, 3].map((id) => home.startsOf(id)))).toEqual([3, 3, 3]);

@@ -1,4 +1,4 @@
-/** What a crash, a full disk or another version has left of a cluster. */
+/** Damaged, incompatible and stale cluster records. */
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
@@ -15,13 +15,13 @@ beforeEach(async () => {
 afterEach(() => home.dispose());
 
 it.each([
-  ['empty', () => '', 'damaged'],
-  ['cut short', (text: string) => text.slice(0, 300), 'damaged'],
-  ['of another version', () => '{"format": 99}', 'of another version'],
-])('one that is %s says so, and only the whole cluster can be removed', async (_, of, why) => {
+  ['empty', () => '', 'is damaged'],
+  ['truncated', (text: string) => text.slice(0, 300), 'is damaged'],
+  ['of another version', () => '{"format": 99}', 'was written by another version'],
+])('a record that is %s is reported, and the cluster can only be wiped', async (_, of, why) => {
   const path = home.folder('cluster.json');
   await writeFile(path, of(await readFile(path, 'utf8')));
-  expect(() => readRecord(home.path, 't')).toThrow(`${path} is ${why}`);
+  expect(() => readRecord(home.path, 't')).toThrow(`${path} ${why}`);
   await expect(down(home.cluster, false)).rejects.toMatchObject({ code: 'CONFLICT' });
   expect(await listClusters(home.path)).toMatchObject([{ name: 't', state: 'failed' }]);
   expect(existsSync(home.folder('node-1'))).toBe(true);
@@ -29,7 +29,7 @@ it.each([
   expect(existsSync(home.folder())).toBe(false);
 });
 
-it('the ready file of a killed supervisor goes with the next `down`, that of another stays', async () => {
+it('`down` removes the ready file only if the supervisor was killed', async () => {
   const readyFile = home.folder('ready');
   const record = readRecord(home.path, 't');
   if (record === null) throw new Error('no record');

@@ -1,4 +1,4 @@
-/** What people may write about a cluster, and what they are told when it does not work. */
+/** Loading and validating the cluster spec. */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,9 +18,14 @@ const load = async (text: string | null, flags: SpecFlags = {}, env = {}) => {
 };
 
 describe('cluster spec', () => {
-  it('is three nodes and four shards of factor three without a word', async () => {
+  it('defaults to three nodes, four shards and three replicas', async () => {
     const spec = await load(null);
-    expect(spec).toMatchObject({ name: 'default', basePort: null, nodesNamed: false, notes: [] });
+    expect(spec).toMatchObject({
+      name: 'default',
+      basePort: null,
+      explicitNodes: false,
+      notes: [],
+    });
     expect(spec.nodes.map(({ id }) => id)).toEqual([1, 2, 3]);
     expect(spec.options).toMatchObject({ shards: 4, replicas: 3, engine: 'level' });
     expect(spec.explicitOptions).toEqual([]);
@@ -75,44 +80,67 @@ describe('cluster spec', () => {
     [3, 0],
     [4, 0],
     [5, 0],
-  ])('%d nodes without a word want three replicas, sentences %d', async (nodes, notes) => {
+  ])('%d nodes default to three replicas, with %d warnings', async (nodes, notes) => {
     const spec = await load(null, { nodes });
     expect(spec.options.replicas).toBe(3);
     expect(spec.notes).toHaveLength(notes);
   });
 
-  it('says what two nodes mean', async () => {
+  it('warns that two nodes are not fault tolerant', async () => {
     const [note] = (await load(null, { nodes: 2 })).notes;
     expect(note).toBe(
-      '2 nodes: replication factor 1, so each shard is on one node only ' +
-        'and is gone while that node is down; three nodes survive the loss of one.',
+      '2 nodes: using replication factor 1, so a shard is unavailable while its node is down. Use three nodes to tolerate one failure.',
     );
   });
 });
 
-describe('refusals', () => {
+describe('invalid specs', () => {
   it.each<[string, string | null, SpecFlags, number, string]>([
     ['an unknown key', 'node: 3\n', {}, 2, ":1: unknown key 'node'; did you mean 'nodes'?"],
     ['an unknown option', 'options:\n  tick: 3\n', {}, 2, ":2: unknown key 'tick'; did you mean"],
-    ['an option of one node', 'options:\n  nodeId: 3\n', {}, 2, ':2: nodeId differs from node'],
-    ['a wrong option', 'options:\n  tickMs: x\n', {}, 2, ':2: tickMs must be a time'],
-    ['a key of a node', 'nodes:\n  - {id: 1, zone: a}\n', {}, 2, ":2: unknown key 'zone'"],
-    ['a node twice', 'nodes:\n  - {id: 1}\n  - {id: 1}\n', {}, 2, ':3: node ids are'],
-    ['a port twice', 'nodes:\n  - ports: 80\n  - ports: 84\n', {}, 2, ':3: port 84 is named twice'],
-    ['a wrong label', 'nodes:\n  - {labels: {zone: "a b"}}\n', {}, 2, "'a b' is no label"],
+    [
+      'a per-node option',
+      'options:\n  nodeId: 3\n',
+      {},
+      2,
+      ':2: nodeId is set by rkv for each node',
+    ],
+    ['a wrong option', 'options:\n  tickMs: x\n', {}, 2, ':2: tickMs must be a duration'],
+    ['an unknown node key', 'nodes:\n  - {id: 1, zone: a}\n', {}, 2, ":2: unknown key 'zone'"],
+    ['a node twice', 'nodes:\n  - {id: 1}\n  - {id: 1}\n', {}, 2, ':3: node IDs must be unique'],
+    [
+      'a port twice',
+      'nodes:\n  - ports: 80\n  - ports: 84\n',
+      {},
+      2,
+      ':3: port 84 is listed twice',
+    ],
+    ['a wrong label', 'nodes:\n  - {labels: {zone: "a b"}}\n', {}, 2, "invalid label 'a b'"],
     ['an empty label', 'nodes:\n  - id: 1\n    labels:\n      zone:\n', {}, 2, ":4: 'zone' needs"],
     ['a list as label', 'nodes:\n  - {labels: {zone: [a]}}\n', {}, 2, ":2: 'zone' needs one value"],
     ['no YAML', 'nodes: [1\n', {}, 2, 'cluster.yaml:2:'],
-    ['nodes as text', 'nodes: three\n', {}, 2, ':1: nodes is a number or a list'],
-    ['a count against a list', 'nodes:\n  - {id: 1}\n', { nodes: 2 }, 2, 'the file lists 1 nodes'],
-    ['no nodes', null, { nodes: 0 }, 2, 'nodes must be a whole number from 1 to 99, not 0'],
+    ['nodes as text', 'nodes: three\n', {}, 2, ':1: nodes must be a number or a list'],
+    [
+      'a count that contradicts the list',
+      'nodes:\n  - {id: 1}\n',
+      { nodes: 2 },
+      2,
+      'the file lists 1 nodes',
+    ],
+    ['no nodes', null, { nodes: 0 }, 2, 'nodes must be an integer from 1 to 99, not 0'],
     ['an even factor', null, { replicas: 2 }, 2, 'replicas is odd'],
-    ['a factor above the nodes', null, { nodes: 3, replicas: 5 }, 7, 'replication factor 5 needs'],
-    ['too many nodes for a base', null, { nodes: 10 }, 2, 'at most 9 nodes fit one base port'],
-    ['ports', null, { ports: 'many' }, 2, "only 'auto' is known"],
-    ['ports and base', null, { ports: 'auto', basePort: 7500 }, 2, 'contradict'],
+    [
+      'more replicas than nodes',
+      null,
+      { nodes: 3, replicas: 5 },
+      7,
+      'replication factor 5 exceeds',
+    ],
+    ['too many nodes for a base', null, { nodes: 10 }, 2, 'a base port supports at most 9 nodes'],
+    ['ports', null, { ports: 'many' }, 2, "--ports must be 'auto'"],
+    ['ports and base', null, { ports: 'auto', basePort: 7500 }, 2, 'cannot be combined'],
     ['a base port', null, { basePort: 80 }, 2, 'the base port must be from 1024'],
-    ['a name', null, { name: '../x' }, 2, "'../x' is no cluster name"],
+    ['a name', null, { name: '../x' }, 2, "invalid cluster name '../x'"],
     ['an engine', null, { engine: 'rocks' }, 2, 'engine must be one of level, memory'],
   ])('%s', async (_, text, flags, exitCode, words) => {
     const error = (await load(text, flags).catch((thrown: unknown) => thrown)) as Error;
@@ -120,7 +148,7 @@ describe('refusals', () => {
     expect(error.message).toContain(words);
   });
 
-  it('ten nodes are fine on ports of the system', async () => {
+  it('allows ten nodes with ephemeral ports', async () => {
     expect((await load(null, { nodes: 10, ports: 'auto' })).nodes).toHaveLength(10);
   });
 });

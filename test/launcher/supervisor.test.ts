@@ -1,4 +1,4 @@
-/** Supervision with fake nodes: ready, restarts, kills, ports, files, and nothing left behind. */
+/** The supervisor with fake nodes: startup, restarts, ports and cleanup. */
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { createServer, type Server } from 'node:net';
@@ -30,7 +30,7 @@ afterEach(() => home.dispose());
 
 const nodeOne = async () => (await home.status()).nodes[0];
 
-/** A port range whose third node's client port is taken. */
+/** Returns a base port for which node 3's gRPC port is in use. */
 async function blockedBase(): Promise<{ base: number; server: Server; port: number }> {
   const server = createServer();
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
@@ -39,7 +39,7 @@ async function blockedBase(): Promise<{ base: number; server: Server; port: numb
 }
 
 describe('start', () => {
-  it('is ready when each node has been probed, and says what it did', async () => {
+  it('probes every node, reports progress and writes the ready files', async () => {
     await home.up({ nodes: 3 }, { readyFile: home.folder('ready'), envFile: home.folder('env') });
     const view = await home.status();
     expect(view).toMatchObject({ name: 't', state: 'running', supervisor: { pid: process.pid } });
@@ -62,7 +62,7 @@ describe('start', () => {
     expect(await readFile(home.folder('node-2.log'), 'utf8')).toContain('fake node 2, start 1');
   });
 
-  it('keeps id, ports and data over a stop, and forgets the ready file', async () => {
+  it('keeps the ID, ports and data across a stop, and removes the ready file', async () => {
     const first = await home.up({ nodes: 2 }, { readyFile: home.folder('ready') });
     const before = readRecord(home.path, 't');
     await first.stop();
@@ -77,7 +77,7 @@ describe('start', () => {
     expect(await home.startsOf(1)).toBe(2);
   });
 
-  it('a second up writes its own ready file, which goes with the first', async () => {
+  it('a second up writes its own ready file, which is also removed on stop', async () => {
     const first = await home.up({ nodes: 1 }, { readyFile: home.folder('ready') });
     const spec = await loadClusterSpec({ env: {}, flags: { name: 't' } });
     const late = { readyFile: home.folder('late'), waitMs: 20_000, detach: true };
@@ -95,11 +95,13 @@ describe('start', () => {
     expect(existsSync(late.readyFile)).toBe(false);
   });
 
-  it('refuses another shape, with what helps, and takes other soft options', async () => {
+  it('rejects a spec that contradicts the existing cluster', async () => {
     await (await home.up({ nodes: 2 })).stop();
     await expect(home.supervisor({ nodes: 3 })).rejects.toMatchObject({
       exitCode: 7,
-      message: expect.stringContaining("cluster 't' has nodes 2, not 3"),
+      message: expect.stringContaining(
+        "cluster 't' already exists with nodes = 2 (you asked for 3)",
+      ),
     });
     await expect(home.supervisor({ nodes: 2, shards: 8 })).rejects.toMatchObject({ exitCode: 7 });
     await expect(home.supervisor({ engine: 'memory' })).rejects.toMatchObject({ exitCode: 7 });
@@ -116,7 +118,7 @@ describe('start', () => {
     await first.stop();
   });
 
-  it('is refused when another has run the cluster since it was planned', async () => {
+  it('is refused if the record changed after planning', async () => {
     const late = await home.supervisor({ nodes: 1 });
     await (await home.up({ nodes: 1 })).stop();
     const record = readRecord(home.path, 't');
@@ -124,13 +126,13 @@ describe('start', () => {
     expect(readRecord(home.path, 't')).toEqual(record);
   });
 
-  it('fails with what a node says, stopping the others and leaving nothing half-done', async () => {
-    misbehave({ 2: { exit: 8, code: 'CORRUPT', message: 'segment 3 is rotten' } });
+  it("reports a node's error, stops the other nodes and removes their data", async () => {
+    misbehave({ 2: { exit: 8, code: 'CORRUPT', message: 'segment 3 is corrupt' } });
     const supervisor = await home.supervisor({ nodes: 3 });
     await expect(supervisor.start()).rejects.toMatchObject({
       code: 'CORRUPT',
       exitCode: 8,
-      message: 'node 2: segment 3 is rotten',
+      message: 'node 2: segment 3 is corrupt',
     });
     expect(await home.alive()).toEqual([]);
     expect((await home.status()).state).toBe('failed');
@@ -150,7 +152,7 @@ describe('start', () => {
     });
   });
 
-  it('asks again while shards have no leader, and fails with the last reason', async () => {
+  it('retries the probe while shards have no leader, and reports the last error', async () => {
     let asked = 0;
     await (
       await home.up(
@@ -176,7 +178,7 @@ describe('start', () => {
     await expect(never.start()).rejects.toThrow('shard 2 has no leader');
   });
 
-  it('is waited for from its first moment on', async () => {
+  it('accepts a wait request during startup', async () => {
     const started = (await home.supervisor({ nodes: 1 })).start();
     await waitUntil('its socket', () => Boolean(readRecord(home.path, 't')?.control));
     const view = await waitUntilReady(home.cluster, 20_000);
@@ -210,7 +212,7 @@ describe('start', () => {
 });
 
 describe('ports', () => {
-  it('of a given base that are taken: exit 7, naming port and node', async () => {
+  it('a conflict on an explicit base port exits with 7 and names the port and node', async () => {
     const { base, server, port } = await blockedBase();
     const supervisor = await home.supervisor({ nodes: 3, basePort: base });
     await expect(supervisor.start()).rejects.toMatchObject({
@@ -222,7 +224,7 @@ describe('ports', () => {
     expect(await home.alive()).toEqual([]);
   });
 
-  it('of a recorded cluster that are taken later: the same, data stays', async () => {
+  it('a conflict for an existing cluster fails and keeps the data', async () => {
     const first = await home.up({ nodes: 1 });
     await first.stop();
     const port = readRecord(home.path, 't')?.nodes[0]?.ports?.grpc ?? 0;
@@ -236,11 +238,10 @@ describe('ports', () => {
     expect(await home.startsOf(1)).toBe(3);
   });
 
-  it('lost to a race between look and bind: the next candidates are tried with a new cluster id', async () => {
+  it('a lost bind race retries with new ports and a new cluster ID', async () => {
     misbehave({ 1: { exit: 7, code: 'PORT_TAKEN', message: 'port 1 is taken', times: 1 } });
     await mkdir(home.folder('node-1'), { recursive: true });
-    // the data directory is removed with the lost layout, so the fake counts in one it may not
-    // remove
+    // A retry deletes the cluster's data. A foreign cluster ID preserves the fake's start counter.
     await writeFile(home.folder('node-1', 'node.json'), '{"clusterId":"somebody else"}');
     await home.up({ nodes: 2, ports: 'auto' });
     expect(home.progress.map(({ kind }) => kind)).toContain('port-conflict');
@@ -295,8 +296,8 @@ describe('a node', () => {
     });
   });
 
-  it('that is deaf to SIGTERM, even stopped, is killed in the end', async () => {
-    misbehave({ 1: { deaf: true } });
+  it('that is suspended and ignores SIGTERM is eventually killed', async () => {
+    misbehave({ 1: { ignoreSigterm: true } });
     const supervisor = await home.up({ nodes: 1 });
     const pid = (await nodeOne())?.pid ?? 0;
     await killNode(home.cluster, 1, 'SIGSTOP', false);
@@ -305,10 +306,10 @@ describe('a node', () => {
     expect(await home.alive()).toEqual([]);
   });
 
-  it('of the memory engine cannot come back', async () => {
+  it('that uses the memory engine cannot be restarted', async () => {
     await home.up({ nodes: 1, engine: 'memory' });
     await expect(restart(home.cluster, null, 5000)).rejects.toMatchObject({ exitCode: 7 });
-    // Not down and up: the other nodes have its data.
+    // The hint must not be down and up, which would discard the other nodes' data.
     await expect(restart(home.cluster, 1, 5000)).rejects.toMatchObject({
       details: { hint: 'rkv node replace 1 --cluster t' },
     });
@@ -316,7 +317,7 @@ describe('a node', () => {
     await waitUntil('it to fail', async () => (await home.status()).state === 'failed');
   });
 
-  it('that is not there is not found', async () => {
+  it('that does not exist gives exit code 1', async () => {
     await home.up({ nodes: 1 });
     await expect(killNode(home.cluster, 4, 'SIGKILL', false)).rejects.toMatchObject({
       exitCode: 1,
@@ -334,7 +335,7 @@ describe('the whole cluster', () => {
     expect(home.probed).toHaveLength(9);
   });
 
-  it('is stopped by `down`, once more is fine, and wiped whole', async () => {
+  it('can be stopped repeatedly and then wiped', async () => {
     const supervisor = await home.up({ nodes: 2 });
     const path = readRecord(home.path, 't')?.control ?? '';
     const stopped = sendControlRequest({ name: 't', control: path }, { op: 'stop' });
@@ -354,7 +355,7 @@ describe('the whole cluster', () => {
     });
   });
 
-  it('is pruned only when nobody runs it, and when it was asked for', async () => {
+  it('is pruned only if it is stopped and selected', async () => {
     for (const name of ['old', 'older']) await (await home.up({ nodes: 1, name })).stop();
     await home.up({ nodes: 1 });
     expect(stoppedClusters(home.path)).toEqual(['old', 'older']);
@@ -365,7 +366,7 @@ describe('the whole cluster', () => {
     ]);
   });
 
-  it('is wiped by nobody while somebody is about to start it', async () => {
+  it('cannot be wiped while another process holds its lock', async () => {
     await (await home.up({ nodes: 1 })).stop();
     const lock = await acquireLock(clusterLockPath(home.path, 't'));
     expect((await prune(home.path, ['t'])).removed).toEqual([]);
@@ -376,7 +377,7 @@ describe('the whole cluster', () => {
     expect(existsSync(home.folder())).toBe(false);
   });
 
-  it('is asked for in vain when it does not run', async () => {
+  it('gives NO_CLUSTER if it is not running', async () => {
     await (await home.up({ nodes: 1 })).stop();
     await expect(waitUntilReady(home.cluster, 100)).rejects.toMatchObject({
       code: 'NO_CLUSTER',

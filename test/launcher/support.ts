@@ -1,4 +1,4 @@
-/** A home of its own per test, fake nodes, and the proof that none of them was left alive. */
+/** Test fixture: a temporary RKV_HOME with fake nodes, and a check for leaked processes. */
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -22,14 +22,14 @@ export async function waitUntil(
 ): Promise<void> {
   const deadline = performance.now() + 20_000;
   while (!(await holds())) {
-    if (performance.now() > deadline) throw new Error(`waited in vain for ${what}`);
+    if (performance.now() > deadline) throw new Error(`timed out waiting for ${what}`);
     await new Promise((resolve) => setTimeout(resolve, 10));
   }
 }
 
-/** What the fake nodes do until the home is disposed of. */
-export const misbehave = (behaviour: object): void => {
-  process.env.FAKE_SERVE = JSON.stringify(behaviour);
+/** Configures the fake nodes (see fake-serve.mjs) until the fixture is disposed. */
+export const misbehave = (behavior: object): void => {
+  process.env.FAKE_SERVE = JSON.stringify(behavior);
 };
 
 export class Home {
@@ -37,7 +37,7 @@ export class Home {
   readonly progress: Progress[] = [];
   /** Endpoints that were probed, in order. */
   readonly probed: string[] = [];
-  /** What the cluster would give its next node. */
+  /** The ID to assign to the next added node. */
   nextNode = 10;
   #supervisors: Supervisor[] = [];
   readonly #others: Home[] = [];
@@ -46,7 +46,7 @@ export class Home {
     this.path = path;
   }
 
-  /** The cluster of its supervisors. */
+  /** The cluster that tests use by default. */
   get cluster() {
     return { home: this.path, name: 't' };
   }
@@ -64,7 +64,7 @@ export class Home {
     return new Home(await mkdtemp(join(tmpdir(), 'rkv-launcher-')));
   }
 
-  /** Another home inside this one, which goes with it. */
+  /** Creates a nested home that is disposed together with this one. */
   below(name: string): Home {
     const home = new Home(join(this.path, name));
     this.#others.push(home);
@@ -76,7 +76,7 @@ export class Home {
     return [1];
   };
 
-  /** A supervisor of fake nodes on ports the system chose, unless the flags say otherwise. */
+  /** Creates a supervisor of fake nodes, on ephemeral ports by default. */
   async supervisor(
     flags: SpecFlags = {},
     more: {
@@ -118,12 +118,12 @@ export class Home {
     return join(this.path, 'clusters', 't', ...parts);
   }
 
-  /** Fake nodes of this home that run now. */
+  /** PIDs of this home's running fake nodes. */
   alive(): Promise<number[]> {
     return this.#processes('cmdline', `--data-dir=${this.path}`);
   }
 
-  /** Whoever was started for this home and runs now, supervisors too. */
+  /** PIDs of all processes started with this RKV_HOME, including supervisors. */
   inhabitants(): Promise<number[]> {
     return this.#processes('environ', `RKV_HOME=${this.path}`);
   }
@@ -145,6 +145,6 @@ export class Home {
     }
     const left = await this.alive();
     await rm(this.path, { recursive: true, force: true });
-    if (left.length > 0) throw new Error(`fake nodes were left: ${left.join(', ')}`);
+    if (left.length > 0) throw new Error(`leaked fake nodes: ${left.join(', ')}`);
   }
 }

@@ -1,4 +1,4 @@
-/** Where `up` writes: what it cannot use is told before anything runs. */
+/** The state directory, ready file and env file of `cluster up`. */
 import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { link, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
@@ -31,11 +31,11 @@ async function start(changes: { home?: string; readyFile?: string; envFile?: str
   return up({ ...common, detach: false, ...changes });
 }
 
-it('a state folder that cannot be: exit 7 names it, and what to set', async () => {
+it('an unusable state directory exits with 7 and suggests RKV_HOME', async () => {
   const home = join(folder, 'file', 'below');
   await expect(start({ home })).rejects.toMatchObject({
     exitCode: 7,
-    message: `cannot keep local clusters in ${home}: ENOTDIR`,
+    message: `cannot store local clusters in ${home}: ENOTDIR`,
     details: { hint: expect.stringContaining('RKV_HOME') },
   });
 });
@@ -53,19 +53,19 @@ it.each([
   expect(existsSync(join(folder, 'home'))).toBe(false);
 });
 
-it('an env file with lines of somebody else: exit 7, and it stays as it is', async () => {
+it('an env file with unrelated content is left unchanged, with exit code 7', async () => {
   const envFile = join(folder, '.env');
   const text = 'RKV_CLUSTER=t\nPASSWORD=secret\n';
   await writeFile(envFile, text);
   await expect(start({ envFile })).rejects.toMatchObject({
     exitCode: 7,
-    message: `cannot write --env-file ${envFile}: it has lines that are not of rkv`,
+    message: `cannot write --env-file ${envFile}: it contains lines that rkv did not write`,
   });
   expect(await readFile(envFile, 'utf8')).toBe(text);
   expect(existsSync(join(folder, 'home'))).toBe(false);
 });
 
-it('a start that fails takes the env file of an earlier run with it, and no other', async () => {
+it('a failed start removes the env file only if rkv wrote it', async () => {
   const [old, empty] = [join(folder, 'old'), join(folder, 'file')];
   await writeFile(old, 'RKV_CLUSTER=t\nRKV_ENDPOINTS=127.0.0.1:1\n');
   misbehave({ 1: { exit: 8 } });
@@ -75,10 +75,10 @@ it('a start that fails takes the env file of an earlier run with it, and no othe
   expect(await readdir(folder)).toEqual(['file', 'home']);
 });
 
-it('the files are there whole or not at all', async () => {
+it('the files are replaced atomically', async () => {
   const [envFile, readyFile] = [join(folder, 'env'), join(folder, 'ready')];
   await writeFile(envFile, 'RKV_CLUSTER=old\n');
-  // Who holds the old one keeps it: nothing is written over it.
+  // A hard link to the old file would reveal an in-place write.
   await link(envFile, join(folder, 'held'));
   const view = { name: 't', dir: folder, state: 'running', supervisor: null, nodes: [] } as const;
   await writeReadyFiles({ envFile, readyFile }, view);
@@ -87,13 +87,13 @@ it('the files are there whole or not at all', async () => {
   expect(await readdir(folder)).toEqual(['env', 'file', 'held', 'ready']);
 });
 
-it('trying a file out leaves nothing that looks like the word itself', async () => {
+it('the writability check leaves no files behind', async () => {
   await mkdir(join(folder, 'own'));
   await checkReadyFilesWritable({ readyFile: join(folder, 'own', 'r'), envFile: '/dev/null' });
   expect(await readdir(join(folder, 'own'))).toEqual([]);
 });
 
-it('a pipe that somebody reads stays where it is', async () => {
+it('a named pipe is not removed', async () => {
   const [pipe, file] = [join(folder, 'pipe'), join(folder, 'file')];
   execFileSync('mkfifo', [pipe]);
   await removeFiles([pipe, file, join(folder, 'none'), null]);

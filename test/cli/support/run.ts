@@ -1,4 +1,4 @@
-/** Runs a command in this process, as `rkv …` would, with stdout and stderr caught. */
+/** Runs a command in-process and captures its stdout, stderr and exit code. */
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Command } from '@oclif/core';
