@@ -12,7 +12,7 @@ import { runCommand } from './support/run.js';
 
 const CTRL_C = '\u0003';
 const CTRL_D = '\u0004';
-const stderrWas = process.stderr.isTTY;
+const originalStderrIsTTY = process.stderr.isTTY;
 
 let home: string;
 beforeEach(async () => {
@@ -27,21 +27,21 @@ beforeEach(async () => {
 });
 afterEach(async () => {
   delete process.env.RKV_HOME;
-  process.stderr.isTTY = stderrWas;
+  process.stderr.isTTY = originalStderrIsTTY;
   vi.restoreAllMocks();
   await rm(home, { recursive: true });
 });
 
 /** Fakes a terminal and types `keys` into it. */
-function press(keys: string, isSeen = true): PassThrough {
+function press(keys: string, stderrIsTTY = true): PassThrough {
   const terminal = Object.assign(new PassThrough(), { isTTY: true, setRawMode: () => undefined });
   vi.spyOn(process, 'stdin', 'get').mockReturnValue(terminal as never);
-  process.stderr.isTTY = isSeen;
+  process.stderr.isTTY = stderrIsTTY;
   terminal.write(keys);
   return terminal;
 }
 
-const isThere = (): boolean => existsSync(clusterDir(home, 'old'));
+const clusterExists = (): boolean => existsSync(clusterDir(home, 'old'));
 
 it.each(['table', 'json', 'yaml'])('prune -o %s prompts on stderr', async (format) => {
   press('n\r');
@@ -49,16 +49,16 @@ it.each(['table', 'json', 'yaml'])('prune -o %s prompts on stderr', async (forma
   expect(refused.code).toBe(0);
   expect(refused.stderr).toContain('Delete old, including all data? [y/N]');
   expect(refused.stdout).not.toContain('[y/N]');
-  expect(isThere()).toBe(true);
+  expect(clusterExists()).toBe(true);
   press('y\r');
   await runCommand(ClusterPrune, ['-o', format]);
-  expect(isThere()).toBe(false);
+  expect(clusterExists()).toBe(false);
 });
 
 it('prune requires --force if stderr is not a terminal', async () => {
   press('', false);
   expect(await runCommand(ClusterPrune, ['--json'])).toMatchObject({ code: 2, stdout: '' });
-  expect(isThere()).toBe(true);
+  expect(clusterExists()).toBe(true);
   expect(await runCommand(ClusterPrune, ['--json', '--force'])).toEqual({
     code: 0,
     stdout: '{"removed":["old"],"found":["old"]}\n',
@@ -69,7 +69,7 @@ it('prune requires --force if stderr is not a terminal', async () => {
 it('Ctrl-D declines', async () => {
   press(CTRL_D);
   expect(await runCommand(ClusterPrune, [])).toMatchObject({ code: 0 });
-  expect(isThere()).toBe(true);
+  expect(clusterExists()).toBe(true);
 });
 
 it('Ctrl-C exits with 130', async () => {

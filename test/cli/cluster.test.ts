@@ -58,26 +58,26 @@ describe('cluster commands', () => {
       2,
       "invalid duration 'soon'",
     ],
-  ])('%s', async (_, command, argv, code, words) => {
-    const ran = await runCommand(command, argv);
-    expect(ran).toMatchObject({ code, stdout: '' });
-    expect(ran.stderr).toContain(words);
-    expect(ran.stderr.trimEnd().split('\n')).toHaveLength(1);
+  ])('%s', async (_, command, argv, code, message) => {
+    const result = await runCommand(command, argv);
+    expect(result).toMatchObject({ code, stdout: '' });
+    expect(result.stderr).toContain(message);
+    expect(result.stderr.trimEnd().split('\n')).toHaveLength(1);
   });
 
   it('logs prefixes each line with its node, except with --json', async () => {
-    const folder = join(home, 'clusters', 'default');
-    await mkdir(folder, { recursive: true });
-    const ends = { addresses: null, ports: null, process: null };
+    const dir = join(home, 'clusters', 'default');
+    await mkdir(dir, { recursive: true });
+    const stopped = { addresses: null, ports: null, process: null };
     const nodes = [1, 2].map((id) => ({
-      ...ends,
+      ...stopped,
       id,
       dataDir: `${id}`,
-      log: join(folder, `${id}`),
+      log: join(dir, `${id}`),
     }));
     for (const { id, log } of nodes) await writeFile(log, `{"node":${id}}\n`);
     const record = { format: 1, name: 'default', nodes, supervisor: null, control: null };
-    await writeFile(join(folder, 'cluster.json'), JSON.stringify(record));
+    await writeFile(join(dir, 'cluster.json'), JSON.stringify(record));
     expect((await runCommand(ClusterLogs, [])).stdout).toBe(
       'node-1 | {"node":1}\nnode-2 | {"node":2}\n',
     );
@@ -85,15 +85,15 @@ describe('cluster commands', () => {
   });
 
   it('status shows ports and log paths within 80 columns', async () => {
-    const folder = join(home, 'clusters', 'default');
-    await mkdir(folder, { recursive: true });
+    const dir = join(home, 'clusters', 'default');
+    await mkdir(dir, { recursive: true });
     const ports = { grpc: 7410, redis: 7411, peer: 7413, redisCluster: 7414 };
-    const node = { id: 1, dataDir: '1', log: join(folder, 'node-1.log'), ports };
+    const node = { id: 1, dataDir: '1', log: join(dir, 'node-1.log'), ports };
     const nodes = [{ ...node, addresses: null, process: null }];
     const record = { format: 1, name: 'default', nodes, supervisor: null, control: null };
-    await writeFile(join(folder, 'cluster.json'), JSON.stringify(record));
+    await writeFile(join(dir, 'cluster.json'), JSON.stringify(record));
     const { stdout } = await runCommand(ClusterStatus, ['-o', 'table']);
-    expect(stdout.replaceAll(folder, 'FOLDER')).toMatchInlineSnapshot(`
+    expect(stdout.replaceAll(dir, 'FOLDER')).toMatchInlineSnapshot(`
       "default  stopped
       NODE  STATE  PID  HOST       GRPC  REDIS  PEER  RESTARTS
       1     down   -    127.0.0.1  7410  7411   7413  0
@@ -108,15 +108,15 @@ describe('cluster commands', () => {
     for (const name of ['default', 'example']) {
       const [program, command, ...argv] = exampleCommand(name).split(' ');
       expect([program, command]).toEqual(['rkv', 'set']);
-      const ran = await runCommand(DataSet, argv);
+      const result = await runCommand(DataSet, argv);
       // Exit code 3 (unreachable) shows that the arguments were parsed.
-      expect(ran).toMatchObject({ code: 3, stdout: '' });
+      expect(result).toMatchObject({ code: 3, stdout: '' });
     }
   });
 
   it('list is empty when there are no clusters', async () => {
-    const ran = await runCommand(ClusterList, ['--json']);
-    expect(ran).toEqual({ code: 0, stdout: '{"clusters":[]}\n', stderr: '' });
+    const result = await runCommand(ClusterList, ['--json']);
+    expect(result).toEqual({ code: 0, stdout: '{"clusters":[]}\n', stderr: '' });
   });
 });
 
@@ -144,8 +144,8 @@ describe('wal commands', () => {
     ['dump', WalDump],
   ])('%s exits with the same code as a node starting on that WAL', async (_, command) => {
     const segment = join(home, '000000000001.wal');
-    const place = { number: 1, firstSequence: 1, repeats: false };
-    const header = newHeader({ clusterId: 'c', nodeId: 1 }, place);
+    const position = { number: 1, firstSequence: 1, repeats: false };
+    const header = newHeader({ clusterId: 'c', nodeId: 1 }, position);
     await writeFile(segment, encodeSegmentHeader({ ...header, version: FORMAT_VERSION + 1 }));
     const newer = await runCommand(command, [home]);
     expect(newer).toMatchObject({ code: 7, stdout: '' });
@@ -160,17 +160,17 @@ describe('wal commands', () => {
     await mkdir(join(home, 'wal'));
     await writeFile(join(home, 'wal', '000000000001.wal'), '');
     const lock = await acquireLock(join(home, 'LOCK'));
-    const ran = await runCommand(WalVerify, [home]);
+    const result = await runCommand(WalVerify, [home]);
     if (lock.kind === 'held') await lock.lock.release();
-    expect(ran).toMatchObject({ code: 7, stdout: '' });
-    expect(ran.stderr).toContain(`running as process ${process.pid}`);
+    expect(result).toMatchObject({ code: 7, stdout: '' });
+    expect(result.stderr).toContain(`running as process ${process.pid}`);
   });
 
   it('verify reports the location of corruption and exits with 8', async () => {
     await writeFile(join(home, '000000000001.wal'), Buffer.alloc(8192, 1));
-    const ran = await runCommand(WalVerify, [home, '--json']);
-    expect(ran).toMatchObject({ code: 8, stdout: '' });
-    const { error } = JSON.parse(ran.stderr) as { error: { code: string; message: string } };
+    const result = await runCommand(WalVerify, [home, '--json']);
+    expect(result).toMatchObject({ code: 8, stdout: '' });
+    const { error } = JSON.parse(result.stderr) as { error: { code: string; message: string } };
     expect(error.code).toBe('CORRUPT');
     expect(error.message).toContain('000000000001.wal at byte 0');
   });

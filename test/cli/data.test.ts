@@ -17,7 +17,7 @@ import SetCommand from '../../commands/set.js';
 import Ttl from '../../commands/ttl.js';
 import { MAX_KEY_BYTES } from '../../src/common/limits.js';
 import { type FakeNode, startFakeNode } from '../client/support/fake-node.js';
-import { type Ran, runCommand } from './support/run.js';
+import { type CommandResult, runCommand } from './support/run.js';
 
 let node: FakeNode;
 
@@ -33,24 +33,27 @@ beforeEach(() => {
   node.store.revision = 0;
 });
 
-const run = (command: typeof Command, ...argv: string[]): Promise<Ran> =>
+const run = (command: typeof Command, ...argv: string[]): Promise<CommandResult> =>
   runCommand(command, ['--endpoints', node.address, ...argv]);
-const json = (command: typeof Command, ...argv: string[]): Promise<Ran> =>
+const json = (command: typeof Command, ...argv: string[]): Promise<CommandResult> =>
   run(command, ...argv, '-o', 'json');
-const lines = (ran: Ran): [string, number] => [ran.stdout, ran.code];
+const stdoutAndCode = (result: CommandResult): [string, number] => [result.stdout, result.code];
 
 describe('JSON shapes', () => {
   it('set and get', async () => {
-    expect(lines(await json(SetCommand, 'k', 'v'))).toEqual([
+    expect(stdoutAndCode(await json(SetCommand, 'k', 'v'))).toEqual([
       '{"key":"k","revision":1,"applied":true,"previous":null}\n',
       0,
     ]);
-    expect(lines(await json(Get, 'k'))).toEqual([
+    expect(stdoutAndCode(await json(Get, 'k'))).toEqual([
       '{"key":"k","value":"v","revision":1,"expiresAt":null,"shard":1}\n',
       0,
     ]);
-    expect(lines(await json(Get, 'missing'))).toEqual(['{"key":"missing","found":false}\n', 1]);
-    expect(lines(await json(SetCommand, 'k', 'w', '--if-absent', '--get-old'))).toEqual([
+    expect(stdoutAndCode(await json(Get, 'missing'))).toEqual([
+      '{"key":"missing","found":false}\n',
+      1,
+    ]);
+    expect(stdoutAndCode(await json(SetCommand, 'k', 'w', '--if-absent', '--get-old'))).toEqual([
       '{"key":"k","revision":1,"applied":false,"previous":"v"}\n',
       1,
     ]);
@@ -74,50 +77,59 @@ describe('JSON shapes', () => {
 
   it('counters are strings', async () => {
     await run(SetCommand, 'n', '9223372036854775800');
-    expect(lines(await json(Incr, 'n', '--by', '7'))).toEqual([
+    expect(stdoutAndCode(await json(Incr, 'n', '--by', '7'))).toEqual([
       '{"key":"n","value":"9223372036854775807"}\n',
       0,
     ]);
-    expect(lines(await run(Incr, 'm', '--by', '-3'))).toEqual(['-3\n', 0]);
+    expect(stdoutAndCode(await run(Incr, 'm', '--by', '-3'))).toEqual(['-3\n', 0]);
   });
 
   it('del, exists, append, mget, mset', async () => {
-    expect(lines(await json(Mset, 'a', '1', 'b', '1', 'c', '3'))).toEqual(['{"written":3}\n', 0]);
-    expect(lines(await json(Exists, 'a', 'b', 'x'))).toEqual(['{"count":2}\n', 1]);
-    expect(lines(await json(Append, 'a', '23'))).toEqual(['{"key":"a","bytes":3}\n', 0]);
-    expect(lines(await json(Mget, 'a', 'x'))).toEqual([
+    expect(stdoutAndCode(await json(Mset, 'a', '1', 'b', '1', 'c', '3'))).toEqual([
+      '{"written":3}\n',
+      0,
+    ]);
+    expect(stdoutAndCode(await json(Exists, 'a', 'b', 'x'))).toEqual(['{"count":2}\n', 1]);
+    expect(stdoutAndCode(await json(Append, 'a', '23'))).toEqual(['{"key":"a","bytes":3}\n', 0]);
+    expect(stdoutAndCode(await json(Mget, 'a', 'x'))).toEqual([
       '{"items":[{"key":"a","value":"123","revision":4,"expiresAt":null},' +
         '{"key":"x","found":false}]}\n',
       1,
     ]);
-    expect(lines(await json(Del, 'a', 'b', 'x'))).toEqual(['{"deleted":2}\n', 0]);
-    expect(lines(await json(Del, 'c', '--must-exist'))).toEqual(['{"deleted":1}\n', 0]);
-    expect(lines(await json(Del, 'c', '--must-exist'))).toEqual(['{"deleted":0}\n', 1]);
+    expect(stdoutAndCode(await json(Del, 'a', 'b', 'x'))).toEqual(['{"deleted":2}\n', 0]);
+    expect(stdoutAndCode(await json(Del, 'c', '--must-exist'))).toEqual(['{"deleted":1}\n', 0]);
+    expect(stdoutAndCode(await json(Del, 'c', '--must-exist'))).toEqual(['{"deleted":0}\n', 1]);
   });
 
   it('expire, ttl, persist', async () => {
     await run(SetCommand, 'k', 'v');
-    expect(lines(await json(Expire, 'k', '10m'))).toEqual(['{"key":"k","applied":true}\n', 0]);
+    expect(stdoutAndCode(await json(Expire, 'k', '10m'))).toEqual([
+      '{"key":"k","applied":true}\n',
+      0,
+    ]);
     expect((await json(Ttl, 'k')).stdout).toMatch(/^\{"key":"k","ttlMs":59\d{4}\}\n$/);
-    expect(lines(await json(Persist, 'k'))).toEqual(['{"key":"k","applied":true}\n', 0]);
-    expect(lines(await json(Persist, 'k'))).toEqual(['{"key":"k","applied":false}\n', 1]);
-    expect(lines(await json(Ttl, 'k'))).toEqual(['{"key":"k","ttlMs":null}\n', 0]);
-    expect(lines(await json(Ttl, 'x'))).toEqual(['{"key":"x","found":false}\n', 1]);
-    expect(lines(await json(Expire, 'x', '1s'))).toEqual(['{"key":"x","applied":false}\n', 1]);
-    expect(lines(await run(Ttl, 'k'))).toEqual(['none\n', 0]);
+    expect(stdoutAndCode(await json(Persist, 'k'))).toEqual(['{"key":"k","applied":true}\n', 0]);
+    expect(stdoutAndCode(await json(Persist, 'k'))).toEqual(['{"key":"k","applied":false}\n', 1]);
+    expect(stdoutAndCode(await json(Ttl, 'k'))).toEqual(['{"key":"k","ttlMs":null}\n', 0]);
+    expect(stdoutAndCode(await json(Ttl, 'x'))).toEqual(['{"key":"x","found":false}\n', 1]);
+    expect(stdoutAndCode(await json(Expire, 'x', '1s'))).toEqual([
+      '{"key":"x","applied":false}\n',
+      1,
+    ]);
+    expect(stdoutAndCode(await run(Ttl, 'k'))).toEqual(['none\n', 0]);
   });
 
   it('cas and cad', async () => {
     await run(SetCommand, 'k', 'v');
-    expect(lines(await json(Cas, 'k', 'v', 'w'))).toEqual([
+    expect(stdoutAndCode(await json(Cas, 'k', 'v', 'w'))).toEqual([
       '{"key":"k","revision":2,"applied":true,"previous":null}\n',
       0,
     ]);
-    expect(lines(await json(Cad, 'k', 'v'))).toEqual([
+    expect(stdoutAndCode(await json(Cad, 'k', 'v'))).toEqual([
       '{"key":"k","revision":2,"applied":false,"previous":null}\n',
       1,
     ]);
-    expect(lines(await run(Cad, 'k', 'w'))).toEqual(['OK\n', 0]);
+    expect(stdoutAndCode(await run(Cad, 'k', 'w'))).toEqual(['OK\n', 0]);
     expect((await json(Cas, 'k', 'w', 'x')).stdout).toContain('"revision":null,"applied":false');
   });
 
@@ -140,21 +152,21 @@ describe('JSON shapes', () => {
 describe('plain output', () => {
   it('get prints the value with a newline, without one for raw, and nothing if missing', async () => {
     await run(SetCommand, 'k', 'v');
-    expect(lines(await run(Get, 'k'))).toEqual(['v\n', 0]);
-    expect(lines(await run(Get, 'k', '-o', 'raw'))).toEqual(['v', 0]);
+    expect(stdoutAndCode(await run(Get, 'k'))).toEqual(['v\n', 0]);
+    expect(stdoutAndCode(await run(Get, 'k', '-o', 'raw'))).toEqual(['v', 0]);
     expect(await run(Get, 'x')).toEqual({ stdout: '', stderr: 'not found\n', code: 1 });
     expect(await run(Get, 'x', '-o', 'raw')).toMatchObject({ stdout: '', code: 1 });
   });
 
   it('set prints OK, or the previous value with --get-old', async () => {
-    expect(lines(await run(SetCommand, 'k', 'v'))).toEqual(['OK\n', 0]);
-    expect(lines(await run(SetCommand, 'k', 'w', '--get-old'))).toEqual(['v\n', 0]);
+    expect(stdoutAndCode(await run(SetCommand, 'k', 'v'))).toEqual(['OK\n', 0]);
+    expect(stdoutAndCode(await run(SetCommand, 'k', 'w', '--get-old'))).toEqual(['v\n', 0]);
     expect(await run(SetCommand, 'k', 'x', '--if-absent')).toEqual({
       stdout: '',
       stderr: 'not set: the condition was not met\n',
       code: 1,
     });
-    expect(lines(await run(SetCommand, '--', '-k', '-v'))).toEqual(['OK\n', 0]);
+    expect(stdoutAndCode(await run(SetCommand, '--', '-k', '-v'))).toEqual(['OK\n', 0]);
   });
 });
 
@@ -162,12 +174,15 @@ describe('boolean flags with =true and =false', () => {
   beforeEach(() => run(Mset, 'k', 'v', 'true', 'v', 'false', 'v'));
 
   it('are not treated as positional arguments', async () => {
-    expect(lines(await run(Del, 'k', '--must-exist=true', '--json=true'))).toEqual([
+    expect(stdoutAndCode(await run(Del, 'k', '--must-exist=true', '--json=true'))).toEqual([
       '{"deleted":1}\n',
       0,
     ]);
-    expect(lines(await run(Del, '--must-exist=false', 'k', '--json=false'))).toEqual(['0\n', 0]);
-    expect(lines(await run(Exists, 'true', 'false'))).toEqual(['2\n', 0]);
+    expect(stdoutAndCode(await run(Del, '--must-exist=false', 'k', '--json=false'))).toEqual([
+      '0\n',
+      0,
+    ]);
+    expect(stdoutAndCode(await run(Exists, 'true', 'false'))).toEqual(['2\n', 0]);
     expect(await run(Get, 'x', 'y', '--json=true')).toMatchObject({
       code: 2,
       stderr: expect.stringMatching(/^\{/),
@@ -175,9 +190,9 @@ describe('boolean flags with =true and =false', () => {
   });
 
   it('are left alone as flag values and after --', async () => {
-    expect(lines(await run(Scan, '--prefix', '--json=true'))).toEqual(['', 0]);
-    expect(lines(await run(SetCommand, '--', 'k', '--json=true'))).toEqual(['OK\n', 0]);
-    expect(lines(await run(Get, 'k'))).toEqual(['--json=true\n', 0]);
+    expect(stdoutAndCode(await run(Scan, '--prefix', '--json=true'))).toEqual(['', 0]);
+    expect(stdoutAndCode(await run(SetCommand, '--', 'k', '--json=true'))).toEqual(['OK\n', 0]);
+    expect(stdoutAndCode(await run(Get, 'k'))).toEqual(['--json=true\n', 0]);
   });
 });
 
@@ -191,8 +206,11 @@ describe('scan', () => {
   it('prints all pages as key-value pairs, keys only, or a count', async () => {
     expect((await run(Scan, '--prefix', 'u:')).stdout).toBe('u:1\t0\nu:2\t1\nu:3\t2\nu:4\t3\n');
     expect((await run(Scan, '--keys-only', '-0', '--from', 'u:3')).stdout).toBe('u:3\0u:4\0v:1\0');
-    expect(lines(await run(Scan, '--count-only'))).toEqual(['5\n', 0]);
-    expect(lines(await json(Scan, '--count-only', '--prefix', 'u'))).toEqual(['{"count":4}\n', 0]);
+    expect(stdoutAndCode(await run(Scan, '--count-only'))).toEqual(['5\n', 0]);
+    expect(stdoutAndCode(await json(Scan, '--count-only', '--prefix', 'u'))).toEqual([
+      '{"count":4}\n',
+      0,
+    ]);
     expect((await run(Scan, '--reverse', '--keys-only', '--unordered')).stdout).toMatch(/^v:1\n/);
   });
 
@@ -220,12 +238,12 @@ describe('scan', () => {
     });
 
     it('as JSON', async () => {
-      const ran = await json(Scan, '--from', 'u:5', '--to', 'v');
+      const result = await json(Scan, '--from', 'u:5', '--to', 'v');
       const items = [
         '{"key":"u:5","value":"","revision":6,"expiresAt":null}',
         '{"key":"u:6","value":null,"type":"hash","revision":9,"expiresAt":null}',
       ];
-      expect(ran).toEqual({
+      expect(result).toEqual({
         stdout: `{"items":[${items.join()}],"cursor":null}\n`,
         stderr: '',
         code: 0,
@@ -250,9 +268,10 @@ describe('scan', () => {
     ['the empty key', ''],
     ['a key whose base64url starts with a dash', 'f8'],
     ['a key whose base64url looks like a flag', 'fb4d'],
-  ])('resumes from a cursor at %s', async (_what, key) => {
+  ])('resumes from a cursor at %s', async (_title, key) => {
     node.store.data.clear();
-    for (const one of [key, 'ff']) await run(SetCommand, one, '00', '--hex', '--allow-empty-key');
+    for (const hexKey of [key, 'ff'])
+      await run(SetCommand, hexKey, '00', '--hex', '--allow-empty-key');
     const view = ['--keys-only', '--hex', '--limit', '1'];
     const first = await run(Scan, ...view);
     expect(first).toMatchObject({ stdout: `${key}\n`, code: 0 });
@@ -302,7 +321,7 @@ describe('usage errors exit with 2, print one line and send no request', () => {
     ['a zero limit', Scan, ['--limit', '0']],
     ['a flag that is neither true nor false', Get, ['k', '--hex=maybe']],
   ];
-  it.each(cases)('%s', async (_what, command, argv) => {
+  it.each(cases)('%s', async (_title, command, argv) => {
     const before = node.requests.length;
     const plain = await run(command, ...argv);
     expect([plain.code, plain.stdout]).toEqual([2, '']);
@@ -315,25 +334,25 @@ describe('usage errors exit with 2, print one line and send no request', () => {
 
   it('an empty key is accepted with --allow-empty-key', async () => {
     expect((await run(SetCommand, '', 'v', '--allow-empty-key')).code).toBe(0);
-    expect(lines(await run(Get, '', '--allow-empty-key'))).toEqual(['v\n', 0]);
+    expect(stdoutAndCode(await run(Get, '', '--allow-empty-key'))).toEqual(['v\n', 0]);
   });
 });
 
 describe('errors', () => {
-  const refusal = { code: 'NO_LEADER', kind: 'refused', retryable: true, exitCode: 5 };
+  const expected = { code: 'NO_LEADER', kind: 'refused', retryable: true, exitCode: 5 };
 
   it('prints an error object with -o json', async () => {
     const { RkvError } = await import('../../src/common/errors.js');
-    node.setHandler((_request, answer) => {
-      answer(new RkvError('NO_LEADER', 'shard 3 has no leader', { shard: 3, leader: null }));
+    node.setHandler((_request, reply) => {
+      reply(new RkvError('NO_LEADER', 'shard 3 has no leader', { shard: 3, leader: null }));
     });
-    const ran = await json(SetCommand, 'k', 'v', '--timeout', '400ms');
-    expect([ran.stdout, ran.code]).toEqual(['', 5]);
-    expect(ran.stderr).toBe(
+    const result = await json(SetCommand, 'k', 'v', '--timeout', '400ms');
+    expect([result.stdout, result.code]).toEqual(['', 5]);
+    expect(result.stderr).toBe(
       `${JSON.stringify({
         error: {
-          code: refusal.code,
-          kind: refusal.kind,
+          code: expected.code,
+          kind: expected.kind,
           message: 'shard 3 has no leader',
           retryable: true,
           exitCode: 5,
@@ -352,8 +371,8 @@ describe('errors', () => {
   });
 
   it('unreachable endpoints exit with 3', async () => {
-    const ran = await runCommand(Get, ['k', '--endpoints', '127.0.0.1:1']);
-    expect(ran).toEqual({
+    const result = await runCommand(Get, ['k', '--endpoints', '127.0.0.1:1']);
+    expect(result).toEqual({
       stdout: '',
       stderr:
         'rkv: cannot reach any node at 127.0.0.1:1 (connection refused) ' +
@@ -363,7 +382,7 @@ describe('errors', () => {
   });
 
   it('a non-integer value exits with 1', async () => {
-    node.setHandler((_request, answer) => answer({ kind: 'failed', code: 'NOT_INTEGER' }));
+    node.setHandler((_request, reply) => reply({ kind: 'failed', code: 'NOT_INTEGER' }));
     expect((await run(Incr, 'k')).code).toBe(1);
   });
 });

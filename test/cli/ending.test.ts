@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { expect, it } from 'vitest';
 
-const ENDING = pathToFileURL(join(import.meta.dirname, '../../src/cli/exit.ts')).href;
+const EXIT_MODULE = pathToFileURL(join(import.meta.dirname, '../../src/cli/exit.ts')).href;
 const PROGRAM = `
   import '@oclif/core';
-  import { exitOnOutputError, setShutdownHook } from '${ENDING}';
+  import { exitOnOutputError, setShutdownHook } from '${EXIT_MODULE}';
   exitOnOutputError(false);
   setShutdownHook(async () => {
     await new Promise((resolve) => setTimeout(resolve, 20));
@@ -20,13 +20,13 @@ const PROGRAM = `
 
 it('runs the shutdown hook, then exits with 5, when stdout cannot be written', async () => {
   const full = openSync('/dev/full', 'w');
-  const words = ['--import', 'tsx', '--input-type=module', '--eval', PROGRAM];
-  const child = spawn(process.execPath, words, { stdio: ['ignore', full, 'pipe'] });
+  const args = ['--import', 'tsx', '--input-type=module', '--eval', PROGRAM];
+  const child = spawn(process.execPath, args, { stdio: ['ignore', full, 'pipe'] });
   closeSync(full);
-  let said = '';
+  let stderr = '';
   child.stderr?.on('data', (bytes: Buffer) => {
-    said += String(bytes);
+    stderr += String(bytes);
   });
   expect(await once(child, 'close')).toEqual([5, null]);
-  expect(said).toMatch(/^rkv: cannot write output: [^\n]+\nstopped$/);
+  expect(stderr).toMatch(/^rkv: cannot write output: [^\n]+\nstopped$/);
 });

@@ -62,9 +62,9 @@ describe('shard split', () => {
   });
 
   it('rejects invalid arguments with exit code 2 and starts no job', async () => {
-    const off = await run(ShardSplit, '4', '--at', '14330');
-    expect(off).toMatchObject(usage);
-    expect(off.stderr).toBe(
+    const unaligned = await run(ShardSplit, '4', '--at', '14330');
+    expect(unaligned).toMatchObject(usage);
+    expect(unaligned.stderr).toBe(
       'rkv: slot 14330 is not a multiple of 64 (try: --at 14336 or --round)\n',
     );
     expect(await run(ShardSplit, '4', '--at', '64', '--into', '3')).toMatchObject(usage);
@@ -129,14 +129,14 @@ describe('shard move, merge and create', () => {
 
 describe('node remove', () => {
   it('explains how to finish the removal after an interrupt or a timeout', async () => {
-    const silence = new RkvError('NO_LEADER', 'no leader');
-    node.jobs.states = [fakeJob(), fakeJob(), fakeJob(), silence];
+    const noLeader = new RkvError('NO_LEADER', 'no leader');
+    node.jobs.states = [fakeJob(), fakeJob(), fakeJob(), noLeader];
     const exit = vi.spyOn(process, 'exit').mockImplementation(() => undefined as never);
-    const looks = node.jobs.watchCalls;
-    const ran = run(NodeRemove, '2', '--timeout', '300ms');
-    await until(() => node.jobs.watchCalls > looks);
+    const polls = node.jobs.watchCalls;
+    const result = run(NodeRemove, '2', '--timeout', '300ms');
+    await until(() => node.jobs.watchCalls > polls);
     process.listeners('SIGINT').at(-1)?.('SIGINT');
-    const { stderr, code } = await ran;
+    const { stderr, code } = await result;
     expect(exit).toHaveBeenCalledWith(130);
     exit.mockRestore();
     expect(stderr.split('\n')).toEqual([
@@ -149,17 +149,17 @@ describe('node remove', () => {
 
   it('--no-wait starts the drain and prints the remaining step', async () => {
     node.jobs.states = [fakeJob({ kind: 'drain', shards: [] })];
-    const ran = await run(NodeRemove, '2', '--no-wait');
-    expect(JSON.parse(ran.stdout)).toMatchObject({ job: { kind: 'drain', state: 'running' } });
-    expect(ran.stderr).toContain('when the job is done: rkv node remove 2');
+    const result = await run(NodeRemove, '2', '--no-wait');
+    expect(JSON.parse(result.stdout)).toMatchObject({ job: { kind: 'drain', state: 'running' } });
+    expect(result.stderr).toContain('when the job is done: rkv node remove 2');
     expect(node.jobs.started).toEqual([{ kind: 'drain', node: 2 }]);
   });
 });
 
 describe('waiting for a job', () => {
   it('retries transient errors', async () => {
-    const silence = new RkvError('NO_LEADER', 'no leader');
-    node.jobs.states = [silence, fakeJob(), silence, fakeJob(), done];
+    const noLeader = new RkvError('NO_LEADER', 'no leader');
+    node.jobs.states = [noLeader, fakeJob(), noLeader, fakeJob(), done];
     expect(await run(JobWatch, '12')).toMatchObject({ code: 0, stderr: '' });
   });
 

@@ -22,27 +22,27 @@ import { type FakeNode, startFakeNode } from '../client/support/fake-node.js';
 const PROGRAM = join(dirname(fileURLToPath(import.meta.url)), '..', '..', 'bin', 'dev.js');
 /** Many pages of 1000 keys, each smaller than the stream's high-water mark. */
 const KEYS = 21_000;
-const BYTES_OF_KEY = 15;
+const BYTES_PER_KEY = 15;
 /** Delay between 4 KiB reads, so that the pipe drains more slowly than a process exits. */
 const PAUSE_MS = 20;
-const TIME_TO_END_MS = 500;
+const EXIT_GRACE_MS = 500;
 
-const keyOf = (i: number): string => `key:${String(i).padStart(10, '0')}`;
+const keyAt = (i: number): string => `key:${String(i).padStart(10, '0')}`;
 
 let node: FakeNode;
-let folder: string;
+let dir: string;
 
 beforeAll(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'rkv-process-'));
+  dir = mkdtempSync(join(tmpdir(), 'rkv-process-'));
   node = await startFakeNode();
   for (let i = 0; i < KEYS; i++) {
-    node.store.data.set(keyOf(i), { value: Buffer.from('v'), revision: i + 1, expiresAt: null });
+    node.store.data.set(keyAt(i), { value: Buffer.from('v'), revision: i + 1, expiresAt: null });
   }
 });
 
 afterAll(async () => {
   await node.close();
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });
 
 const environment = () => ({ ...process.env, RKV_ENDPOINTS: node.address });
@@ -60,7 +60,7 @@ async function until(condition: () => boolean): Promise<void> {
 
 /** A real OS pipe whose read end is in this process. */
 class Pipe {
-  readonly #path = join(folder, 'pipe');
+  readonly #path = join(dir, 'pipe');
   readonly #reader: number;
   readonly writer: number;
 
@@ -88,9 +88,9 @@ class Pipe {
 
   /** Reads up to 4 KiB. Returns null if no data is available, and an empty buffer at EOF. */
   read(): Buffer | null {
-    const piece = Buffer.alloc(4096);
+    const chunk = Buffer.alloc(4096);
     try {
-      return piece.subarray(0, readSync(this.#reader, piece));
+      return chunk.subarray(0, readSync(this.#reader, chunk));
     } catch {
       return null;
     }
@@ -98,11 +98,11 @@ class Pipe {
 
   /** Reads until EOF, pausing between chunks. */
   async readSlowly(): Promise<Buffer> {
-    const pieces: Buffer[] = [];
+    const chunks: Buffer[] = [];
     for (;;) {
-      const piece = this.read();
-      if (piece?.length === 0) return Buffer.concat(pieces);
-      if (piece !== null) pieces.push(piece);
+      const chunk = this.read();
+      if (chunk?.length === 0) return Buffer.concat(chunks);
+      if (chunk !== null) chunks.push(chunk);
       await delay(PAUSE_MS);
     }
   }
@@ -116,35 +116,40 @@ class Pipe {
  * Runs rkv with full pipes as stdout and stderr, and reads them only after it has had time to exit
  * prematurely.
  */
-async function runUnread(...argv: string[]): Promise<{ code: number; out: Buffer; err: string }> {
+async function runWithFullPipes(
+  ...argv: string[]
+): Promise<{ code: number; out: Buffer; err: string }> {
   const pipes = [new Pipe(), new Pipe()] as const;
   const before = pipes.map((pipe) => pipe.fill());
-  const asked = node.requests.length;
+  const requestsBefore = node.requests.length;
   const child = rkv(['ignore', ...pipes.map((pipe) => pipe.writer)], ...argv);
-  const ended = once(child, 'exit');
+  const exited = once(child, 'exit');
   for (const pipe of pipes) closeSync(pipe.writer);
-  await until(() => node.requests.length > asked || child.exitCode !== null);
-  await Promise.race([delay(TIME_TO_END_MS), ended]);
+  await until(() => node.requests.length > requestsBefore || child.exitCode !== null);
+  await Promise.race([delay(EXIT_GRACE_MS), exited]);
   const [out, err] = await Promise.all(pipes.map((pipe) => pipe.readSlowly()));
   for (const pipe of pipes) pipe.close();
   return {
-    code: (await ended)[0],
+    code: (await exited)[0],
     out: (out as Buffer).subarray(before[0]),
     err: (err as Buffer).subarray(before[1]).toString(),
   };
 }
 
 it('a slow reader gets every byte of a scan', async () => {
-  const { code, out } = await runUnread('scan', '--keys-only', '-0');
+  const { code, out } = await runWithFullPipes('scan', '--keys-only', '-0');
   expect(code).toBe(0);
-  expect(out.length).toBe(KEYS * BYTES_OF_KEY);
-  expect(out.subarray(-BYTES_OF_KEY).toString()).toBe(`${keyOf(KEYS - 1)}\0`);
+  expect(out.length).toBe(KEYS * BYTES_PER_KEY);
+  expect(out.subarray(-BYTES_PER_KEY).toString()).toBe(`${keyAt(KEYS - 1)}\0`);
 });
 
 it('a slow reader gets a small result, and an error', async () => {
-  expect(await runUnread('get', keyOf(1))).toMatchObject({ code: 0, out: Buffer.from('v\n') });
-  node.setHandler((_request, answer) => answer({ kind: 'failed', code: 'WRONG_TYPE' }));
-  const { code, err } = await runUnread('get', keyOf(1));
+  expect(await runWithFullPipes('get', keyAt(1))).toMatchObject({
+    code: 0,
+    out: Buffer.from('v\n'),
+  });
+  node.setHandler((_request, reply) => reply({ kind: 'failed', code: 'WRONG_TYPE' }));
+  const { code, err } = await runWithFullPipes('get', keyAt(1));
   node.setHandler(null);
   expect([code, err]).toEqual([1, 'rkv: the key holds another kind of value\n']);
 });
@@ -152,36 +157,36 @@ it('a slow reader gets a small result, and an error', async () => {
 it('exits with 141 when the reader closes the pipe', async () => {
   const pipe = new Pipe();
   const child = rkv(['ignore', pipe.writer, 'ignore'], 'scan');
-  const ended = once(child, 'exit');
+  const exited = once(child, 'exit');
   closeSync(pipe.writer);
   await until(() => (pipe.read()?.length ?? 0) > 0 || child.exitCode !== null);
   pipe.close();
-  expect(await ended).toEqual([141, null]);
+  expect(await exited).toEqual([141, null]);
 });
 
 it('supports the common spellings of help and version', () => {
-  const said = (...argv: string[]): string =>
+  const output = (...argv: string[]): string =>
     execFileSync(process.execPath, ['--import', 'tsx', PROGRAM, ...argv], { encoding: 'utf8' });
-  const help = said('cluster', 'up', '--help');
+  const help = output('cluster', 'up', '--help');
   expect(help).toContain('USAGE');
-  expect(said('help', 'cluster', 'up')).toBe(help);
-  expect(said('cluster', 'up', '-h')).toBe(help);
-  expect(said('version')).toBe(said('--version'));
+  expect(output('help', 'cluster', 'up')).toBe(help);
+  expect(output('cluster', 'up', '-h')).toBe(help);
+  expect(output('version')).toBe(output('--version'));
 });
 
 it('rejects a directory as stdin instead of storing an empty value', async () => {
-  const stdin = openSync(folder, 'r');
-  const asked = node.requests.length;
-  const child = rkv([stdin, 'ignore', 'ignore'], 'set', keyOf(1), '-');
+  const stdin = openSync(dir, 'r');
+  const requestsBefore = node.requests.length;
+  const child = rkv([stdin, 'ignore', 'ignore'], 'set', keyAt(1), '-');
   closeSync(stdin);
   expect(await once(child, 'exit')).toEqual([2, null]);
-  expect(node.requests.length).toBe(asked);
+  expect(node.requests.length).toBe(requestsBefore);
 });
 
 describe('stdout on a full disk gives one error line and exit code 5', () => {
   const LINE = /^rkv: cannot write output: (no space left|file too large)[^\n]*\n$/;
 
-  async function ended(child: ChildProcess): Promise<[number, string]> {
+  async function exited(child: ChildProcess): Promise<[number, string]> {
     let err = '';
     child.stderr?.on('data', (bytes: Buffer) => {
       err += bytes;
@@ -194,14 +199,14 @@ describe('stdout on a full disk gives one error line and exit code 5', () => {
     const full = openSync('/dev/full', 'w');
     const child = rkv(['ignore', full, 'pipe'], 'get', '--help');
     closeSync(full);
-    expect(await ended(child)).toEqual([5, expect.stringMatching(LINE)]);
+    expect(await exited(child)).toEqual([5, expect.stringMatching(LINE)]);
   });
 
   it('with an error that is not retryable', async () => {
     const full = openSync('/dev/full', 'w');
     const child = rkv(['ignore', full, 'pipe'], 'get', '--help', '--json');
     closeSync(full);
-    const [code, err] = await ended(child);
+    const [code, err] = await exited(child);
     expect(code).toBe(5);
     expect(JSON.parse(err)).toMatchObject({
       error: { code: 'OUTPUT_LOST', kind: 'unknown', retryable: false, exitCode: 5 },
@@ -210,16 +215,16 @@ describe('stdout on a full disk gives one error line and exit code 5', () => {
 
   it('after a short write', async () => {
     // Simulate a full disk with a 1 MiB file size limit (ulimit counts 512-byte blocks).
-    const path = join(folder, 'file');
+    const path = join(dir, 'file');
     writeFileSync(path, '');
     truncateSync(path, 2 ** 20 - 100);
     const file = openSync(path, 'a');
-    const words = [process.execPath, '--import', 'tsx', PROGRAM, 'scan', '--limit', '100'];
-    const child = spawn('sh', ['-c', 'ulimit -f 2048; exec "$@"', 'sh', ...words], {
+    const args = [process.execPath, '--import', 'tsx', PROGRAM, 'scan', '--limit', '100'];
+    const child = spawn('sh', ['-c', 'ulimit -f 2048; exec "$@"', 'sh', ...args], {
       stdio: ['ignore', file, 'pipe'],
       env: environment(),
     });
     closeSync(file);
-    expect(await ended(child)).toEqual([5, expect.stringMatching(LINE)]);
+    expect(await exited(child)).toEqual([5, expect.stringMatching(LINE)]);
   });
 });

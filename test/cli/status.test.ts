@@ -11,7 +11,7 @@ import type { ClusterStatus, NodeStatus, ShardStatus } from '../../src/common/st
 import { type FakeNode, startFakeNode } from '../client/support/fake-node.js';
 import { runCommand } from './support/run.js';
 
-const shard = (id: number, change: Partial<ShardStatus> = {}): ShardStatus => ({
+const shard = (id: number, overrides: Partial<ShardStatus> = {}): ShardStatus => ({
   id,
   slots: id === 0 ? [0, 0] : [(id - 1) * 4096, id * 4096 - 1],
   rangeEpoch: 1,
@@ -37,10 +37,10 @@ const shard = (id: number, change: Partial<ShardStatus> = {}): ShardStatus => ({
       digest: { index: 100, value: 'ab' },
     },
   ],
-  ...change,
+  ...overrides,
 });
 
-const status = (change: Partial<ShardStatus> = {}): ClusterStatus => ({
+const status = (overrides: Partial<ShardStatus> = {}): ClusterStatus => ({
   cluster: { name: 'default', id: 'c1', version: 1, health: 'ok', nextNode: 4 },
   meta: shard(0),
   nodes: [
@@ -62,7 +62,7 @@ const status = (change: Partial<ShardStatus> = {}): ClusterStatus => ({
       uptimeMs: 61_000,
     },
   ],
-  shards: [shard(1), shard(2, change)],
+  shards: [shard(1), shard(2, overrides)],
 });
 
 let node: FakeNode;
@@ -79,9 +79,9 @@ const run = (command: typeof Command, ...argv: string[]) =>
 
 describe('status', () => {
   it('prints one line of JSON when piped', async () => {
-    const ran = await run(Status);
-    expect(ran).toEqual({ stdout: `${JSON.stringify(status())}\n`, stderr: '', code: 0 });
-    expect((await run(Status, '-o', 'json')).stdout).toBe(ran.stdout);
+    const result = await run(Status);
+    expect(result).toEqual({ stdout: `${JSON.stringify(status())}\n`, stderr: '', code: 0 });
+    expect((await run(Status, '-o', 'json')).stdout).toBe(result.stdout);
   });
 
   it('prints tables with -o table', async () => {
@@ -102,18 +102,18 @@ describe('status', () => {
   });
 
   it('shows the full address of a listener on a different host', async () => {
-    const now = status();
-    const [one] = now.nodes as [NodeStatus];
-    const addresses = { ...one.addresses, redis: null, peer: '10.0.0.1:7413' };
-    node.setStatus({ ...now, nodes: [{ ...one, addresses }] });
+    const base = status();
+    const [entry] = base.nodes as [NodeStatus];
+    const addresses = { ...entry.addresses, redis: null, peer: '10.0.0.1:7413' };
+    node.setStatus({ ...base, nodes: [{ ...entry, addresses }] });
     const { stdout } = await run(NodeList, '-o', 'table');
     expect(stdout.split('\n')[1]).toMatch(/^1 +up +127\.0\.0\.1 +7410 +- +10\.0\.0\.1:7413 /);
   });
 
   it('shows why the cluster is degraded, if known', async () => {
     const [member] = shard(2).members;
-    const now = status({ members: [{ ...member, state: 'snapshot' } as never] });
-    const degraded = { ...now, cluster: { ...now.cluster, health: 'degraded' as const } };
+    const base = status({ members: [{ ...member, state: 'snapshot' } as never] });
+    const degraded = { ...base, cluster: { ...base.cluster, health: 'degraded' as const } };
     node.setStatus(degraded);
     const { stdout } = await run(Status, '-o', 'table');
     expect(stdout).toContain('version 1: degraded, replica catching up: shard 2\n');
@@ -147,49 +147,49 @@ describe('health', () => {
     ['NO_LEADER', 'an election'],
   ] as const)('exits with 5 when the probe fails with %s', async (code, reason) => {
     node.failProbes(new RkvError(code, 'an election', { shard: 2 }));
-    const ran = await run(Health);
+    const result = await run(Health);
     node.failProbes(null);
-    expect(ran).toEqual({ stdout: `unavailable: ${reason}\n`, stderr: '', code: 5 });
+    expect(result).toEqual({ stdout: `unavailable: ${reason}\n`, stderr: '', code: 5 });
   });
 
   it('reports a down node as degraded and exits with 0', async () => {
-    const now = status();
+    const base = status();
     node.setStatus({
-      ...now,
-      cluster: { ...now.cluster, health: 'degraded' },
-      nodes: now.nodes.map((one) => ({ ...one, state: 'down' })),
+      ...base,
+      cluster: { ...base.cluster, health: 'degraded' },
+      nodes: base.nodes.map((entry) => ({ ...entry, state: 'down' })),
     });
     expect(await run(Health)).toMatchObject({ stdout: 'degraded: down: node 1\n', code: 0 });
   });
 });
 
 describe('a node whose disk is nearly full', () => {
-  const fullStatus = (change: Partial<ShardStatus> = {}): ClusterStatus => {
-    const now = status(change);
+  const fullStatus = (overrides: Partial<ShardStatus> = {}): ClusterStatus => {
+    const base = status(overrides);
     const nearlyFull = { freeBytes: 90 * 1024 ** 2, reserveBytes: 256 * 1024 ** 2 };
     return {
-      ...now,
-      cluster: { ...now.cluster, health: 'degraded' },
-      nodes: now.nodes.map((one) => ({ ...one, nearlyFull })),
+      ...base,
+      cluster: { ...base.cluster, health: 'degraded' },
+      nodes: base.nodes.map((entry) => ({ ...entry, nearlyFull })),
     };
   };
-  const sentence = 'disk nearly full: node 1 (90.0 MiB free)';
+  const warning = 'disk nearly full: node 1 (90.0 MiB free)';
 
   it('is reported with its free space, with exit code 0', async () => {
     node.setStatus(fullStatus());
-    expect(await run(Health)).toMatchObject({ stdout: `degraded: ${sentence}\n`, code: 0 });
+    expect(await run(Health)).toMatchObject({ stdout: `degraded: ${warning}\n`, code: 0 });
     const { stdout, code } = await run(Status, '-o', 'table');
     expect([code, stdout.split('\n')[0]]).toEqual([
       0,
-      `cluster default (c1), version 1: degraded, ${sentence}`,
+      `cluster default (c1), version 1: degraded, ${warning}`,
     ]);
-    expect((await run(NodeList, '-o', 'table')).stdout).toContain(`\n${sentence}\n`);
+    expect((await run(NodeList, '-o', 'table')).stdout).toContain(`\n${warning}\n`);
   });
 
   it('is reported alongside other problems', async () => {
     node.setStatus(fullStatus({ state: 'no-leader', leader: null }));
     expect(await run(Health)).toMatchObject({
-      stdout: `unavailable: no leader: shard 2; ${sentence}\n`,
+      stdout: `unavailable: no leader: shard 2; ${warning}\n`,
       code: 5,
     });
   });
@@ -201,7 +201,7 @@ describe('shards and nodes', () => {
     expect((await run(ShardList)).stdout).toBe(`${JSON.stringify({ shards })}\n`);
     expect((await run(NodeList)).stdout).toBe(`${JSON.stringify({ nodes })}\n`);
     const hot = JSON.parse((await run(ShardList, '--hot')).stdout);
-    expect(hot.shards.map((one: ShardStatus) => one.id)).toEqual([2, 1]);
+    expect(hot.shards.map((entry: ShardStatus) => entry.id)).toEqual([2, 1]);
     expect((await run(ShardList, '-o', 'table')).stdout).not.toContain('meta');
   });
 

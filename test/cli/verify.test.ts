@@ -45,9 +45,9 @@ const FAULT = '{"fault":"kill","what":"node 2","nodes":[2],"call":1,"return":2,"
 describe('rkv verify', () => {
   it('exits 0 on a linearizable history, with faults in it', async () => {
     const path = await file('good.jsonl', [...STALE.slice(0, 3), '', FAULT]);
-    const ran = await verify(path, '-o', 'json');
-    expect(ran).toMatchObject({ code: 0, stderr: '' });
-    expect(JSON.parse(ran.stdout)).toMatchObject({
+    const result = await verify(path, '-o', 'json');
+    expect(result).toMatchObject({ code: 0, stderr: '' });
+    expect(JSON.parse(result.stdout)).toMatchObject({
       verdict: 'linearizable',
       operations: 3,
       keys: 1,
@@ -66,12 +66,12 @@ describe('rkv verify', () => {
       ...{ operations: 500, clients: 4, keys: 3, unknownPerMille: 10, seed: 2 },
     });
     const path = await file('bad.jsonl', [...noise, ...STALE]);
-    const ran = await verify(path, '-o', 'table');
-    expect(ran.code).toBe(8);
-    expect(ran.stdout).toMatch(/^violation: 504 operations on 4 keys/);
-    expect(ran.stdout).toContain('key "k": these 2 operations are not linearizable (by 7\x20');
-    expect(ran.stdout).toContain('4 to 5  client 1  set "new" -> applied true');
-    expect(ran.stdout).toContain('6 to 7  client 9  get -> "old"');
+    const result = await verify(path, '-o', 'table');
+    expect(result.code).toBe(8);
+    expect(result.stdout).toMatch(/^violation: 504 operations on 4 keys/);
+    expect(result.stdout).toContain('key "k": these 2 operations are not linearizable (by 7\x20');
+    expect(result.stdout).toContain('4 to 5  client 1  set "new" -> applied true');
+    expect(result.stdout).toContain('6 to 7  client 9  get -> "old"');
     const json = JSON.parse((await verify(path, '--json')).stdout);
     expect(json).toMatchObject({ verdict: 'violation', violations: [{ key: 'k', atUs: 7 }] });
     expect(json.violations[0].part).toEqual(STALE.slice(2));
@@ -83,8 +83,8 @@ describe('rkv verify', () => {
     const checked = await checkHistoryFile(path, -1);
     expect(checked.verdict.kind).toBe('undecided');
     expect(verdictText(checked)).toContain('undecided: timed out checking "k0"');
-    for (const told of [verdictText(checked), JSON.stringify(verdictObject(checked))]) {
-      expect(told).not.toContain('linearizable');
+    for (const output of [verdictText(checked), JSON.stringify(verdictObject(checked))]) {
+      expect(output).not.toContain('linearizable');
     }
   });
 
@@ -92,9 +92,9 @@ describe('rkv verify', () => {
     const stale = [RECORDING_BEGIN, ...STALE];
     const torn = formatHistoryLine(STALE[0] as HistoryOp).slice(0, 40);
     for (const [name, lines] of Object.entries({ killed: stale, torn: [...stale, torn] })) {
-      const ran = await verify(await file(`${name}.jsonl`, lines), '-o', 'table');
-      expect(ran.code).toBe(5);
-      expect(ran.stdout).toMatch(/^undecided: "k": the recording is truncated/);
+      const result = await verify(await file(`${name}.jsonl`, lines), '-o', 'table');
+      expect(result.code).toBe(5);
+      expect(result.stdout).toMatch(/^undecided: "k": the recording is truncated/);
     }
     const good = await verify(await file('short.jsonl', stale.slice(0, -1)), '--json');
     expect(good.code).toBe(0);
@@ -102,8 +102,8 @@ describe('rkv verify', () => {
     const whole = await verify(await file('whole.jsonl', [...stale, RECORDING_END]), '--json');
     expect(whole.code).toBe(8);
     expect(JSON.parse(whole.stdout)).toMatchObject({ verdict: 'violation', cutOff: false });
-    const midst = await verify(await file('midst.jsonl', [RECORDING_BEGIN, torn, ...STALE]));
-    expect(midst).toMatchObject({ code: 2, stdout: '' });
+    const tornInMiddle = await verify(await file('midst.jsonl', [RECORDING_BEGIN, torn, ...STALE]));
+    expect(tornInMiddle).toMatchObject({ code: 2, stdout: '' });
   });
 
   it.each([
@@ -118,10 +118,10 @@ describe('rkv verify', () => {
     ['nothing but faults', [FAULT], 'contains no operations'],
   ])('exits 2 with a one-line error for %s', async (name, lines, problem) => {
     const path = lines === null ? join(dir, 'nowhere') : await file(`${name}.jsonl`, lines);
-    const ran = await verify(path);
-    expect(ran).toMatchObject({ code: 2, stdout: '' });
-    expect(ran.stderr).toContain(problem);
-    expect(ran.stderr.trim().split('\n')).toHaveLength(1);
+    const result = await verify(path);
+    expect(result).toMatchObject({ code: 2, stdout: '' });
+    expect(result.stderr).toContain(problem);
+    expect(result.stderr.trim().split('\n')).toHaveLength(1);
   });
 
   it('exits 2 for a directory', async () => {
@@ -142,7 +142,7 @@ describe('rkv verify', () => {
     });
     const path = join(dir, 'bench.jsonl');
     try {
-      const words = [
+      const args = [
         '--record',
         path,
         '--any',
@@ -156,7 +156,7 @@ describe('rkv verify', () => {
       const short = ['--clients', '8', '--duration', '1s', '--warmup', '0s'];
       const endpoint = ['--endpoints', node.addresses.grpc ?? ''];
       const bench = await runCommand(Bench as unknown as typeof Command, [
-        ...[...words, ...short, ...endpoint, '-o', 'json'],
+        ...[...args, ...short, ...endpoint, '-o', 'json'],
       ]);
       expect(bench).toMatchObject({ code: 0 });
     } finally {
@@ -166,9 +166,9 @@ describe('rkv verify', () => {
     expect(good.code).toBe(0);
     expect(JSON.parse(good.stdout).operations).toBeGreaterThan(40);
     const lines = (await readFile(path, 'utf8')).trim().split('\n');
-    const at = lines.findLastIndex((line) => line.includes('"op":"get"'));
-    const read = JSON.parse(lines[at] as string) as HistoryOp;
-    lines[at] = formatHistoryLine({ ...read, out: { value: '1' } });
+    const index = lines.findLastIndex((line) => line.includes('"op":"get"'));
+    const read = JSON.parse(lines[index] as string) as HistoryOp;
+    lines[index] = formatHistoryLine({ ...read, out: { value: '1' } });
     const changed = await verify(await file('changed.jsonl', lines), '--json');
     expect(changed.code).toBe(8);
     expect(JSON.parse(changed.stdout).violations).toMatchObject([{ key: read.key }]);

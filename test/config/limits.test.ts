@@ -10,7 +10,7 @@ import { NUMBERED_BYTES } from '../../src/storage/store/batch-writer.js';
 
 const MIB = 1024 * 1024;
 
-const PUSHED: readonly (readonly [string, Partial<Options>])[] = [
+const VIOLATIONS: readonly (readonly [string, Partial<Options>])[] = [
   ['replicas is odd', { replicas: 2 }],
   ['heartbeatMs is a multiple of tickMs', { heartbeatMs: 110 }],
   ['electionMs is a multiple of tickMs', { electionMs: 1010 }],
@@ -46,20 +46,24 @@ const PUSHED: readonly (readonly [string, Partial<Options>])[] = [
 
 describe('option constraints', () => {
   it('all hold with the defaults', () => {
-    expect(evaluateConstraints(defaultOptions()).filter((limit) => !limit.holds)).toEqual([]);
+    expect(evaluateConstraints(defaultOptions()).filter((constraint) => !constraint.holds)).toEqual(
+      [],
+    );
   });
 
-  it.each(PUSHED)('%s', (name, changes) => {
-    const broken = evaluateConstraints(defaultOptions(changes)).filter((limit) => !limit.holds);
-    expect(broken.map((limit) => limit.name)).toContain(name);
-    for (const limit of broken) expect(limit.reason).not.toBe('');
+  it.each(VIOLATIONS)('%s', (name, overrides) => {
+    const violated = evaluateConstraints(defaultOptions(overrides)).filter(
+      (constraint) => !constraint.holds,
+    );
+    expect(violated.map((constraint) => constraint.name)).toContain(name);
+    for (const constraint of violated) expect(constraint.reason).not.toBe('');
   });
 
   it('each have a violation case, except those between constants', () => {
-    const names = evaluateConstraints(defaultOptions()).map((limit) => limit.name);
+    const names = evaluateConstraints(defaultOptions()).map((constraint) => constraint.name);
     const constant = names.filter((name) => name.startsWith('MAX_'));
     expect(names.filter((name) => !constant.includes(name)).sort()).toEqual(
-      PUSHED.map(([name]) => name).sort(),
+      VIOLATIONS.map(([name]) => name).sort(),
     );
   });
 

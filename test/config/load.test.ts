@@ -14,13 +14,13 @@ beforeAll(async () => {
 });
 afterAll(() => rm(dir, { recursive: true }));
 
-async function fileOf(text: string): Promise<string> {
+async function writeConfig(text: string): Promise<string> {
   const path = join(dir, 'server.yaml');
   await writeFile(path, text);
   return path;
 }
 
-const refusal = async (promise: Promise<unknown>): Promise<string> => {
+const usageMessage = async (promise: Promise<unknown>): Promise<string> => {
   const error = await promise.then(
     () => null,
     (thrown: unknown) => thrown,
@@ -31,7 +31,7 @@ const refusal = async (promise: Promise<unknown>): Promise<string> => {
 
 describe('precedence', () => {
   it('is file < environment < flag, and records the origin of each value', async () => {
-    const file = await fileOf('nodeId: 2\nshards: 8\nelectionMs: 2s\n');
+    const file = await writeConfig('nodeId: 2\nshards: 8\nelectionMs: 2s\n');
     const env = { RKV_SHARDS: '16', RKV_HEARTBEAT_MS: '200ms' };
     const loaded = await loadOptions({ file, env, flags: { heartbeatMs: 250 } });
     expect(loaded.options).toEqual(
@@ -52,7 +52,9 @@ describe('precedence', () => {
   });
 
   it('reads sizes and times with units', async () => {
-    const file = await fileOf('segmentBytes: 8 MiB\nscrubBytesPerSecond: 2MiB/s\nflushAgeMs: 1s\n');
+    const file = await writeConfig(
+      'segmentBytes: 8 MiB\nscrubBytesPerSecond: 2MiB/s\nflushAgeMs: 1s\n',
+    );
     const { options } = await loadOptions({ file });
     expect(options.segmentBytes).toBe(8 * 1024 * 1024);
     expect(options.scrubBytesPerSecond).toBe(2 * 1024 * 1024);
@@ -60,7 +62,7 @@ describe('precedence', () => {
   });
 
   it('returns allowed extra keys with their line numbers', async () => {
-    const file = await fileOf('nodeId: 1\nlabels:\n  zone: a\n');
+    const file = await writeConfig('nodeId: 1\nlabels:\n  zone: a\n');
     const { extras } = await loadOptions({ file, extraKeys: ['labels'] });
     expect(extras.get('labels')?.line).toBe(2);
   });
@@ -81,22 +83,22 @@ describe('validation', () => {
     ['listenGrpc: "7410"\n', ":1: listenGrpc must be an address like 127.0.0.1:7410, not '7410'"],
     ['flushBytes: much\n', ":1: flushBytes must be a size from 64 KiB to 256 MiB, not 'much'"],
   ])('file %j', async (text, message) => {
-    const file = await fileOf(text);
-    expect(await refusal(loadOptions({ file }))).toContain(`${file}${message}`);
+    const file = await writeConfig(text);
+    expect(await usageMessage(loadOptions({ file }))).toContain(`${file}${message}`);
   });
 
   it('names the variable and the flag', async () => {
-    expect(await refusal(loadOptions({ env: { RKV_SHARDS: 'x' } }))).toContain('RKV_SHARDS: ');
-    expect(await refusal(loadOptions({ flags: { nodeId: 0 } }))).toContain('--node-id: ');
+    expect(await usageMessage(loadOptions({ env: { RKV_SHARDS: 'x' } }))).toContain('RKV_SHARDS: ');
+    expect(await usageMessage(loadOptions({ flags: { nodeId: 0 } }))).toContain('--node-id: ');
   });
 
   it('names a missing file', async () => {
     const path = join(dir, 'none.yaml');
-    expect(await refusal(loadOptions({ file: path }))).toBe(`cannot read ${path}: ENOENT`);
+    expect(await usageMessage(loadOptions({ file: path }))).toBe(`cannot read ${path}: ENOENT`);
   });
 
   it('rejects inconsistent options and gives the reason', async () => {
-    const message = await refusal(loadOptions({ flags: { maxAppendBytes: 4096 } }));
+    const message = await usageMessage(loadOptions({ flags: { maxAppendBytes: 4096 } }));
     expect(message).toBe(
       'invalid configuration: expected maxBatchBytes <= maxAppendBytes (a batched entry must fit in one append message)',
     );
@@ -104,9 +106,9 @@ describe('validation', () => {
 
   it('rejects a non-loopback listener without insecureListen', async () => {
     const flags = { listenGrpc: '0.0.0.0:7410' };
-    expect(await refusal(loadOptions({ flags }))).toContain('listenGrpc 0.0.0.0:7410');
-    const told = { advertiseGrpc: 'db1:7410', insecureListen: true };
-    const { options } = await loadOptions({ flags: { ...flags, ...told } });
+    expect(await usageMessage(loadOptions({ flags }))).toContain('listenGrpc 0.0.0.0:7410');
+    const advertised = { advertiseGrpc: 'db1:7410', insecureListen: true };
+    const { options } = await loadOptions({ flags: { ...flags, ...advertised } });
     expect(options.listenGrpc).toBe('0.0.0.0:7410');
   });
 
@@ -114,10 +116,10 @@ describe('validation', () => {
     [{ listenPeer: '0.0.0.0:7413' }, 'listenPeer 0.0.0.0:7413'],
     [{ listenGrpc: '[::]:7410' }, 'listenGrpc [::]:7410'],
     [{ listenPeer: '10.0.0.1:7413', advertisePeer: '0.0.0.0:7413' }, 'advertisePeer 0.0.0.0:7413'],
-  ])('rejects advertising a wildcard address: %j', async (flags, told) => {
-    const message = await refusal(loadOptions({ flags: { ...flags, insecureListen: true } }));
+  ])('rejects advertising a wildcard address: %j', async (flags, advertised) => {
+    const message = await usageMessage(loadOptions({ flags: { ...flags, insecureListen: true } }));
     expect(message).toBe(
-      `${told} is a wildcard address, which clients and peers cannot connect to`,
+      `${advertised} is a wildcard address, which clients and peers cannot connect to`,
     );
   });
 
@@ -130,9 +132,9 @@ describe('validation', () => {
 
 describe('options of an embedded node', () => {
   it('use the defaults for missing and undefined values', () => {
-    const given = { shards: 8, nodeId: undefined, dataDir: undefined, electionMs: '2s' };
+    const overrides = { shards: 8, nodeId: undefined, dataDir: undefined, electionMs: '2s' };
     const dataDir = resolve('data');
-    expect(resolveEmbeddedOptions(given)).toEqual(
+    expect(resolveEmbeddedOptions(overrides)).toEqual(
       defaultOptions({ shards: 8, electionMs: 2000, dataDir }),
     );
   });
@@ -148,9 +150,9 @@ describe('options of an embedded node', () => {
     [{ maxAppendBytes: 4096 }, 'invalid configuration: expected maxBatchBytes <= maxAppendBytes'],
     [{ listenGrpc: '0.0.0.0:7410' }, 'listenGrpc 0.0.0.0:7410 is not loopback'],
     [{ requirepass: 'secret' }, 'requirepass is not supported yet'],
-  ])('are validated like flags: %j', async (given, message) => {
-    const checked = Promise.resolve().then(() => resolveEmbeddedOptions(given));
-    expect(await refusal(checked)).toContain(message);
+  ])('are validated like flags: %j', async (overrides, message) => {
+    const checked = Promise.resolve().then(() => resolveEmbeddedOptions(overrides));
+    expect(await usageMessage(checked)).toContain(message);
   });
 });
 
@@ -163,13 +165,13 @@ describe('option specs', () => {
 
   it('have defaults inside their own bounds', () => {
     for (const name of OPTION_NAMES) {
-      const row = optionSpec(name);
-      if (row.type === 'int') {
-        expect(row.default, name).toBeGreaterThanOrEqual(row.min);
-        expect(row.default, name).toBeLessThanOrEqual(row.max);
+      const spec = optionSpec(name);
+      if (spec.type === 'int') {
+        expect(spec.default, name).toBeGreaterThanOrEqual(spec.min);
+        expect(spec.default, name).toBeLessThanOrEqual(spec.max);
       }
-      if (row.type === 'enum') expect(row.values, name).toContain(row.default);
-      expect(row.help, name).toMatch(/\.$/);
+      if (spec.type === 'enum') expect(spec.values, name).toContain(spec.default);
+      expect(spec.help, name).toMatch(/\.$/);
     }
   });
 

@@ -29,14 +29,14 @@ describe('the environment of a node process', () => {
 });
 
 it("a spawn failure is written to the node's log", async () => {
-  const folder = await mkdtemp(join(tmpdir(), 'rkv-child-'));
-  const log = join(folder, 'node-1.log');
+  const dir = await mkdtemp(join(tmpdir(), 'rkv-child-'));
+  const log = join(dir, 'node-1.log');
   const child = startChild(await loadSpawn(), {
-    program: { execPath: join(folder, 'none'), args: [] },
+    program: { execPath: join(dir, 'none'), args: [] },
     clusterName: 't',
     clusterId: 'c',
     options: {},
-    node: { id: 1, labels: {}, dataDir: join(folder, 'node-1'), log, ports: null },
+    node: { id: 1, labels: {}, dataDir: join(dir, 'node-1'), log, ports: null },
     ports: consecutivePorts(7410),
     membershipFlag: null,
     portWaitMs: 0,
@@ -48,5 +48,5 @@ it("a spawn failure is written to the node's log", async () => {
     node: 1,
     msg: expect.stringMatching(/^cannot start the process: .*ENOENT/),
   });
-  await rm(folder, { recursive: true });
+  await rm(dir, { recursive: true });
 });

@@ -5,17 +5,17 @@ import { sendControlRequest } from '../../src/launcher/control.js';
 import { restart, waitUntilReady } from '../../src/launcher/operations.js';
 import { readRecord } from '../../src/launcher/record.js';
 import { PORT_WAIT_MS } from '../../src/launcher/restart-policy.js';
-import { Home, waitUntil } from './support.js';
+import { TestHome, waitUntil } from './support.js';
 
-let home: Home;
+let home: TestHome;
 beforeEach(async () => {
-  home = await Home.create();
+  home = await TestHome.create();
 });
 afterEach(() => home.dispose());
 
 /** Returns the --port-timeout of each start of node 1, or 0 where it was not passed. */
-async function waits(): Promise<number[]> {
-  const starts = (await readFile(home.folder('node-1.log'), 'utf8')).trim().split('\n');
+async function portTimeouts(): Promise<number[]> {
+  const starts = (await readFile(home.clusterPath('node-1.log'), 'utf8')).trim().split('\n');
   return starts.map((argv) => Number(/--port-timeout=(\d+)ms/.exec(argv)?.[1] ?? 0));
 }
 
@@ -24,20 +24,20 @@ it('the port timeout is zero on up, two minutes after a crash, and shorter on a 
   process.kill((await home.status()).nodes[0]?.pid ?? expect.fail('no pid'), 'SIGKILL');
   await waitUntil('a restart', async () => (await home.status()).nodes[0]?.restarts === 1);
   await waitUntilReady(home.cluster, 10_000);
-  expect(await waits()).toEqual([0, PORT_WAIT_MS]);
+  expect(await portTimeouts()).toEqual([0, PORT_WAIT_MS]);
 
   await restart(home.cluster, 1, 10_000);
-  const asked = (await waits())[2];
-  expect(asked).toBeGreaterThan(0);
+  const manualTimeout = (await portTimeouts())[2];
+  expect(manualTimeout).toBeGreaterThan(0);
   // Half the restart timeout, so that the port error is reported first.
-  expect(asked).toBeLessThanOrEqual(5000);
+  expect(manualTimeout).toBeLessThanOrEqual(5000);
 
   const record = readRecord(home.path, 't') ?? expect.fail('no record');
   await sendControlRequest(record, { op: 'replace', node: 1, job: 7 });
   await waitUntilReady(home.cluster, 10_000);
-  expect(await waits()).toEqual([0, PORT_WAIT_MS, asked, PORT_WAIT_MS]);
+  expect(await portTimeouts()).toEqual([0, PORT_WAIT_MS, manualTimeout, PORT_WAIT_MS]);
 
   await first.stop();
   await home.up({});
-  expect((await waits())[4]).toBe(0);
+  expect((await portTimeouts())[4]).toBe(0);
 });

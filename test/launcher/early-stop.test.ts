@@ -4,11 +4,11 @@ import { planCluster } from '../../src/launcher/plan.js';
 import { readRecord } from '../../src/launcher/record.js';
 import { loadClusterSpec } from '../../src/launcher/spec.js';
 import { Supervisor } from '../../src/launcher/supervisor.js';
-import { FAKE, Home } from './support.js';
+import { FAKE_SERVE, TestHome } from './support.js';
 
-let home: Home;
+let home: TestHome;
 beforeEach(async () => {
-  home = await Home.create();
+  home = await TestHome.create();
   vi.stubEnv('TMPDIR', home.path);
 });
 afterEach(async () => {
@@ -26,7 +26,7 @@ it('stopping at the very beginning of startup leaves a stopped cluster and no so
       return null;
     },
   };
-  const supervisor: Supervisor = new Supervisor({ plan, program: FAKE, probe: home.probe });
+  const supervisor: Supervisor = new Supervisor({ plan, program: FAKE_SERVE, probe: home.probe });
   await expect(supervisor.start()).rejects.toMatchObject({ code: 'CANCELLED' });
   expect(readRecord(home.path, 't')).toMatchObject({ state: 'stopped', supervisor: null });
   expect(await readdir(home.path)).toEqual(['clusters']);

@@ -7,11 +7,11 @@ import { clusterLockPath } from '../../src/launcher/home.js';
 import { down, prune } from '../../src/launcher/operations.js';
 import { readRecord, writeRecord } from '../../src/launcher/record.js';
 import { holdStore } from '../support/hold-store.js';
-import { Home } from './support.js';
+import { TestHome } from './support.js';
 
-let home: Home;
+let home: TestHome;
 beforeEach(async () => {
-  home = await Home.create();
+  home = await TestHome.create();
 });
 afterEach(() => home.dispose());
 
@@ -31,11 +31,11 @@ it('does not delete a cluster that may be running elsewhere', async () => {
   await runElsewhere();
   expect(await prune(home.path, ['t'])).toMatchObject({ removed: [], firstError: IN_USE });
   await expect(down(home.cluster, true)).rejects.toMatchObject(IN_USE);
-  expect(await home.startsOf(2)).toBe(1);
+  expect(await home.startCount(2)).toBe(1);
   // Starting the cluster here takes it over, after which it can be wiped.
   await (await home.up({})).stop();
   await down(home.cluster, true);
-  expect(existsSync(home.folder())).toBe(false);
+  expect(existsSync(home.clusterPath())).toBe(false);
 });
 
 it('does not assume that a memory-engine cluster elsewhere has stopped', async () => {
@@ -45,16 +45,19 @@ it('does not assume that a memory-engine cluster elsewhere has stopped', async (
 
 it('a held store lock protects the cluster regardless of the recorded processes', async () => {
   await runElsewhere();
-  await mkdir(home.folder('node-2', 'db'));
-  const end = await holdStore(home.folder('node-2', 'db'));
-  const before = await readFile(home.folder('cluster.json'), 'utf8');
+  await mkdir(home.clusterPath('node-2', 'db'));
+  const releaseStore = await holdStore(home.clusterPath('node-2', 'db'));
+  const before = await readFile(home.clusterPath('cluster.json'), 'utf8');
   await expect(home.up({})).rejects.toMatchObject(IN_USE);
   await expect(down(home.cluster, false)).rejects.toMatchObject(IN_USE);
-  expect(await readFile(home.folder('cluster.json'), 'utf8')).toBe(before);
+  expect(await readFile(home.clusterPath('cluster.json'), 'utf8')).toBe(before);
   const record = JSON.parse(before) as object;
-  await writeFile(home.folder('cluster.json'), JSON.stringify({ ...record, supervisor: null }));
+  await writeFile(
+    home.clusterPath('cluster.json'),
+    JSON.stringify({ ...record, supervisor: null }),
+  );
   await writeFile(clusterLockPath(home.path, 't'), '');
   expect(await prune(home.path, ['t'])).toMatchObject({ removed: [], firstError: IN_USE });
-  await end();
+  await releaseStore();
   expect((await prune(home.path, ['t'])).removed).toEqual(['t']);
 });

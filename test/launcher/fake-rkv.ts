@@ -5,20 +5,20 @@
 import { currentProgram } from '../../src/launcher/child.js';
 import { loadClusterSpec } from '../../src/launcher/spec.js';
 import { supervise, up } from '../../src/launcher/up.js';
-import { FAKE } from './support.js';
+import { FAKE_SERVE } from './support.js';
 
 const probe = async (): Promise<readonly number[]> => [1];
 const [verb, second] = process.argv.slice(2);
 
 async function run(): Promise<void> {
   if (verb === 'cluster' && second === 'supervise') {
-    process.exit(await supervise(FAKE, probe));
+    process.exit(await supervise(FAKE_SERVE, probe));
   }
   const spec = await loadClusterSpec({ env: {}, flags: { name: 't', nodes: 2, ports: 'auto' } });
   const result = await up({
     spec,
     home: process.env.RKV_HOME ?? '',
-    program: second === '-d' ? currentProgram() : FAKE,
+    program: second === '-d' ? currentProgram() : FAKE_SERVE,
     detach: second === '-d',
     waitMs: 20_000,
     onProgress: () => undefined,

@@ -7,29 +7,29 @@ import { clusterStatus, healFaults, injectFault } from '../../src/launcher/opera
 import { readRecord } from '../../src/launcher/record.js';
 import { loadClusterSpec } from '../../src/launcher/spec.js';
 import { up } from '../../src/launcher/up.js';
-import { FAKE, Home, waitUntil } from './support.js';
+import { FAKE_SERVE, TestHome, waitUntil } from './support.js';
 
-let home: Home;
+let home: TestHome;
 beforeEach(async () => {
-  home = await Home.create();
+  home = await TestHome.create();
 });
 afterEach(() => home.dispose());
 
 const PROXIED = { proxied: true };
 const cluster = () => ({ home: home.path, name: 't' });
 const inject = (fault: Fault) => injectFault(cluster(), fault);
-const faultsOf = async (node: number): Promise<unknown> =>
-  JSON.parse(await readFile(home.folder(`node-${node}`, 'faults'), 'utf8'));
+const readNodeFaults = async (node: number): Promise<unknown> =>
+  JSON.parse(await readFile(home.clusterPath(`node-${node}`, 'faults'), 'utf8'));
 /** Longer than any test, so these faults end only by healing. */
 const LONG_MS = 500_000;
 
-async function stateOf(id: number): Promise<string> {
+async function nodeState(id: number): Promise<string> {
   const { nodes } = await clusterStatus(cluster());
   return nodes.find((node) => node.id === id)?.state ?? expect.fail('no such node');
 }
 
 /** Returns the kernel's process state letter; T means suspended. */
-async function letterOf(pid: number): Promise<string> {
+async function processState(pid: number): Promise<string> {
   const line = await readFile(`/proc/${pid}/stat`, 'latin1');
   return line.slice(line.lastIndexOf(')') + 2, line.lastIndexOf(')') + 3);
 }
@@ -37,30 +37,30 @@ async function letterOf(pid: number): Promise<string> {
 describe('a proxied cluster', () => {
   it('starts its nodes with proxy addresses and fault injection', async () => {
     await home.up({ nodes: 2 }, PROXIED);
-    const log = await readFile(home.folder('node-1.log'), 'utf8');
+    const log = await readFile(home.clusterPath('node-1.log'), 'utf8');
     expect(log).toMatch(/--inject-faults --dial-peers=2=127\.0\.0\.1:\d+/);
-    const dialled = /--dial-peers=2=127\.0\.0\.1:(\d+)/.exec(log)?.[1];
+    const dialed = /--dial-peers=2=127\.0\.0\.1:(\d+)/.exec(log)?.[1];
     const peer = /2=127\.0\.0\.1:(\d+)/.exec(/--bootstrap=(\S+)/.exec(log)?.[1] ?? '')?.[1];
     expect(peer).toBeDefined();
-    expect(dialled).not.toBe(peer);
+    expect(dialed).not.toBe(peer);
     expect((await clusterStatus(cluster())).proxied).toBe(true);
   });
 
   it('cannot be requested while the cluster runs without proxies', async () => {
     await home.up({ nodes: 2 });
     expect((await clusterStatus(cluster())).proxied).toBeUndefined();
-    expect(await readFile(home.folder('node-1.log'), 'utf8')).not.toContain('--inject-faults');
+    expect(await readFile(home.clusterPath('node-1.log'), 'utf8')).not.toContain('--inject-faults');
     const spec = await loadClusterSpec({ env: {}, flags: { name: 't' } });
-    const asked = up({
+    const result = up({
       spec,
       home: home.path,
-      program: FAKE,
+      program: FAKE_SERVE,
       detach: false,
       waitMs: 1000,
       onProgress: () => undefined,
       proxied: true,
     });
-    await expect(asked).rejects.toMatchObject({
+    await expect(result).rejects.toMatchObject({
       code: 'CONFLICT',
       exitCode: 7,
       message: "cluster 't' is already running without proxies",
@@ -82,34 +82,34 @@ describe('a proxied cluster', () => {
 describe('faults', () => {
   it('kill: keeps the node down for the duration, then restarts it', async () => {
     await home.up({ nodes: 2 });
-    const over = inject({ kind: 'kill', node: 2, forMs: 200 });
-    await waitUntil('the node to exit', async () => (await stateOf(2)) === 'down');
-    expect(await over).toEqual({ hits: 1 });
-    expect(await stateOf(2)).toBe('up');
-    expect(await readFile(home.folder('node-2', 'starts'), 'utf8')).toHaveLength(2);
+    const outcome = inject({ kind: 'kill', node: 2, forMs: 200 });
+    await waitUntil('the node to exit', async () => (await nodeState(2)) === 'down');
+    expect(await outcome).toEqual({ hits: 1 });
+    expect(await nodeState(2)).toBe('up');
+    expect(await readFile(home.clusterPath('node-2', 'starts'), 'utf8')).toHaveLength(2);
   });
 
   it('kill: has no effect on a node that is already down', async () => {
     await home.up({ nodes: 2 });
-    const over = inject({ kind: 'kill', node: 2, forMs: LONG_MS });
-    await waitUntil('the node to exit', async () => (await stateOf(2)) === 'down');
+    const outcome = inject({ kind: 'kill', node: 2, forMs: LONG_MS });
+    await waitUntil('the node to exit', async () => (await nodeState(2)) === 'down');
     expect(await inject({ kind: 'kill', node: 2, forMs: 1 })).toEqual({ hits: 0 });
     expect(await inject({ kind: 'pause', node: 2, forMs: 1 })).toEqual({ hits: 0 });
     await healFaults(cluster());
-    expect(await over).toEqual({ hits: 1 });
-    expect(await stateOf(2)).toBe('up');
+    expect(await outcome).toEqual({ hits: 1 });
+    expect(await nodeState(2)).toBe('up');
   });
 
   it('pause: lasts until the last overlapping pause ends', async () => {
     const supervisor = await home.up({ nodes: 1 });
     const pid = supervisor.view().nodes[0]?.pid ?? expect.fail('no pid');
     const long = inject({ kind: 'pause', node: 1, forMs: LONG_MS });
-    await waitUntil('the process to be suspended', async () => (await letterOf(pid)) === 'T');
+    await waitUntil('the process to be suspended', async () => (await processState(pid)) === 'T');
     expect(await inject({ kind: 'pause', node: 1, forMs: 1 })).toEqual({ hits: 1 });
-    expect(await letterOf(pid)).toBe('T');
+    expect(await processState(pid)).toBe('T');
     await healFaults(cluster());
     expect(await long).toEqual({ hits: 1 });
-    await waitUntil('the process to resume', async () => (await letterOf(pid)) !== 'T');
+    await waitUntil('the process to resume', async () => (await processState(pid)) !== 'T');
   });
 
   it('pause: does not carry over to a restarted process', async () => {
@@ -117,13 +117,16 @@ describe('faults', () => {
     const pidNow = () => supervisor.view().nodes[0]?.pid ?? 0;
     const killed = pidNow();
     const long = inject({ kind: 'pause', node: 1, forMs: LONG_MS });
-    await waitUntil('the process to be suspended', async () => (await letterOf(killed)) === 'T');
+    await waitUntil(
+      'the process to be suspended',
+      async () => (await processState(killed)) === 'T',
+    );
     process.kill(killed, 'SIGKILL');
     await waitUntil('the next process', async () => {
-      return ![0, killed].includes(pidNow()) && (await stateOf(1)) === 'up';
+      return ![0, killed].includes(pidNow()) && (await nodeState(1)) === 'up';
     });
     expect(await inject({ kind: 'pause', node: 1, forMs: 1 })).toEqual({ hits: 1 });
-    await waitUntil('the process to resume', async () => (await letterOf(pidNow())) !== 'T');
+    await waitUntil('the process to resume', async () => (await processState(pidNow())) !== 'T');
     await healFaults(cluster());
     await long;
   });
@@ -133,13 +136,13 @@ describe('faults', () => {
     const pid = supervisor.view().nodes[0]?.pid ?? expect.fail('no pid');
     const control = readRecord(home.path, 't')?.control ?? expect.fail('no control socket');
     const fault: Fault = { kind: 'pause', node: 1, forMs: 150 };
-    const asker = createConnection(control, () => {
-      asker.write(`${JSON.stringify({ op: 'fault', fault })}\n`);
+    const client = createConnection(control, () => {
+      client.write(`${JSON.stringify({ op: 'fault', fault })}\n`);
     });
-    await waitUntil('the process to be suspended', async () => (await letterOf(pid)) === 'T');
-    asker.destroy();
-    await waitUntil('the process to resume', async () => (await letterOf(pid)) !== 'T');
-    expect(await stateOf(1)).toBe('up');
+    await waitUntil('the process to be suspended', async () => (await processState(pid)) === 'T');
+    client.destroy();
+    await waitUntil('the process to resume', async () => (await processState(pid)) !== 'T');
+    expect(await nodeState(1)).toBe('up');
   });
 
   it('slow disk and clock: the newest fault wins and healing clears them', async () => {
@@ -147,20 +150,23 @@ describe('faults', () => {
     const slow = inject({ kind: 'slow-disk', node: 2, delayMs: 70, forMs: LONG_MS });
     await waitUntil(
       'the node to receive the fault',
-      async () => (await faultsOf(2).catch(() => null)) !== null,
+      async () => (await readNodeFaults(2).catch(() => null)) !== null,
     );
-    expect(await faultsOf(2)).toEqual({ disk: { kind: 'slow', delayMs: 70 }, clockOffsetMs: 0 });
+    expect(await readNodeFaults(2)).toEqual({
+      disk: { kind: 'slow', delayMs: 70 },
+      clockOffsetMs: 0,
+    });
     const hang = inject({ kind: 'slow-disk', node: 2, delayMs: null, forMs: LONG_MS });
     const clock = inject({ kind: 'clock', node: 2, offsetMs: -5000, forMs: LONG_MS });
     const both = { disk: { kind: 'hang' }, clockOffsetMs: -5000 };
     await waitUntil('both', async () => {
-      return JSON.stringify(await faultsOf(2)) === JSON.stringify(both);
+      return JSON.stringify(await readNodeFaults(2)) === JSON.stringify(both);
     });
-    await expect(faultsOf(1)).rejects.toThrow('ENOENT');
+    await expect(readNodeFaults(1)).rejects.toThrow('ENOENT');
     await healFaults(cluster());
     const hits = (await Promise.all([slow, hang, clock])).map((outcome) => outcome.hits);
     for (const count of hits) expect(count).toBeGreaterThan(0);
-    expect(await faultsOf(2)).toEqual({ disk: { kind: 'none' }, clockOffsetMs: 0 });
+    expect(await readNodeFaults(2)).toEqual({ disk: { kind: 'none' }, clockOffsetMs: 0 });
   });
 
   it('slow disk: ends cleanly if the node is killed', async () => {
@@ -168,12 +174,12 @@ describe('faults', () => {
     const slow = inject({ kind: 'slow-disk', node: 2, delayMs: 70, forMs: LONG_MS });
     await waitUntil(
       'the node to receive the fault',
-      async () => (await faultsOf(2).catch(() => null)) !== null,
+      async () => (await readNodeFaults(2).catch(() => null)) !== null,
     );
     expect(await inject({ kind: 'kill', node: 2, forMs: 1 })).toEqual({ hits: 1 });
     await healFaults(cluster());
     expect(await slow).toEqual({ hits: 0 });
-    expect(await stateOf(2)).toBe('up');
+    expect(await nodeState(2)).toBe('up');
   });
 
   it('rejects unknown nodes and excessive durations', async () => {
@@ -182,22 +188,22 @@ describe('faults', () => {
       code: 'NOT_FOUND',
     });
     const links = [{ from: 1, to: 9 }];
-    const nowhere = inject({ kind: 'partition', links, clog: false, forMs: 1 });
-    await expect(nowhere).rejects.toMatchObject({ code: 'NOT_FOUND' });
+    const unknownNode = inject({ kind: 'partition', links, clog: false, forMs: 1 });
+    await expect(unknownNode).rejects.toMatchObject({ code: 'NOT_FOUND' });
     const endless = inject({ kind: 'pause', node: 1, forMs: 10 ** 9 });
     await expect(endless).rejects.toMatchObject({ code: 'USAGE' });
   });
 
   it('stopping the cluster ends all faults', async () => {
     const supervisor = await home.up({ nodes: 2 }, PROXIED);
-    const over = [
+    const outcome = [
       inject({ kind: 'kill', node: 1, forMs: LONG_MS }),
       inject({ kind: 'pause', node: 2, forMs: LONG_MS }),
       inject({ kind: 'partition', links: [{ from: 1, to: 2 }], clog: true, forMs: LONG_MS }),
     ];
-    await waitUntil('node 1 to exit', async () => (await stateOf(1)) === 'down');
+    await waitUntil('node 1 to exit', async () => (await nodeState(1)) === 'down');
     await supervisor.stop();
-    await Promise.allSettled(over);
+    await Promise.allSettled(outcome);
     expect(supervisor.view().nodes.map((node) => node.state)).toEqual(['down', 'down']);
   });
 });

@@ -12,16 +12,16 @@ import {
   replaceLocalNode,
 } from '../../src/launcher/operations.js';
 import { readRecord } from '../../src/launcher/record.js';
-import { Home, misbehave, waitUntil } from './support.js';
+import { misbehave, TestHome, waitUntil } from './support.js';
 
-let home: Home;
+let home: TestHome;
 beforeEach(async () => {
-  home = await Home.create();
+  home = await TestHome.create();
 });
 afterEach(() => home.dispose());
 
 const recorded = () => readRecord(home.path, 't')?.nodes ?? [];
-const argvOf = async (id: number) => readFile(home.folder(`node-${id}.log`), 'utf8');
+const loggedArgv = async (id: number) => readFile(home.clusterPath(`node-${id}.log`), 'utf8');
 
 describe('membership changes', () => {
   it('a new node joins and is included in the next start', async () => {
@@ -32,18 +32,18 @@ describe('membership changes', () => {
       [2, 'up'],
       [10, 'up'],
     ]);
-    const doors = recorded().map(({ ports }) => `127.0.0.1:${ports?.peer}`);
-    expect(await argvOf(10)).toContain(`--join=${doors[0]},${doors[1]} --label=zone=b`);
+    const peers = recorded().map(({ ports }) => `127.0.0.1:${ports?.peer}`);
+    expect(await loggedArgv(10)).toContain(`--join=${peers[0]},${peers[1]} --label=zone=b`);
     await first.stop();
 
     await home.up({});
     expect((await home.status()).nodes.map(({ state }) => state)).toEqual(['up', 'up', 'up']);
-    expect(await home.startsOf(10)).toBe(2);
-    const [born, again] = (await argvOf(1)).split('\n');
-    expect(born?.endsWith(` --bootstrap=1=${doors[0]},2=${doors[1]}`)).toBe(true);
+    expect(await home.startCount(10)).toBe(2);
+    const [firstStart, secondStart] = (await loggedArgv(1)).split('\n');
+    expect(firstStart?.endsWith(` --bootstrap=1=${peers[0]},2=${peers[1]}`)).toBe(true);
     // After bootstrap, the list is only for peer discovery and includes every node.
-    const all = `1=${doors[0]},2=${doors[1]},10=${doors[2]}`;
-    expect(again?.endsWith(` --bootstrap=${all}`)).toBe(true);
+    const all = `1=${peers[0]},2=${peers[1]},10=${peers[2]}`;
+    expect(secondStart?.endsWith(` --bootstrap=${all}`)).toBe(true);
   });
 
   it('a node that fails to join is reported and cleaned up', async () => {
@@ -54,7 +54,7 @@ describe('membership changes', () => {
       message: 'node 10: it was removed',
     });
     expect(recorded().map(({ id }) => id)).toEqual([1]);
-    expect(existsSync(home.folder('node-10'))).toBe(false);
+    expect(existsSync(home.clusterPath('node-10'))).toBe(false);
     misbehave({});
     expect((await addNode(home.cluster, {}, 20_000)).nodes.map(({ id }) => id)).toEqual([1, 11]);
   });
@@ -75,7 +75,7 @@ describe('membership changes', () => {
       [1, {}],
       [10, { zone: 'b' }],
     ]);
-    expect(await home.alive()).toHaveLength(2);
+    expect(await home.nodePids()).toHaveLength(2);
   });
 
   it('concurrent additions are serialized', async () => {
@@ -88,8 +88,8 @@ describe('membership changes', () => {
     await home.up({ nodes: 3 });
     await forgetNode(home.cluster, 2);
     expect((await home.status()).nodes.map(({ id }) => id)).toEqual([1, 3]);
-    expect(existsSync(home.folder('node-2'))).toBe(false);
-    expect(await home.alive()).toHaveLength(2);
+    expect(existsSync(home.clusterPath('node-2'))).toBe(false);
+    expect(await home.nodePids()).toHaveLength(2);
   });
 
   it('removes and replaces nodes by cluster ID, ignoring damaged records of other clusters', async () => {
@@ -101,14 +101,14 @@ describe('membership changes', () => {
     process.env.RKV_HOME = home.path;
     try {
       await cleanUpRemovedNode(id, 2);
-      const isThere = (name: string) => existsSync(home.folder(name));
+      const exists = (name: string) => existsSync(home.clusterPath(name));
       for (const job of [7, 7, 8]) {
         // Repeating a request for the same job must not discard the replacement disk.
-        expect(isThere('node-3.lost-2')).toBe(false);
+        expect(exists('node-3.lost-2')).toBe(false);
         expect(await replaceLocalNode(id, 3, job)).toBe(true);
-        await waitUntil('its new directory', () => isThere('node-3/starts'));
+        await waitUntil('its new directory', () => exists('node-3/starts'));
       }
-      expect(isThere('node-3.lost-2')).toBe(true);
+      expect(exists('node-3.lost-2')).toBe(true);
       // The same job may replace the disk again if the node has failed or been killed.
       const third = async () => (await home.status()).nodes.find((node) => node.id === 3);
       const becomes = (state: string) =>
@@ -123,7 +123,7 @@ describe('membership changes', () => {
       await killNode(home.cluster, 3, 'SIGKILL', false);
       expect(await replaceLocalNode(id, 3, 8)).toBe(true);
       await becomes('up');
-      expect([3, 4, 5].map((i) => isThere(`node-3.lost-${i}`))).toEqual([true, true, false]);
+      expect([3, 4, 5].map((i) => exists(`node-3.lost-${i}`))).toEqual([true, true, false]);
       expect(await replaceLocalNode('of another cluster', 3, 7)).toBe(false);
     } finally {
       delete process.env.RKV_HOME;
@@ -140,7 +140,7 @@ describe('membership changes', () => {
     await forgetNode(home.cluster, 1);
     await first.stop();
     await home.up({});
-    const [before, after] = (await argvOf(10)).split('\n');
+    const [before, after] = (await loggedArgv(10)).split('\n');
     expect(before).toContain('--join=');
     expect(after).toMatch(/ --node-id=10 /);
     expect(after).not.toMatch(/--join|--bootstrap/);
@@ -151,13 +151,13 @@ describe('behind proxies', () => {
   it('each existing node gets its own proxy to the new node', async () => {
     await home.up({ nodes: 2 }, { proxied: true });
     await addNode(home.cluster, {}, 20_000);
-    const told = [1, 2].map((id) => readFile(home.folder(`node-${id}`, 'list'), 'utf8'));
-    const ways = await Promise.all(told);
-    expect(new Set(ways).size).toBe(2);
-    for (const way of ways) expect(way).toMatch(/^"10=127\.0\.0\.1:\d+"$/);
-    const argv = await argvOf(10);
-    const dialled = /--dial-peers=1=(\S+),2=(\S+)/.exec(argv);
-    expect(argv).toContain(`--join=${dialled?.[1]},${dialled?.[2]} `);
+    const reads = [1, 2].map((id) => readFile(home.clusterPath(`node-${id}`, 'list'), 'utf8'));
+    const proxyLists = await Promise.all(reads);
+    expect(new Set(proxyLists).size).toBe(2);
+    for (const proxyList of proxyLists) expect(proxyList).toMatch(/^"10=127\.0\.0\.1:\d+"$/);
+    const argv = await loggedArgv(10);
+    const dialed = /--dial-peers=1=(\S+),2=(\S+)/.exec(argv);
+    expect(argv).toContain(`--join=${dialed?.[1]},${dialed?.[2]} `);
     const link = { from: 10, to: 1 };
     const fault = { kind: 'partition', links: [link], clog: false, forMs: 0 } as const;
     expect(await injectFault(home.cluster, fault)).toEqual({ hits: 0 });

@@ -5,7 +5,7 @@ import { resolveExecArgs, resolveNodeOptions } from '../../src/launcher/exec-arg
 const TSX = resolve('node_modules/tsx/dist/loader.mjs');
 
 it('makes module and file paths absolute and leaves other flags unchanged', () => {
-  const words = [
+  const args = [
     '--import',
     'tsx',
     '--require=./bin/run.js',
@@ -13,7 +13,7 @@ it('makes module and file paths absolute and leaves other flags unchanged', () =
     '.env',
     '--stack-size=9',
   ];
-  expect(resolveExecArgs(words)).toEqual([
+  expect(resolveExecArgs(args)).toEqual([
     '--import',
     TSX,
     `--require=${resolve('bin/run.js')}`,
@@ -21,8 +21,8 @@ it('makes module and file paths absolute and leaves other flags unchanged', () =
     resolve('.env'),
     '--stack-size=9',
   ]);
-  const known = ['--import', 'data:text/javascript,', '-r', './none.js', `--import=${TSX}`];
-  expect(resolveExecArgs(known)).toEqual(known);
+  const unchanged = ['--import', 'data:text/javascript,', '-r', './none.js', `--import=${TSX}`];
+  expect(resolveExecArgs(unchanged)).toEqual(unchanged);
 });
 
 it('resolves paths in NODE_OPTIONS', () => {

@@ -1,31 +1,31 @@
 /** Signals and concurrent restarts of individual nodes. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { killNode, restart } from '../../src/launcher/operations.js';
-import { Home, waitUntil } from './support.js';
+import { TestHome, waitUntil } from './support.js';
 
-let home: Home;
+let home: TestHome;
 beforeEach(async () => {
-  home = await Home.create();
+  home = await TestHome.create();
 });
 afterEach(() => home.dispose());
 
 const nodeOne = async () => (await home.status()).nodes[0];
 
 it('concurrent restarts are serialized to preserve quorum', async () => {
-  let proven = Promise.resolve();
-  await home.up({ nodes: 3 }, { probe: (...asked) => proven.then(() => home.probe(...asked)) });
-  let prove = (): void => undefined;
-  proven = new Promise((resolve) => {
-    prove = resolve;
+  let probeGate = Promise.resolve();
+  await home.up({ nodes: 3 }, { probe: (...args) => probeGate.then(() => home.probe(...args)) });
+  let openGate = (): void => undefined;
+  probeGate = new Promise((resolve) => {
+    openGate = resolve;
   });
   const first = restart(home.cluster, 1, 20_000);
-  await waitUntil('node 1 to start again', async () => (await home.startsOf(1)) === 2);
+  await waitUntil('node 1 to start again', async () => (await home.startCount(1)) === 2);
   const second = restart(home.cluster, 2, 20_000);
   // The supervisor receives the second restart before this status request.
   expect((await home.status()).nodes[1]).toMatchObject({ state: 'up', lastExit: null });
-  prove();
+  openGate();
   await Promise.all([first, second]);
-  expect(await home.startsOf(2)).toBe(2);
+  expect(await home.startCount(2)).toBe(2);
 });
 
 it.each(['SIGABRT', 'SIGUSR2', 'SIGALRM'] as const)(

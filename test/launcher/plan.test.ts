@@ -24,26 +24,26 @@ async function plan(text: string | null, flags: SpecFlags, record: ClusterRecord
 }
 
 /** Returns the record of a cluster that was bootstrapped with this file and these flags. */
-async function born(text: string | null, flags: SpecFlags = {}): Promise<ClusterRecord> {
+async function existingCluster(text: string | null, flags: SpecFlags = {}): Promise<ClusterRecord> {
   return { ...initialRecord(await plan(text, flags, null)), bootstrapped: true };
 }
 
 describe('an existing cluster', () => {
   it('with gaps in its node IDs matches the node count or the exact list', async () => {
-    const { nodes, ...record } = await born(null, { nodes: 4 });
-    const now = { ...record, nodes: nodes.filter(({ id }) => id !== 2) };
-    expect((await plan(null, { nodes: 3 }, now)).nodes.map(({ id }) => id)).toEqual([1, 3, 4]);
-    await plan('nodes: 3\n', {}, now);
-    await plan('nodes:\n  - {id: 4}\n  - {id: 1}\n  - {id: 3}\n', {}, now);
-    await expect(plan(null, { nodes: 4 }, now)).rejects.toThrow('nodes = 3 (you asked for 4)');
+    const { nodes, ...record } = await existingCluster(null, { nodes: 4 });
+    const current = { ...record, nodes: nodes.filter(({ id }) => id !== 2) };
+    expect((await plan(null, { nodes: 3 }, current)).nodes.map(({ id }) => id)).toEqual([1, 3, 4]);
+    await plan('nodes: 3\n', {}, current);
+    await plan('nodes:\n  - {id: 4}\n  - {id: 1}\n  - {id: 3}\n', {}, current);
+    await expect(plan(null, { nodes: 4 }, current)).rejects.toThrow('nodes = 3 (you asked for 4)');
     const others = 'nodes:\n  - {id: 1}\n  - {id: 2}\n  - {id: 3}\n';
-    await expect(plan(others, {}, now)).rejects.toThrow('nodes = 1 3 4 (you asked for 1 2 3)');
+    await expect(plan(others, {}, current)).rejects.toThrow('nodes = 1 3 4 (you asked for 1 2 3)');
   });
 
   it('validates --replicas against its own size, not the default size', async () => {
-    const record = await born(null, { nodes: 5, replicas: 5 });
+    const record = await existingCluster(null, { nodes: 5, replicas: 5 });
     expect((await plan(null, { replicas: 5 }, record)).nodes).toHaveLength(5);
-    const usual = await born(null, { nodes: 5 });
+    const usual = await existingCluster(null, { nodes: 5 });
     await expect(plan(null, { replicas: 5 }, usual)).rejects.toThrow(
       'replicas = 3 (you asked for 5)',
     );
@@ -51,13 +51,13 @@ describe('an existing cluster', () => {
   });
 
   it('gets the labels of a file that lists its nodes', async () => {
-    const record = await born('nodes:\n  - {id: 1, labels: {zone: a}}\n  - {id: 2}\n');
-    const labelsOf = async (text: string | null) =>
+    const record = await existingCluster('nodes:\n  - {id: 1, labels: {zone: a}}\n  - {id: 2}\n');
+    const plannedLabels = async (text: string | null) =>
       (await plan(text, {}, record)).nodes.map(({ labels }) => labels);
-    expect(await labelsOf(null)).toEqual([{ zone: 'a' }, {}]);
-    expect(await labelsOf('nodes: 2\n')).toEqual([{ zone: 'a' }, {}]);
+    expect(await plannedLabels(null)).toEqual([{ zone: 'a' }, {}]);
+    expect(await plannedLabels('nodes: 2\n')).toEqual([{ zone: 'a' }, {}]);
     const other = 'nodes:\n  - {id: 1}\n  - {id: 2, labels: {zone: b}}\n';
-    expect(await labelsOf(other)).toEqual([{}, { zone: 'b' }]);
+    expect(await plannedLabels(other)).toEqual([{}, { zone: 'b' }]);
   });
 
   it.each<[string, SpecFlags, string]>([
@@ -66,7 +66,7 @@ describe('an existing cluster', () => {
     ['more shards', { shards: 8 }, 'rkv shard split ID --cluster default'],
     ['fewer shards', { shards: 2 }, 'rkv shard merge INTO FROM --cluster default'],
   ])('suggests the right command when asked for %s', async (_, flags, command) => {
-    const record = await born(null, { nodes: 4 });
+    const record = await existingCluster(null, { nodes: 4 });
     const hint = `rkv cluster up -d --name default && ${command}`;
     await expect(plan(null, flags, record)).rejects.toMatchObject({ details: { hint } });
     const running = { ...record, supervisor: identifyProcess(process.pid) };
@@ -76,7 +76,7 @@ describe('an existing cluster', () => {
   it('suggests a new cluster when asked for fewer nodes than replicas', async () => {
     const hint = expect.stringMatching('another --name for a new cluster; this one needs 3 nodes');
     for (const nodes of [1, 2]) {
-      await expect(plan(null, { nodes }, await born(null))).rejects.toMatchObject({
+      await expect(plan(null, { nodes }, await existingCluster(null))).rejects.toMatchObject({
         details: { hint },
       });
     }
@@ -87,7 +87,7 @@ describe('an existing cluster', () => {
     [{ replicas: 1 }, true],
     [{ basePort: 8000 }, false],
   ])('suggests --wipe only as a last resort: %o', async (flags, wipes) => {
-    const record = await born(null);
+    const record = await existingCluster(null);
     const error = await plan(null, flags, record).catch((thrown: RkvError) => thrown);
     expect(error).toMatchObject({ code: 'CONFLICT' });
     expect((error as RkvError).details.hint?.includes('--wipe')).toBe(wipes);
@@ -95,23 +95,23 @@ describe('an existing cluster', () => {
 
   it('keeps its data directories', async () => {
     const text = 'nodes:\n  - {id: 1, dataDir: /d}\n  - {id: 2}\n';
-    const record = await born(text, { dataDir: '/all' });
+    const record = await existingCluster(text, { dataDir: '/all' });
     await plan(text, {}, record);
     await plan(text, { dataDir: '/all' }, record);
-    const refusal = { code: 'CONFLICT', exitCode: 7 };
+    const conflict = { code: 'CONFLICT', exitCode: 7 };
     await expect(plan(text, { dataDir: '/new' }, record)).rejects.toMatchObject({
-      ...refusal,
+      ...conflict,
       message:
         "node 2 of cluster 'default' uses data directory /all/node-2 (you asked for /new/node-2); cluster up cannot move a node",
     });
-    await expect(plan(text.replace('/d', '/e'), {}, record)).rejects.toMatchObject(refusal);
-    const plain = await born(null, { nodes: 1 });
-    await expect(plan(null, { dataDir: '/new' }, plain)).rejects.toMatchObject(refusal);
+    await expect(plan(text.replace('/d', '/e'), {}, record)).rejects.toMatchObject(conflict);
+    const plain = await existingCluster(null, { nodes: 1 });
+    await expect(plan(null, { dataDir: '/new' }, plain)).rejects.toMatchObject(conflict);
   });
 
   it('keeps its base port and per-node ports', async () => {
     const text = 'basePort: 8000\nnodes:\n  - {id: 1, ports: 9000}\n  - {id: 2}\n';
-    const found = await born(text);
+    const found = await existingCluster(text);
     const nodes = found.nodes.map((node) => ({
       ...node,
       ports: consecutivePorts(node.id === 1 ? 9000 : 8020),

@@ -16,18 +16,18 @@ import {
 } from '../../src/launcher/operations.js';
 import { readRecord } from '../../src/launcher/record.js';
 import type { ClusterView } from '../../src/launcher/view.js';
-import { Home, misbehave, waitUntil } from './support.js';
+import { misbehave, TestHome, waitUntil } from './support.js';
 
 const TSX = pathToFileURL(join(import.meta.dirname, '../../node_modules/tsx/dist/loader.mjs')).href;
 const FAKE_RKV = join(import.meta.dirname, 'fake-rkv.ts');
 
-let home: Home;
+let home: TestHome;
 /** The directory from which `rkv` is run. */
-let caller: string;
+let workingDir: string;
 beforeEach(async () => {
-  home = await Home.create();
-  caller = join(home.path, 'caller');
-  await mkdir(caller);
+  home = await TestHome.create();
+  workingDir = join(home.path, 'caller');
+  await mkdir(workingDir);
 });
 afterEach(async () => {
   await down(cluster(), false).catch(() => undefined);
@@ -36,9 +36,9 @@ afterEach(async () => {
 
 const cluster = () => ({ home: home.path, name: 't' });
 
-function start(...words: string[]): ChildProcess {
-  return spawn(process.execPath, ['--import', TSX, FAKE_RKV, 'up', ...words], {
-    cwd: caller,
+function start(...args: string[]): ChildProcess {
+  return spawn(process.execPath, ['--import', TSX, FAKE_RKV, 'up', ...args], {
+    cwd: workingDir,
     env: { ...process.env, RKV_HOME: home.path },
     stdio: ['ignore', 'pipe', 'pipe'],
   });
@@ -57,13 +57,13 @@ async function firstLine(child: ChildProcess): Promise<{ kind: string; view: Clu
 
 async function upDetached(): Promise<ClusterView> {
   const child = start('-d');
-  const ended = once(child, 'exit');
+  const exited = once(child, 'exit');
   const { view } = await firstLine(child);
-  expect(await ended).toEqual([0, null]);
+  expect(await exited).toEqual([0, null]);
   return view;
 }
 
-const noneAlive = async (): Promise<boolean> => (await home.alive()).length === 0;
+const noneAlive = async (): Promise<boolean> => (await home.nodePids()).length === 0;
 
 describe('detached', () => {
   it('keeps running after `up` exits, until `down`', async () => {
@@ -73,12 +73,12 @@ describe('detached', () => {
     expect(isAlive(supervisor)).toBe(true);
     await down(cluster(), false);
     expect(isAlive(supervisor)).toBe(false);
-    expect(await home.alive()).toEqual([]);
+    expect(await home.nodePids()).toEqual([]);
   });
 
   it('survives deletion of the directory it was started from', async () => {
     const { supervisor, nodes } = await upDetached();
-    await rm(caller, { recursive: true });
+    await rm(workingDir, { recursive: true });
     process.kill(nodes[0]?.pid ?? 0, 'SIGKILL');
     const nodeOne = async () => (await clusterStatus(cluster())).nodes[0];
     await waitUntil('the node to exit', async () => (await nodeOne())?.lastExit !== null);
@@ -86,7 +86,7 @@ describe('detached', () => {
     const after = await nodeOne();
     expect(after).toMatchObject({ state: 'up', restarts: 1 });
     for (const pid of [supervisor?.pid, after?.pid]) {
-      expect(await readlink(`/proc/${pid}/cwd`)).toBe(home.folder());
+      expect(await readlink(`/proc/${pid}/cwd`)).toBe(home.clusterPath());
     }
   });
 
@@ -100,13 +100,13 @@ describe('detached', () => {
   it('two concurrent `up` commands start one cluster and both report it', async () => {
     const both = [start('-d'), start('-d')];
     const codes = Promise.all(both.map((child) => once(child, 'exit')));
-    const told = await Promise.all(both.map(firstLine));
+    const results = await Promise.all(both.map(firstLine));
     expect(await codes).toEqual([
       [0, null],
       [0, null],
     ]);
-    expect(told.map(({ kind }) => kind).sort()).toEqual(['detached', 'was-running']);
-    expect(told[0]?.view).toEqual(told[1]?.view);
+    expect(results.map(({ kind }) => kind).sort()).toEqual(['detached', 'was-running']);
+    expect(results[0]?.view).toEqual(results[1]?.view);
   });
 
   it('nodes exit when the supervisor gets SIGKILL, and the cluster can start again', async () => {
@@ -121,9 +121,9 @@ describe('detached', () => {
     const view = await upDetached();
     await killNode(cluster(), 1, 'SIGSTOP', false);
     process.kill(view.supervisor?.pid ?? 0, 'SIGKILL');
-    await waitUntil('the other node to end', async () => (await home.alive()).length === 1);
+    await waitUntil('the other node to end', async () => (await home.nodePids()).length === 1);
     expect((await prune(home.path, ['t'])).removed).toEqual(['t']);
-    expect(await home.alive()).toEqual([]);
+    expect(await home.nodePids()).toEqual([]);
   });
 
   it('is stopped by `down` though its supervisor was paused', async () => {
@@ -131,20 +131,20 @@ describe('detached', () => {
     const pid = supervisor?.pid ?? 0;
     process.kill(pid, 'SIGSTOP');
     expect(await down(cluster(), false)).toMatchObject({ state: 'stopped', supervisor: null });
-    expect(await home.inhabitants()).toEqual([]);
+    expect(await home.allPids()).toEqual([]);
   });
 
   it('is stopped and wiped though its record is damaged', async () => {
     await upDetached();
-    await writeFile(home.folder('cluster.json'), '');
+    await writeFile(home.clusterPath('cluster.json'), '');
     await down(cluster(), true);
-    expect(await home.inhabitants()).toEqual([]);
+    expect(await home.allPids()).toEqual([]);
     expect(await listClusters(home.path)).toEqual([]);
   });
 
   it('can be listed and stopped after its socket was deleted', async () => {
     const { supervisor, nodes } = await upDetached();
-    const mark = identifyProcess(supervisor?.pid ?? 0);
+    const identity = identifyProcess(supervisor?.pid ?? 0);
     const socket = readRecord(home.path, 't')?.control ?? '';
     await rm(dirname(socket), { recursive: true });
     const [seen] = await listClusters(home.path);
@@ -153,15 +153,15 @@ describe('detached', () => {
       nodes.map(({ pid }) => ['up', pid]),
     );
     expect(await down(cluster(), false)).toMatchObject({ state: 'stopped', supervisor: null });
-    expect(isAlive(mark)).toBe(false);
-    expect(await home.alive()).toEqual([]);
+    expect(isAlive(identity)).toBe(false);
+    expect(await home.nodePids()).toEqual([]);
   });
 
   it('an `up` that is interrupted leaves no supervisor and no node', async () => {
     // Hang a node, so that startup cannot finish before the interrupt.
     misbehave({ 1: { hang: true } });
     const child = start('-d');
-    await waitUntil('a node', async () => (await home.alive()).length > 0);
+    await waitUntil('a node', async () => (await home.nodePids()).length > 0);
     child.kill('SIGKILL');
     await waitUntil('the nodes to end', noneAlive);
     await waitUntil('the supervisor to end', async () => {
@@ -169,7 +169,7 @@ describe('detached', () => {
       return view.supervisor === null && view.state !== 'running';
     });
     // The supervisor still touches files briefly after recording that it stopped.
-    await waitUntil('its process to be gone', async () => (await home.inhabitants()).length === 0);
+    await waitUntil('its process to be gone', async () => (await home.allPids()).length === 0);
   });
 });
 
@@ -179,36 +179,36 @@ describe('in the foreground', () => {
     ['SIGTERM', 143],
   ] as const)('%s stops the nodes gracefully and exits with %d', async (signal, code) => {
     const child = start();
-    const ended = once(child, 'exit');
+    const exited = once(child, 'exit');
     expect((await firstLine(child)).kind).toBe('foreground');
     child.kill(signal);
-    expect(await ended).toEqual([code, null]);
-    expect(await home.alive()).toEqual([]);
+    expect(await exited).toEqual([code, null]);
+    expect(await home.nodePids()).toEqual([]);
     const view = await clusterStatus(cluster());
     expect(view).toMatchObject({ state: 'stopped', supervisor: null });
   });
 
   it('exits 0 when it is stopped by `down`', async () => {
     const child = start();
-    const ended = once(child, 'exit');
+    const exited = once(child, 'exit');
     await firstLine(child);
     await down(cluster(), true);
-    expect(await ended).toEqual([0, null]);
+    expect(await exited).toEqual([0, null]);
   });
 
   it('exits and logs the failure if its state directory was deleted', async () => {
     const child = start();
-    const ended = once(child, 'close');
-    let said = '';
+    const exited = once(child, 'close');
+    let stderr = '';
     child.stderr?.on('data', (bytes: Buffer) => {
-      said += String(bytes);
+      stderr += String(bytes);
     });
     await firstLine(child);
     await rm(home.path, { recursive: true });
     child.kill('SIGTERM');
-    expect(await ended).toEqual([143, null]);
-    expect(said).toMatch(/recording the end failed: ENOENT/);
-    expect(await home.alive()).toEqual([]);
+    expect(await exited).toEqual([143, null]);
+    expect(stderr).toMatch(/recording the end failed: ENOENT/);
+    expect(await home.nodePids()).toEqual([]);
   });
 
   it('nodes exit when the supervisor gets SIGKILL', async () => {

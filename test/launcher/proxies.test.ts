@@ -12,13 +12,13 @@ import { Proxies } from '../../src/launcher/proxies.js';
 import type { LinkMode } from '../../src/launcher/proxy-pipe.js';
 import { waitUntil } from './support.js';
 
-const endings: (() => void)[] = [];
+const cleanups: (() => void)[] = [];
 afterEach(() => {
-  for (const end of endings.splice(0)) end();
+  for (const cleanup of cleanups.splice(0)) cleanup();
 });
 
 /** A TCP server that records its connections and the text it receives. */
-class Door {
+class PeerServer {
   readonly sockets: Socket[] = [];
   readonly #server: Server;
   text = '';
@@ -40,20 +40,20 @@ class Door {
   async open(): Promise<number> {
     this.#server.listen(0, '127.0.0.1');
     await once(this.#server, 'listening');
-    endings.push(() => {
+    cleanups.push(() => {
       this.#server.close();
       for (const socket of this.sockets) socket.destroy();
     });
     return (this.#server.address() as AddressInfo).port;
   }
 
-  say(words: string): void {
-    this.sockets.at(-1)?.write(words);
+  send(text: string): void {
+    this.sockets.at(-1)?.write(text);
   }
 }
 
 /** A TCP client that records the text it receives. */
-class Caller {
+class PeerClient {
   text = '';
   closed = false;
   readonly socket: Socket;
@@ -68,39 +68,39 @@ class Caller {
     this.socket.on('close', () => {
       this.closed = true;
     });
-    endings.push(() => this.socket.destroy());
+    cleanups.push(() => this.socket.destroy());
   }
 }
 
 interface Network {
   readonly proxies: Proxies;
-  readonly doors: ReadonlyMap<number, Door>;
-  call(from: number, to: number): Caller;
+  readonly servers: ReadonlyMap<number, PeerServer>;
+  connect(from: number, to: number): PeerClient;
 }
 
 async function network(): Promise<Network> {
-  const doors = new Map<number, Door>();
+  const servers = new Map<number, PeerServer>();
   const ports = new Map<number, number>();
   for (const id of [1, 2, 3]) {
-    const door = new Door();
-    doors.set(id, door);
-    ports.set(id, await door.open());
+    const server = new PeerServer();
+    servers.set(id, server);
+    ports.set(id, await server.open());
   }
   const proxies = await Proxies.open(ports);
-  endings.push(() => proxies.close());
-  const call = (from: number, to: number): Caller =>
-    new Caller(proxies.addressesFor(from).get(to) ?? expect.fail('no proxy'));
-  return { proxies, doors, call };
+  cleanups.push(() => proxies.close());
+  const connect = (from: number, to: number): PeerClient =>
+    new PeerClient(proxies.addressesFor(from).get(to) ?? expect.fail('no proxy'));
+  return { proxies, servers, connect };
 }
 
-const doorOf = ({ doors }: Network, id: number): Door =>
-  doors.get(id) ?? expect.fail('no such server');
+const peerServer = ({ servers }: Network, id: number): PeerServer =>
+  servers.get(id) ?? expect.fail('no such server');
 
-async function connected(net: Network, from: number, to: number): Promise<Caller> {
-  const before = doorOf(net, to).sockets.length;
-  const caller = net.call(from, to);
-  await waitUntil('the connection', () => doorOf(net, to).sockets.length > before);
-  return caller;
+async function connected(net: Network, from: number, to: number): Promise<PeerClient> {
+  const before = peerServer(net, to).sockets.length;
+  const client = net.connect(from, to);
+  await waitUntil('the connection', () => peerServer(net, to).sockets.length > before);
+  return client;
 }
 
 const CUT: LinkMode = { kind: 'cut' };
@@ -115,11 +115,14 @@ describe('proxies', () => {
     const addresses = [1, 2, 3].flatMap((id) => [...net.proxies.addressesFor(id).values()]);
     expect(new Set(addresses).size).toBe(6);
     expect([...net.proxies.addressesFor(2).keys()]).toEqual([1, 3]);
-    const caller = await connected(net, 1, 2);
-    caller.socket.write('hello');
-    doorOf(net, 2).say('welcome');
-    await waitUntil('both messages', () => doorOf(net, 2).text === 'hello' && caller.text !== '');
-    expect(caller.text).toBe('welcome');
+    const client = await connected(net, 1, 2);
+    client.socket.write('hello');
+    peerServer(net, 2).send('welcome');
+    await waitUntil(
+      'both messages',
+      () => peerServer(net, 2).text === 'hello' && client.text !== '',
+    );
+    expect(client.text).toBe('welcome');
     expect(net.proxies.hitCount({ from: 1, to: 2 })).toBe(0);
   });
 
@@ -127,149 +130,152 @@ describe('proxies', () => {
     const net = await network();
     const first = await connected(net, 1, 2);
     first.socket.end('last');
-    await waitUntil('the server side to close', () => doorOf(net, 2).closed === 1);
-    expect(doorOf(net, 2).text).toBe('last');
+    await waitUntil('the server side to close', () => peerServer(net, 2).closed === 1);
+    expect(peerServer(net, 2).text).toBe('last');
     const second = await connected(net, 1, 2);
-    doorOf(net, 2).sockets.at(-1)?.destroy();
+    peerServer(net, 2).sockets.at(-1)?.destroy();
     await waitUntil('the client side to close', () => second.closed);
   });
 
   it('close the connection if the target is not listening', async () => {
     const net = await network();
-    doorOf(net, 2).sockets.forEach((socket) => void socket.destroy());
-    const ghost = await Proxies.open(
+    peerServer(net, 2).sockets.forEach((socket) => void socket.destroy());
+    const unreachable = await Proxies.open(
       new Map([
         [1, 1],
         [2, 1],
       ]),
     );
-    endings.push(() => ghost.close());
-    const caller = new Caller(ghost.addressesFor(1).get(2) ?? '');
-    await waitUntil('the connection to close', () => caller.closed);
+    cleanups.push(() => unreachable.close());
+    const client = new PeerClient(unreachable.addressesFor(1).get(2) ?? '');
+    await waitUntil('the connection to close', () => client.closed);
   });
 
   it('cut: drops data silently, and closes the connection once healed', async () => {
     const net = await network();
-    const caller = await connected(net, 1, 2);
+    const client = await connected(net, 1, 2);
     net.proxies.setMode({ from: 1, to: 2 }, CUT);
     net.proxies.setMode({ from: 2, to: 1 }, CUT);
-    caller.socket.write('lost');
-    doorOf(net, 2).say('lost too');
+    client.socket.write('lost');
+    peerServer(net, 2).send('lost too');
     await waitUntil('both losses', () =>
       [net.proxies.hitCount({ from: 1, to: 2 }), net.proxies.hitCount({ from: 2, to: 1 })].every(
         (hits) => hits > 0,
       ),
     );
     await pause();
-    expect([doorOf(net, 2).text, caller.text, caller.closed]).toEqual(['', '', false]);
+    expect([peerServer(net, 2).text, client.text, client.closed]).toEqual(['', '', false]);
     net.proxies.setMode({ from: 1, to: 2 }, PASS);
-    expect(caller.closed).toBe(false);
+    expect(client.closed).toBe(false);
     net.proxies.setMode({ from: 2, to: 1 }, PASS);
-    await waitUntil('both ends to close', () => caller.closed && doorOf(net, 2).closed === 1);
-    expect(doorOf(net, 2).text).toBe('');
+    await waitUntil('both ends to close', () => client.closed && peerServer(net, 2).closed === 1);
+    expect(peerServer(net, 2).text).toBe('');
   });
 
   it('cut: hides a close from the other side', async () => {
     const net = await network();
-    const caller = await connected(net, 1, 2);
+    const client = await connected(net, 1, 2);
     net.proxies.setMode({ from: 1, to: 2 }, CUT);
-    caller.socket.destroy();
+    client.socket.destroy();
     await waitUntil('the loss', () => net.proxies.hitCount({ from: 1, to: 2 }) > 0);
     await pause();
-    expect(doorOf(net, 2).closed).toBe(0);
+    expect(peerServer(net, 2).closed).toBe(0);
     net.proxies.setMode({ from: 1, to: 2 }, PASS);
-    await waitUntil('the connection to close', () => doorOf(net, 2).closed === 1);
+    await waitUntil('the connection to close', () => peerServer(net, 2).closed === 1);
   });
 
   it('cut one way: the other direction works, whichever node dialed', async () => {
     const net = await network();
-    const forth = await connected(net, 1, 2);
-    const back = await connected(net, 2, 1);
+    const forward = await connected(net, 1, 2);
+    const reverse = await connected(net, 2, 1);
     net.proxies.setMode({ from: 1, to: 2 }, CUT);
-    forth.socket.write('lost');
-    doorOf(net, 2).say('heard by 1');
-    back.socket.write('heard by 1 too');
-    doorOf(net, 1).say('lost');
-    await waitUntil('the data from node 2', () => forth.text !== '' && doorOf(net, 1).text !== '');
+    forward.socket.write('lost');
+    peerServer(net, 2).send('heard by 1');
+    reverse.socket.write('heard by 1 too');
+    peerServer(net, 1).send('lost');
+    await waitUntil(
+      'the data from node 2',
+      () => forward.text !== '' && peerServer(net, 1).text !== '',
+    );
     await waitUntil('both losses', () => net.proxies.hitCount({ from: 1, to: 2 }) === 2);
     await pause();
-    expect([forth.text, doorOf(net, 1).text]).toEqual(['heard by 1', 'heard by 1 too']);
-    expect([doorOf(net, 2).text, back.text]).toEqual(['', '']);
+    expect([forward.text, peerServer(net, 1).text]).toEqual(['heard by 1', 'heard by 1 too']);
+    expect([peerServer(net, 2).text, reverse.text]).toEqual(['', '']);
   });
 
   it('cut: blocks new connections and leaves other links intact', async () => {
     const net = await network();
     net.proxies.setMode({ from: 2, to: 1 }, CUT);
-    const caller = net.call(1, 2);
-    caller.socket.write('into the void');
+    const client = net.connect(1, 2);
+    client.socket.write('into the void');
     const other = await connected(net, 1, 3);
     other.socket.write('fine');
-    await waitUntil('the other link', () => doorOf(net, 3).text === 'fine');
+    await waitUntil('the other link', () => peerServer(net, 3).text === 'fine');
     await pause();
-    expect(doorOf(net, 2).sockets).toHaveLength(0);
-    expect(caller.closed).toBe(false);
+    expect(peerServer(net, 2).sockets).toHaveLength(0);
+    expect(client.closed).toBe(false);
     net.proxies.setMode({ from: 2, to: 1 }, PASS);
-    await waitUntil('the connection to close', () => caller.closed);
+    await waitUntil('the connection to close', () => client.closed);
     await connected(net, 1, 2);
   });
 
   it('clog: holds bytes, then delivers them in order on the same connection', async () => {
     const net = await network();
-    const caller = await connected(net, 1, 2);
-    caller.socket.write('a');
-    await waitUntil('the first', () => doorOf(net, 2).text === 'a');
+    const client = await connected(net, 1, 2);
+    client.socket.write('a');
+    await waitUntil('the first', () => peerServer(net, 2).text === 'a');
     net.proxies.setMode({ from: 1, to: 2 }, CLOG);
     const filling = 'x'.repeat(200_000);
-    for (let n = 0; n < 20; n += 1) caller.socket.write(filling);
-    caller.socket.write('end');
-    doorOf(net, 2).say('the other way');
-    await waitUntil('the other way', () => caller.text === 'the other way');
+    for (let n = 0; n < 20; n += 1) client.socket.write(filling);
+    client.socket.write('end');
+    peerServer(net, 2).send('the other way');
+    await waitUntil('the other way', () => client.text === 'the other way');
     await pause();
-    expect(doorOf(net, 2).text).toBe('a');
+    expect(peerServer(net, 2).text).toBe('a');
     expect(net.proxies.hitCount({ from: 1, to: 2 })).toBeGreaterThan(0);
     net.proxies.setMode({ from: 1, to: 2 }, PASS);
-    await waitUntil('all of it', () => doorOf(net, 2).text.endsWith('end'));
-    expect(doorOf(net, 2).text).toHaveLength(1 + 20 * filling.length + 3);
-    expect(caller.closed).toBe(false);
+    await waitUntil('all of it', () => peerServer(net, 2).text.endsWith('end'));
+    expect(peerServer(net, 2).text).toHaveLength(1 + 20 * filling.length + 3);
+    expect(client.closed).toBe(false);
   });
 
   it('delay: preserves order when the delay changes', async () => {
     const net = await network();
-    const caller = await connected(net, 1, 2);
+    const client = await connected(net, 1, 2);
     net.proxies.setMode({ from: 1, to: 2 }, { kind: 'delay', ms: 150 });
     const begin = performance.now();
-    caller.socket.write('1');
+    client.socket.write('1');
     await waitUntil(
       'the first chunk to be delayed',
       () => net.proxies.hitCount({ from: 1, to: 2 }) === 1,
     );
     net.proxies.setMode({ from: 1, to: 2 }, { kind: 'delay', ms: 1 });
-    caller.socket.write('2');
+    client.socket.write('2');
     await waitUntil(
       'the second chunk to be delayed',
       () => net.proxies.hitCount({ from: 1, to: 2 }) === 2,
     );
     net.proxies.setMode({ from: 1, to: 2 }, PASS);
-    caller.socket.end('3');
-    doorOf(net, 2).say('at once');
-    await waitUntil('the other direction', () => caller.text === 'at once');
+    client.socket.end('3');
+    peerServer(net, 2).send('at once');
+    await waitUntil('the other direction', () => client.text === 'at once');
     // On a busy machine, the delay may already have elapsed.
-    expect(doorOf(net, 2).text === '' || performance.now() - begin >= 149).toBe(true);
-    await waitUntil('all three', () => doorOf(net, 2).text === '123');
+    expect(peerServer(net, 2).text === '' || performance.now() - begin >= 149).toBe(true);
+    await waitUntil('all three', () => peerServer(net, 2).text === '123');
     expect(performance.now() - begin).toBeGreaterThanOrEqual(149);
-    await waitUntil('the end after them', () => doorOf(net, 2).closed === 1);
+    await waitUntil('the end after them', () => peerServer(net, 2).closed === 1);
   });
 
   it('close: nothing is left open', async () => {
     const net = await network();
-    const caller = await connected(net, 1, 2);
+    const client = await connected(net, 1, 2);
     net.proxies.setMode({ from: 1, to: 3 }, CUT);
-    const held = net.call(1, 3);
+    const held = net.connect(1, 3);
     await waitUntil('the blocked connection', () => net.proxies.hitCount({ from: 1, to: 3 }) > 0);
     net.proxies.close();
     await waitUntil(
       'all to end',
-      () => caller.closed && held.closed && doorOf(net, 2).closed === 1,
+      () => client.closed && held.closed && peerServer(net, 2).closed === 1,
     );
   });
 });

@@ -6,59 +6,62 @@ import { failureNotes } from '../../src/cli/cluster-up.js';
 import { RkvError } from '../../src/common/errors.js';
 import { killNode, restart, waitUntilReady } from '../../src/launcher/operations.js';
 import { readRecord } from '../../src/launcher/record.js';
-import { Home, misbehave, waitUntil } from './support.js';
+import { misbehave, TestHome, waitUntil } from './support.js';
 
-const ROTTEN = { exit: 8, code: 'CORRUPT', message: 'segment 3 is corrupt' };
-const rotten = { code: 'CORRUPT', exitCode: 8, message: 'node 3: segment 3 is corrupt' };
+const EXIT_CORRUPT = { exit: 8, code: 'CORRUPT', message: 'segment 3 is corrupt' };
+const corruptError = { code: 'CORRUPT', exitCode: 8, message: 'node 3: segment 3 is corrupt' };
 const noLeader = () => Promise.reject(new RkvError('NO_LEADER', 'shard 2 has no leader'));
 
-let home: Home;
+let home: TestHome;
 beforeEach(async () => {
-  home = await Home.create();
+  home = await TestHome.create();
   await (await home.up({ nodes: 3 })).stop();
   home.probed.length = 0;
 });
 afterEach(() => home.dispose());
 
-const statesOf = async () => (await home.status()).nodes.map(({ state }) => state);
+const nodeStates = async () => (await home.status()).nodes.map(({ state }) => state);
 
 describe('a node that cannot start', () => {
   it('does not block startup if all shards are available, and can be restarted', async () => {
-    misbehave({ 3: ROTTEN });
-    await home.up({}, { readyFile: home.folder('ready') });
-    expect(await statesOf()).toEqual(['up', 'up', 'failed']);
-    expect(existsSync(home.folder('ready'))).toBe(true);
+    misbehave({ 3: EXIT_CORRUPT });
+    await home.up({}, { readyFile: home.clusterPath('ready') });
+    expect(await nodeStates()).toEqual(['up', 'up', 'failed']);
+    expect(existsSync(home.clusterPath('ready'))).toBe(true);
     const view = await waitUntilReady(home.cluster, 10_000);
-    expect(view).toMatchObject({ state: 'running', nodes: [{}, {}, { reason: rotten.message }] });
+    expect(view).toMatchObject({
+      state: 'running',
+      nodes: [{}, {}, { reason: corruptError.message }],
+    });
     expect(failureNotes(view)).toEqual([
       'node 3: segment 3 is corrupt; all shards are available without this node (to rebuild it from the other replicas: rkv node replace 3 --cluster t)',
     ]);
     await restart(home.cluster, 1, 10_000);
-    await expect(restart(home.cluster, 3, 10_000)).rejects.toMatchObject(rotten);
+    await expect(restart(home.cluster, 3, 10_000)).rejects.toMatchObject(corruptError);
     misbehave({});
     await restart(home.cluster, 3, 10_000);
-    expect(await statesOf()).toEqual(['up', 'up', 'up']);
+    expect(await nodeStates()).toEqual(['up', 'up', 'up']);
   });
 
   it('is reported as the cause if shards are unavailable, and no data is deleted', async () => {
-    misbehave({ 3: ROTTEN });
+    misbehave({ 3: EXIT_CORRUPT });
     const supervisor = await home.supervisor({}, { waitMs: 5000, probe: noLeader });
-    await expect(supervisor.start()).rejects.toMatchObject(rotten);
-    expect(await home.alive()).toEqual([]);
-    expect(await home.startsOf(1)).toBe(2);
+    await expect(supervisor.start()).rejects.toMatchObject(corruptError);
+    expect(await home.nodePids()).toEqual([]);
+    expect(await home.startCount(1)).toBe(2);
   });
 
   it('is reported together with a node that timed out', async () => {
-    misbehave({ 2: { hang: true }, 3: ROTTEN });
+    misbehave({ 2: { hang: true }, 3: EXIT_CORRUPT });
     const supervisor = await home.supervisor({}, { waitMs: 5000 });
     await expect(supervisor.start()).rejects.toMatchObject({
       code: 'NOT_READY',
-      message: `not ready in time: node 2; ${rotten.message}`,
+      message: `not ready in time: node 2; ${corruptError.message}`,
     });
   });
 
   it('fails startup immediately if no other node is up', async () => {
-    misbehave({ 1: ROTTEN, 2: ROTTEN, 3: ROTTEN });
+    misbehave({ 1: EXIT_CORRUPT, 2: EXIT_CORRUPT, 3: EXIT_CORRUPT });
     await expect((await home.supervisor({})).start()).rejects.toMatchObject({ code: 'CORRUPT' });
   });
 
@@ -79,20 +82,20 @@ describe('a node that cannot start', () => {
         probe: async (endpoint) => {
           if (isFirst) {
             isFirst = false;
-            misbehave({ 3: ROTTEN });
+            misbehave({ 3: EXIT_CORRUPT });
             process.kill((await home.status()).nodes[2]?.pid ?? 0, 'SIGKILL');
           }
-          await waitUntil('it to fail', async () => (await statesOf())[2] === 'failed');
+          await waitUntil('it to fail', async () => (await nodeStates())[2] === 'failed');
           return home.probe(endpoint, 0);
         },
       },
     );
-    expect(await statesOf()).toEqual(['up', 'up', 'failed']);
+    expect(await nodeStates()).toEqual(['up', 'up', 'failed']);
   });
 });
 
 describe('a cluster whose majority was killed', () => {
-  const countUp = async () => (await statesOf()).filter((state) => state === 'up').length;
+  const countUp = async () => (await nodeStates()).filter((state) => state === 'up').length;
   beforeEach(async () => {
     const probe = async (endpoint: string) =>
       (await countUp()) < 2 ? noLeader() : home.probe(endpoint, 0);
@@ -110,7 +113,7 @@ describe('a cluster whose majority was killed', () => {
 
   it('recovers on restart, which starts the down nodes first', async () => {
     await restart(home.cluster, null, 10_000);
-    expect(await statesOf()).toEqual(['up', 'up', 'up']);
-    expect(await Promise.all([1, 2, 3].map((id) => home.startsOf(id)))).toEqual([3, 3, 3]);
+    expect(await nodeStates()).toEqual(['up', 'up', 'up']);
+    expect(await Promise.all([1, 2, 3].map((id) => home.startCount(id)))).toEqual([3, 3, 3]);
   });
 });

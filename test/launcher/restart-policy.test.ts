@@ -6,10 +6,10 @@ function delays(code: number | null, starts: number): (number | 'failed')[] {
   const seen: (number | 'failed')[] = [];
   let failedStarts = 0;
   for (let start = 0; start < starts; start += 1) {
-    const verdict = onUnexpectedExit({ code, wasReady: false, failedStarts });
-    if (verdict.kind === 'failed') return [...seen, 'failed'];
-    seen.push(verdict.delayMs);
-    failedStarts = verdict.failedStarts;
+    const decision = onUnexpectedExit({ code, wasReady: false, failedStarts });
+    if (decision.kind === 'failed') return [...seen, 'failed'];
+    seen.push(decision.delayMs);
+    failedStarts = decision.failedStarts;
   }
   return seen;
 }
@@ -25,8 +25,8 @@ describe('restart policy', () => {
 
   it.each([2, 7, 8])('never restarts after exit code %s', (code) => {
     for (const wasReady of [true, false]) {
-      const verdict = onUnexpectedExit({ code, wasReady, failedStarts: 0 });
-      expect(verdict).toEqual({ kind: 'failed', reason: `exited with ${code}` });
+      const decision = onUnexpectedExit({ code, wasReady, failedStarts: 0 });
+      expect(decision).toEqual({ kind: 'failed', reason: `exited with ${code}` });
     }
   });
 
@@ -38,8 +38,8 @@ describe('restart policy', () => {
   it('reports disk damage after repeated SIGBUS', () => {
     const exit = { code: null, signal: 'SIGBUS', wasReady: false } as const;
     expect(onUnexpectedExit({ ...exit, failedStarts: 3 }).kind).toBe('restart');
-    const verdict = onUnexpectedExit({ ...exit, failedStarts: 4 });
-    expect(verdict).toMatchObject({ kind: 'failed', isDamaged: true });
+    const decision = onUnexpectedExit({ ...exit, failedStarts: 4 });
+    expect(decision).toMatchObject({ kind: 'failed', isDamaged: true });
   });
 
   it('retries exit code 5 indefinitely, with backoff capped at 10 s', () => {

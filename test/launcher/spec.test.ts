@@ -142,10 +142,10 @@ describe('invalid specs', () => {
     ['a base port', null, { basePort: 80 }, 2, 'the base port must be from 1024'],
     ['a name', null, { name: '../x' }, 2, "invalid cluster name '../x'"],
     ['an engine', null, { engine: 'rocks' }, 2, 'engine must be one of level, memory'],
-  ])('%s', async (_, text, flags, exitCode, words) => {
+  ])('%s', async (_, text, flags, exitCode, message) => {
     const error = (await load(text, flags).catch((thrown: unknown) => thrown)) as Error;
     expect(error).toMatchObject({ name: 'RkvError', exitCode });
-    expect(error.message).toContain(words);
+    expect(error.message).toContain(message);
   });
 
   it('allows ten nodes with ephemeral ports', async () => {

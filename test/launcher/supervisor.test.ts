@@ -20,11 +20,11 @@ import {
 import { readRecord } from '../../src/launcher/record.js';
 import { loadClusterSpec } from '../../src/launcher/spec.js';
 import { up } from '../../src/launcher/up.js';
-import { FAKE, Home, misbehave, waitUntil } from './support.js';
+import { FAKE_SERVE, misbehave, TestHome, waitUntil } from './support.js';
 
-let home: Home;
+let home: TestHome;
 beforeEach(async () => {
-  home = await Home.create();
+  home = await TestHome.create();
 });
 afterEach(() => home.dispose());
 
@@ -40,7 +40,10 @@ async function blockedBase(): Promise<{ base: number; server: Server; port: numb
 
 describe('start', () => {
   it('probes every node, reports progress and writes the ready files', async () => {
-    await home.up({ nodes: 3 }, { readyFile: home.folder('ready'), envFile: home.folder('env') });
+    await home.up(
+      { nodes: 3 },
+      { readyFile: home.clusterPath('ready'), envFile: home.clusterPath('env') },
+    );
     const view = await home.status();
     expect(view).toMatchObject({ name: 't', state: 'running', supervisor: { pid: process.pid } });
     expect(view.nodes.map(({ state, restarts }) => ({ state, restarts }))).toEqual(
@@ -55,43 +58,45 @@ describe('start', () => {
       'node-up',
       'probing',
     ]);
-    expect(JSON.parse(await readFile(home.folder('ready'), 'utf8'))).toEqual(view);
-    expect(await readFile(home.folder('env'), 'utf8')).toBe(
+    expect(JSON.parse(await readFile(home.clusterPath('ready'), 'utf8'))).toEqual(view);
+    expect(await readFile(home.clusterPath('env'), 'utf8')).toBe(
       `RKV_CLUSTER=t\nRKV_ENDPOINTS=${endpoints.join(',')}\n`,
     );
-    expect(await readFile(home.folder('node-2.log'), 'utf8')).toContain('fake node 2, start 1');
+    expect(await readFile(home.clusterPath('node-2.log'), 'utf8')).toContain(
+      'fake node 2, start 1',
+    );
   });
 
   it('keeps the ID, ports and data across a stop, and removes the ready file', async () => {
-    const first = await home.up({ nodes: 2 }, { readyFile: home.folder('ready') });
+    const first = await home.up({ nodes: 2 }, { readyFile: home.clusterPath('ready') });
     const before = readRecord(home.path, 't');
     await first.stop();
-    expect(await home.alive()).toEqual([]);
-    expect(existsSync(home.folder('ready'))).toBe(false);
+    expect(await home.nodePids()).toEqual([]);
+    expect(existsSync(home.clusterPath('ready'))).toBe(false);
     expect(await home.status()).toMatchObject({ state: 'stopped', supervisor: null });
 
     await home.up({ nodes: 2 });
     const after = readRecord(home.path, 't');
     expect(after?.clusterId).toBe(before?.clusterId);
     expect(after?.nodes.map(({ ports }) => ports)).toEqual(before?.nodes.map(({ ports }) => ports));
-    expect(await home.startsOf(1)).toBe(2);
+    expect(await home.startCount(1)).toBe(2);
   });
 
   it('a second up writes its own ready file, which is also removed on stop', async () => {
-    const first = await home.up({ nodes: 1 }, { readyFile: home.folder('ready') });
+    const first = await home.up({ nodes: 1 }, { readyFile: home.clusterPath('ready') });
     const spec = await loadClusterSpec({ env: {}, flags: { name: 't' } });
-    const late = { readyFile: home.folder('late'), waitMs: 20_000, detach: true };
+    const late = { readyFile: home.clusterPath('late'), waitMs: 20_000, detach: true };
     const second = await up({
       spec,
       home: home.path,
-      program: FAKE,
+      program: FAKE_SERVE,
       onProgress: () => {},
       ...late,
     });
     expect(second.kind).toBe('was-running');
     expect(existsSync(late.readyFile)).toBe(true);
     await first.stop();
-    expect(existsSync(home.folder('ready'))).toBe(false);
+    expect(existsSync(home.clusterPath('ready'))).toBe(false);
     expect(existsSync(late.readyFile)).toBe(false);
   });
 
@@ -134,9 +139,9 @@ describe('start', () => {
       exitCode: 8,
       message: 'node 2: segment 3 is corrupt',
     });
-    expect(await home.alive()).toEqual([]);
+    expect(await home.nodePids()).toEqual([]);
     expect((await home.status()).state).toBe('failed');
-    const left = (await readdir(home.folder())).sort();
+    const left = (await readdir(home.clusterPath())).sort();
     expect(left).toEqual(['cluster.json', 'node-1.log', 'node-2.log', 'node-3.log']);
     misbehave({});
     await home.up({ nodes: 1 });
@@ -153,21 +158,21 @@ describe('start', () => {
   });
 
   it('retries the probe while shards have no leader, and reports the last error', async () => {
-    let asked = 0;
+    let attempts = 0;
     await (
       await home.up(
         { nodes: 1 },
         {
           probe: async () => {
-            const bad = (['NO_LEADER', 'EXPIRED', 'OUTCOME_UNKNOWN'] as const)[asked];
-            asked += 1;
+            const bad = (['NO_LEADER', 'EXPIRED', 'OUTCOME_UNKNOWN'] as const)[attempts];
+            attempts += 1;
             if (bad !== undefined) throw new RkvError(bad, 'shard 2 has no leader');
             return [1];
           },
         },
       )
     ).stop();
-    expect(asked).toBe(4);
+    expect(attempts).toBe(4);
     const never = await home.supervisor(
       { nodes: 1 },
       {
@@ -190,16 +195,16 @@ describe('start', () => {
     misbehave({ 1: { hang: true } });
     const supervisor = await home.supervisor({ nodes: 2 });
     const started = supervisor.start().catch((error: unknown) => error);
-    await waitUntil('the nodes to run', async () => (await home.alive()).length === 2);
+    await waitUntil('the nodes to run', async () => (await home.nodePids()).length === 2);
     await supervisor.stop();
     expect(await started).toBeInstanceOf(Error);
-    expect(await home.alive()).toEqual([]);
+    expect(await home.nodePids()).toEqual([]);
   });
 
   it('can be stopped while its shards have no leader yet', async () => {
-    let isOver = false;
+    let hasLeader = false;
     const probe = async () => {
-      if (!isOver) throw new RkvError('NO_LEADER', 'shard 2 has no leader');
+      if (!hasLeader) throw new RkvError('NO_LEADER', 'shard 2 has no leader');
       return [1];
     };
     const supervisor = await home.supervisor({ nodes: 1 }, { waitMs: 1e9, probe });
@@ -207,7 +212,7 @@ describe('start', () => {
     await waitUntil('the probe', () => home.progress.some(({ kind }) => kind === 'probing'));
     await supervisor.stop();
     expect(await started).toMatchObject({ code: 'CANCELLED' });
-    isOver = true;
+    hasLeader = true;
   });
 });
 
@@ -221,7 +226,7 @@ describe('ports', () => {
       message: `node 3: port ${port} is taken`,
     });
     server.close();
-    expect(await home.alive()).toEqual([]);
+    expect(await home.nodePids()).toEqual([]);
   });
 
   it('a conflict for an existing cluster fails and keeps the data', async () => {
@@ -233,20 +238,20 @@ describe('ports', () => {
     const second = await home.supervisor({});
     await expect(second.start()).rejects.toThrow(`node 1: port ${port} is taken`);
     server.close();
-    expect(await home.startsOf(1)).toBe(2);
+    expect(await home.startCount(1)).toBe(2);
     await home.up({});
-    expect(await home.startsOf(1)).toBe(3);
+    expect(await home.startCount(1)).toBe(3);
   });
 
   it('a lost bind race retries with new ports and a new cluster ID', async () => {
     misbehave({ 1: { exit: 7, code: 'PORT_TAKEN', message: 'port 1 is taken', times: 1 } });
-    await mkdir(home.folder('node-1'), { recursive: true });
+    await mkdir(home.clusterPath('node-1'), { recursive: true });
     // A retry deletes the cluster's data. A foreign cluster ID preserves the fake's start counter.
-    await writeFile(home.folder('node-1', 'node.json'), '{"clusterId":"somebody else"}');
+    await writeFile(home.clusterPath('node-1', 'node.json'), '{"clusterId":"somebody else"}');
     await home.up({ nodes: 2, ports: 'auto' });
     expect(home.progress.map(({ kind }) => kind)).toContain('port-conflict');
-    expect(await home.startsOf(1)).toBe(2);
-    expect(await home.startsOf(2)).toBe(1);
+    expect(await home.startCount(1)).toBe(2);
+    expect(await home.startCount(2)).toBe(1);
   });
 });
 
@@ -275,14 +280,14 @@ describe('a node', () => {
     });
     await restart(home.cluster, 1, 10_000);
     expect(await nodeOne()).toMatchObject({ state: 'up' });
-    expect(await home.startsOf(1)).toBe(2);
+    expect(await home.startCount(1)).toBe(2);
   });
 
   it('that is killed with --respawn comes back', async () => {
     await home.up({ nodes: 1 });
     await killNode(home.cluster, 1, 'SIGTERM', true);
     await waitUntil('a restart', async () => (await nodeOne())?.state === 'up');
-    expect(await home.startsOf(1)).toBe(2);
+    expect(await home.startCount(1)).toBe(2);
   });
 
   it('that exits 8 is left alone and shown as failed', async () => {
@@ -303,7 +308,7 @@ describe('a node', () => {
     await killNode(home.cluster, 1, 'SIGSTOP', false);
     expect(await nodeOne()).toMatchObject({ state: 'up', pid });
     await supervisor.stop();
-    expect(await home.alive()).toEqual([]);
+    expect(await home.nodePids()).toEqual([]);
   });
 
   it('that uses the memory engine cannot be restarted', async () => {
@@ -331,7 +336,7 @@ describe('the whole cluster', () => {
     await home.up({ nodes: 3 });
     home.probed.length = 0;
     await restart(home.cluster, null, 20_000);
-    expect(await Promise.all([1, 2, 3].map((id) => home.startsOf(id)))).toEqual([2, 2, 2]);
+    expect(await Promise.all([1, 2, 3].map((id) => home.startCount(id)))).toEqual([2, 2, 2]);
     expect(home.probed).toHaveLength(9);
   });
 
@@ -371,10 +376,10 @@ describe('the whole cluster', () => {
     const lock = await acquireLock(clusterLockPath(home.path, 't'));
     expect((await prune(home.path, ['t'])).removed).toEqual([]);
     await expect(down(home.cluster, true)).rejects.toMatchObject({ code: 'IN_USE', exitCode: 7 });
-    expect(await home.startsOf(1)).toBe(1);
+    expect(await home.startCount(1)).toBe(1);
     if (lock.kind === 'held') await lock.lock.release();
     await down(home.cluster, true);
-    expect(existsSync(home.folder())).toBe(false);
+    expect(existsSync(home.clusterPath())).toBe(false);
   });
 
   it('gives NO_CLUSTER if it is not running', async () => {

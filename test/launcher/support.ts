@@ -11,18 +11,18 @@ import { loadClusterSpec, type SpecFlags } from '../../src/launcher/spec.js';
 import type { Progress } from '../../src/launcher/supervisor.js';
 import { Supervisor } from '../../src/launcher/supervisor.js';
 
-export const FAKE: Program = {
+export const FAKE_SERVE: Program = {
   execPath: process.execPath,
   args: [join(import.meta.dirname, 'fake-serve.mjs')],
 };
 
 export async function waitUntil(
-  what: string,
-  holds: () => boolean | Promise<boolean>,
+  description: string,
+  condition: () => boolean | Promise<boolean>,
 ): Promise<void> {
   const deadline = performance.now() + 20_000;
-  while (!(await holds())) {
-    if (performance.now() > deadline) throw new Error(`timed out waiting for ${what}`);
+  while (!(await condition())) {
+    if (performance.now() > deadline) throw new Error(`timed out waiting for ${description}`);
     await new Promise((resolve) => setTimeout(resolve, 10));
   }
 }
@@ -32,7 +32,7 @@ export const misbehave = (behavior: object): void => {
   process.env.FAKE_SERVE = JSON.stringify(behavior);
 };
 
-export class Home {
+export class TestHome {
   readonly path: string;
   readonly progress: Progress[] = [];
   /** Endpoints that were probed, in order. */
@@ -40,7 +40,7 @@ export class Home {
   /** The ID to assign to the next added node. */
   nextNode = 10;
   #supervisors: Supervisor[] = [];
-  readonly #others: Home[] = [];
+  readonly #nested: TestHome[] = [];
 
   private constructor(path: string) {
     this.path = path;
@@ -56,18 +56,18 @@ export class Home {
   }
 
   /** How often this node has been started. */
-  async startsOf(id: number): Promise<number> {
-    return (await readFile(this.folder(`node-${id}`, 'starts'))).length;
+  async startCount(id: number): Promise<number> {
+    return (await readFile(this.clusterPath(`node-${id}`, 'starts'))).length;
   }
 
-  static async create(): Promise<Home> {
-    return new Home(await mkdtemp(join(tmpdir(), 'rkv-launcher-')));
+  static async create(): Promise<TestHome> {
+    return new TestHome(await mkdtemp(join(tmpdir(), 'rkv-launcher-')));
   }
 
   /** Creates a nested home that is disposed together with this one. */
-  below(name: string): Home {
-    const home = new Home(join(this.path, name));
-    this.#others.push(home);
+  nested(name: string): TestHome {
+    const home = new TestHome(join(this.path, name));
+    this.#nested.push(home);
     return home;
   }
 
@@ -79,7 +79,7 @@ export class Home {
   /** Creates a supervisor of fake nodes, on ephemeral ports by default. */
   async supervisor(
     flags: SpecFlags = {},
-    more: {
+    options: {
       probe?: Probe;
       waitMs?: number;
       readyFile?: string;
@@ -92,15 +92,15 @@ export class Home {
     const spec = await loadClusterSpec({ env: {}, flags: { name: 't', ...ports, ...flags } });
     const plan = planCluster(spec, readRecord(this.path, spec.name), {
       home: this.path,
-      waitMs: more.waitMs ?? 20_000,
-      readyFile: more.readyFile,
-      envFile: more.envFile,
-      proxied: more.proxied,
+      waitMs: options.waitMs ?? 20_000,
+      readyFile: options.readyFile,
+      envFile: options.envFile,
+      proxied: options.proxied,
     });
     const supervisor = new Supervisor({
       plan,
-      program: FAKE,
-      probe: more.probe ?? this.probe,
+      program: FAKE_SERVE,
+      probe: options.probe ?? this.probe,
       nextNode: async () => this.nextNode++,
       onProgress: (progress) => this.progress.push(progress),
     });
@@ -108,43 +108,43 @@ export class Home {
     return supervisor;
   }
 
-  async up(...args: Parameters<Home['supervisor']>): Promise<Supervisor> {
+  async up(...args: Parameters<TestHome['supervisor']>): Promise<Supervisor> {
     const supervisor = await this.supervisor(...args);
     await supervisor.start();
     return supervisor;
   }
 
-  folder(...parts: string[]): string {
-    return join(this.path, 'clusters', 't', ...parts);
+  clusterPath(...segments: string[]): string {
+    return join(this.path, 'clusters', 't', ...segments);
   }
 
   /** PIDs of this home's running fake nodes. */
-  alive(): Promise<number[]> {
+  nodePids(): Promise<number[]> {
     return this.#processes('cmdline', `--data-dir=${this.path}`);
   }
 
   /** PIDs of all processes started with this RKV_HOME, including supervisors. */
-  inhabitants(): Promise<number[]> {
+  allPids(): Promise<number[]> {
     return this.#processes('environ', `RKV_HOME=${this.path}`);
   }
 
-  async #processes(file: 'cmdline' | 'environ', mark: string): Promise<number[]> {
+  async #processes(file: 'cmdline' | 'environ', needle: string): Promise<number[]> {
     const pids: number[] = [];
     for (const name of await readdir('/proc')) {
       if (!/^\d+$/.test(name)) continue;
       const text = await readFile(`/proc/${name}/${file}`, 'latin1').catch(() => '');
-      if (text.includes(mark)) pids.push(Number(name));
+      if (text.includes(needle)) pids.push(Number(name));
     }
     return pids;
   }
 
   async dispose(): Promise<void> {
     delete process.env.FAKE_SERVE;
-    for (const home of [this, ...this.#others]) {
+    for (const home of [this, ...this.#nested]) {
       for (const supervisor of home.#supervisors) await supervisor.stop();
     }
-    const left = await this.alive();
+    const leaked = await this.nodePids();
     await rm(this.path, { recursive: true, force: true });
-    if (left.length > 0) throw new Error(`leaked fake nodes: ${left.join(', ')}`);
+    if (leaked.length > 0) throw new Error(`leaked fake nodes: ${leaked.join(', ')}`);
   }
 }

@@ -6,16 +6,19 @@ import { vi } from 'vitest';
 
 const ROOT = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
 
-export interface Ran {
+export interface CommandResult {
   readonly stdout: string;
   readonly stderr: string;
   readonly code: number;
 }
 
-export async function runCommand(command: typeof Command, argv: readonly string[]): Promise<Ran> {
+export async function runCommand(
+  command: typeof Command,
+  argv: readonly string[],
+): Promise<CommandResult> {
   const out: Buffer[] = [];
   const err: Buffer[] = [];
-  const into =
+  const captureInto =
     (chunks: Buffer[]) =>
     (chunk: unknown, ...rest: unknown[]) => {
       chunks.push(Buffer.from(chunk as string | Uint8Array));
@@ -24,8 +27,8 @@ export async function runCommand(command: typeof Command, argv: readonly string[
       return true;
     };
   const spies = [
-    vi.spyOn(process.stdout, 'write').mockImplementation(into(out)),
-    vi.spyOn(process.stderr, 'write').mockImplementation(into(err)),
+    vi.spyOn(process.stdout, 'write').mockImplementation(captureInto(out)),
+    vi.spyOn(process.stderr, 'write').mockImplementation(captureInto(err)),
   ];
   process.exitCode = undefined;
   try {
