@@ -11,6 +11,12 @@ import { VIA_HELP, VIAS, type Via } from '../src/tools/chaos/workload-client.js'
 const faultFlag = (description: string) => Flags.boolean({ description, helpGroup: 'FAULTS' });
 const MAX_SEED = 2 ** 32 - 1;
 
+const VERDICT_EXIT_CODES: Readonly<Record<Verdict['kind'], number>> = {
+  linearizable: 0,
+  inconclusive: 5,
+  violation: 8,
+};
+
 export default class Chaos extends ClusterCommand<typeof Chaos> {
   static override summary = 'Inject faults into a local cluster under load';
   static override description =
@@ -123,9 +129,3 @@ export default class Chaos extends ClusterCommand<typeof Chaos> {
     this.usageError(`--seed: '${seed}' must be an integer from 0 to ${MAX_SEED}`);
   }
 }
-
-export const VERDICT_EXIT_CODES: Readonly<Record<Verdict['kind'], number>> = {
-  linearizable: 0,
-  inconclusive: 5,
-  violation: 8,
-};

@@ -1,6 +1,6 @@
-# Five nodes at three sites: rkv cluster up -f configs/cluster-three-zones.yaml
-# Each shard has a replica at every site, so it serves on when one is lost (docs/operations.md).
-# Ports: 'auto' lets the system choose at the first start; they are recorded and used again.
+# Five nodes in three zones: rkv cluster up -f configs/cluster-three-zones.yaml
+# Each shard has a replica in every zone, so it stays available if one zone is lost.
+# 'ports: auto' picks free ports on the first start and reuses them afterwards.
 
 name: zones
 
@@ -25,7 +25,7 @@ shards: 4
 replicas: 3
 
 options:
-  # Where the callers are: shards are led there as long as the site is up.
+  # Keep shard leaders close to the clients while this zone is up.
   leaderZone: a
   electionMs: 1s
   requestTimeoutMs: 5s

@@ -6,6 +6,10 @@ export default class ClusterDown extends ClusterCommand<typeof ClusterDown> {
   static override description =
     'Waits for all processes to exit. Succeeds if the cluster is already stopped. Data is ' +
     'kept unless you pass --wipe.';
+  static override examples = [
+    '<%= config.bin %> cluster down',
+    '<%= config.bin %> cluster down --name test --wipe',
+  ];
 
   static override flags = {
     wipe: Flags.boolean({ description: "Also delete the cluster's data, logs and configuration" }),

@@ -5,6 +5,10 @@ export default class ClusterKill extends ClusterCommand<typeof ClusterKill> {
   static override summary = 'Send a signal to a node of a local cluster';
   static override description =
     'A killed node stays down until "cluster restart NODE", unless you pass --respawn.';
+  static override examples = [
+    '<%= config.bin %> cluster kill 2',
+    '<%= config.bin %> cluster kill 2 --signal TERM --respawn',
+  ];
 
   static override args = {
     node: Args.string({ description: 'Node ID', required: true }),

@@ -3,6 +3,7 @@ import { rkvHome } from '../../src/launcher/home.js';
 
 export default class ClusterList extends BaseCommand<typeof ClusterList> {
   static override summary = 'List local clusters';
+  static override examples = ['<%= config.bin %> cluster list'];
 
   async run(): Promise<void> {
     const { listClusters } = await import('../../src/launcher/operations.js');

@@ -4,6 +4,10 @@ import { writeStdout } from '../../src/cli/output.js';
 
 export default class ClusterLogs extends ClusterCommand<typeof ClusterLogs> {
   static override summary = 'Print the logs of a local cluster';
+  static override examples = [
+    '<%= config.bin %> cluster logs',
+    '<%= config.bin %> cluster logs -f 2',
+  ];
 
   static override args = { node: Args.string({ description: "Node ID or 'supervisor'" }) };
   static override flags = {

@@ -8,6 +8,10 @@ export default class ClusterPrune extends BaseCommand<typeof ClusterPrune> {
   static override description =
     'Also kills node processes orphaned by a killed supervisor. Asks for confirmation on a ' +
     'terminal.';
+  static override examples = [
+    '<%= config.bin %> cluster prune --dry-run',
+    '<%= config.bin %> cluster prune --force',
+  ];
 
   static override flags = {
     'dry-run': Flags.boolean({ description: 'List the clusters without deleting them' }),
@@ -42,8 +46,6 @@ export default class ClusterPrune extends BaseCommand<typeof ClusterPrune> {
         'cannot ask for confirmation because stderr is not a terminal',
         '--force or --dry-run',
       );
-    return /^y(es)?$/i.test(
-      await prompt(`Delete ${names.join(', ')}, including all data? [y/N]\x20`),
-    );
+    return /^y(es)?$/i.test(await prompt(`Delete ${names.join(', ')}, including all data? [y/N] `));
   }
 }

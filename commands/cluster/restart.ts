@@ -6,6 +6,10 @@ export default class ClusterRestart extends ClusterCommand<typeof ClusterRestart
   static override description =
     'Without NODE, performs a rolling restart, beginning with the nodes that are down. Waits ' +
     'until every shard serves reads and writes again.';
+  static override examples = [
+    '<%= config.bin %> cluster restart',
+    '<%= config.bin %> cluster restart 2',
+  ];
 
   static override args = { node: nodeArg };
   static override flags = {

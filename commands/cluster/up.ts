@@ -15,7 +15,7 @@ export default class ClusterUp extends ClusterCommand<typeof ClusterUp> {
   static override examples = [
     '<%= config.bin %> cluster up -n 3',
     '<%= config.bin %> cluster up -n 5 -d --name five',
-    '<%= config.bin %> cluster up -f configs/cluster.yaml -d --ready-file r --env-file e',
+    '<%= config.bin %> cluster up -f configs/cluster.yaml -d --env-file rkv.env',
   ];
 
   static override flags = {

@@ -4,6 +4,7 @@ import { ClusterCommand } from '../../src/cli/cluster-command.js';
 export default class ClusterWait extends ClusterCommand<typeof ClusterWait> {
   static override summary = 'Wait until every shard of a local cluster serves reads and writes';
   static override description = 'Exits with 5 on timeout, or 3 if the cluster is not running.';
+  static override examples = ['<%= config.bin %> cluster wait --timeout 1m'];
 
   static override flags = {
     timeout: durationFlag({

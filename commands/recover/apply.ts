@@ -45,7 +45,7 @@ export default class RecoverApply extends BaseCommand<typeof RecoverApply> {
         'confirm it with --yes',
       );
     }
-    const input = await prompt(`${plan}Type the cluster name to continue:\x20`);
+    const input = await prompt(`${plan}Type the cluster name to continue: `);
     if (input !== name) this.usageError('not confirmed: nothing was changed');
   }
 }

@@ -1,3 +1,5 @@
+import { distance as editDistance } from 'fastest-levenshtein';
+
 /** Returns a "did you mean" suffix for an error message, or '' if no known name is similar. */
 export function didYouMean(text: string, known: readonly string[]): string {
   const suggestion = nearestName(text, known);
@@ -16,18 +18,4 @@ export function nearestName(text: string, known: readonly string[]): string | nu
     }
   }
   return best;
-}
-
-/** Levenshtein's distance, one row at a time. */
-function editDistance(a: string, b: string): number {
-  let spec = Array.from({ length: b.length + 1 }, (_, column) => column);
-  for (let i = 1; i <= a.length; i += 1) {
-    const next = [i];
-    for (let j = 1; j <= b.length; j += 1) {
-      const swap = (spec[j - 1] ?? 0) + (a[i - 1] === b[j - 1] ? 0 : 1);
-      next.push(Math.min(swap, (spec[j] ?? 0) + 1, (next[j - 1] ?? 0) + 1));
-    }
-    spec = next;
-  }
-  return spec[b.length] ?? 0;
 }

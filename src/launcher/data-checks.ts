@@ -84,9 +84,7 @@ export function requireClusterData(record: ClusterRecord): void {
   if (2 * lost.length <= established.length) return;
   const dirs = lost.map(({ dataDir }) => dataDir).join(', ');
   const recoverHint =
-    lost.length < established.length
-      ? 'rkv recover plan with the surviving directories, or\x20'
-      : '';
+    lost.length < established.length ? 'rkv recover plan with the surviving directories, or ' : '';
   throw new RkvError(
     'CONFLICT',
     `cannot start cluster '${name}': its data is missing from ${dirs}`,

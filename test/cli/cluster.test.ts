@@ -1,4 +1,5 @@
 /** Output, error messages and exit codes of the cluster and wal commands. */
+
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -16,6 +17,7 @@ import DataSet from '../../commands/set.js';
 import WalDump from '../../commands/wal/dump.js';
 import WalVerify from '../../commands/wal/verify.js';
 import { exampleCommand } from '../../src/cli/cluster-up.js';
+import { RECORD_FORMAT } from '../../src/launcher/record.js';
 import { encodeSegmentHeader, FORMAT_VERSION, newHeader } from '../../src/storage/wal/segment.js';
 import { runCommand } from './support/run.js';
 
@@ -76,7 +78,13 @@ describe('cluster commands', () => {
       log: join(dir, `${id}`),
     }));
     for (const { id, log } of nodes) await writeFile(log, `{"node":${id}}\n`);
-    const record = { format: 1, name: 'default', nodes, supervisor: null, control: null };
+    const record = {
+      format: RECORD_FORMAT,
+      name: 'default',
+      nodes,
+      supervisor: null,
+      control: null,
+    };
     await writeFile(join(dir, 'cluster.json'), JSON.stringify(record));
     expect((await runCommand(ClusterLogs, [])).stdout).toBe(
       'node-1 | {"node":1}\nnode-2 | {"node":2}\n',
@@ -90,7 +98,13 @@ describe('cluster commands', () => {
     const ports = { grpc: 7410, redis: 7411, peer: 7413, redisCluster: 7414 };
     const node = { id: 1, dataDir: '1', log: join(dir, 'node-1.log'), ports };
     const nodes = [{ ...node, addresses: null, process: null }];
-    const record = { format: 1, name: 'default', nodes, supervisor: null, control: null };
+    const record = {
+      format: RECORD_FORMAT,
+      name: 'default',
+      nodes,
+      supervisor: null,
+      control: null,
+    };
     await writeFile(join(dir, 'cluster.json'), JSON.stringify(record));
     const { stdout } = await runCommand(ClusterStatus, ['-o', 'table']);
     expect(stdout.replaceAll(dir, 'FOLDER')).toMatchInlineSnapshot(`

@@ -16,6 +16,11 @@ const load = async (name: string): Promise<typeof Command> =>
 
 afterEach(() => vi.restoreAllMocks());
 
+it.each(names)('%s has an example, unless it is hidden', async (name) => {
+  const { hidden, examples = [] } = await load(name);
+  expect(hidden === true || examples.length > 0).toBe(true);
+});
+
 it.each(names)('%s takes no argument from stdin', async (name) => {
   const command = await load(name);
   const stdinSpy = vi.spyOn(process, 'stdin', 'get').mockReturnValue({ isTTY: true } as never);

@@ -1,4 +1,5 @@
 /** Confirmation prompts for destructive commands. */
+
 import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -8,6 +9,7 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import ClusterPrune from '../../commands/cluster/prune.js';
 import { prompt } from '../../src/cli/prompt.js';
 import { clusterDir } from '../../src/launcher/home.js';
+import { RECORD_FORMAT } from '../../src/launcher/record.js';
 import { runCommand } from './support/run.js';
 
 const CTRL_C = '\u0003';
@@ -19,7 +21,13 @@ beforeEach(async () => {
   home = await mkdtemp(join(tmpdir(), 'rkv-ask-'));
   process.env.RKV_HOME = home;
   await mkdir(clusterDir(home, 'old'), { recursive: true });
-  const record = { format: 1, name: 'old', clusterId: 'c', nodes: [], supervisor: null };
+  const record = {
+    format: RECORD_FORMAT,
+    name: 'old',
+    clusterId: 'c',
+    nodes: [],
+    supervisor: null,
+  };
   await writeFile(
     join(clusterDir(home, 'old'), 'cluster.json'),
     JSON.stringify({ ...record, control: null, readyFile: null }),

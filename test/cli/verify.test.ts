@@ -69,7 +69,7 @@ describe('rkv verify', () => {
     const result = await verify(path, '-o', 'table');
     expect(result.code).toBe(8);
     expect(result.stdout).toMatch(/^violation: 504 operations on 4 keys/);
-    expect(result.stdout).toContain('key "k": these 2 operations are not linearizable (by 7\x20');
+    expect(result.stdout).toContain('key "k": these 2 operations are not linearizable (by 7 ');
     expect(result.stdout).toContain('4 to 5  client 1  set "new" -> applied true');
     expect(result.stdout).toContain('6 to 7  client 9  get -> "old"');
     const json = JSON.parse((await verify(path, '--json')).stdout);

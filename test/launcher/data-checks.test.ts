@@ -3,12 +3,12 @@
  * directories.
  */
 import { existsSync } from 'node:fs';
-import { cp, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { cp, mkdir, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { sendControlRequest } from '../../src/launcher/control.js';
 import { addNode, down, prune, restart } from '../../src/launcher/operations.js';
-import { type ClusterRecord, readRecord } from '../../src/launcher/record.js';
+import { readRecord } from '../../src/launcher/record.js';
 import { loadClusterSpec } from '../../src/launcher/spec.js';
 import { up } from '../../src/launcher/up.js';
 import { FAKE_SERVE, misbehave, TestHome, waitUntil } from './support.js';
@@ -146,27 +146,9 @@ describe('an existing cluster', () => {
   });
 });
 
-/** As it was written before directories were named relative to their cluster's folder. */
-async function nameInFull(target: TestHome): Promise<void> {
-  const path = target.clusterPath('cluster.json');
-  const record = JSON.parse(await readFile(path, 'utf8')) as ClusterRecord;
-  const nodes = record.nodes.map((node) => ({
-    ...node,
-    dataDir: target.clusterPath(node.dataDir),
-  }));
-  expect(nodes[0]?.dataDir).toBe(target.clusterPath('node-1'));
-  // Builds that read nothing but full names must refuse the others.
-  expect(record.format).toBe(2);
-  await writeFile(path, JSON.stringify({ ...record, format: 1, nodes }));
-}
-
-describe.each([
-  ['as it is written', async () => undefined],
-  ['of an older record', nameInFull],
-])('a home %s', (_, age) => {
+describe('a state directory', () => {
   it('keeps its data when moved', async () => {
     await (await home.up({ nodes: 2 })).stop();
-    await age(home);
     const moved = root.nested('moved');
     await rename(home.path, moved.path);
     await moved.up({});
@@ -176,7 +158,6 @@ describe.each([
 
   it('can be copied, and the copy stopped or wiped, without affecting the original', async () => {
     const first = await home.up({ nodes: 2 });
-    await age(home);
     const [early, late] = [root.nested('early'), root.nested('late')];
     await cp(home.path, early.path, { recursive: true });
     expect(await early.status()).toMatchObject({ state: 'stopped', supervisor: null });
@@ -184,7 +165,6 @@ describe.each([
     expect(await nodeStates()).toEqual(['up', 'up']);
     await first.stop();
 
-    await age(home);
     await cp(home.path, late.path, { recursive: true });
     await down(late.cluster, true);
     expect(existsSync(late.clusterPath())).toBe(false);

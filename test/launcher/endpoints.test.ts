@@ -6,7 +6,7 @@ import { identifyProcess } from '../../src/common/lockfile.js';
 import { resolveEndpoints } from '../../src/launcher/endpoints.js';
 import { rkvHome } from '../../src/launcher/home.js';
 import { portsForNode } from '../../src/launcher/ports.js';
-import { type ClusterRecord, writeRecord } from '../../src/launcher/record.js';
+import { type ClusterRecord, RECORD_FORMAT, writeRecord } from '../../src/launcher/record.js';
 
 let home: string;
 beforeEach(async () => {
@@ -17,7 +17,7 @@ afterEach(() => rm(home, { recursive: true }));
 async function record(name: string, base: number, changes: Partial<ClusterRecord> = {}) {
   await mkdir(join(home, 'clusters', name), { recursive: true });
   await writeRecord(home, {
-    format: 1,
+    format: RECORD_FORMAT,
     name,
     clusterId: 'c',
     createdAt: '2026-01-01T00:00:00Z',
