@@ -1,4 +1,4 @@
-/** A whole cluster in one process: nodes, wires and clients of one seed, put together. */
+/** Assembles the nodes, network and clients of one simulated cluster in a single process. */
 import { type GroupId, groupId, type NodeId, nodeId } from '../../src/common/ids.js';
 import { Coverage } from './coverage.js';
 import { Violation } from './invariants/invariant.js';
@@ -12,7 +12,7 @@ import { Chance } from './world/chance.js';
 import { Timeline } from './world/timeline.js';
 import { Trace } from './world/trace.js';
 
-/** Clients are numbered above all nodes. */
+/** Client IDs start above all node IDs. */
 const FIRST_CLIENT = 100;
 
 export interface ClusterParts {
@@ -32,17 +32,17 @@ export class Cluster {
   readonly nodes: readonly SimNode[];
   readonly clients: readonly Client[];
   readonly wishes = new Wishes(() => this.nodes);
-  /** Groups that are part of others by now. */
+  /** Groups that have been merged into another. */
   readonly merged = new Set<number>();
-  /** Groups that the balancer's splits have made. */
+  /** Split children created in a run with the balancer enabled. */
   readonly #born = new Set<number>();
-  /** Groups that shall be merged: nobody wishes anything else of them until they are. */
+  /** Groups with a merge in progress. Other faults must not split or move them. */
   readonly merging = new Set<number>();
-  /** How far a majority of the clocks that are heard may have been ahead, in milliseconds. */
+  /** Upper bound on how far a majority of reachable clocks has run ahead. */
   clocksLeadMs = 0;
-  /** How far cluster time may have stayed behind, in milliseconds (`watchOutages`). */
+  /** Upper bound on how far cluster time has lagged; see `trackClockLag`. */
   clocksLagMs = 0;
-  /** The first thing that must not be; the run ends with it. */
+  /** The first invariant violation, which ends the run. */
   violation: Violation | null = null;
 
   constructor(parts: ClusterParts) {
@@ -71,7 +71,7 @@ export class Cluster {
           chance: this.chance.fork(),
           options: optionsOf(plan, id),
           cleanUpRows: plan.cleanUpRows,
-          onBug: (node, error) => this.fail('no node ends by itself', describe(node, error)),
+          onBug: (node, error) => this.fail('no unexpected node exits', describe(node, error)),
         }),
     );
     this.clients = Array.from(
@@ -105,7 +105,7 @@ export class Cluster {
     },
   };
 
-  /** The catalogue has given its name; some that it gives away are never used. */
+  /** The metadata group allocates shard IDs and may leave gaps. Treat unused IDs as merged. */
   #onBorn(group: number): void {
     if (this.#born.has(group)) return;
     for (let id = this.groups; id < group; id++) this.merged.add(id);
@@ -113,7 +113,7 @@ export class Cluster {
     this.#born.add(group);
   }
 
-  /** The meta group and all shards, those that splits are to make included. */
+  /** Number of groups, including the metadata group and the children of pending splits. */
   get groups(): number {
     const wished = 1 + Number(this.plan.options.shards) + this.wishes.children;
     return Math.max(wished, ...[...this.#born].map((group) => group + 1));
@@ -133,7 +133,7 @@ export class Cluster {
     });
   }
 
-  /** A violation found inside a node's own stack is kept, not thrown through it. */
+  /** Records a violation instead of throwing it through the node code under test. */
   guard(check: () => void): void {
     try {
       check();

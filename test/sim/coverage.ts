@@ -1,14 +1,14 @@
-/** Counts how often each thing that can happen in a simulation did. */
+/** Named counters of the events seen in a simulation. */
 export class Coverage {
   readonly counts = new Map<string, number>();
-  /** Names of rows that were put together once. */
+  /** Cache of counter names, to avoid string concatenation on hot paths. */
   readonly #rows = new Map<string, Map<string, string>>();
 
   hit(row: string, times = 1): void {
     this.counts.set(row, (this.counts.get(row) ?? 0) + times);
   }
 
-  /** The row `of: kind`, for what happens at every turn. */
+  /** Increments the counter `category: kind`. Use for frequent events. */
   hitKind(of: string, kind: string): void {
     let rows = this.#rows.get(of);
     if (rows === undefined) {

@@ -1,7 +1,6 @@
 /**
- * The fixed seeds of every change, beside those that found something (seeds.test.ts): of 4,000
- * those that met the most for their time when they were chosen, in that order. They are chosen anew
- * when the simulator has changed much:
+ * Seeds chosen from 4,000 for the best coverage per CPU second, best first. Regenerate them after
+ * large simulator changes:
  *
  *     npm run sim -- --from 301 --seeds 4000 --pick 191
  */

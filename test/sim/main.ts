@@ -1,6 +1,6 @@
 /**
- * A process of the simulator: runs seeds and tells the results to whoever started it. With one seed
- * it prints what happened; as a worker (`--worker`) it takes seeds from its parent over IPC.
+ * Entry point of the simulator bundle. With `--worker`, receives seeds from its parent over IPC and
+ * sends back the results.
  */
 import { realpathSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
@@ -8,13 +8,13 @@ import { type Result, runSeed } from './run.js';
 
 export { REQUIRED_ROWS } from './coverage-rows.js';
 
-/** What a promise that nobody looked at threw: a process of Node's would end by it. */
+/** The first unhandled rejection, which would have crashed a real node. */
 let stray: unknown = null;
 process.on('unhandledRejection', (error) => {
   stray ??= error;
 });
 
-/** A run with what went astray in it. */
+/** Runs a seed, reporting an unhandled rejection as a violation. */
 export async function runWatched(
   seed: number,
   echo: ((line: string) => void) | null,
@@ -23,7 +23,7 @@ export async function runWatched(
   const result = await runSeed(seed, echo);
   if (stray === null || result.violation !== null) return result;
   const message = stray instanceof Error ? (stray.stack ?? stray.message) : String(stray);
-  return { ...result, violation: { invariant: 'no promise is left to itself', message } };
+  return { ...result, violation: { invariant: 'no unhandled rejections', message } };
 }
 
 function work(): void {
@@ -47,11 +47,11 @@ function work(): void {
   process.send?.('ready');
 }
 
-/** The last events of a run that failed; nobody reads those of the others. */
+/** Only failed runs need their last events. */
 const tail = ({ violation, lastEvents }: Result): readonly string[] =>
   violation === null ? [] : lastEvents;
 
-/** Node names a program by where it really lies, whatever links lead there. */
+/** Node resolves symlinks in `import.meta.url`, so compare real paths. */
 const program = process.argv[1];
 if (program !== undefined && import.meta.url === pathToFileURL(realpathSync(program)).href) {
   if (process.argv[2] === '--worker') work();

@@ -1,4 +1,4 @@
-/** The door for changes of members, on real nodes in a simulated world without faults. */
+/** Tests the membership change API on simulated nodes without random faults. */
 import { describe, expect, it } from 'vitest';
 import { type GroupId, groupId, nodeId, type ReplicaId, replicaId } from '../../src/common/ids.js';
 import type { ConfChange, ConfChangeSingle } from '../../src/raft/types.js';
@@ -15,7 +15,7 @@ const changeTo = (...steps: readonly ConfChangeSingle[]): ConfChange => ({
   autoLeave: true,
 });
 
-/** Three nodes that compact their logs early; nothing goes wrong by itself. */
+/** Starts three nodes with aggressive log compaction. */
 async function started() {
   const cluster = new Cluster({
     seed: 7,
@@ -56,13 +56,13 @@ const followersOf = (cluster: Cluster): ReplicaId[] =>
 
 const wait = (cluster: Cluster, ms: number) => cluster.run(cluster.timeline.now + ms);
 
-/** Runs until it is so; a minute is more than anything here takes. */
+/** Runs until the condition holds, for at most a simulated minute. */
 async function until(cluster: Cluster, so: () => boolean): Promise<void> {
   await cluster.run(cluster.timeline.now + 60_000, so);
   expect(so()).toBe(true);
 }
 
-/** Who votes, in the descriptor and in the core of every replica; they must agree. */
+/** Returns each replica's voters, asserting that its descriptor and Raft core agree. */
 function votersOn(cluster: Cluster): (readonly ReplicaId[])[] {
   return replicasOf(cluster, GROUP).map(({ descriptor, raft }) => {
     const { voters, outgoing } = raft.status().members;
@@ -79,8 +79,8 @@ const allVote = (cluster: Cluster, voters: readonly ReplicaId[]): boolean =>
     ({ raft }) => String(raft.status().members.voters) === String(voters),
   );
 
-describe('a change of members', () => {
-  it('is applied by every replica, and is there after all of them lost their power', async () => {
+describe('a membership change', () => {
+  it('is applied by every replica and survives a cluster-wide power cut', async () => {
     const cluster = await started();
     const [first = replicaId(1), second = replicaId(2)] = followersOf(cluster);
     const { self } = leaderOf(cluster, GROUP);
@@ -104,7 +104,7 @@ describe('a change of members', () => {
     expect(cluster.violation).toBeNull();
   });
 
-  it('of two members is joint, and is left by itself; the leader may be one of them', async () => {
+  it('uses joint consensus with auto-leave for two members, including the leader', async () => {
     const cluster = await started();
     const { self } = leaderOf(cluster, GROUP);
     const [first = replicaId(1), second = replicaId(2)] = followersOf(cluster);
@@ -119,7 +119,7 @@ describe('a change of members', () => {
     expect(cluster.violation).toBeNull();
   });
 
-  it('left half-way stays joint over a restart, until it is left', async () => {
+  it('stays joint across a restart until an explicit leave', async () => {
     const cluster = await started();
     const followers = followersOf(cluster);
     const steps = followers.map(demote);
@@ -142,7 +142,7 @@ describe('a change of members', () => {
     expect(cluster.violation).toBeNull();
   });
 
-  it('reaches a replica that was away by the snapshot it gets', async () => {
+  it('reaches a lagging replica through a snapshot', async () => {
     const cluster = await started();
     const [first = replicaId(1)] = followersOf(cluster);
     const away = cluster.nodes.find(
@@ -155,7 +155,7 @@ describe('a change of members', () => {
     away?.start();
     const back = (): Replica | undefined => away?.running?.host?.replicas.get(GROUP);
     await until(cluster, () => back()?.machine?.state.descriptor.membersEpoch === 2);
-    expect(cluster.coverage.of('says: snapshot installed')).toBeGreaterThan(0);
+    expect(cluster.coverage.of('logged: snapshot installed')).toBeGreaterThan(0);
     expect(back()?.raft.status().members.learners).toEqual([first]);
     votersOn(cluster);
     expect(cluster.violation).toBeNull();
@@ -163,7 +163,7 @@ describe('a change of members', () => {
 });
 
 describe('a new replica', () => {
-  it('gets a number that is never given out again, on a node that has none of its group', async () => {
+  it('gets an ID that is never reused', async () => {
     const cluster = await started();
     const leader = leaderOf(cluster, GROUP);
     const [replica, node] = [replicaId(4), nodeId(9)];
@@ -188,8 +188,8 @@ describe('a new replica', () => {
   });
 });
 
-describe('a change of members is refused', () => {
-  it('by who does not lead, when it makes no sense, and while another is under way', async () => {
+describe('a membership change is rejected', () => {
+  it('on a follower, when invalid, and while another is pending', async () => {
     const cluster = await started();
     const [first = replicaId(1), second = replicaId(2)] = followersOf(cluster);
     const leader = leaderOf(cluster, GROUP);
@@ -201,12 +201,12 @@ describe('a change of members is refused', () => {
     expect(leader.changeMembers(changeTo(promote(replicaId(4))))).toEqual(
       refused('config-invalid'),
     );
-    // Who is removed ends itself at once: nobody may need its vote then.
+    // A removed replica destroys itself immediately, so a voter must be demoted first.
     const removed = changeTo({ op: 'remove', replica: first });
     expect(leader.changeMembers(removed)).toEqual(refused('config-invalid'));
     const everybody = [leader.self, first, second].map(demote);
     expect(leader.changeMembers(changeTo(...everybody))).toEqual(refused('config-invalid'));
-    // A new replica has a number that was never given out, and a node that has none yet.
+    // A new replica needs an unused ID and a node without a replica of the group.
     const added = changeTo({ op: 'add-learner', replica: replicaId(4) });
     const on = (replica: number, node: number) => [
       { replica: replicaId(replica), node: cluster.nodes[node - 1]?.id ?? (9 as never) },

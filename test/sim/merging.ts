@@ -1,4 +1,4 @@
-/** Jobs are asked for as people do it: of the catalogue, which decides whether they may be. */
+/** Submits jobs to the metadata group, which validates them like operator requests. */
 
 import type { JobPlan } from '../../src/cluster/jobs/job.js';
 import { encodeMetaCommand } from '../../src/cluster/metadata/codec.js';
@@ -8,18 +8,18 @@ import type { Cluster } from './cluster.js';
 
 const PATIENCE_MS = 10_000;
 
-/** False: nobody leads the meta group now. */
+/** Returns false if the metadata group has no leader. */
 export function tellMeta(cluster: Cluster, command: MetaCommand): boolean {
   const leaders = cluster.nodes.flatMap(({ running }) => {
     const replica = running?.host?.replicas.get(META_GROUP);
     return running != null && replica?.isLeader === true ? [{ running, replica }] : [];
   });
-  // One that is cut off may believe to lead.
+  // Prefer the highest term: a partitioned node may be a stale leader.
   leaders.sort((a, b) => b.replica.view().term - a.replica.view().term);
   const [leader] = leaders;
   if (leader === undefined) return false;
   const { process } = leader.running;
-  process.later(0, 'a command of the meta group', () =>
+  process.later(0, 'metadata command', () =>
     leader.replica.proposeMeta({
       command: encodeMetaCommand(command),
       deadline: (process.monotonic() + PATIENCE_MS) as MonoMs,

@@ -1,12 +1,11 @@
 /**
- * What a seed is drawn to be: how many nodes, how the options stand, which kinds of faults come and
- * how often (swarm testing, Groce et al. 2012: a run without some features goes deeper into
- * others).
+ * Derives a run's cluster size, options and workload from its seed. This is swarm testing (Groce et
+ * al. 2012): omitting some features lets a run explore the others more deeply.
  */
 import { defaultOptions, type Options } from '../../src/config/options.js';
 import { Chance } from './world/chance.js';
 
-/** What the faults and the load of a seed lean towards; null: everything alike. */
+/** The area that a seed's faults and workload are biased toward. */
 export type Focus =
   | 'reads'
   | 'clocks'
@@ -31,21 +30,21 @@ export interface Plan {
   readonly nodes: number;
   readonly replicas: number;
   readonly clients: number;
-  /** The node whose stored bytes may rot, counted from 0. */
+  /** Zero-based index of the node whose stored data may be corrupted. */
   readonly victim: number;
-  /** Milliseconds of a client's thought for each of its operations, on average. */
+  /** Mean client think time per operation. */
   readonly thinkMs: number;
-  /** So many requests at most a client sends in one turn. */
+  /** Maximum number of requests a client sends at once. */
   readonly together: number;
-  /** Nobody asks for anything in the last `forMs` of every `everyMs`; groups go to rest then. */
+  /** Clients pause for the last `forMs` of every `periodMs`, which lets groups quiesce. */
   readonly lull: { readonly everyMs: number; readonly forMs: number } | null;
-  /** Milliseconds of the first phase, at least. */
+  /** Minimum duration of the fault phase. */
   readonly faultyMs: number;
-  /** Rows that a store cleans up at a time behind collections and databases that are gone. */
+  /** Records deleted per GC batch. */
   readonly cleanUpRows: number;
-  /** The balancer is on: where shards live and are cut the catalogue alone decides. */
+  /** Enables the balancer. Placement and splits then go through the metadata group only. */
   readonly balanced: boolean;
-  /** When the victim loses its disk and gets another, in milliseconds; null: never. */
+  /** When the victim's disk is replaced, in milliseconds, or null for never. */
   readonly diskLostAt: number | null;
   readonly options: Partial<Options>;
 }
@@ -55,10 +54,10 @@ const KIB = 1024;
 export function drawPlan(chance: Chance): Plan {
   const drawn = 3 + chance.below(3);
   const focus = chance.pick(FOCUSES);
-  // Where every node has a replica none can move.
+  // A move needs a node without a replica.
   const nodes = focus === 'moves' ? Math.max(4, drawn) : drawn;
   const lulls = chance.below(4) === 0;
-  // Many at a time on one hot key are more than the checker can decide.
+  // High concurrency on one hot key would overwhelm the linearizability checker.
   const together = chance.pick(focus === 'reads' ? [1, 2] : [1, 4, 16]);
   const leaseReads = chance.below(4) === 0;
   const maxAppendBytes = chance.pick([4 * KIB, 16 * KIB, 256 * KIB]);
@@ -78,7 +77,7 @@ export function drawPlan(chance: Chance): Plan {
     options: {
       shards: 4,
       leaseReads,
-      // A lease allows for clocks that differ by a tick of it: the simulator's do by 8 %.
+      // A lease tolerates one tick of clock drift, and simulated clocks differ by up to 8%.
       tickMs: leaseReads ? 100 : chance.pick([50, 100]),
       heartbeatMs: chance.pick([100, 200]),
       segmentBytes: chance.pick([16, 32, 64]) * KIB,
@@ -101,14 +100,17 @@ export function drawPlan(chance: Chance): Plan {
       diskReserveBytes: 256 * KIB,
       ballastBytes: 32 * KIB,
       digestEveryMs: 2_000,
-      // Faults and wishes of the simulator place the replicas.
+      // Disabled: the simulator controls placement.
       balanceMs: 0,
       quiesceMs: chance.pick([2_000, 5_000]),
     },
   };
 }
 
-/** One of eight has the balancer. That is not drawn, so that the others stay what they were. */
+/**
+ * Enables the balancer for one seed in eight, using a separate random stream so that other seeds
+ * are unaffected.
+ */
 export function planOf(seed: number, chance: Chance): Plan {
   const plan = drawPlan(chance);
   if (seed % 8 !== 5) return plan;
@@ -117,7 +119,7 @@ export function planOf(seed: number, chance: Chance): Plan {
     ...plan,
     balanced: true,
     diskLostAt: own.pick([null, own.between(3_000, 15_000)]),
-    // Where every node has a replica none can move.
+    // A move needs a node without a replica.
     nodes: Math.max(4, plan.nodes),
     replicas: 3,
     options: {

@@ -1,4 +1,4 @@
-/** The same seed gives the same trace, bit for bit, in whichever process it runs. */
+/** Determinism: a seed produces an identical trace in every process. */
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -7,7 +7,7 @@ import { describe, expect, it } from 'vitest';
 const run = promisify(execFile);
 const script = fileURLToPath(new URL('../../scripts/sim.ts', import.meta.url));
 
-/** The last line names the hash of everything that happened. */
+/** Returns the last output line, which contains the trace hash. */
 async function traceOf(seed: number): Promise<string> {
   const { stdout } = await run(
     process.execPath,
@@ -20,7 +20,7 @@ async function traceOf(seed: number): Promise<string> {
 }
 
 describe('a seed', () => {
-  it('gives the same trace in two processes, the balancer in it', async () => {
+  it('produces the same trace in two processes, with the balancer enabled', async () => {
     const [first, second] = await Promise.all([traceOf(5), traceOf(5)]);
     expect(first).toMatch(/^seed 5: trace [0-9a-f]{16}, \d+ events$/);
     expect(second).toBe(first);
@@ -32,7 +32,7 @@ describe('npm run sim', () => {
     [['--seed', 'abc'], /--seed must be a whole number/],
     [['--seeds', '-1'], /--seeds/],
     [['--sedes', '3'], /--sedes/],
-  ])('refuses %s with a sentence and exit code 2', async (args, sentence) => {
+  ])('rejects %s with a message and exit code 2', async (args, sentence) => {
     const failed = run(process.execPath, ['--import', 'tsx', script, ...args]);
     await expect(failed).rejects.toMatchObject({
       code: 2,

@@ -1,6 +1,6 @@
 /**
- * A row of a snapshot rots between its receipt and its installation: the replica that would stand
- * on it is fenced and built anew, like any other with a wrong row.
+ * A snapshot record is corrupted between receipt and installation. The replica must be quarantined
+ * and rebuilt.
  */
 import { expect, it } from 'vitest';
 import { must } from '../../src/common/assert.js';
@@ -17,7 +17,7 @@ import { drawPlan } from './plan.js';
 const GROUP = groupId(1);
 const SESSIONS = 's'.charCodeAt(0);
 
-it('a row that rots while its snapshot is installed fences the replica, which is rebuilt', async () => {
+it('quarantines and rebuilds a replica whose snapshot is corrupted during installation', async () => {
   const cluster = new Cluster({
     seed: 3,
     plan(chance) {
@@ -59,13 +59,13 @@ it('a row that rots while its snapshot is installed fences the replica, which is
     else if (rotten === 0) cluster.timeline.in(0.01, null, 'rot', rot);
   };
   rot();
-  await until(() => rotten > 0 && cluster.coverage.of('says: replica fenced') > 0);
+  await until(() => rotten > 0 && cluster.coverage.of('logged: replica fenced') > 0);
   await until(() => back()?.quarantined === false && back()?.applied === leader()?.view().commit);
   expect(back()?.machine?.state.digest()).toBe(leader()?.machine?.state.digest());
   expect(cluster.violation).toBeNull();
 });
 
-it('what a snapshot record has settled no older snapshot takes back', async () => {
+it('rejects a snapshot older than one already recorded in the WAL', async () => {
   const cluster = new Cluster({
     seed: 5,
     plan(chance) {
@@ -85,7 +85,7 @@ it('what a snapshot record has settled no older snapshot takes back', async () =
   const node = cluster.nodes.find(
     (one) => one.running?.host?.replicas.get(GROUP)?.isLeader === false,
   );
-  const host = must(node?.running?.host, 'a node that runs');
+  const host = must(node?.running?.host, 'a running node');
   const replica = must(host.replicas.get(GROUP), 'its replica');
   replica.quarantine();
   await until(() => replica.view().commit > replica.view().applied + 2);
@@ -104,7 +104,7 @@ it('what a snapshot record has settled no older snapshot takes back', async () =
         keepsAbove: false,
         descriptor: encodeDescriptor(replica.descriptor),
       },
-      install: () => Promise.reject(new RkvError('CORRUPT', 'a row rots')),
+      install: () => Promise.reject(new RkvError('CORRUPT', 'corrupt record')),
       onRejected: (reason) => said.push(`${index - commit} refused: ${reason}`),
       onInstalled: () => said.push(`${index - commit} installed`),
       onFailed: ({ message }) => said.push(`${index - commit} failed: ${message}`),
@@ -123,7 +123,7 @@ it('what a snapshot record has settled no older snapshot takes back', async () =
   offer((commit - 1) as LogIndex);
   await until(() => said.length === 2);
   expect(said).toEqual([
-    '0 failed: a row rots',
+    '0 failed: corrupt record',
     '-1 refused: the snapshot is older than what is here',
   ]);
 });

@@ -1,6 +1,6 @@
 /**
- * One seed from beginning to end: a cluster under faults, then the same cluster healed, and every
- * invariant over both. A run that did too little is a failure as well: it would prove nothing.
+ * Runs one seed: a fault phase, then healing, with all invariants checked throughout. A run with
+ * too little activity also fails, since it proves nothing.
  */
 import type { BucketRange } from '../../src/common/shard/descriptor.js';
 import { Cluster } from './cluster.js';
@@ -38,10 +38,9 @@ import { planOf } from './plan.js';
 export interface Result {
   readonly seed: number;
   readonly violation: { readonly invariant: string; readonly message: string } | null;
-  /** Of the whole trace. */
+  /** Hash of the whole trace. */
   readonly hash: string;
   readonly events: number;
-  /** Milliseconds of the simulation. */
   readonly simulatedMs: number;
   readonly operations: number;
   readonly faults: number;
@@ -51,15 +50,14 @@ export interface Result {
   readonly lastEvents: readonly string[];
 }
 
-/** What a run must have done to count. */
+/** Minimum activity for a run to count. */
 const LEAST = { operations: 500, faults: 10, kinds: 3 } as const;
 const FIRST_FAULT_MS = 1_500;
-/** A run that has not done enough by then has failed. */
+/** A run that has not reached `MIN_ACTIVITY` by this time fails. */
 const LONGEST_MS = 150_000;
 const LAST_EVENTS = 60;
-/** Milliseconds between two looks at all stores. */
 const LOOK_MS = 250;
-/** So long the balancer has a cluster without load for itself, at least. */
+/** Minimum time the balancer runs without load. */
 const QUIET_MS = 15_000;
 
 export class Run {
@@ -75,10 +73,10 @@ export class Run {
   readonly acknowledged: AcknowledgedIsDurable;
   readonly invariants: readonly Invariant[];
   readonly moments = {
-    moments: new Moments(),
-    installations: new Moments(),
-    removals: new Moments(),
-    cleanUps: new Moments(),
+    triggers: new Moments(),
+    snapshotTriggers: new Moments(),
+    removalTriggers: new Moments(),
+    gcTriggers: new Moments(),
   };
   readonly cluster: Cluster;
   readonly nemesis: Nemesis;
@@ -111,7 +109,7 @@ export class Run {
     this.cluster = new Cluster({
       seed,
       plan: (chance) => planOf(seed, chance),
-      // What a start finds is held against the mirror before the mirror takes it over.
+      // The durability check must see a restored log before the mirror resets to it.
       watchers: [
         this.acknowledged,
         this.mirror,
@@ -145,12 +143,12 @@ export class Run {
     await cluster.run(FIRST_FAULT_MS);
     nemesis.start();
     const { diskLostAt, victim } = cluster.plan;
-    // The one whose bytes rot: of three copies one may be gone for good.
+    // Use the corruption victim, since only one of three replicas may be lost permanently.
     if (diskLostAt !== null) {
       cluster.timeline.at(diskLostAt, null, 'a disk is lost', () => replaceDisk(cluster, victim));
     }
     await cluster.run(cluster.plan.faultyMs);
-    // A run that was hit hard goes on until it has done what counts.
+    // Extend the phase if heavy faults left too little activity.
     const enough = (): boolean => this.#tooLittle() === null;
     await cluster.run(LONGEST_MS, enough);
   }
@@ -179,7 +177,8 @@ export class Run {
       const what = this.#missing();
       if (what !== null) return false;
       if (answers.healed) return true;
-      // Leaders there are; do they serve? Each takes a write, and every client reads every key.
+      // Every group has a leader. Check that they serve by writing to each shard and reading every
+      // key.
       answers.healed = true;
       const ranges = this.#ranges();
       for (const client of cluster.clients) client.finish(ranges);
@@ -189,13 +188,15 @@ export class Run {
     if (cluster.violation !== null) return;
     cluster.guard(() =>
       mustHaveProgressed(
-        answers.healed ? this.#missing() : (this.#missing() ?? 'nobody could ask'),
+        answers.healed
+          ? this.#missing()
+          : (this.#missing() ?? 'the final operations never started'),
       ),
     );
     timeline.say(`healed in ${timeline.now - started} ms`);
   }
 
-  /** What is left of the deleted must go, whatever crashes came in between. */
+  /** Waits for GC to remove all deleted data. */
   async cleaned(): Promise<void> {
     const { cluster, cleanStores } = this;
     const { timeline } = cluster;
@@ -210,11 +211,11 @@ export class Run {
     if (cluster.violation === null) cluster.guard(() => cleanStores.mustBeClean(alive));
   }
 
-  /** What was split under load may merge now. */
+  /** Waits for the balancer to converge. Shards split under load may merge now. */
   async balanced(): Promise<void> {
     const { cluster } = this;
     const { timeline, plan, nodes } = cluster;
-    // A node that is gone for good keeps what it had, and is waited for.
+    // The balancer keeps waiting for a permanently dead node, so it cannot converge.
     if (!plan.balanced || nodes.some(({ retired }) => retired !== null)) return;
     const until = timeline.now + BALANCED_MS;
     let looked = timeline.now + QUIET_MS;
@@ -237,7 +238,7 @@ export class Run {
     }));
   }
 
-  /** Of buckets, as the replicas of all shards have them. */
+  /** Bucket ranges of all shard replicas. */
   #ranges(): readonly BucketRange[] {
     const hosts = this.cluster.nodes.map((node) => node.running?.host);
     return hosts.flatMap((host) =>
@@ -267,13 +268,13 @@ export class Run {
       this.slots.mustCover(this.#ranges());
     });
     const little = this.#tooLittle();
-    if (little !== null) cluster.fail('a run does enough', `only ${little}`);
+    if (little !== null) cluster.fail('minimum activity', `only ${little}`);
   }
 
   result(): Result {
     const { cluster, nemesis } = this;
     const { violation, trace, timeline, coverage } = cluster;
-    coverage.hit('session: a copy gets its first reply', this.sessions.copies);
+    coverage.hit('session: request deduplicated', this.sessions.copies);
     for (const { name, checks } of this.invariants) coverage.hit(`checked: ${name}`, checks);
     for (const { store } of cluster.nodes) {
       for (const [what, count] of Object.entries(store.counts)) {

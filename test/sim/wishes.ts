@@ -1,6 +1,7 @@
 /**
- * Where groups shall live, as if every node's catalogue said so; where nothing is said here, the
- * catalogue itself speaks. A node that has ended for good is replaced by one that has no replica.
+ * Overrides the desired placement and splits on every node, bypassing the metadata group. Groups
+ * without an override follow the cluster metadata. A permanently dead node is replaced by one
+ * without a replica.
  */
 import type { GroupId, NodeId, ShardId } from '../../src/common/ids.js';
 import type {
@@ -20,9 +21,9 @@ export class Wishes {
   readonly #places = new Map<GroupId, readonly Placement[]>();
   readonly #released = new Set<GroupId>();
   readonly #ordered = new Set<GroupId>();
-  /** The last wish of each shard; it stands until the shard has heard it. */
+  /** The last split requested for each shard. */
   readonly #cuts = new Map<GroupId, DesiredSplit>();
-  /** Shards that splits have made, or will. */
+  /** Number of splits requested so far. */
   children = 0;
 
   constructor(nodes: () => readonly Home[]) {
@@ -33,18 +34,21 @@ export class Wishes {
     this.#places.set(group, places);
   }
 
-  /** The child's name is never wished for again; `attempt`: merges from there on come later. */
+  /**
+   * Requests a split. `child` must be an unused ID; merge attempts from `attempt` on come after
+   * this split.
+   */
   cut(group: GroupId, at: number, child: ShardId, attempt = Number.MAX_SAFE_INTEGER): void {
     this.#cuts.set(group, { at, child, attempt });
     this.children++;
   }
 
-  /** Its members change by order: the catalogue would take back learners that nobody wishes. */
+  /** Disables placement for a group, which would otherwise undo manual membership changes. */
   order(group: GroupId): void {
     this.#ordered.add(group);
   }
 
-  /** From now on the catalogue alone says where these live. */
+  /** Returns control of these groups to the cluster metadata. */
   release(...groups: readonly GroupId[]): void {
     for (const group of groups) {
       this.#ordered.delete(group);
@@ -76,7 +80,7 @@ export class Wishes {
     });
   }
 
-  /** From now on this host hears them, too. */
+  /** Makes a `RaftStore` use the overrides. */
   tell(host: RaftStore): void {
     const setWishes = host.setDesiredState.bind(host);
     const own = (wishes: HostWishes): HostWishes => ({
@@ -88,7 +92,7 @@ export class Wishes {
     Object.assign(host, { setWishes: (wishes: HostWishes) => setWishes(own(wishes)) });
   }
 
-  /** A group that does not live where it shall; null: all do. */
+  /** Describes a group that has not reached its desired placement, or returns null. */
   missing(hosts: readonly (RaftStore | null)[]): string | null {
     for (const group of this.#places.keys()) {
       const replicas = hosts.flatMap((host) => host?.replicas.get(group) ?? []);
@@ -101,7 +105,8 @@ export class Wishes {
           ({ node, role, outgoing }) =>
             outgoing === null && wanted.some((place) => place.node === node && place.role === role),
         );
-      if (!fulfilled) return `group ${group} does not live on ${wanted.map(({ node }) => node)}`;
+      if (!fulfilled)
+        return `group ${group} is not placed on nodes ${wanted.map(({ node }) => node)}`;
     }
     return null;
   }

@@ -1,4 +1,4 @@
-/** The identity of a simulated data directory; it outlives the processes that open it. */
+/** The identity files of a simulated data directory, which persist across restarts. */
 
 import type {
   DataDir,
@@ -13,7 +13,7 @@ import type { Disk } from './disk.js';
 
 export class SimDataDir {
   readonly #disk: Disk;
-  /** What tells it from those that the node had before. */
+  /** Distinguishes this directory's IDs from those of the node's earlier disks. */
   readonly #mark: string;
   #identity: Identity | null = null;
   #peers = new Map<NodeId, PeerBoot>();
@@ -24,8 +24,8 @@ export class SimDataDir {
   }
 
   /**
-   * The directory is now that of a copy, made before the last start, that was started elsewhere
-   * with copies of the others.
+   * Replaces the directory with a copy taken before the last boot and since started in a cloned
+   * cluster.
    */
   startElsewhere(): void {
     if (this.#identity === null) return;
@@ -48,7 +48,7 @@ export class SimDataDir {
     };
     const joined = before === null ? await request.join?.(diskId) : undefined;
     const isNew = before?.bootRejected !== true;
-    // What it was is over: this start goes on with the boot, or has one of its own.
+    // Clear the flag: this start either reuses the refused boot or begins a new one.
     const { bootRejected: _, ...kept } = before ?? {};
     const bootCount = (before?.bootCount ?? 0) + (isNew ? 1 : 0);
     const bootId = `boot-${request.nodeId}${this.#mark}-${bootCount}`;
@@ -64,7 +64,7 @@ export class SimDataDir {
       this.#identity = identity;
     }
     let current = identity;
-    // What this process knows; what the next one finds is written a step later.
+    // The in-memory copy. Changes become durable one disk operation later.
     const peers = new Map(this.#peers);
     const change = async (changes: Partial<Identity>): Promise<void> => {
       await this.#step(process);

@@ -1,7 +1,6 @@
 /**
- * The disk of one node: files that outlive its processes, and how badly the device behaves. What
- * was not synced is lost sector by sector when the power goes; a killed process leaves the page
- * cache behind. `files` is what one process sees of it.
+ * A node's simulated disk: its files and injected faults. A power cut loses unsynced data sector by
+ * sector; killing the process preserves the page cache.
  */
 
 import type { DiskSpaceFs } from '../../../src/storage/wal/disk-space.js';
@@ -16,18 +15,18 @@ export type Names = Map<string, SimFile>;
 type NameChange = (names: Names) => void;
 
 export interface DiskMood {
-  /** Milliseconds of an operation, at least and at most. */
+  /** Latency range of an operation. */
   fastMs: number;
   slowMs: number;
-  /** Nothing completes while it hangs. */
+  /** No operation completes while set. */
   hangs: boolean;
-  /** The next write or sync of a file in the log fails, for good. */
+  /** The next WAL write or sync fails, and its data is lost. */
   fails: boolean;
-  /** Writes are taken in part, so many times in a thousand. */
+  /** Rate of partial writes, per thousand. */
   shortWrites: number;
-  /** Reads of closed log segments give a flipped bit, so many times in a thousand. */
+  /** Rate of bit flips when reading closed WAL segments, per thousand. */
   misreads: number;
-  /** Free bytes as the system tells; null: plenty. None: nothing can be made longer. */
+  /** Reported free space, or null for unlimited. At 0, files cannot grow. */
   freeBytes: number | null;
 }
 
@@ -43,14 +42,14 @@ export class Disk {
     misreads: 0,
     freeBytes: null,
   };
-  /** Whether a write through a `durable` descriptor is a sync too; else `datasync` is. */
+  /** Whether writes to a `durable` descriptor are synchronous. Otherwise `datasync` is needed. */
   durableWrites = true;
-  /** Reads that gave other bytes than there are. */
+  /** Number of reads that returned corrupted bytes. */
   misreadsGiven = 0;
   readonly chance: Chance;
   readonly coverage: Coverage;
   names: Names = new Map();
-  /** A file has got this name. */
+  /** Called with the new name after a rename. */
   onNamed: (name: string) => void = () => undefined;
   #durableNames: Names = new Map();
   #nameChanges: NameChange[] = [];
@@ -65,7 +64,7 @@ export class Disk {
     return new ProcessFiles(this, process);
   }
 
-  /** The device takes an operation; `done` runs in the process when it is complete. */
+  /** Queues an operation. `done` runs in the process when it completes. */
   submit(process: Process, kind: string, done: () => void): void {
     const { fastMs, slowMs } = this.mood;
     const start = (): void => {
@@ -75,7 +74,6 @@ export class Disk {
     else start();
   }
 
-  /** The device answers again. */
   unhang(): void {
     this.mood.hangs = false;
     const hung = this.#hung;
@@ -83,13 +81,12 @@ export class Disk {
     for (const start of hung) start();
   }
 
-  /** Not the newest: nothing behind its last frame would tell a bad frame from a torn one. */
+  /** Excludes the active segment, where corruption can be indistinguishable from a torn tail. */
   isClosedSegment(file: SimFile): boolean {
     const names = [...this.names.keys()].filter((name) => name.endsWith('.wal')).sort();
     return names.slice(0, -1).some((name) => this.names.get(name) === file);
   }
 
-  /** A fault leaves it less room than usual. */
   get isShort(): boolean {
     return this.mood.freeBytes !== null;
   }
@@ -108,15 +105,15 @@ export class Disk {
     this.#nameChanges = [];
   }
 
-  /** The power goes: any part of what was not synced is lost. */
+  /** Loses a random subset of the unsynced data. */
   powerCut(): void {
     const names = new Map(this.#durableNames);
     const kept = this.chance.below(this.#nameChanges.length + 1);
-    if (kept < this.#nameChanges.length) this.coverage.hit('disk: a rename is lost');
+    if (kept < this.#nameChanges.length) this.coverage.hit('disk: rename lost');
     for (const change of this.#nameChanges.slice(0, kept)) change(names);
     this.names = new Map();
     for (const [name, file] of names) {
-      const lost = (): void => this.coverage.hit('disk: un-synced sectors are lost');
+      const lost = (): void => this.coverage.hit('disk: unsynced sector lost');
       this.names.set(name, file.afterPowerCut(this.chance, lost));
     }
     this.#durableNames = new Map(this.names);
@@ -124,19 +121,19 @@ export class Disk {
     this.#hung = [];
   }
 
-  /** Another device, with nothing on it. */
+  /** Swaps in an empty disk. */
   replace(): void {
     this.names = new Map();
     this.#durableNames = new Map();
     this.#nameChanges = [];
   }
 
-  /** The process is gone, the page cache is not. */
+  /** The process died; the page cache survives. */
   killed(): void {
     this.#hung = [];
   }
 
-  /** Whether these bytes would survive a power cut now, in a file whose name ends so. */
+  /** Whether `bytes` would survive a power cut now, in some file whose name ends with `suffix`. */
   holdsDurably(bytes: Uint8Array, ending: string): boolean {
     const names = [...this.#durableNames.keys()].filter((name) => name.endsWith(ending)).sort();
     for (const name of names.reverse()) {

@@ -1,7 +1,7 @@
 /**
- * One file of a simulated disk: what the page cache shows, what is durable, and the writes between
- * the two. When the power goes, any sectors of those writes are there, each on its own (torn
- * frames, reordered sectors: Pillai et al. 2014, "All file systems are not created equal").
+ * A simulated file: page cache, durable contents and unsynced writes. In a power cut each unsynced
+ * sector survives independently, which produces torn and reordered writes (Pillai et al. 2014, "All
+ * file systems are not created equal").
  */
 import type { Chance } from '../world/chance.js';
 
@@ -13,7 +13,7 @@ export interface Unsynced {
 }
 
 export class SimFile {
-  /** As a reader sees it. */
+  /** The contents that readers see. */
   cache: Buffer;
   durable: Buffer;
   unsynced: Unsynced[] = [];
@@ -30,7 +30,7 @@ export class SimFile {
     return write;
   }
 
-  /** These, and no others, have reached the disk. */
+  /** Makes exactly these writes durable. */
   settle(writes: readonly Unsynced[]): void {
     for (const write of writes) {
       const at = this.unsynced.indexOf(write);
@@ -40,7 +40,7 @@ export class SimFile {
     }
   }
 
-  /** A sync failed: the pages count as clean, the disk never gets them (fsyncgate, 2018). */
+  /** After a failed sync, the pages are marked clean but never written (fsyncgate, 2018). */
   forsake(): void {
     this.unsynced = [];
   }
@@ -51,7 +51,7 @@ export class SimFile {
     this.durable = Buffer.from(this.durable.subarray(0, size));
   }
 
-  /** The file as it is found after a power cut; `lost` counts sectors that are gone. */
+  /** Returns the file as found after a power cut. */
   afterPowerCut(chance: Chance, lost: () => void): SimFile {
     let bytes = this.durable;
     for (const { position, bytes: written } of this.unsynced) {

@@ -15,6 +15,7 @@ interface OpenFile {
 export const systemError = (code: string): Error =>
   Object.assign(new Error(`${code}: simulated`), { code });
 
+/** The file system interfaces that one process uses to access a simulated disk. */
 export class ProcessFiles implements LogFs, DiskSpaceFs {
   readonly durableWrites: boolean;
   readonly #disk: Disk;
@@ -44,17 +45,17 @@ export class ProcessFiles implements LogFs, DiskSpaceFs {
       return;
     }
     if (mood.freeBytes === 0 && position + length > file.cache.length) {
-      coverage.hit('disk: a write finds no space');
+      coverage.hit('disk: ENOSPC');
       this.#disk.submit(this.#process, 'disk no-space', () => done(systemError('ENOSPC'), 0));
       return;
     }
     const short = length > 1 && this.#disk.chance.permille(mood.shortWrites);
-    if (short) coverage.hit('disk: a short write');
+    if (short) coverage.hit('disk: short write');
     const taken = short ? 1 + this.#disk.chance.below(length - 1) : length;
     const bytes = Buffer.from(buffer.subarray(at, at + taken));
     this.#process.timeline.trace.bytes(bytes);
     const write = file.write(position, bytes);
-    // Who dies now leaves a write behind that was under way.
+    // A crash here leaves an in-flight write in the page cache.
     if (!this.#process.acts()) return;
     this.#disk.submit(this.#process, 'disk write', () => {
       if (mode === 'durable' && this.durableWrites) file.settle([write]);
@@ -90,7 +91,7 @@ export class ProcessFiles implements LogFs, DiskSpaceFs {
     const { mood, chance, coverage } = this.#disk;
     const spoils = bytes.length > 0 && chance.permille(mood.misreads);
     if (spoils && this.#disk.isClosedSegment(file)) {
-      coverage.hit('disk: a read gives other bytes');
+      coverage.hit('disk: misread');
       const place = at + chance.below(bytes.length);
       buffer[place] = (buffer[place] ?? 0) ^ (1 << chance.below(8));
       this.#disk.misreadsGiven++;
@@ -102,7 +103,7 @@ export class ProcessFiles implements LogFs, DiskSpaceFs {
     await this.#step('open');
     if (mode === 'fill') {
       if (this.#disk.mood.freeBytes === 0) {
-        this.#disk.coverage.hit('disk: a write finds no space');
+        this.#disk.coverage.hit('disk: ENOSPC');
         throw systemError('ENOSPC');
       }
       const made = new SimFile(Buffer.alloc(0));
@@ -142,7 +143,7 @@ export class ProcessFiles implements LogFs, DiskSpaceFs {
   async unlink(name: string): Promise<void> {
     await this.#step('unlink');
     this.#named(name);
-    if (name.endsWith('.wal')) this.#disk.coverage.hit('log: a segment is removed');
+    if (name.endsWith('.wal')) this.#disk.coverage.hit('wal: segment removed');
     this.#disk.rename((names) => names.delete(name));
   }
 
@@ -162,7 +163,7 @@ export class ProcessFiles implements LogFs, DiskSpaceFs {
     this.#disk.dirsync();
   }
 
-  // What the watcher of free space asks.
+  // Disk space monitor interface.
 
   async freeBytes(): Promise<number> {
     await this.#step('statfs');
@@ -186,7 +187,7 @@ export class ProcessFiles implements LogFs, DiskSpaceFs {
     this.#disk.rename((names) => names.delete(name));
   }
 
-  /** Both halves of an operation may be where the process dies: before it and after it. */
+  /** The process may crash before the operation is submitted or before it completes. */
   #step(kind: string): Promise<void> {
     return new Promise((resolve) => {
       if (this.#process.acts()) this.#disk.submit(this.#process, `disk ${kind}`, resolve);
@@ -196,7 +197,7 @@ export class ProcessFiles implements LogFs, DiskSpaceFs {
   #fail(what: string, file: SimFile, done: DoneCallback): void {
     const { mood, coverage } = this.#disk;
     mood.fails = false;
-    coverage.hit(`disk: a ${what} fails`);
+    coverage.hit(`disk: ${what} error`);
     file.forsake();
     this.#disk.submit(this.#process, 'disk error', () => done(systemError('EIO')));
   }

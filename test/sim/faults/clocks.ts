@@ -1,7 +1,7 @@
 /**
- * Faults of clocks: wall clocks that jump, clocks that run fast or slow. One wall clock is wrong at
- * a time, but for five nodes: the majority that is heard may be three of them, and when two of the
- * three are ahead, cluster time is ahead by the smaller of their leads, and no more.
+ * Clock faults: wall clock jumps and drift. Only one wall clock is wrong at a time, except in
+ * five-node clusters. There, two clocks of a reachable majority of three may be ahead, which
+ * advances cluster time by at most the smaller offset.
  */
 import type { Cluster } from '../cluster.js';
 import type { SimNode } from '../node/sim-node.js';
@@ -10,7 +10,7 @@ import type { Fault } from './fault.js';
 
 export const RIGHT_WALL = 1_800_000_000_000;
 
-/** A clock that nobody hears any more still has its say for so long (STALE_MS of the product). */
+/** Peers keep using a clock sample for this long (the cluster clock's staleness limit). */
 const REMEMBERED_MS = 3_500;
 const righted = new WeakMap<Cluster, number>();
 
@@ -28,8 +28,9 @@ function setRight(cluster: Cluster, nodes: readonly SimNode[]): void {
 const LOOK_MS = 100;
 
 /**
- * When all have stopped, and one of the two clocks that are heard first is hours behind, nobody
- * knows for how long: cluster time goes on from the last write. So much later a key may be gone.
+ * Tracks how far cluster time lags after a full outage. If one of the first two clocks sampled is
+ * hours behind, the length of the outage is unknown and cluster time resumes from the last write.
+ * Keys may expire that much later.
  */
 export function watchOutages(cluster: Cluster): void {
   let wasKnown = false;
@@ -43,14 +44,14 @@ export function watchOutages(cluster: Cluster): void {
       cluster.clocksLagMs = Math.max(cluster.clocksLagMs, ...lags);
     }
     wasKnown = clocks.length > 0;
-    cluster.timeline.in(LOOK_MS, null, 'clocks are looked at', look);
+    cluster.timeline.in(LOOK_MS, null, 'clock poll', look);
   };
   look();
 }
 
 export const CLOCK_FAULTS: readonly Fault[] = [
   {
-    kind: 'a wall clock jumps',
+    kind: 'wall clock jump',
     weight: 4,
     lasts: [500, 12_000],
     begin(cluster, chance) {
@@ -63,8 +64,8 @@ export const CLOCK_FAULTS: readonly Fault[] = [
     },
   },
   {
-    // Whoever stamps entries: what it says must not be believed, nor what its successor inherits.
-    kind: 'the wall clock of a leader jumps ahead',
+    // The leader timestamps entries; neither it nor its successor may adopt the wrong time.
+    kind: 'leader wall clock jump',
     weight: 3,
     focus: 'clocks',
     lasts: [400, 6_000],
@@ -80,7 +81,7 @@ export const CLOCK_FAULTS: readonly Fault[] = [
       const { host } = node.running ?? {};
       const after = chance.below(3) === 0 ? null : chance.between(50, 1_500);
       if (after !== null) {
-        cluster.timeline.in(after, null, 'others lead', () => {
+        cluster.timeline.in(after, null, 'transfer', () => {
           if (node.running?.host !== host || !node.up || host == null) return;
           for (const [group, { isLeader }] of host.replicas) {
             if (isLeader) host.transferLeader(group, chance.pick(cluster.nodes).id);
@@ -111,8 +112,8 @@ export const CLOCK_FAULTS: readonly Fault[] = [
     },
   },
   {
-    // What expired under the old leader must stay so; what is set now lives its time.
-    kind: 'who leads next has a clock that lags by hours',
+    // Expired keys must stay expired, and new keys must get their full TTL.
+    kind: 'next leader has a lagging clock',
     weight: 3,
     focus: 'clocks',
     lasts: [400, 6_000],
@@ -120,7 +121,7 @@ export const CLOCK_FAULTS: readonly Fault[] = [
       const node = mayGoWrong(cluster, chance);
       if (node === null || !node.up) return null;
       node.hands.wallOffset -= 7_200_000;
-      cluster.timeline.say(`the wall clock of node ${node.id} lags; it is to lead`);
+      cluster.timeline.say(`the wall clock of node ${node.id} lags; transferring leadership to it`);
       for (const other of cluster.nodes) {
         const host = other.paused ? null : other.running?.host;
         if (host == null || other === node) continue;
@@ -133,7 +134,7 @@ export const CLOCK_FAULTS: readonly Fault[] = [
     },
   },
   {
-    kind: 'a clock runs fast or slow',
+    kind: 'clock drift',
     weight: 3,
     lasts: [1_000, 15_000],
     begin(cluster, chance) {

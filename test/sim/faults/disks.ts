@@ -1,10 +1,10 @@
-/** Faults of disks: slow, hanging, full, failing, taking less than they were given. */
+/** Disk faults: latency, hangs, full disks, I/O errors and short writes. */
 import type { Fault } from './fault.js';
 import { someNode } from './processes.js';
 
 export const DISK_FAULTS: readonly Fault[] = [
   {
-    kind: 'a disk is slow',
+    kind: 'slow disk',
     weight: 4,
     lasts: [500, 8_000],
     begin(cluster, chance) {
@@ -15,7 +15,7 @@ export const DISK_FAULTS: readonly Fault[] = [
     },
   },
   {
-    kind: 'a disk hangs',
+    kind: 'hung disk',
     weight: 3,
     lasts: [200, 7_000],
     begin(cluster, chance) {
@@ -24,13 +24,13 @@ export const DISK_FAULTS: readonly Fault[] = [
       cluster.timeline.say(`the disk of node ${node.id} hangs`);
       node.disk.mood.hangs = true;
       return () => {
-        cluster.timeline.say(`the disk of node ${node.id} answers again`);
+        cluster.timeline.say(`the disk of node ${node.id} resumes`);
         node.disk.unhang();
       };
     },
   },
   {
-    kind: 'a disk is full',
+    kind: 'full disk',
     weight: 3,
     lasts: [1_500, 8_000],
     begin(cluster, chance) {
@@ -48,12 +48,12 @@ export const DISK_FAULTS: readonly Fault[] = [
         mood.freeBytes = null;
         node.store.failWrites(null);
         node.start();
-        cluster.timeline.say(`the disk of node ${node.id} has room again`);
+        cluster.timeline.say(`the disk of node ${node.id} has free space again`);
       };
     },
   },
   {
-    kind: 'a disk fails once',
+    kind: 'disk I/O error',
     weight: 2,
     lasts: [500, 3_000],
     begin(cluster, chance) {
@@ -72,7 +72,7 @@ export const DISK_FAULTS: readonly Fault[] = [
     },
   },
   {
-    kind: 'a disk takes short writes',
+    kind: 'short writes',
     weight: 2,
     lasts: [500, 8_000],
     begin(cluster, chance) {

@@ -1,30 +1,32 @@
-/** A kind of fault: how it begins, and what ends it. */
+/** The interface implemented by every kind of fault. */
 import type { Cluster } from '../cluster.js';
 import type { Focus } from '../plan.js';
 import type { Chance } from '../world/chance.js';
 import type { Moments } from './moments.js';
 import type { Operator } from './operator.js';
 
-/** Those who act for faults, or watch for them. */
+/**
+ * Shared objects that faults use. Each triggered fault has its own watcher, so they can overlap.
+ */
 export interface Helpers {
   readonly operator: Operator;
   readonly moments: Moments;
-  /** Of snapshots alone. */
   readonly installations: Moments;
   readonly removals: Moments;
-  /** Of what is cleaned up behind collections alone. */
   readonly cleanUps: Moments;
 }
 
 export interface Fault {
-  /** Its row in the coverage table, after "fault: ". */
+  /** Counted in the coverage table as `fault: <kind>`. */
   readonly kind: string;
-  /** How often beside others. */
+  /** Relative frequency. */
   readonly weight: number;
-  /** A seed with this focus has it, and often. */
+  /** Seeds with this focus always enable the fault and inject it more often. */
   readonly focus?: Focus;
-  /** Milliseconds it lasts, at least and at most. */
+  /** Minimum and maximum duration. */
   readonly lasts: readonly [number, number];
-  /** Begins; returns what ends it, or null when there is nothing to hit. */
+  /**
+   * Injects the fault. Returns a function that heals it, or null if there is no suitable target.
+   */
   begin(cluster: Cluster, chance: Chance, helpers: Helpers): (() => void) | null;
 }

@@ -1,8 +1,8 @@
 /**
- * Stored bytes that change by themselves. One node of a seed is the victim, so that every row and
- * every entry keeps good copies elsewhere. A rotten row fences its replica, which is built anew; a
- * rotten log segment is found at the next start, and the node stays down for good.
- * A read may also give other bytes than there are, once: the medium is sound, the next read right.
+ * Silent data corruption, limited to one node per seed so that intact copies always exist. A
+ * corrupt record quarantines its replica, which is rebuilt. A corrupt WAL segment is detected at
+ * the next start and keeps the node down permanently. A misread is transient: the stored bytes are
+ * intact.
  */
 import type { Cluster } from '../cluster.js';
 import type { SimNode } from '../node/sim-node.js';
@@ -14,13 +14,13 @@ function victimOf(cluster: Cluster): SimNode | null {
   return victim === undefined || victim.retired !== null ? null : victim;
 }
 
-/** Whose bytes on the medium have changed already. */
+/** Nodes whose stored data has already been corrupted. */
 const rotten = new WeakSet<SimNode>();
 
-/** Rows of replicas; what lies in space 0 is the node's own. */
+/** Storage prefix 0 holds node-local records; all others belong to replicas. */
 const ofReplica = (key: string): boolean => key.slice(0, 4) !== '\0\0\0\0';
 
-/** A byte in the first half of a segment that others follow: no torn tail can explain it. */
+/** Flips a bit early in a closed segment, where it cannot be mistaken for a torn tail. */
 function rotSegment(node: SimNode, chance: Chance): string | null {
   const names = [...node.disk.names.keys()].filter((name) => name.endsWith('.wal')).sort();
   if (names.length < 2) return null;
@@ -35,7 +35,7 @@ function rotSegment(node: SimNode, chance: Chance): string | null {
 
 export const MEDIA_FAULTS: readonly Fault[] = [
   {
-    kind: 'a stored row rots',
+    kind: 'corrupt store record',
     weight: 3,
     lasts: [10, 20],
     begin(cluster) {
@@ -44,12 +44,12 @@ export const MEDIA_FAULTS: readonly Fault[] = [
       if (victim === null || key === null) return null;
       rotten.add(victim);
       victim.mayEndBy.add('CORRUPT');
-      cluster.timeline.say(`a row in the store of node ${victim.id} rots`);
+      cluster.timeline.say(`corrupted a record in the store of node ${victim.id}`);
       return () => undefined;
     },
   },
   {
-    kind: 'reads give other bytes',
+    kind: 'transient misreads',
     weight: 4,
     lasts: [300, 6_000],
     begin(cluster, chance) {
@@ -57,20 +57,20 @@ export const MEDIA_FAULTS: readonly Fault[] = [
       if (victim === null || victim.store.misread !== null) return null;
       victim.mayEndBy.add('CORRUPT');
       const rate = chance.pick([5, 30, 200]);
-      cluster.timeline.say(`${rate} of 1000 reads of node ${victim.id} give other bytes`);
+      cluster.timeline.say(`corrupting ${rate} in 1000 reads on node ${victim.id}`);
       victim.disk.mood.misreads = Math.min(900, 5 * rate);
       victim.store.misread = (key, value) => {
         if (value.length === 0 || !ofReplica(key) || !chance.permille(rate)) return null;
-        cluster.coverage.hit('store: a read gives other bytes');
+        cluster.coverage.hit('store: misread');
         victim.disk.misreadsGiven++;
         const spoiled = Buffer.from(value);
         const at = chance.below(value.length);
         spoiled[at] = (spoiled[at] ?? 0) ^ (1 << chance.below(8));
         return spoiled;
       };
-      // A log is read as a whole at a start alone.
+      // The whole WAL is only read at startup.
       if (chance.below(3) === 0) {
-        victim.kill('its reads are to go wrong at a start', false);
+        victim.kill('restart with misreads', false);
         victim.start();
       }
       return () => {
@@ -81,7 +81,7 @@ export const MEDIA_FAULTS: readonly Fault[] = [
     },
   },
   {
-    kind: 'a log segment rots',
+    kind: 'corrupt WAL segment',
     weight: 1,
     lasts: [10, 20],
     begin(cluster, chance) {

@@ -1,4 +1,4 @@
-/** Changes of members while other things go wrong: voters that are learners for a while. */
+/** Membership faults: voters are temporarily demoted to learners. */
 import { type GroupId, groupId, type ReplicaId } from '../../../src/common/ids.js';
 import type { Cluster } from '../cluster.js';
 import type { Chance } from '../world/chance.js';
@@ -8,7 +8,7 @@ import type { Operator } from './operator.js';
 const anyGroup = (cluster: Cluster, chance: Chance): GroupId =>
   groupId(chance.below(cluster.groups));
 
-/** Some voters, most often the leader among them: who is demoted then has to hand over. */
+/** Picks random voters, biased toward the leader, whose demotion forces a leadership transfer. */
 function drawVoters(
   cluster: Cluster,
   chance: Chance,
@@ -29,7 +29,7 @@ function drawVoters(
 
 export const MEMBER_FAULTS: readonly Fault[] = [
   {
-    kind: 'a voter is demoted',
+    kind: 'voter demotion',
     weight: 4,
     lasts: [300, 6_000],
     begin(cluster, chance, { operator }) {
@@ -39,7 +39,7 @@ export const MEMBER_FAULTS: readonly Fault[] = [
     },
   },
   {
-    kind: 'members change together',
+    kind: 'joint membership change',
     weight: 5,
     lasts: [800, 8_000],
     begin(cluster, chance, { operator }) {
@@ -47,7 +47,7 @@ export const MEMBER_FAULTS: readonly Fault[] = [
       const draw = (): ReadonlySet<ReplicaId> =>
         drawVoters(cluster, chance, operator, group, 1 + chance.below(3));
       if (!operator.demote(group, draw())) return null;
-      // Others instead, half-way: some are promoted by the change that demotes the next.
+      // Switch to another set midway, so that one change both promotes and demotes.
       let over = false;
       cluster.timeline.in(chance.between(200, 3_000), null, 'operator', () => {
         if (!over) operator.demote(group, draw());

@@ -1,4 +1,4 @@
-/** Neighbours that shall be one shard, whatever else happens to them meanwhile. */
+/** Merges adjacent shards concurrently with other faults. */
 import { groupId } from '../../../src/common/ids.js';
 import type { Cluster } from '../cluster.js';
 import { askMerge } from '../merging.js';
@@ -6,7 +6,7 @@ import type { Chance } from '../world/chance.js';
 import type { Fault } from './fault.js';
 import { wholeShards } from './splits.js';
 
-/** A merge that came to its end leaves its target to others. */
+/** Once the merge has completed, makes the target available to other faults again. */
 function settle({ merging, merged }: Cluster, target: number, source: number): boolean {
   if (!merged.has(source)) return false;
   merging.delete(source);
@@ -16,7 +16,7 @@ function settle({ merging, merged }: Cluster, target: number, source: number): b
 
 export const MERGE_FAULTS: readonly Fault[] = [
   {
-    kind: 'two shards shall be one',
+    kind: 'shard merge',
     weight: 6,
     focus: 'moves',
     lasts: [2_000, 8_000],
@@ -35,7 +35,7 @@ export const MERGE_FAULTS: readonly Fault[] = [
       wishes.release(groupId(target), groupId(source));
       merging.add(target);
       merging.add(source);
-      timeline.say(`group ${source} shall be part of group ${target}`);
+      timeline.say(`merging group ${source} into group ${target}`);
       const look = (): void => {
         if (!settle(cluster, target, source)) timeline.in(500, null, 'a merge', look);
       };

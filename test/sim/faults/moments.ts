@@ -1,7 +1,7 @@
 /**
- * Moments at which a fault hurts most: a vote is given but not written yet, a snapshot has just
- * become the log's but not the store's, a segment is new, a flush is over. A fault of this kind
- * waits for its moment on any node and strikes there, between the next few effects.
+ * Faults that wait for a critical event on any node (a vote granted but not yet persisted, a
+ * snapshot in the WAL but not yet in the store, and so on) and hit that node within its next few
+ * side effects.
  */
 
 import { commandCode } from '../../../src/common/commands/table.js';
@@ -16,54 +16,54 @@ import type { Chance } from '../world/chance.js';
 import type { Fault } from './fault.js';
 
 export type Moment =
-  | 'a vote is given'
-  | 'a term begins'
-  | 'a leader is elected'
-  | 'a transfer is handed over'
-  | 'members have changed'
-  | 'a snapshot is taken by the core'
-  | 'a snapshot is durable'
-  | 'a snapshot is installed'
-  | 'a replica is removed'
-  | 'a tombstone is durable'
-  | 'a segment begins'
-  | 'a flush is over'
-  | 'a database is flushed'
+  | 'vote-granted'
+  | 'election-started'
+  | 'leader-elected'
+  | 'timeout-now-sent'
+  | 'conf-changed'
+  | 'snapshot-accepted'
+  | 'snapshot-durable'
+  | 'snapshot-installed'
+  | 'replica-removed'
+  | 'tombstone-durable'
+  | 'segment-created'
+  | 'store-flushed'
+  | 'flushdb-applied'
   | CleanUpStep;
 
 export const MOMENTS: readonly Moment[] = [
-  'a vote is given',
-  'a term begins',
-  'a leader is elected',
-  'a transfer is handed over',
-  'members have changed',
-  'a snapshot is taken by the core',
-  'a snapshot is durable',
-  'a snapshot is installed',
-  'a replica is removed',
-  'a tombstone is durable',
-  'a segment begins',
-  'a flush is over',
-  'a database is flushed',
-  'a collection is buried',
-  'a slice is cleaned up',
+  'vote-granted',
+  'election-started',
+  'leader-elected',
+  'timeout-now-sent',
+  'conf-changed',
+  'snapshot-accepted',
+  'snapshot-durable',
+  'snapshot-installed',
+  'replica-removed',
+  'tombstone-durable',
+  'segment-created',
+  'store-flushed',
+  'flushdb-applied',
+  'gc-marker-written',
+  'gc-batch-deleted',
 ];
 
-/** Those for which no other kind of fault waits. */
+/** Triggers that have no dedicated fault. */
 const ALONE: readonly Moment[] = [
-  'a vote is given',
-  'a term begins',
-  'a leader is elected',
-  'a transfer is handed over',
-  'members have changed',
-  'a snapshot is installed',
-  'a segment begins',
-  'a flush is over',
+  'vote-granted',
+  'election-started',
+  'leader-elected',
+  'timeout-now-sent',
+  'conf-changed',
+  'snapshot-installed',
+  'segment-created',
+  'store-flushed',
 ];
 
 const FLUSH = commandCode('flush');
 
-/** Sees the moments as they come, and tells whoever waits for one. */
+/** Invokes a one-shot callback when the armed trigger occurs. */
 export class Moments implements Watcher {
   #awaited: { readonly moment: Moment; readonly strike: (node: NodeId) => void } | null = null;
 
@@ -83,38 +83,38 @@ export class Moments implements Watcher {
   }
 
   onTrace(node: NodeId, _group: GroupId, event: TraceEvent): void {
-    if (event.kind === 'vote' && event.granted && !event.pre) this.#comes('a vote is given', node);
-    else if (event.kind === 'config') this.#comes('members have changed', node);
+    if (event.kind === 'vote' && event.granted && !event.pre) this.#comes('vote-granted', node);
+    else if (event.kind === 'config') this.#comes('conf-changed', node);
     else if (event.kind === 'transfer' && event.step === 'handed') {
-      this.#comes('a transfer is handed over', node);
+      this.#comes('timeout-now-sent', node);
     } else if (event.kind === 'role' && event.role === 'candidate') {
-      this.#comes('a term begins', node);
+      this.#comes('election-started', node);
     } else if (event.kind === 'role' && event.role === 'leader') {
-      this.#comes('a leader is elected', node);
+      this.#comes('leader-elected', node);
     }
   }
 
   onWrite(node: NodeId, records: readonly LogRecord[]): void {
     for (const { kind } of records) {
-      if (kind === 'snapshot') this.#comes('a snapshot is taken by the core', node);
-      else if (kind === 'tombstone') this.#comes('a replica is removed', node);
-      else if (kind === 'installed') this.#comes('a snapshot is installed', node);
+      if (kind === 'snapshot') this.#comes('snapshot-accepted', node);
+      else if (kind === 'tombstone') this.#comes('replica-removed', node);
+      else if (kind === 'installed') this.#comes('snapshot-installed', node);
     }
   }
 
   onDurable(node: NodeId, records: readonly LogRecord[]): void {
     for (const { kind } of records) {
-      if (kind === 'snapshot') this.#comes('a snapshot is durable', node);
-      else if (kind === 'tombstone') this.#comes('a tombstone is durable', node);
+      if (kind === 'snapshot') this.#comes('snapshot-durable', node);
+      else if (kind === 'tombstone') this.#comes('tombstone-durable', node);
     }
   }
 
   onApplied(node: NodeId, _group: GroupId, { result }: Applied): void {
-    if (this.#awaited?.moment !== 'a database is flushed') return;
+    if (this.#awaited?.moment !== 'flushdb-applied') return;
     const { payload } = result;
     if (payload?.kind !== 'commands') return;
     const isFlush = payload.commands.some(({ command }) => command.code === FLUSH);
-    if (isFlush) this.#comes('a database is flushed', node);
+    if (isFlush) this.#comes('flushdb-applied', node);
   }
 
   onCleanUp(node: NodeId, step: CleanUpStep): void {
@@ -122,30 +122,30 @@ export class Moments implements Watcher {
   }
 
   onReleased(node: NodeId): void {
-    this.#comes('a flush is over', node);
+    this.#comes('store-flushed', node);
   }
 
   onSegment(node: NodeId): void {
-    this.#comes('a segment begins', node);
+    this.#comes('segment-created', node);
   }
 }
 
-/** Milliseconds between what was over at once and the next. */
+/** Delay before rearming after an instantaneous fault. */
 const AGAIN_MS = 20;
-/** So many effects of the process at most lie between the moment and its death. */
+/** Maximum number of side effects between the trigger and the crash. */
 const EFFECTS = 16;
-type Way = 'killed' | 'power' | 'connections' | 'cut off' | 'stopped';
-const WAYS: readonly Way[] = ['killed', 'power', 'connections', 'cut off', 'stopped'];
-/** Who installs a snapshot loses the connection it came by: its record may be durable already. */
+type Way = 'killed' | 'power' | 'connections' | 'isolated' | 'stopped';
+const WAYS: readonly Way[] = ['killed', 'power', 'connections', 'isolated', 'stopped'];
+/** Favors losing the snapshot's connection, when its WAL record may already be durable. */
 const WAYS_OF_INSTALLATIONS: readonly Way[] = ['connections', 'connections', 'killed', 'power'];
-/** A slice has only a few, and the next one follows at once. */
+/** A GC batch has few side effects, and the next batch follows immediately. */
 const EFFECTS_OF_SLICES = 6;
-/** What is cleaned up must survive the end of who cleans. */
+/** Background deletion must be crash-safe. */
 const WAYS_OF_CLEAN_UPS: readonly Way[] = ['killed', 'power', 'killed', 'power', 'stopped'];
-/** Milliseconds within which connections break: less than a disk takes, and more. */
+/** Disconnect delays, both shorter and longer than a disk operation. */
 const BREAKS_MS = [0.05, 0.2, 1] as const;
 
-/** Returns what ends it; null when it was over at once. */
+/** Returns a function that heals the fault, or null if it is instantaneous. */
 function strike(
   cluster: Cluster,
   chance: Chance,
@@ -155,8 +155,8 @@ function strike(
 ): (() => void) | null {
   const { network, timeline, coverage } = cluster;
   const others = cluster.nodes.filter((other) => other !== node);
-  coverage.hit(`struck: ${how}`);
-  timeline.say(`node ${node.id} is struck: ${how}`);
+  coverage.hit(`triggered: ${how}`);
+  timeline.say(`triggered fault on node ${node.id}: ${how}`);
   switch (how) {
     case 'killed':
     case 'power':
@@ -167,7 +167,7 @@ function strike(
       for (const other of others) network.break(node.id, other.id, 'a fault', within);
       return null;
     }
-    case 'cut off': {
+    case 'isolated': {
       const cut = others.filter(({ id }) => network.passes(node.id, id));
       for (const { id } of cut) {
         network.cut(node.id, id);
@@ -183,7 +183,7 @@ function strike(
     }
     case 'stopped': {
       const process = node.running?.process;
-      // After the event that brought the moment.
+      // Pause after the triggering event has finished.
       timeline.in(0, null, 'stop', () => process?.pause());
       return () => process?.resume();
     }
@@ -192,47 +192,47 @@ function strike(
 
 export const MOMENT_FAULTS: readonly Fault[] = [
   {
-    kind: 'struck at a moment',
+    kind: 'failure at a critical event',
     weight: 6,
     focus: 'moments',
     lasts: [1_500, 6_000],
     begin: (cluster, chance, { moments }) => waitFor(cluster, chance, moments, ALONE, WAYS),
   },
   {
-    kind: 'struck at a clean-up',
+    kind: 'failure during GC',
     weight: 5,
     focus: 'hashes',
     lasts: [300, 4_000],
     begin(cluster, chance, { cleanUps }) {
-      const slice = 'a slice is cleaned up' as const;
-      const steps = [slice, slice, 'a collection is buried', 'a database is flushed'] as const;
+      const slice = 'gc-batch-deleted' as const;
+      const steps = [slice, slice, 'gc-marker-written', 'flushdb-applied'] as const;
       return waitFor(cluster, chance, cleanUps, steps, WAYS_OF_CLEAN_UPS, EFFECTS_OF_SLICES);
     },
   },
   {
-    kind: 'struck at an installation',
+    kind: 'failure during snapshot installation',
     weight: 8,
     focus: 'snapshots',
     lasts: [3_000, 9_000],
     begin(cluster, chance, { installations }) {
-      const durable = 'a snapshot is durable' as const;
-      const steps = ['a snapshot is taken by the core', durable, durable] as const;
+      const durable = 'snapshot-durable' as const;
+      const steps = ['snapshot-accepted', durable, durable] as const;
       return waitFor(cluster, chance, installations, steps, WAYS_OF_INSTALLATIONS);
     },
   },
   {
-    kind: 'struck at a removal',
+    kind: 'failure during replica removal',
     weight: 5,
     focus: 'moves',
     lasts: [2_000, 6_000],
     begin(cluster, chance, { removals }) {
-      const steps = ['a replica is removed', 'a tombstone is durable'] as const;
+      const steps = ['replica-removed', 'tombstone-durable'] as const;
       return waitFor(cluster, chance, removals, steps, WAYS_OF_CLEAN_UPS);
     },
   },
 ];
 
-/** Strikes at the moment, and again as long as what it did was over at once. */
+/** Injects a failure at a random trigger, rearming after instantaneous ones. */
 function waitFor(
   cluster: Cluster,
   chance: Chance,
@@ -248,9 +248,9 @@ function waitFor(
     moments.await(moment, (id) => {
       const node = cluster.nodes[id - 1];
       if (node === undefined || !node.up || node.paused) return;
-      cluster.coverage.hit(`moment: ${moment}`);
+      cluster.coverage.hit(`trigger: ${moment}`);
       undo = strike(cluster, chance, node, chance.pick(ways), effects);
-      // Not for the very same moment.
+      // The delay avoids firing on the same event twice.
       if (undo === null) cluster.timeline.in(AGAIN_MS, null, 'again', () => over || next());
     });
   };

@@ -1,4 +1,4 @@
-/** Shards that shall live elsewhere, and elsewhere again before they have got there. */
+/** Moves shards to other nodes, sometimes changing the destination mid-move. */
 import { type GroupId, groupId } from '../../../src/common/ids.js';
 import type { Placement } from '../../../src/raftstore/membership-planner.js';
 import type { Cluster } from '../cluster.js';
@@ -6,7 +6,7 @@ import { askJob } from '../merging.js';
 import type { Chance } from '../world/chance.js';
 import type { Fault } from './fault.js';
 
-/** As many voters as at birth, on other nodes more often than not. */
+/** Picks random nodes for the initial number of voters. */
 function drawPlaces({ plan, nodes }: Cluster, chance: Chance): readonly Placement[] {
   const left = nodes.map(({ id }) => id);
   return Array.from({ length: plan.replicas }, (): Placement => {
@@ -20,7 +20,7 @@ function anyShard({ groups, merging, merged }: Cluster, chance: Chance): GroupId
   return merging.has(group) || merged.has(group) ? null : groupId(group);
 }
 
-/** From one node to another, as a person would; the catalogue refuses what cannot be. */
+/** Requests a move job as an operator would. The metadata group rejects invalid ones. */
 function askMove(cluster: Cluster, chance: Chance, shard: GroupId): (() => void) | null {
   const hosts = cluster.nodes.map(({ running }) => running?.host?.replicas.has(shard) === true);
   const nodesWith = (has: boolean) => cluster.nodes.filter((_, at) => hosts[at] === has);
@@ -32,7 +32,7 @@ function askMove(cluster: Cluster, chance: Chance, shard: GroupId): (() => void)
 
 export const MOVE_FAULTS: readonly Fault[] = [
   {
-    kind: 'a shard shall live elsewhere',
+    kind: 'shard move',
     weight: 6,
     focus: 'moves',
     lasts: [200, 6_000],

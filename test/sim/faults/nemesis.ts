@@ -1,6 +1,6 @@
 /**
- * Causes faults at drawn times while a run is in its first phase, and undoes them all when it
- * heals. Which kinds there are in a run, and how often, is drawn once per seed.
+ * Injects faults at random times during a run's fault phase, then heals them. The enabled kinds and
+ * their frequency are chosen once per seed.
  */
 import type { Cluster } from '../cluster.js';
 import type { Focus } from '../plan.js';
@@ -33,7 +33,7 @@ export const ALL_FAULTS: readonly Fault[] = [
   ...MOMENT_FAULTS,
 ];
 
-/** At least so many kinds are on in a seed. */
+/** Minimum number of fault kinds enabled per seed. */
 const LEAST_KINDS = 5;
 
 export class Nemesis {
@@ -78,7 +78,7 @@ export class Nemesis {
 
   #strike(): void {
     const fault = this.#pick();
-    // One of a kind at a time: what ends the first must not end the second.
+    // One fault per kind at a time; otherwise healing the first would also heal the second.
     if (this.#running.has(fault)) return;
     const undo = fault.begin(this.#cluster, this.#chance, this.#helpers);
     if (undo === null) return;
@@ -104,7 +104,7 @@ export class Nemesis {
     return this.#faults[0] as Fault;
   }
 
-  /** Everything is well again from here on. */
+  /** Heals all faults and stops injecting new ones. */
   heal(): void {
     this.#healed = true;
     for (const end of [...this.#running.values()]) end();
@@ -123,7 +123,7 @@ function drawFaults(chance: Chance, focus: Focus | null): readonly Fault[] {
     const fault = ALL_FAULTS[at % ALL_FAULTS.length] as Fault;
     if (!chosen.includes(fault)) chosen.push(fault);
   }
-  // Half of all strikes are of the focus.
+  // Scale the weights so that at least half of the injected faults match the focus.
   const sum = (faults: readonly Fault[]): number =>
     faults.reduce((total, { weight }) => total + weight, 0);
   const focused = chosen.filter(isFocus);

@@ -1,10 +1,8 @@
 /**
- * An operator who wants some voters of a group to be learners for a while, and who asks for it
- * again and again: orders go to anybody who believes to lead the group, one step at a time or all
- * at once (a joint change, left by itself or by a later order), until its members are as wanted.
- *
- * A node whose stored bytes rot may be gone for good. Where that can happen, the voters left
- * without it are a majority of every configuration on the way.
+ * A simulated operator that temporarily demotes voters. It keeps proposing configuration changes
+ * (simple or joint, with automatic or explicit leave) to any node that believes it is leader, until
+ * the membership matches. The corruption victim may be lost permanently, so every intermediate
+ * configuration keeps a quorum without it.
  */
 import { type GroupId, META_GROUP, nodeId, type ReplicaId } from '../../../src/common/ids.js';
 import { initialGroups } from '../../../src/common/shard/bootstrap.js';
@@ -15,9 +13,8 @@ import type { Replica } from '../../../src/raftstore/replica/replica.js';
 import type { Cluster } from '../cluster.js';
 import type { Chance } from '../world/chance.js';
 
-/** Milliseconds between two looks at the groups. */
 const LOOK_MS = 120;
-/** A joint configuration that waits for an order stands about so many looks. */
+/** A joint configuration without auto-leave lasts this many polls on average. */
 const JOINT_LOOKS = 4;
 
 const NOBODY: ReadonlySet<ReplicaId> = new Set();
@@ -29,11 +26,11 @@ interface Led {
 }
 
 export class Operator {
-  /** Set when a seed has faults that may end the victim for good. */
+  /** Set if the seed's faults may permanently kill this node. */
   victim: number | null = null;
   readonly #cluster: Cluster;
   readonly #chance: Chance;
-  /** Who votes at birth, and whenever nothing else is wanted. */
+  /** Each group's initial voters. */
   readonly #voters = new Map<GroupId, readonly Member[]>();
   readonly #demoted = new Map<GroupId, ReadonlySet<ReplicaId>>();
   #looks = false;
@@ -53,7 +50,10 @@ export class Operator {
     return this.#voters.get(group) ?? [];
   }
 
-  /** False: the group could not do without its victim then, so nothing changes. */
+  /**
+   * Returns false, changing nothing, if the group is being moved or its quorum would depend on the
+   * victim.
+   */
   demote(group: GroupId, replicas: ReadonlySet<ReplicaId>): boolean {
     const left = this.votersOf(group).filter(({ replica }) => !replicas.has(replica));
     if (left.length === 0 || !this.#mayStand(left) || this.#moves(group)) return false;
@@ -64,12 +64,12 @@ export class Operator {
     return true;
   }
 
-  /** Everybody who voted at birth is to vote again. */
+  /** Promotes all initial voters again. */
   restore(group: GroupId): void {
     this.#demoted.delete(group);
   }
 
-  /** It shall live elsewhere: others see to its members then. */
+  /** Whether the placement logic, rather than this operator, controls the group's membership. */
   #moves(group: GroupId): boolean {
     const { wishes, plan } = this.#cluster;
     return plan.balanced || wishes.of(group) !== null || wishes.isReleased(group);
@@ -87,7 +87,7 @@ export class Operator {
     });
   }
 
-  /** Those who believe to lead it, in a process that runs. */
+  /** Unpaused replicas that believe they lead the group. */
   #leaders(group: GroupId): Led[] {
     return this.#cluster.nodes.flatMap((node): Led[] => {
       const host = node.paused ? null : node.running?.host;
@@ -104,15 +104,18 @@ export class Operator {
     const change = this.#next(group, replica.descriptor);
     if (change === null) return;
     const { timeline, coverage, nodes } = this.#cluster;
-    nodes[node - 1]?.running?.process.later(0, 'order', () => {
+    nodes[node - 1]?.running?.process.later(0, 'conf change', () => {
       const proposal = host.changeMembers(group, change);
-      const what = proposal.ok ? 'taken' : proposal.reason;
+      const what = proposal.ok ? 'accepted' : proposal.reason;
       coverage.hit(`members: ${change.kind}, ${what}`);
       timeline.say(`node ${node}, group ${group}: ${wordsOf(change)}: ${what}`);
     });
   }
 
-  /** What is wanted and not so; the node of a member that has ended for good never catches up. */
+  /**
+   * Steps toward the desired membership. Never promotes a permanently dead node, which cannot catch
+   * up.
+   */
   #steps(group: GroupId, members: readonly Member[]): ConfChangeSingle[] {
     const demoted = this.#demoted.get(group) ?? NOBODY;
     return this.votersOf(group).flatMap(({ replica, node }): ConfChangeSingle[] => {
@@ -136,7 +139,7 @@ export class Operator {
     return { kind: 'change', steps, autoLeave: this.#chance.below(2) === 0 };
   }
 
-  /** A group whose members are not as wanted yet; null when all are. */
+  /** Describes a group whose membership has not converged, or returns null. */
   missing(): string | null {
     for (const group of this.#voters.keys()) {
       if (this.#moves(group)) continue;
@@ -144,7 +147,7 @@ export class Operator {
         const { members } = replica.descriptor;
         const joint = members.some(({ outgoing }) => outgoing !== null);
         if (joint || this.#steps(group, members).length > 0) {
-          return `the members of group ${group} are not as wanted`;
+          return `the membership of group ${group} has not converged`;
         }
       }
     }
@@ -163,4 +166,4 @@ const wordsOf = (change: ConfChange): string =>
   change.kind === 'leave'
     ? 'leave'
     : change.steps.map(({ op, replica }) => `${op} ${replica}`).join(', ') +
-      (change.autoLeave ? '' : ', to be left by order');
+      (change.autoLeave ? '' : ', explicit leave');

@@ -1,11 +1,11 @@
-/** Faults of processes: killed, cut from power, stopped; and an operator who moves leaders. */
+/** Process faults: kills, power cuts and pauses, plus leadership transfers. */
 import { groupId } from '../../../src/common/ids.js';
 import type { Cluster } from '../cluster.js';
 import type { SimNode } from '../node/sim-node.js';
 import type { Chance } from '../world/chance.js';
 import type { Fault } from './fault.js';
 
-/** A crash comes at once or in the middle of the next so many effects. */
+/** A crash is immediate or happens within this many side effects. */
 const EFFECTS = 60;
 
 export function someNode(cluster: Cluster, chance: Chance): SimNode | null {
@@ -21,7 +21,7 @@ function kill(cluster: Cluster, chance: Chance, powerCut: boolean): (() => void)
   return () => node.revive();
 }
 
-/** All at once, as when a rack loses its power. */
+/** Kills every node at once, as in a rack power failure. */
 function killAll(cluster: Cluster, chance: Chance): () => void {
   const powerCut = chance.below(2) === 0;
   for (const node of cluster.nodes) node.kill('all nodes die', powerCut);
@@ -34,36 +34,36 @@ function killAll(cluster: Cluster, chance: Chance): () => void {
 
 export const PROCESS_FAULTS: readonly Fault[] = [
   {
-    kind: 'a process is killed',
+    kind: 'process kill',
     weight: 6,
     lasts: [20, 4_000],
     begin: (cluster, chance) => kill(cluster, chance, false),
   },
   {
-    kind: 'a node loses its power',
+    kind: 'node power loss',
     weight: 6,
     lasts: [50, 6_000],
     begin: (cluster, chance) => kill(cluster, chance, true),
   },
   { kind: 'all nodes die', weight: 1, lasts: [50, 1_000], begin: killAll },
   {
-    kind: 'a process is stopped for a while',
+    kind: 'process pause',
     weight: 4,
     lasts: [100, 5_000],
     begin(cluster, chance) {
       const node = someNode(cluster, chance);
       const process = node?.running?.process;
       if (node === null || process === undefined) return null;
-      cluster.timeline.say(`node ${node.id} is stopped`);
+      cluster.timeline.say(`node ${node.id} paused`);
       process.pause();
       return () => {
-        cluster.timeline.say(`node ${node.id} goes on`);
+        cluster.timeline.say(`node ${node.id} resumed`);
         process.resume();
       };
     },
   },
   {
-    kind: 'a leader is moved',
+    kind: 'leader transfer',
     weight: 4,
     lasts: [1, 10],
     begin(cluster, chance) {
@@ -73,7 +73,9 @@ export const PROCESS_FAULTS: readonly Fault[] = [
       });
       if (leader === undefined) return null;
       const to = chance.pick(cluster.nodes);
-      cluster.timeline.say(`group ${group} is asked to move from node ${leader.id} to ${to.id}`);
+      cluster.timeline.say(
+        `transferring leadership of group ${group} from node ${leader.id} to ${to.id}`,
+      );
       leader.running?.process.later(0, 'transfer', () => {
         leader.running?.host?.transferLeader(group, to.id);
       });

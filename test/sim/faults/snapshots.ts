@@ -1,11 +1,10 @@
 /**
- * Snapshots that do not come through: at one of their steps the receiver or the sender dies, or the
- * connection between them breaks. What the receiver had made durable by then must be finished or
- * forgotten, never half of it.
+ * Interrupts a snapshot transfer by killing the sender or receiver, or by breaking the connection.
+ * The receiver must either complete or discard whatever it has persisted.
  */
 import type { Fault } from './fault.js';
 
-/** Where between the effects of a step it happens. */
+/** The crash happens within this many side effects of the chosen step. */
 const EFFECTS = 12;
 
 export const SNAPSHOT_FAULTS: readonly Fault[] = [
@@ -26,7 +25,7 @@ export const SNAPSHOT_FAULTS: readonly Fault[] = [
         timeline.say(`a snapshot from node ${sender} to ${receiver} is interrupted: ${how}`);
         cluster.coverage.hit(`snapshot interrupted: ${how}`);
         if (how === 'connection') {
-          // While the step is worked on.
+          // Disconnect while the step is being processed.
           network.break(sender, receiver, 'a fault', 1.2);
           return;
         }

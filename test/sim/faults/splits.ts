@@ -1,4 +1,4 @@
-/** Shards that shall be split, whatever else happens to them meanwhile. */
+/** Splits shards concurrently with other faults. */
 import { groupId, shardId } from '../../../src/common/ids.js';
 import type { BucketRange } from '../../../src/common/shard/descriptor.js';
 import type { Cluster } from '../cluster.js';
@@ -6,19 +6,19 @@ import { askJob } from '../merging.js';
 import type { Chance } from '../world/chance.js';
 import type { Fault } from './fault.js';
 
-/** More would leave each with too little to do. */
+/** More shards would spread the load too thin. */
 const MAX_CHILDREN = 6;
 
 interface Whole {
   readonly group: number;
   readonly range: BucketRange;
-  /** No change of its members is under way. */
+  /** No membership change is in progress. */
   readonly plain: boolean;
-  /** The newest attempt to merge that it has heard of. */
+  /** The latest merge attempt the shard has seen. */
   readonly attempt: number;
 }
 
-/** Shards as the newest of their replicas know them, if their last split is over. */
+/** Returns shards with no split or merge pending, as seen by their most up-to-date replica. */
 export function wholeShards({ nodes, groups, wishes, merging, merged }: Cluster): readonly Whole[] {
   const found: Whole[] = [];
   for (let group = 1; group < groups; group++) {
@@ -31,7 +31,7 @@ export function wholeShards({ nodes, groups, wishes, merging, merged }: Cluster)
     if (newest === undefined) continue;
     const { range, pact, members } = newest;
     const cut = wishes.cutOf(groupId(group));
-    // A merge may have brought back what was cut off.
+    // A later merge may have restored the range that was split off.
     const isOver = cut === null || range.last < cut.at || pact.attempt >= cut.attempt;
     if (isOver) {
       const plain = members.every(({ role, outgoing }) => role === 'voter' && outgoing === null);
@@ -43,7 +43,7 @@ export function wholeShards({ nodes, groups, wishes, merging, merged }: Cluster)
 
 export const SPLIT_FAULTS: readonly Fault[] = [
   {
-    kind: 'a shard shall be split',
+    kind: 'shard split',
     weight: 6,
     focus: 'moves',
     lasts: [100, 3_000],
@@ -58,7 +58,7 @@ export const SPLIT_FAULTS: readonly Fault[] = [
         return askJob(cluster, { kind: 'split', args }) ? () => undefined : null;
       }
       wishes.cut(groupId(group), at, shardId(groups), attempt + 1);
-      timeline.say(`group ${group} shall be cut at bucket ${at}, for group ${groups}`);
+      timeline.say(`splitting group ${group} at bucket ${at} into group ${groups}`);
       return () => undefined;
     },
   },

@@ -1,5 +1,5 @@
 /**
- * Faults of the network: cut in one direction or both, in part or whole, slow, lossy, disordered.
+ * Network faults: full, partial and one-way partitions, latency, loss, duplication and reordering.
  */
 import type { NodeId } from '../../../src/common/ids.js';
 import type { Cluster } from '../cluster.js';
@@ -11,7 +11,7 @@ import type { Fault } from './fault.js';
 
 type Pair = readonly [NodeId, NodeId];
 
-/** Every direction between two different nodes. */
+/** All ordered pairs of distinct nodes. */
 function pairs(cluster: Cluster): Pair[] {
   const ids = cluster.nodes.map(({ id }) => id);
   return ids.flatMap((from) => ids.filter((to) => to !== from).map((to): Pair => [from, to]));
@@ -25,11 +25,11 @@ function cutAll(cluster: Cluster, cut: readonly Pair[]): () => void {
   }
   return () => {
     for (const [from, to] of fresh) cluster.network.mend(from, to);
-    if (fresh.length > 0) cluster.timeline.say(`mended: ${fresh.map((p) => p.join('>'))}`);
+    if (fresh.length > 0) cluster.timeline.say(`healed: ${fresh.map((p) => p.join('>'))}`);
   };
 }
 
-/** Changes some wires for a while; each kind of fault has fields of its own. */
+/** Temporarily overrides some properties of the given wires, and restores only those. */
 function change(cluster: Cluster, wires: readonly Pair[], harm: Partial<Wire>): () => void {
   const harmed = wires.map(([from, to]) => cluster.network.wire(from, to));
   for (const wire of harmed) Object.assign(wire, harm);
@@ -41,7 +41,10 @@ function change(cluster: Cluster, wires: readonly Pair[], harm: Partial<Wire>): 
   };
 }
 
-/** The node that leads most, if any does; the one with the hot key when there is one. */
+/**
+ * Picks a leader of the hot key in read-focused seeds, otherwise the node that leads the most
+ * groups.
+ */
 function leaderToCut(cluster: Cluster, chance: Chance): SimNode | null {
   const hot = cluster.plan.focus === 'reads' ? leadersOf(cluster.nodes, HOT_KEY) : [];
   if (hot.length > 0) return chance.pick(hot);
@@ -59,7 +62,7 @@ const some = (cluster: Cluster, chance: Chance): Pair[] => {
 
 export const WIRE_FAULTS: readonly Fault[] = [
   {
-    kind: 'the cluster is cut in two',
+    kind: 'two-way partition',
     weight: 5,
     lasts: [200, 9_000],
     begin(cluster, chance) {
@@ -71,7 +74,7 @@ export const WIRE_FAULTS: readonly Fault[] = [
     },
   },
   {
-    kind: 'one node is cut off',
+    kind: 'node isolation',
     weight: 4,
     lasts: [200, 9_000],
     begin(cluster, chance) {
@@ -83,9 +86,9 @@ export const WIRE_FAULTS: readonly Fault[] = [
     },
   },
   {
-    // Its peers hear at once that it is gone and elect another; it believes to lead until its
-    // quorum is missed, and its clients still reach it.
-    kind: 'a leader is cut off, and its connections end',
+    // Peers see the disconnect and elect a new leader, while the old one still serves clients until
+    // its quorum check fails.
+    kind: 'leader isolation with disconnect',
     weight: 4,
     focus: 'reads',
     lasts: [800, 4_000],
@@ -108,7 +111,7 @@ export const WIRE_FAULTS: readonly Fault[] = [
     },
   },
   {
-    kind: 'two nodes do not reach each other',
+    kind: 'partial partition',
     weight: 4,
     lasts: [200, 9_000],
     begin(cluster, chance) {
@@ -120,13 +123,13 @@ export const WIRE_FAULTS: readonly Fault[] = [
     },
   },
   {
-    kind: 'a wire carries one way only',
+    kind: 'one-way link',
     weight: 4,
     lasts: [200, 9_000],
     begin: (cluster, chance) => cutAll(cluster, [chance.pick(pairs(cluster))]),
   },
   {
-    kind: 'a node hears but is not heard',
+    kind: 'one-way node isolation',
     weight: 3,
     lasts: [200, 6_000],
     begin(cluster, chance) {
@@ -139,7 +142,7 @@ export const WIRE_FAULTS: readonly Fault[] = [
     },
   },
   {
-    kind: 'wires lose messages',
+    kind: 'message loss',
     weight: 4,
     lasts: [500, 8_000],
     begin(cluster, chance) {
@@ -148,22 +151,22 @@ export const WIRE_FAULTS: readonly Fault[] = [
     },
   },
   {
-    kind: 'wires double messages',
+    kind: 'message duplication',
     weight: 3,
     lasts: [500, 8_000],
     begin: (cluster, chance) =>
       change(cluster, some(cluster, chance), { doubling: chance.pick([50, 500]) }),
   },
   {
-    kind: 'wires reorder messages',
+    kind: 'message reordering',
     weight: 3,
     lasts: [500, 8_000],
     begin: (cluster, chance) =>
       change(cluster, some(cluster, chance), { reordering: chance.pick([50, 300]) }),
   },
   {
-    // The write is done, and nobody is told.
-    kind: 'answers to clients are lost',
+    // The write is applied, but the client never learns of it.
+    kind: 'client reply loss',
     weight: 4,
     lasts: [500, 6_000],
     begin(cluster, chance) {
@@ -179,8 +182,9 @@ export const WIRE_FAULTS: readonly Fault[] = [
     },
   },
   {
-    // One after the other, and free again in another order (FoundationDB's swizzle).
-    kind: 'wires are clogged one by one',
+    // Clogs wires one by one and unclogs them in a different order, as FoundationDB's simulator
+    // does.
+    kind: 'swizzle clogging',
     weight: 3,
     lasts: [1_500, 7_000],
     begin(cluster, chance) {
@@ -201,7 +205,7 @@ export const WIRE_FAULTS: readonly Fault[] = [
     },
   },
   {
-    kind: 'wires are clogged',
+    kind: 'high latency',
     weight: 4,
     lasts: [300, 6_000],
     begin(cluster, chance) {

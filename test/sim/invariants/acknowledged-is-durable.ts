@@ -1,7 +1,7 @@
 /**
- * What a log has told to be durable is there after any crash; what a client was told to be written
- * is on the disks of a majority at that moment, of both halves of a joint configuration.
- * Source: Ongaro 2014 (thesis), section 3.8 and 10.2.1; issue 3, "acknowledged is durable".
+ * Entries the WAL reported as durable survive any crash. A write acknowledged to a client is on the
+ * disks of a quorum (of both configurations, during joint consensus). Source: Ongaro 2014 (thesis),
+ * sections 3.8 and 10.2.1.
  */
 import type { GroupId, NodeId } from '../../../src/common/ids.js';
 import type { StateMachine } from '../../../src/kv/types.js';
@@ -23,11 +23,11 @@ interface Entry {
 
 export interface DurabilityParts {
   readonly mirror: LogMirror;
-  /** Whether a node's disk would show these bytes of the log after a power cut now. */
+  /** Whether these WAL bytes would survive a power cut on the node now. */
   readonly onDisk: (node: NodeId, bytes: Uint8Array) => boolean;
 }
 
-/** Disks are searched for one acknowledgement in so many. */
+/** Searching the disks is slow, so do it for one in this many acknowledgments. */
 const SAMPLE = 8;
 const KEPT = 4096;
 
@@ -36,10 +36,10 @@ export class AcknowledgedIsDurable implements Invariant {
   checks = 0;
   readonly #parts: DurabilityParts;
   readonly #entries = new Map<string, Entry[]>();
-  /** Up to where each group has been applied, by whichever replica is the furthest. */
+  /** Highest index applied by any replica of each group. */
   readonly #applied = new Map<GroupId, number>();
   readonly #voting = new VotingHistory();
-  /** Up to where the store of a node holds a group durably: its log may let go of that. */
+  /** Highest index flushed to the store, per node and group. The WAL may be compacted up to it. */
   readonly #stored = new Map<string, number>();
   #acknowledged = 0;
 
@@ -63,7 +63,7 @@ export class AcknowledgedIsDurable implements Invariant {
     this.#stored.set(`${node}/${group}`, index);
   }
 
-  /** Runs before the mirror takes over what was restored. */
+  /** Must run before the mirror is reset to the restored log. */
   onRestored(node: NodeId, log: Log): void {
     for (const [group, held] of log.restored.groups) {
       const mirror = this.#parts.mirror.of(node, group);
@@ -73,10 +73,7 @@ export class AcknowledgedIsDurable implements Invariant {
         this.checks++;
         mustHold(this.name, terms.get(index) === term, () => {
           const found = terms.get(index) ?? 'nothing';
-          return (
-            `node ${node} told that index ${index} of group ${group} in term ${term} was ` +
-            `durable; after its restart it holds ${found}`
-          );
+          return `node ${node} reported index ${index} of group ${group} in term ${term} as durable; after restart it holds ${found}`;
         });
       }
     }
@@ -100,7 +97,7 @@ export class AcknowledgedIsDurable implements Invariant {
     for (const key of [...this.#entries.keys()].slice(0, KEPT / 2)) this.#entries.delete(key);
   }
 
-  onOutcome({ result, stamp, client }: Pick<Outcome, 'result' | 'stamp' | 'client'>): void {
+  onOutcome({ result, stamp, client }: Pick<Outcome, 'result' | 'requestId' | 'client'>): void {
     if (result !== 'ok' || stamp === null) return;
     const sampled = this.#acknowledged++ % SAMPLE === 0;
     for (const entry of this.#entries.get(keyOf(stamp)) ?? []) {
@@ -111,10 +108,7 @@ export class AcknowledgedIsDurable implements Invariant {
       mustHold(this.name, isQuorum(voting, holds), () => {
         const both = [...new Set([...voting.voters, ...voting.outgoing])];
         const outgoing = voting.outgoing.length > 0 ? ` and [${voting.outgoing}]` : '';
-        return (
-          `client ${client} was told that ${stamp.sequence} is written (group ${group}, index ` +
-          `${index}), but only nodes [${both.filter(holds)}] of [${voting.voters}]${outgoing} hold it`
-        );
+        return `request ${stamp.sequence} of client ${client} was acknowledged (group ${group}, index ${index}), but only nodes [${both.filter(holds)}] of [${voting.voters}]${outgoing} hold it`;
       });
     }
   }

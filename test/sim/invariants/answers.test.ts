@@ -9,14 +9,14 @@ const heard = (code: string | null, healed = false): string => {
   return broken(() => answers.onOutcome(outcome({ code, result, operation: { name: 'get' } })));
 };
 
-it('faults explain that a client is not served, and no bug', () => {
+it('allows transient errors under faults, but never internal ones', () => {
   for (const code of [null, 'FULL', 'OUTCOME_UNKNOWN', 'WRONG_TYPE']) expect(heard(code)).toBe('');
   for (const code of ['INTERNAL', 'SYNTAX', 'CORRUPT']) {
     expect(heard(code)).toBe('clients are served');
   }
 });
 
-it('a healed cluster refuses nobody', () => {
+it('allows no transient errors after healing', () => {
   for (const code of [null, 'WRONG_TYPE']) expect(heard(code, true)).toBe('');
   for (const code of ['FULL', 'NO_LEADER', 'OUTCOME_UNKNOWN']) {
     expect(heard(code, true)).toBe('clients are served');

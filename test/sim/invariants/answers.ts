@@ -1,16 +1,11 @@
-/**
- * A client gets what it asked for, or a refusal that is written down for the trouble it met; once
- * every fault is over it is refused nothing any more, reads and writes alike.
- * Source: DESIGN section 8, "Errors"; src/common/errors.ts.
- */
+/** Under faults, clients see only documented transient errors. After healing, they see none. */
 import type { ErrorCode } from '../../../src/common/errors.js';
 import type { Outcome } from '../load/client.js';
 import { type Invariant, mustHold } from './invariant.js';
 
-/** What a healthy cluster says too: the command does not fit the value that it met. */
+/** Errors that depend on the stored value and also occur in a healthy cluster. */
 const OF_VALUES: ReadonlySet<string> = new Set<ErrorCode>(['WRONG_TYPE', 'NO_SUCH_KEY']);
 
-/** What faults may lead to. */
 const OF_FAULTS: ReadonlySet<string> = new Set<ErrorCode>([
   'FULL',
   'NOT_READY',
@@ -23,14 +18,14 @@ const OF_FAULTS: ReadonlySet<string> = new Set<ErrorCode>([
 export class Answers implements Invariant {
   readonly name = 'clients are served';
   checks = 0;
-  /** The faults are over, and what was asked under them is answered. */
+  /** Set once all faults are healed and all earlier requests have completed. */
   healed = false;
 
   onOutcome({ operation, client, return: at, result, code }: Outcome): void {
     this.checks++;
     if (result === 'ok' || OF_VALUES.has(code ?? '')) return;
     mustHold(this.name, !this.healed && OF_FAULTS.has(code ?? ''), () => {
-      const when = this.healed ? ', with no fault left' : '';
+      const when = this.healed ? ', after healing' : '';
       return `client ${client} at ${at} ms, ${operation.name}: ${result}, ${code}${when}`;
     });
   }

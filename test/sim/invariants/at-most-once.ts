@@ -1,8 +1,7 @@
 /**
- * A request of a session runs at most once in each shard it touches: a copy of it gets the reply of
- * the first run, or is refused, and changes nothing.
- * Source: Ongaro 2014 (thesis), section 6.3; Lee et al. 2015, "Implementing linearizability at
- * large scale and low latency" (RIFL).
+ * A request executes at most once per shard. A duplicate changes nothing and gets the original
+ * reply or is rejected. Source: Ongaro 2014 (thesis), section 6.3; Lee et al. 2015, "Implementing
+ * linearizability at large scale and low latency" (RIFL).
  */
 
 import { getSpec } from '../../../src/common/commands/route.js';
@@ -22,17 +21,17 @@ interface Run {
 export class AtMostOnce implements Invariant {
   readonly name = 'at most once';
   checks = 0;
-  /** Copies that came to be applied and got the reply of the first. */
+  /** Number of duplicate requests that reached the state machine. */
   copies = 0;
   readonly #runs = new Map<string, Run>();
-  /** Up to where entries of each group have been looked at, on whichever replica came first. */
+  /** Highest index checked per group, on any replica. */
   readonly #seen = new Map<GroupId, number>();
 
   onApplied(_node: NodeId, group: GroupId, seen: Pick<Applied, 'entry' | 'result'>): void {
     const { entry, result } = seen;
     const { payload } = result;
     if (payload?.kind !== 'commands') return;
-    // The same entry on another replica: digests and reads speak of that.
+    // Already checked on another replica; digests and reads cover divergence.
     if (entry.index <= (this.#seen.get(group) ?? 0)) return;
     this.#seen.set(group, entry.index);
     payload.commands.forEach(({ requestId, command, rangeEpoch }, at) => {
@@ -47,7 +46,7 @@ export class AtMostOnce implements Invariant {
       }
       this.checks++;
       this.copies++;
-      // A reply too large to keep is known to have been given, no more.
+      // For a reply too large to cache, only the fact that it was applied is kept.
       const same = outcome.reply.kind === 'applied' || equal(first.reply, outcome.reply);
       mustHold(this.name, same, () => {
         const [before, reply] = [textOf(first.reply), textOf(outcome.reply)];
@@ -61,9 +60,9 @@ export class AtMostOnce implements Invariant {
 }
 
 /**
- * Of one key: at most once wherever that key lives, whatever was split or merged meanwhile. Of
- * several: a merge brings parts of one request together that were of two shards before. Of all:
- * that is another range in every epoch.
+ * Returns the scope within which a request must be unique. Single-key: the key, across splits and
+ * merges. Multi-key: the group and arguments, since a merge can bring two subrequests together.
+ * All-shard: also the epoch, since each covers a different range.
  */
 function partOf(command: Command, group: GroupId, epoch: number): string {
   const { routing } = getSpec(command);

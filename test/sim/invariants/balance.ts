@@ -1,19 +1,18 @@
 /**
- * Where the balancer is on, and nobody asks for anything any more, leaders and replicas come to be
- * spread evenly: no node has two more than another.
- * Source: issue 5, "Balancer"; the plan itself is tested in test/meta/balance.
+ * With the balancer enabled and no load, leader and replica counts converge to within one across
+ * nodes.
  */
 import { META_GROUP } from '../../../src/common/ids.js';
 import { mustHold } from './invariant.js';
 import type { Survivor } from './progress.js';
 
 export const NAME = 'the cluster is balanced';
-/** Some jobs, one after the other, each with its copies. */
+/** Enough for several sequential jobs, including their snapshots. */
 export const BALANCED_MS = 90_000;
 
 const gapOf = (counts: readonly number[]): number => Math.max(...counts) - Math.min(...counts);
 
-/** Who has too much beside others; null: nobody. */
+/** Describes the imbalance, or returns null if there is none. */
 export function uneven(nodes: readonly Survivor[]): string | null {
   const held = nodes.map(({ host }) =>
     [...(host?.replicas.values() ?? [])].filter(({ group }) => group !== META_GROUP),

@@ -1,11 +1,11 @@
-/** For tests of invariants: what a client heard, and whether somebody minds. */
+/** Helpers for testing the invariant checkers. */
 import type { Outcome } from '../load/client.js';
 import { Violation } from './invariant.js';
 
 export const outcome = (more: object): Outcome =>
-  ({ client: 100, stamp: null, code: null, result: 'ok', ...more }) as unknown as Outcome;
+  ({ client: 100, requestId: null, code: null, result: 'ok', ...more }) as unknown as Outcome;
 
-/** The name of the invariant that was broken; '' when none was. */
+/** Returns the name of the invariant that `run` violates, or '' if none. */
 export function broken(run: () => void): string {
   try {
     run();

@@ -1,10 +1,10 @@
 /**
- * When all faults are over and everything has been cleaned up, a store holds what its keys need and
- * nothing else: every hash has as many fields as its head says (so HLEN is the number of fields
- * that HGETALL gives), every element belongs to the generation of a living head, every deadline has
- * its row, and nobody's rows are left of what was deleted, overwritten, flushed or replaced,
- * whatever crash came in the midst of the cleaning.
- * Source: DESIGN section 6 (collections are deleted by generation and cleaned up behind).
+ * After healing and garbage collection, every store is consistent and holds no garbage, even if GC
+ * was interrupted by crashes:
+ * - each hash has as many fields as its key metadata says;
+ * - each element belongs to the generation of a live key;
+ * - each expiry has exactly one index record;
+ * - nothing remains of deleted, overwritten, flushed or replaced data.
  */
 import type { ByteKey } from '../../../src/common/bytes.js';
 import {
@@ -36,7 +36,7 @@ import {
 } from '../../../src/storage/store/row-codec.js';
 import { type Invariant, mustHold } from './invariant.js';
 
-/** Milliseconds in which everything must be cleaned up, once nobody asks for anything. */
+/** GC must finish within this time once the load stops. */
 export const CLEAN_UP_MS = 20_000;
 
 export interface Cleaned {
@@ -48,7 +48,7 @@ export class CleanStores implements Invariant {
   readonly name = 'stores are clean';
   checks = 0;
 
-  /** Why they are not clean yet; null: they are. */
+  /** Describes the first problem, or returns null if all stores are clean. */
   problem(nodes: readonly Cleaned[]): string | null {
     let checks = 0;
     for (const node of nodes) {
@@ -66,10 +66,10 @@ export class CleanStores implements Invariant {
   }
 }
 
-/** Rows of one collection, and what its head says of them. */
+/** A collection's stored elements, and the counts in its key metadata. */
 interface Collection {
   readonly rows: number;
-  /** Fields; null: a collection of another kind. */
+  /** Number of fields, or null if the collection is not a hash. */
   readonly count: number | null;
   readonly members: Map<string, number | null>;
   readonly dues: Map<string, number>;
@@ -77,10 +77,10 @@ interface Collection {
 
 const nameOfKey = (key: Buffer): ByteKey => key.toString('latin1', DATA_KEY_HEADER_BYTES);
 
-/** Where a key's bucket lies, as the beginning of what names its rows. */
+/** Identifies a key's storage prefix and bucket. */
 const bucketName = (key: Buffer): string => `${prefixOfKey(key)}/${bucketOfKey(key)}/`;
 
-/** One look at a store: rows by what they belong to. */
+/** Groups a store's records by owner and cross-checks them. */
 class Look {
   readonly collections = new Map<string, Collection>();
   readonly #due = new Map<string, number>();
@@ -92,14 +92,14 @@ class Look {
     this.#spaces = spaces;
   }
 
-  /** What is wrong with this row by itself. */
+  /** Returns a problem detectable from this record alone, or null. */
   add(key: Buffer, value: Buffer): string | null {
     const space = prefixOfKey(key);
     if (space === 0) return null;
-    if (!this.#spaces.has(space)) return `a row of space ${space}, which no replica has`;
+    if (!this.#spaces.has(space)) return `orphaned record with storage prefix ${space}`;
     switch (tableOfKey(key)) {
       case TABLE_CODES.b:
-        return `a grave in bucket ${bucketOfKey(key)}`;
+        return `GC marker in bucket ${bucketOfKey(key)}`;
       case TABLE_CODES.c:
         this.#elements.push([key, value]);
         return null;
@@ -108,7 +108,7 @@ class Look {
       case TABLE_CODES.x: {
         const { expiresAt, database, key: name } = decodeExpiryKey(key);
         const of = `${bucketName(key)}${database}/${name}`;
-        if (this.#deadlines.has(of)) return `${name} has two rows of deadlines`;
+        if (this.#deadlines.has(of)) return `${name} has two expiry index records`;
         this.#deadlines.set(of, expiresAt);
         return null;
       }
@@ -120,7 +120,7 @@ class Look {
   #addHead(key: Buffer, value: Buffer): string | null {
     const header = decodeKeyMeta(key, value);
     const name = nameOfKey(key);
-    if (header === null) return `the head of ${name} is not what was written`;
+    if (header === null) return `the key metadata of ${name} is corrupt`;
     const database = key[TABLE_PREFIX_BYTES] as number;
     const due = earliestExpiry(header);
     if (due !== null) this.#due.set(`${bucketName(key)}${database}/${name}`, due);
@@ -135,7 +135,7 @@ class Look {
     return null;
   }
 
-  /** What does not fit together; null: everything does. */
+  /** Returns the first inconsistency between records, or null. */
   problem(): string | null {
     for (const [key, value] of this.#elements) {
       const wrong = this.#addElement(key, value);
@@ -148,7 +148,7 @@ class Look {
     for (const name of new Set([...this.#due.keys(), ...this.#deadlines.keys()])) {
       const [due, row] = [this.#due.get(name), this.#deadlines.get(name)];
       if (due !== row)
-        return `${name} is due at ${due ?? 'no time'}, its row says ${row ?? 'none'}`;
+        return `${name} expires at ${due ?? 'no time'}, but the expiry index has ${row ?? 'none'}`;
     }
     return null;
   }
@@ -158,14 +158,14 @@ class Look {
     const name = key.toString('latin1', start);
     const owner = bucketName(key) + key.toString('latin1', TABLE_PREFIX_BYTES, start);
     const collection = this.collections.get(owner);
-    if (collection === undefined) return `an element of ${JSON.stringify(owner)}, which is gone`;
+    if (collection === undefined) return `orphaned element of ${JSON.stringify(owner)}`;
     if (collection.count === null) return null;
     if (name >= EXPIRY_INDEX_FROM) {
       collection.dues.set(expiryIndexMember(name), expiryIndexTime(name));
       return null;
     }
     const element = decodeElement(key, value);
-    if (element === null) return `a field of ${JSON.stringify(owner)} is not what was written`;
+    if (element === null) return `a field of ${JSON.stringify(owner)} is corrupt`;
     const member = decodeMember(name).toString('latin1');
     collection.members.set(member, decodeField(element.payload).expiresAt);
     return null;
@@ -174,20 +174,21 @@ class Look {
 
 function problemOf({ rows, count, members, dues }: Collection): string | null {
   if (count === null) return null;
-  if (members.size !== count) return `its head counts ${count} fields, there are ${members.size}`;
+  if (members.size !== count) return `key metadata counts ${count} fields, found ${members.size}`;
   if (members.size + dues.size !== rows) {
-    return `its head counts ${rows} rows, there are ${members.size + dues.size}`;
+    return `key metadata counts ${rows} records, found ${members.size + dues.size}`;
   }
   for (const [member, deadline] of members) {
     const row = dues.get(member) ?? null;
-    if (row !== deadline) return `field ${member} is due at ${deadline}, its row says ${row}`;
+    if (row !== deadline)
+      return `field ${member} expires at ${deadline}, but the expiry index has ${row}`;
   }
   return null;
 }
 
 /**
- * Rows of a store whose replicas have these spaces: why it is not clean, or how many collections it
- * has.
+ * Audits a store whose replicas own `prefixes`. Returns the first problem and the number of
+ * collections.
  */
 export function lookAtStore(
   rows: Iterable<readonly [ByteKey, Buffer]>,

@@ -1,31 +1,28 @@
 /**
- * A key or field with a deadline is there until it, but for the stated bound (one whose deadline
- * was taken away for ever), and once it was seen to be gone its value is never seen again; nor is
- * one that another write has surely replaced. The bound: cluster time may be slewed by a tenth, and
- * a new leader's clock may differ from the old one's by EARLY_MS; beside these, by how far most of
- * the clocks that are heard are ahead themselves. Source: DESIGN section 6, "Time";
- * docs/simulation.md, "Deadlines".
+ * A key or field exists until it expires, within a tolerance, and an expired or overwritten value
+ * never reappears. The tolerance covers cluster time slewing (10%), the clock difference between
+ * successive leaders (`EARLY_MS`), and any offset of the majority of clocks.
  */
 import type { Outcome } from '../load/client.js';
 import { type Invariant, mustHold } from './invariant.js';
 
-/** How much of a time to live may be lost to the slewing of clocks, and beside it. */
+/** Tolerances: a fraction of the TTL for slewing, plus a fixed amount for early expiry. */
 export const SLEW = 0.15;
 export const EARLY_MS = 1_000;
-/** Cluster time never stands still, but a tenth: longer than so, nothing outlives its deadline. */
+/** Fixed tolerance for late expiry. */
 export const LATE_MS = 3_000;
 
-/** Something that gave the key a deadline, or took it away. */
+/** An operation that set or removed the TTL. */
 interface Change {
-  /** Infinity: it has no deadline. */
+  /** Infinity means no expiry. */
   readonly ttlMs: number;
   readonly call: number;
-  /** By then it had taken effect; Infinity: nobody knows whether or when it does. */
+  /** Latest time at which it took effect; Infinity if the outcome is unknown. */
   end: number;
 }
 
 interface Write extends Change {
-  /** Null: it deletes. */
+  /** Null for a delete. */
   readonly value: string | null;
 }
 
@@ -37,12 +34,12 @@ interface Read {
 
 interface KeyHistory {
   readonly writes: Write[];
-  /** The value stayed. */
+  /** TTL changes that kept the value. */
   readonly changes: Change[];
   readonly reads: Read[];
 }
 
-/** What may have been the last before a read: no other one surely came in between. */
+/** Returns the operations that may have been the last one before `read`. */
 function lastBefore<T extends Change>(read: Read, all: readonly T[]): readonly T[] {
   let since = Number.NEGATIVE_INFINITY;
   for (const { call, end } of all) if (end < read.call && call > since) since = call;
@@ -50,7 +47,7 @@ function lastBefore<T extends Change>(read: Read, all: readonly T[]): readonly T
 }
 
 export class Deadlines implements Invariant {
-  readonly name = 'deadlines';
+  readonly name = 'expiry';
   checks = 0;
   readonly #keys = new Map<string, KeyHistory>();
 
@@ -60,7 +57,7 @@ export class Deadlines implements Invariant {
     for (const due of operation.dues) {
       const { writes, changes, reads } = this.#of(due.key);
       if (due.kind === 'write') {
-        // What is deleted is due from the beginning of time.
+        // Model a delete as a value that has always been expired.
         const ttlMs = due.value === null ? Number.NEGATIVE_INFINITY : due.ttlMs;
         writes.push({ value: due.value, ttlMs, call, end });
       } else if (due.kind === 'change') {
@@ -82,8 +79,10 @@ export class Deadlines implements Invariant {
   }
 
   /**
-   * Looks at everything so far; `leadMs`: how far most of the clocks may have been ahead; `lagMs`:
-   * how far cluster time may have stayed behind.
+   * Checks the history so far.
+   *
+   * @param leadMs - How far a majority of clocks may have been ahead.
+   * @param lagMs - How far cluster time may have lagged.
    */
   check(leadMs = 0, lagMs = 0): void {
     for (const [key, history] of this.#keys) {
@@ -96,7 +95,10 @@ export class Deadlines implements Invariant {
     }
   }
 
-  /** The write that each value comes from: once it was seen, it had taken effect. */
+  /**
+   * Maps each read to its write. A write that was read had taken effect by then, which bounds its
+   * end.
+   */
   #seen(key: string, { writes, reads }: KeyHistory): ReadonlyMap<Read, Write> {
     const byValue = new Map(writes.map((write) => [write.value, write]));
     const seen = new Map<Read, Write>();
@@ -104,7 +106,7 @@ export class Deadlines implements Invariant {
       if (read.value === null) continue;
       const write = byValue.get(read.value);
       mustHold(this.name, write !== undefined && write.call < read.end, () => {
-        return `${key} = ${read.value?.slice(0, 20)} at ${read.end} ms was written by nobody before`;
+        return `${key} = ${read.value?.slice(0, 20)} at ${read.end} ms had not been written`;
       });
       write.end = Math.min(write.end, read.end);
       seen.set(read, write);
@@ -112,11 +114,11 @@ export class Deadlines implements Invariant {
     return seen;
   }
 
-  /** Whatever was the last thing to happen to it, it may be gone by then. */
+  /** The key was absent, so one of its possible last updates must have expired. */
   #mustBeDue(key: string, read: Read, { writes, changes }: KeyHistory, leadMs: number): void {
     const earliest = ({ call, ttlMs }: Change): number =>
       call + ttlMs * (1 - SLEW) - EARLY_MS - leadMs;
-    // It was never there.
+    // No write is known to have completed before the read.
     if (writes.every(({ end }) => end >= read.call)) return;
     this.checks++;
     const last = lastBefore(read, [...writes, ...changes]);
@@ -142,15 +144,12 @@ export class Deadlines implements Invariant {
     mustHold(this.name, lastBefore(read, writes).includes(write), () => {
       return `${key} = ${value} was replaced after ${write.end} ms and is back at ${read.end} ms`;
     });
-    // A deadline made while cluster time was ahead is that much late once it has been caught up.
+    // An expiry computed while cluster time was ahead is late by that much after correction.
     const latest = ({ end, ttlMs }: Change): number => end + ttlMs * (1 + SLEW) + LATE_MS + lateMs;
     const later = changes.filter(({ call, end }) => call < read.end && end > write.call);
     const last = lastBefore(read, [write, ...later]).map(latest);
     mustHold(this.name, read.call <= Math.max(...last), () => {
-      return (
-        `${key} = ${value} was set until ${write.end} ms for ${write.ttlMs} ms ` +
-        `and is still there at ${read.call} ms`
-      );
+      return `${key} = ${value} was set by ${write.end} ms with a TTL of ${write.ttlMs} ms and still exists at ${read.call} ms`;
     });
     const gone = reads.find(
       (one) => one.value === null && one.call > write.end && one.end < read.call,

@@ -7,7 +7,7 @@ import type { GroupId, NodeId } from '../../../src/common/ids.js';
 import type { Applied } from '../node/observer.js';
 import { type Invariant, mustHold } from './invariant.js';
 
-/** A digest is taken at every so many indexes, and wherever the product itself takes one. */
+/** Compare digests at this index interval, and whenever the node itself computes one. */
 const EVERY = 32;
 
 export class EqualDigests implements Invariant {

@@ -1,4 +1,4 @@
-/** What every invariant of the simulation has: a name, and a way to say that it does not hold. */
+/** Common types for invariant checkers. */
 import type { Watcher } from '../node/observer.js';
 
 export class Violation extends Error {
@@ -13,7 +13,7 @@ export class Violation extends Error {
 
 export interface Invariant extends Watcher {
   readonly name: string;
-  /** How often it had something to look at; one that never had is no proof. */
+  /** Number of times it was evaluated. An invariant that never ran proves nothing. */
   readonly checks: number;
 }
 

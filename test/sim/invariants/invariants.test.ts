@@ -1,4 +1,4 @@
-/** Each invariant is shown what must not be, and has to name itself. */
+/** Feeds each invariant checker a violation and expects it to be reported. */
 import { describe, expect, it } from 'vitest';
 import { commandCode } from '../../../src/common/commands/table.js';
 import {
@@ -104,14 +104,14 @@ const commandsOf = (sequence: number, value: bigint): Partial<Applied['result']>
       kind: 'commands',
       commands: [
         {
-          stamp: { session: 's', sequence },
+          requestId: { session: 's', sequence },
           command: { code: commandCode('incr'), database: 0, args: [Buffer.from('k')] },
         },
       ],
     },
   }) as unknown as Partial<Applied['result']>;
 
-describe('invariants of elections and logs', () => {
+describe('election and log invariants detect', () => {
   it('two leaders in one term', () => {
     const invariant = new ElectionSafety();
     invariant.onTrace(one, group, leads(7));
@@ -119,7 +119,7 @@ describe('invariants of elections and logs', () => {
     expect(broken(() => invariant.onTrace(two, group, leads(7)))).toBe('election safety');
   });
 
-  it('other bytes at the same index and term, or another entry before it', () => {
+  it('different contents or predecessors at the same index and term', () => {
     const mirror = new LogMirror();
     const invariant = new LogMatching(mirror);
     const write = (node: NodeId, record: LogRecord): void => {
@@ -133,7 +133,7 @@ describe('invariants of elections and logs', () => {
     expect(broken(() => write(two, append(2, 3)))).toBe('log matching');
   });
 
-  it('a leader without what was committed before its term', () => {
+  it('a leader missing an entry committed in an earlier term', () => {
     const mirror = new LogMirror();
     const invariant = new LeaderCompleteness(mirror);
     for (const node of [one, two]) mirror.onWrite(node, [append(1, 1)]);
@@ -152,8 +152,8 @@ describe('invariants of elections and logs', () => {
   });
 });
 
-describe('invariants of durability', () => {
-  it('a term, a commit index, an applied index that goes back; a second vote', () => {
+describe('durability invariants detect', () => {
+  it('a regressing term, commit index or applied index, and a second vote', () => {
     const back = (first: LogRecord, then: LogRecord): string => {
       const invariant = new NothingRegresses();
       invariant.onDurable(one, [first]);
@@ -161,22 +161,22 @@ describe('invariants of durability', () => {
       return broken(() => invariant.onDurable(one, [then]));
     };
     expect(back(hardState(5, 1), hardState(6, 2))).toBe('');
-    expect(back(hardState(5, 1), hardState(4, 1))).toBe('nothing regresses');
-    expect(back(hardState(5, 1), hardState(5, 2))).toBe('nothing regresses');
-    expect(back(hardState(5, 1, 8), hardState(5, 1, 7))).toBe('nothing regresses');
+    expect(back(hardState(5, 1), hardState(4, 1))).toBe('monotonicity');
+    expect(back(hardState(5, 1), hardState(5, 2))).toBe('monotonicity');
+    expect(back(hardState(5, 1, 8), hardState(5, 1, 7))).toBe('monotonicity');
     const invariant = new NothingRegresses();
     invariant.onTrace(one, group, commits(9, 1));
-    expect(broken(() => invariant.onTrace(one, group, commits(8, 1)))).toBe('nothing regresses');
+    expect(broken(() => invariant.onTrace(one, group, commits(8, 1)))).toBe('monotonicity');
     invariant.onApplied(one, group, applied(4, 1));
-    expect(broken(() => invariant.onApplied(one, group, applied(4, 1)))).toBe('nothing regresses');
+    expect(broken(() => invariant.onApplied(one, group, applied(4, 1)))).toBe('monotonicity');
     invariant.onTrace(one, group, leads(9));
-    expect(broken(() => invariant.onTrace(one, group, leads(8)))).toBe('nothing regresses');
-    // A split's replica has heard of no term that its predecessor had not written down.
+    expect(broken(() => invariant.onTrace(one, group, leads(8)))).toBe('monotonicity');
+    // A replica created by a split does not inherit a term that its predecessor never persisted.
     invariant.onOpened(one, group);
     expect(broken(() => invariant.onTrace(one, group, leads(8)))).toBe('');
   });
 
-  it('what was durable is gone after a restart', () => {
+  it('a durable entry missing after a restart', () => {
     const mirror = new LogMirror();
     const invariant = new AcknowledgedIsDurable({ mirror, onDisk: () => true });
     mirror.onWrite(one, [append(1, 1), append(2, 1)]);
@@ -189,7 +189,7 @@ describe('invariants of durability', () => {
     const outcome = {
       result: 'ok',
       client: 100,
-      stamp: { session: 's', sequence: 1, mark: 1, firstAttempt: 0 },
+      requestId: { session: 's', sequence: 1, ackWatermark: 1, firstAttempt: 0 },
     } as unknown as Outcome;
     const acknowledge = (
       durableOn: readonly NodeId[],
@@ -209,13 +209,13 @@ describe('invariants of durability', () => {
     expect(acknowledge([one, two], true)).toBe('');
     expect(acknowledge([one], true)).toBe('acknowledged is durable');
     expect(acknowledge([one, two], false)).toBe('acknowledged is durable');
-    // The log lets go of what the store holds.
+    // The WAL may drop entries that were flushed to the store.
     expect(acknowledge([one, two], false, [one])).toBe('acknowledged is durable');
     expect(acknowledge([one, two], false, [one, two])).toBe('');
   });
 });
 
-describe('invariants of the state', () => {
+describe('state invariants detect', () => {
   it('two digests at one applied index', () => {
     const invariant = new EqualDigests();
     invariant.onApplied(one, group, applied(7, 1, { digest: 'a' }));
@@ -236,7 +236,7 @@ describe('invariants of the state', () => {
     );
   });
 
-  it('a request of a session that ran twice', () => {
+  it('a request that executed twice', () => {
     const invariant = new AtMostOnce();
     invariant.onApplied(one, group, applied(3, 1, commandsOf(1, 5n)));
     invariant.onApplied(two, group, applied(3, 1, commandsOf(1, 5n)));
@@ -253,18 +253,18 @@ describe('invariants of the state', () => {
   });
 });
 
-describe('invariants of what clients see', () => {
-  it('a hash of which a read shows some fields, or numbers that are not equal', () => {
+describe('client-visible invariants detect', () => {
+  it('a fractured read', () => {
     const see = (torn: string | null): string =>
       broken(() => {
-        const operation = { name: 'hgetall', torn: () => torn };
+        const operation = { name: 'hgetall', checkAtomic: () => torn };
         new WholeReads().onOutcome(outcome({ return: 1, reply: { kind: 'null' }, operation }));
       });
     expect(see(null)).toBe('');
-    expect(see('3 of 9 fields')).toBe('reads are of one instant');
+    expect(see('3 of 9 fields')).toBe('atomic reads');
   });
 
-  it('a transaction that is seen by halves', () => {
+  it('a partially visible transaction', () => {
     const step = (kind: string, key: string, is: string | readonly string[] | null) =>
       kind === 'append' ? { kind, key, element: is } : { kind, key, list: is };
     const judge = (second: readonly string[], aborted = false): string => {
@@ -283,11 +283,11 @@ describe('invariants of what clients see', () => {
       return broken(() => invariant.check());
     };
     expect(judge(['1'])).toBe('');
-    expect(judge([])).toBe('transactions are in one order');
-    expect(judge(['1'], true)).toBe('transactions are in one order');
+    expect(judge([])).toBe('strict serializability');
+    expect(judge(['1'], true)).toBe('strict serializability');
   });
 
-  it('a read that no order of the writes explains', () => {
+  it('a non-linearizable read', () => {
     const invariant = new Linearizability();
     const line = (op: string, args: string[], out: object) => ({
       op,
@@ -311,18 +311,18 @@ describe('invariants of what clients see', () => {
     expect(broken(() => invariant.check())).toBe('linearizability');
   });
 
-  it('a cluster that does not come to rest', () => {
+  it('a cluster that does not converge', () => {
     expect(broken(() => mustHaveProgressed('group 1 has no leader'))).toBe(
       'progress after healing',
     );
     const node = (spaceLow: boolean): Survivor =>
       ({ id: 1, host: { duties: { spaceLow }, replicas: new Map() } }) as never;
     expect(missing(0, [node(false)], 0)).toBeNull();
-    // It would refuse writes, and is right to, until it has looked again.
-    expect(missing(0, [node(true)], 0)).toBe('node 1 takes its disk for full');
+    // The node correctly rejects writes until its next disk space check.
+    expect(missing(0, [node(true)], 0)).toBe('node 1 still reports low disk space');
   });
 
-  it('a cluster that stays uneven', () => {
+  it('a cluster that stays unbalanced', () => {
     const replica = (group: number) => [groupId(group), { group: groupId(group), leads: true }];
     const node = (...groups: readonly number[]): Survivor =>
       ({ id: 1, host: { replicas: new Map(groups.map(replica) as never) } }) as never;

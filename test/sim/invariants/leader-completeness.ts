@@ -11,7 +11,7 @@ import { type Invariant, mustHold } from './invariant.js';
 interface Committed {
   readonly index: number;
   readonly term: number;
-  /** Of the leader that committed it. */
+  /** Term of the leader that committed it. */
   readonly in: number;
 }
 

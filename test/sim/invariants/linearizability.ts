@@ -1,16 +1,15 @@
 /**
- * Every key behaves as if its operations had been run one after the other, each between its call
- * and its answer; what was refused never ran.
- * Source: Herlihy and Wing 1990, "Linearizability: a correctness condition for concurrent objects".
+ * Every key's history is linearizable, and rejected operations have no effect. Source: Herlihy and
+ * Wing 1990, "Linearizability: a correctness condition for concurrent objects".
  */
 import type { HistoryOp } from '../../../src/tools/verify/history.js';
 import { checkHistory } from '../../../src/tools/verify/linearizability.js';
 import type { Outcome } from '../load/client.js';
 import { type Invariant, mustHold } from './invariant.js';
 
-/** Steps of the search for one key. */
+/** Search step limit per key. */
 const MAX_STEPS = 2_000_000;
-/** How much longer than its bound a stale read may reach back: replicas' clocks run wrong. */
+/** Widens the staleness bound of stale reads to allow for clock drift. */
 const DRIFT = 1.05;
 
 export class Linearizability implements Invariant {
@@ -37,7 +36,7 @@ export class Linearizability implements Invariant {
     }
   }
 
-  /** Looks at everything so far. */
+  /** Checks the history so far. */
   check(): void {
     const verdict = checkHistory(this.history, { shouldStop: (_, steps) => steps > MAX_STEPS });
     this.checks += verdict.keys;
@@ -47,7 +46,7 @@ export class Linearizability implements Invariant {
     mustHold(this.name, verdict.kind !== 'violation', () => {
       const [first] = verdict.kind === 'violation' ? verdict.violations : [];
       const lines = first?.part.map((op) => JSON.stringify(op)) ?? [];
-      return `no order explains key ${first?.key}:\n  ${lines.join('\n  ')}`;
+      return `key ${first?.key} is not linearizable:\n  ${lines.join('\n  ')}`;
     });
   }
 }

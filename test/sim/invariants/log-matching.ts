@@ -21,7 +21,7 @@ export class LogMatching implements Invariant {
   readonly #mirror: LogMirror;
   readonly #known = new Map<string, Known>();
 
-  /** The mirror sees every record before this does. */
+  /** The mirror must be notified of each record before this checker. */
   constructor(mirror: LogMirror) {
     this.#mirror = mirror;
   }
@@ -45,7 +45,7 @@ export class LogMatching implements Invariant {
       return;
     }
     mustHold(this.name, known.crc === crc, () => {
-      return `node ${node} holds other bytes at group/index/term ${place} than another`;
+      return `node ${node} has different contents than another node at group/index/term ${place}`;
     });
     const agrees = before === null || known.before === null || known.before === before;
     mustHold(this.name, agrees, () => {

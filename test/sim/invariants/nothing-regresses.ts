@@ -1,7 +1,7 @@
 /**
- * Terms, commit and applied indexes never go back, and the vote of a term never changes; of term
- * and vote this holds over restarts too, for what was told to be durable. Source: Ongaro and
- * Ousterhout 2014, figure 2 (persistent state, "increases monotonically").
+ * Terms, commit indexes and applied indexes never decrease, and a vote never changes within a term.
+ * For persisted hard state this also holds across restarts. Source: Ongaro and Ousterhout 2014,
+ * figure 2.
  */
 import type { GroupId, NodeId } from '../../../src/common/ids.js';
 import type { HardState, TraceEvent } from '../../../src/raft/types.js';
@@ -16,7 +16,7 @@ interface InMemory {
 }
 
 export class NothingRegresses implements Invariant {
-  readonly name = 'nothing regresses';
+  readonly name = 'monotonicity';
   checks = 0;
   readonly #memory = new Map<string, InMemory>();
   readonly #durable = new Map<string, HardState>();
@@ -40,7 +40,7 @@ export class NothingRegresses implements Invariant {
     }
   }
 
-  /** Another replica on the same node begins anew. */
+  /** A later replica of the group on this node starts from scratch. */
   onWrite(node: NodeId, records: readonly LogRecord[]): void {
     for (const { kind, group } of records) {
       if (kind === 'tombstone') this.#memory.delete(`${node}/${group}`);
@@ -48,8 +48,8 @@ export class NothingRegresses implements Invariant {
   }
 
   /**
-   * A replica that begins in the midst of a process, a split's, takes over what its predecessor has
-   * promised, and forgets a term of which that one had only heard.
+   * A replica created by a split inherits its predecessor's persisted state, but not a term that
+   * was only in memory.
    */
   onOpened(node: NodeId, group: GroupId): void {
     const memory = this.#memory.get(`${node}/${group}`);

@@ -1,7 +1,6 @@
 /**
- * When all faults are over every shard has a leader, every operation gets its answer, and all
- * replicas come to the same state, within ten election timeouts.
- * Source: TigerBeetle's VOPR (safety first, then liveness on a healed core).
+ * Liveness: within ten election timeouts of healing, every shard has a leader, every request
+ * completes and all replicas converge. Source: TigerBeetle's VOPR.
  */
 import type { RaftStore } from '../../../src/raftstore/raft-store.js';
 import { mustHold, type Violation } from './invariant.js';
@@ -14,7 +13,7 @@ export interface Survivor {
   readonly host: RaftStore | null;
 }
 
-/** Why the cluster has not come to rest yet; null when it has. */
+/** Describes why the cluster has not converged yet, or returns null. */
 export function missing(
   groups: number,
   nodes: readonly Survivor[],
@@ -22,9 +21,9 @@ export function missing(
   merged: ReadonlySet<number> = new Set(),
 ): string | null {
   for (const { id, host } of nodes) {
-    if (host === null) return `node ${id} does not run`;
-    // It looks once a second, and refuses writes until then.
-    if (host.health.diskSpaceLow) return `node ${id} takes its disk for full`;
+    if (host === null) return `node ${id} is not running`;
+    // Disk space is checked once a second, and writes are rejected until then.
+    if (host.health.diskSpaceLow) return `node ${id} still reports low disk space`;
   }
   for (let group = 0; group < groups; group++) {
     const replicas = nodes.flatMap(({ id, host }) => {
@@ -33,7 +32,7 @@ export function missing(
     });
     if (merged.has(group)) {
       if (replicas[0] === undefined) continue;
-      return `node ${replicas[0].id} has a replica of group ${group}, which is part of another`;
+      return `node ${replicas[0].id} still has a replica of merged group ${group}`;
     }
     const leaders = replicas.filter(({ replica }) => replica.isLeader);
     if (leaders.length === 0) return `group ${group} has no leader`;
@@ -41,7 +40,7 @@ export function missing(
     for (const { id, replica } of replicas) {
       const member = members.find(({ node }) => node === id);
       if (member?.replica !== replica.self) {
-        return `node ${id} has replica ${replica.self} of group ${group}, which is no member`;
+        return `node ${id} has replica ${replica.self} of group ${group}, which is not a member`;
       }
     }
     const absent = members.find(
@@ -50,8 +49,8 @@ export function missing(
     if (absent !== undefined) return `group ${group} has no replica on node ${absent.node}`;
     const commit = Math.max(...replicas.map(({ replica }) => replica.view().commit));
     for (const { id, replica } of replicas) {
-      if (replica.quarantined) return `the replica of group ${group} on node ${id} is fenced`;
-      if (replica.machine === null) return `group ${group} on node ${id} is being installed`;
+      if (replica.quarantined) return `the replica of group ${group} on node ${id} is quarantined`;
+      if (replica.machine === null) return `group ${group} on node ${id} is installing a snapshot`;
       if (replica.applied !== commit) {
         return `group ${group} on node ${id} has applied ${replica.applied} of ${commit}`;
       }
@@ -59,7 +58,7 @@ export function missing(
     const digests = new Set(replicas.map(({ replica }) => replica.machine?.state.digest()));
     if (digests.size !== 1) return `group ${group} has ${digests.size} different states`;
   }
-  return busy === 0 ? null : `${busy} operations wait for an answer`;
+  return busy === 0 ? null : `${busy} clients are waiting for a reply`;
 }
 
 export function mustHaveProgressed(what: string | null): asserts what is null {

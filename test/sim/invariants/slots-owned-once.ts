@@ -1,7 +1,4 @@
-/**
- * Every slot has exactly one owner in each epoch of its range, and none has no owner.
- * Source: DESIGN section 7 ("the larger epoch wins").
- */
+/** Every slot has at most one owner per range epoch, and has an owner at the end of the run. */
 import type { GroupId, NodeId } from '../../../src/common/ids.js';
 import { META_GROUP } from '../../../src/common/ids.js';
 import { BUCKETS } from '../../../src/common/shard/slot.js';
@@ -40,7 +37,7 @@ export class SlotsOwnedOnce implements Invariant {
     }
   }
 
-  /** At the end: the ranges of all shards cover every bucket. */
+  /** Asserts that the ranges cover every bucket. */
   mustCover(ranges: readonly { readonly first: number; readonly last: number }[]): void {
     const covered = new Set<number>();
     for (const { first, last } of ranges) for (let at = first; at <= last; at++) covered.add(at);

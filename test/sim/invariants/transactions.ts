@@ -1,8 +1,6 @@
 /**
- * Transactions behave as if they had been run one after the other, each between its call and its
- * answer: none is seen by halves, none is lost, and one whose condition was true has met what its
- * client had read.
- * Source: Adya 1999 (anomalies as cycles of dependencies); Kingsbury and Alvaro, "Elle", VLDB 2020.
+ * Transactions are strictly serializable, and one that passes its WATCH check saw the state its
+ * client read. Source: Adya 1999; Kingsbury and Alvaro, "Elle", VLDB 2020.
  */
 import {
   checkListAppend,
@@ -13,7 +11,7 @@ import type { Outcome } from '../load/client.js';
 import { type Invariant, mustHold } from './invariant.js';
 
 export class Transactions implements Invariant {
-  readonly name = 'transactions are in one order';
+  readonly name = 'strict serializability';
   checks = 0;
   readonly #history: ListTransaction[] = [];
 
@@ -30,7 +28,7 @@ export class Transactions implements Invariant {
     });
   }
 
-  /** Looks at everything so far. */
+  /** Checks the history so far. */
   check(): void {
     const { transactions, anomalies } = checkListAppend(this.#history, { realTime: true });
     this.checks += transactions;

@@ -60,12 +60,12 @@ const changes = (index: number, more: Partial<ConfState>): TraceEvent => ({
 const replicas = (...numbers: number[]): ReplicaId[] => numbers.map(replicaId);
 
 describe('the configuration an entry was committed under', () => {
-  it('is that of its leader at that moment, also for what stands behind a change', () => {
+  it('is the configuration of the leader at commit time, even for entries after a change', () => {
     const history = new VotingHistory();
     for (const node of [one, two]) history.onOpened(node, GROUP, opened());
     history.onTrace(one, GROUP, leads);
     history.onTrace(one, GROUP, commits(12));
-    // A follower that has heard of a later commit says nothing of how it came about.
+    // A follower's commit index does not reveal which quorum committed the entry.
     history.onTrace(two, GROUP, commits(14));
     expect(history.at(GROUP, 13)).toBeNull();
     history.onTrace(one, GROUP, changes(11, { voters: replicas(1, 2), outgoing: [] }));
@@ -80,7 +80,7 @@ describe('the configuration an entry was committed under', () => {
     expect(history.at(GROUP, 22)).toBeNull();
   });
 
-  it('takes a majority of each half', () => {
+  it('requires both majorities when joint', () => {
     const holdIt = (...nodes: NodeId[]) => {
       return (node: NodeId): boolean => nodes.includes(node);
     };

@@ -1,7 +1,7 @@
 /**
- * Under which configuration each entry was committed: that of the leader which committed it, at
- * that moment. An entry behind a change of members may commit before the change is applied, and
- * then a majority of the old members is what it takes (Ongaro 2014, section 4.1).
+ * Records the configuration under which each entry was committed: the leader's at that time. An
+ * entry that follows a configuration change may commit before the change is applied, in which case
+ * the old quorum counts (Ongaro 2014, section 4.1).
  */
 import type { GroupId, NodeId, ReplicaId } from '../../../src/common/ids.js';
 import { type ReplicaLocation, toRaftMembers } from '../../../src/common/shard/members.js';
@@ -9,7 +9,7 @@ import type { StateMachine } from '../../../src/kv/types.js';
 import type { ConfState, TraceEvent } from '../../../src/raft/types.js';
 import type { Watcher } from '../node/observer.js';
 
-/** The nodes of both halves; `outgoing` is empty unless the configuration is joint. */
+/** `outgoing` is empty unless the configuration is joint. */
 export interface Voting {
   readonly voters: readonly NodeId[];
   readonly outgoing: readonly NodeId[];
@@ -18,7 +18,7 @@ export interface Voting {
 interface GroupVoting {
   readonly nodes: Map<ReplicaId, NodeId>;
   committed: number;
-  /** From an index on, until the next of them. */
+  /** Each configuration applies from its index until the next one. */
   readonly history: { readonly from: number; readonly members: ConfState }[];
 }
 
@@ -53,7 +53,7 @@ export class VotingHistory implements Watcher {
     this.#inForce.set(`${node}/${group}`, toRaftMembers(descriptor));
   }
 
-  /** New members, and the nodes they live on. */
+  /** Records the nodes of new members. */
   onPlaced(group: GroupId, placed: readonly ReplicaLocation[]): void {
     const { nodes } = this.#of(group);
     for (const { replica, node } of placed) nodes.set(replica, node);
@@ -79,7 +79,7 @@ export class VotingHistory implements Watcher {
     known.committed = to;
   }
 
-  /** Null: no leader was seen to commit it. */
+  /** Returns null if no leader was seen to commit the index. */
   at(group: GroupId, index: number): Voting | null {
     const { nodes, committed, history } = this.#of(group);
     if (index > committed) return null;

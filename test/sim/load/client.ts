@@ -1,9 +1,8 @@
 /**
- * A client of the simulated cluster: one session, over the wires to a node's router. It does what
- * the real client does: what is asked in one turn travels in one frame, a refusal is tried again
- * elsewhere, a write whose attempt got lost is asked again under the same stamp, and what nobody
- * answered in time is unknown. Some are plain, as those of Redis: their writes have no stamp, so
- * one that got lost is not asked again.
+ * A simulated client with one session. Like the real client, it batches concurrent requests into
+ * one frame, retries rejections on another node, resends lost writes under the same request ID, and
+ * reports an unknown outcome on timeout. Some clients are sessionless, like Redis clients: their
+ * writes have no request ID and are not resent.
  */
 
 import { ClientSession } from '../../../src/client/session.js';
@@ -24,19 +23,19 @@ import { Load } from './load.js';
 import type { Operation } from './operation.js';
 
 export interface ClientParts {
-  /** Above every node's number: its end of the wires. */
+  /** Network address; greater than every node ID. */
   readonly id: number;
   readonly timeline: Timeline;
   readonly network: Network;
   readonly nodes: readonly SimNode[];
   readonly chance: Chance;
   readonly coverage: Coverage;
-  /** Milliseconds of thought for each operation, on average. */
+  /** Mean think time per operation. */
   readonly thinkMs: number;
   readonly together: number;
   readonly lull: Plan['lull'];
   readonly focus: Plan['focus'];
-  /** The cluster has lease reads. */
+  /** Whether lease reads are enabled. */
   readonly leases: boolean;
   readonly onDone: (outcome: Outcome) => void;
 }
@@ -44,7 +43,7 @@ export interface ClientParts {
 export interface Outcome {
   readonly client: number;
   readonly operation: Operation;
-  /** Milliseconds of the simulation. */
+  /** Simulated milliseconds. */
   readonly call: number;
   readonly return: number;
   readonly result: 'ok' | 'refused' | 'unknown';
@@ -63,19 +62,19 @@ interface Pending {
   lastCode: string;
 }
 
-/** One request of a frame, and who waits for its answer. */
+/** One request in a frame. `onReply` receives null on timeout. */
 interface Asked {
   readonly pending: Pending;
   readonly onAnswer: (answer: RoutedResponse | null) => void;
 }
 
-/** At the end, when every key is read, so many at a time. */
+/** Batch size of the final read-back. */
 const LAST_TOGETHER = 8;
 const DEADLINE_MS = 5_000;
 const ATTEMPT_MS = 2_000;
-/** One read in so many is asked of a replica that does not lead. */
+/** One in this many reads is a follower read. */
 const FOLLOWED = 4;
-/** One client in so many is plain. */
+/** One in this many clients is sessionless. */
 const PLAIN = 4;
 
 export class Client {
@@ -87,7 +86,7 @@ export class Client {
   readonly #sequences = new ClientSession();
   readonly #underWay = new Set<Pending>();
   #target: SimNode;
-  /** Cluster time as a node told it, minus the time of the simulation. */
+  /** Cluster time reported by a node, minus simulated time. */
   #clockOffset: number | null = null;
   #stopped = false;
   #last: Operation[] = [];
@@ -109,12 +108,12 @@ export class Client {
     this.#later(this.#parts.chance.below(500), () => this.#greet());
   }
 
-  /** No new operations; those under way are finished. */
+  /** Starts no new operations; those in flight complete. */
   stop(): void {
     this.#stopped = true;
   }
 
-  /** Writes to every shard, then reads every key; for the end, when everything must answer. */
+  /** Runs the final operations after healing: writes to every shard and reads every key. */
   finish(shards: readonly BucketRange[]): void {
     this.#last = this.#load.last(shards);
     if (this.#underWay.size === 0) this.#begin();
@@ -124,7 +123,7 @@ export class Client {
     return this.#parts.timeline.in(ms, null, 'client', run);
   }
 
-  /** Nothing is stamped before a node has told the time. */
+  /** Request IDs contain cluster time, so fetch it first. */
   #greet(): void {
     this.#exchange(
       (node) => node.running?.door?.now() ?? null,
@@ -141,7 +140,7 @@ export class Client {
     this.#later(50 + this.#parts.chance.below(200), then);
   }
 
-  /** Over to the node, and back; null when nothing came back in time. */
+  /** Makes one round trip to the target node. Passes null on timeout or connection failure. */
   #exchange<T>(ask: (node: SimNode) => T | null, done: (answer: T | null) => void): void {
     let settled = false;
     const settle = (answer: T | null): void => {
@@ -155,7 +154,7 @@ export class Client {
     this.#send(this.#target, refused, (node) => this.#back(node, ask(node), settle));
   }
 
-  /** Where no process lives the machine says so at once: nobody waits for the dead. */
+  /** If the process is dead, the connection is refused without a timeout. */
   #send(node: SimNode, refused: () => void, arrive: (node: SimNode) => void): void {
     const { network, id } = this.#parts;
     if (network.chance.permille(network.wire(id, node.id).loss)) return;
@@ -169,13 +168,12 @@ export class Client {
   #back<T>(node: SimNode, answer: T, done: (answer: T) => void): void {
     const { network, id, coverage } = this.#parts;
     if (network.chance.permille(network.wire(node.id, id).loss)) {
-      coverage.hit('client: an answer is lost');
+      coverage.hit('client: reply lost');
       return;
     }
     network.carry(node.id, id, 'client', () => done(answer));
   }
 
-  /** The next operations, all of one turn. */
   #begin(): void {
     if (this.#stopped && this.#last.length === 0) return;
     const { timeline, chance, thinkMs, together, focus } = this.#parts;
@@ -197,7 +195,7 @@ export class Client {
     const { now } = this.#parts.timeline;
     const pending: Pending = {
       operation,
-      // Leaders may still change in the end, and nothing may stay unknown for it.
+      // Final writes always get an ID, so that a late leader change cannot leave them unknown.
       stamp:
         operation.write && (!this.#plain || this.#stopped)
           ? this.#stamp(this.#sequences.nextSequence(), now)
@@ -212,13 +210,13 @@ export class Client {
     return pending;
   }
 
-  /** To a leader of its key; when two believe to be it, this client has heard of one of them. */
+  /** Targets a node that believes it leads the key's shard, which may be a stale leader. */
   #follow({ lines }: Operation): void {
     const leaders = leadersOf(this.#parts.nodes, lines[0]?.key ?? '');
     if (leaders.length > 0) this.#target = this.#parts.chance.pick(leaders);
   }
 
-  /** Milliseconds until somebody may ask again. */
+  /** Time until the current idle period ends, or 0. */
   #lullLeft(): number {
     const { lull, timeline } = this.#parts;
     if (lull === null) return 0;
@@ -236,7 +234,7 @@ export class Client {
     };
   }
 
-  /** One frame to one node, and an answer for each request in it. */
+  /** Sends the requests in one frame. Each gets its own reply. */
   #attempt(requests: readonly Pending[]): void {
     const { timeline } = this.#parts;
     const frame: Asked[] = [];
@@ -258,7 +256,7 @@ export class Client {
     pending.attempts++;
     const { stamp, uncertain } = pending;
     if (stamp !== null && !uncertain) pending.stamp = this.#stamp(stamp.sequence, timeline.now);
-    if (pending.attempts > 1) coverage.hit('client: asks again');
+    if (pending.attempts > 1) coverage.hit('client: retry');
     let answered = false;
     const onAnswer = (answer: RoutedResponse | null): void => {
       if (answered) return;
@@ -274,13 +272,13 @@ export class Client {
   #arrive(node: SimNode, { pending, onAnswer }: Asked): void {
     const { timeline, coverage } = this.#parts;
     const { stamp: requestId, operation } = pending;
-    if (node.cutOff && !operation.write) coverage.hit('read: asked of a node that is cut off');
+    if (node.cutOff && !operation.write) coverage.hit('read: sent to an isolated node');
     const { process, door } = node.running ?? {};
     if (door == null) {
       this.#back(node, REFUSED, onAnswer);
       return;
     }
-    // Some callers leave the node less time than they take themselves.
+    // Give reads a shorter server-side deadline than the client's own, as some real clients do.
     const left = (pending.deadline - timeline.now) / (operation.write ? 1 : 4);
     const deadline = ((process?.monotonic() ?? 0) + left) as MonoMs;
     const read = this.#readMode(operation);
@@ -289,17 +287,17 @@ export class Client {
     });
   }
 
-  /** All but the stale are exact. */
+  /** Every mode except `stale` must be linearizable. */
   #readMode({ staleMs }: Operation): ReadMode {
     const { chance, coverage, leases } = this.#parts;
     if (staleMs > 0) return { kind: 'stale', maxStalenessMs: staleMs };
     const draw = chance.below(FOLLOWED);
     if (draw === 0) {
-      coverage.hit('read: asked of a follower');
+      coverage.hit('read: follower');
       return { kind: 'follower' };
     }
     if (!leases || draw === 1) return { kind: 'linearizable' };
-    coverage.hit('read: by lease');
+    coverage.hit('read: lease');
     return { kind: 'lease' };
   }
 
@@ -308,7 +306,7 @@ export class Client {
     const { write } = pending.operation;
     const mayRepeat = !write || pending.stamp !== null;
     if (answer === null) {
-      coverage.hit('client: an attempt is lost');
+      coverage.hit('client: attempt timed out');
       pending.uncertain ||= write;
       if (mayRepeat) this.#again(pending);
       else this.#giveUp(pending);
@@ -318,11 +316,11 @@ export class Client {
       this.#finish(pending, 'ok', answer, null);
       return;
     }
-    coverage.hitKind('answer', answer.code);
+    coverage.hitKind('error', answer.code);
     pending.lastCode = answer.code;
     const unknown = answer.code === 'OUTCOME_UNKNOWN';
     if (unknown) pending.uncertain = true;
-    if (unknown && !mayRepeat) coverage.hit('client: a plain write stays unknown');
+    if (unknown && !mayRepeat) coverage.hit('client: sessionless write with unknown outcome');
     const retry = unknown ? write && mayRepeat : answer.retryable && answer.code !== 'FULL';
     if (retry) this.#again(pending);
     else this.#giveUp(pending);

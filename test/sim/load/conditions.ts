@@ -1,6 +1,6 @@
 /**
- * Writes to registers that go by what is there: by value, revision, or whether anything is. Some
- * take two steps: the second is made of what the first has read.
+ * Register writes conditional on value, revision or existence. Some read first and use the result
+ * in a second operation.
  */
 import type { Reply } from '../../../src/common/reply.js';
 import type { HistoryOut } from '../../../src/tools/verify/history.js';
@@ -27,7 +27,7 @@ const setIfEqual: Draft = (load) => {
   return write('set IFEQ', commandOf('set', [key, value, 'IFEQ', old]), { lines });
 };
 
-/** Whoever wrote in between gave it another value too, for no two are alike. */
+/** Values are unique, so comparing revisions is equivalent to compare-and-set on the value. */
 const setIfRevision: Draft = (load) => {
   const key = load.key('r');
   const setNext = (revision: number, old: string | null): Operation => {
@@ -50,7 +50,7 @@ const setIfRevision: Draft = (load) => {
   });
 };
 
-/** To the checker it reads, and deletes. */
+/** Modeled as a read plus a delete. */
 const getdel: Draft = (load) => {
   const key = load.key('r');
   const deleted = ({ kind }: Reply): HistoryOut => ({ applied: kind === 'item' });
@@ -70,7 +70,7 @@ const incrfloat: Draft = (load) => {
 
 const COPIES = ['d0', 'd1', 'd2'];
 
-/** What a register holds is given to one of its own kind, where a value may come again. */
+/** Copies a register into a separate key family, where values may repeat. */
 const dump: Draft = (load) => {
   const [from, to] = [load.key('r'), load.pick(COPIES)];
   const restore = (value: string, payload: Uint8Array): Operation => {
@@ -91,12 +91,12 @@ const dump: Draft = (load) => {
   });
 };
 
-// Registers of one shard.
+// Pairs of registers in the same shard.
 
 const TAGS = 3;
 const pairOf = (at: number): string[] => [`{u${at}}a`, `{u${at}}b`];
 
-/** When it does nothing, nobody knows which of the two was there. */
+/** A no-op reply does not reveal which of the two keys existed. */
 const msetnx: Draft = (load) => {
   const pairs = pairOf(load.below(TAGS)).map((key) => [key, load.name()] as const);
   const out = (reply: Reply): HistoryOut | null =>

@@ -1,9 +1,8 @@
 /**
- * Operations on hashes. Fields of `h` are set, added to and deleted one by one: each field is a key
- * to the checker. A hash `w` is always written as a whole, every field with the same value, and a
- * string in between: the hash is one key to the checker, and whoever sees two values in it, or some
- * of its fields, has seen what never was. Odd hashes live in database 1, which is flushed now and
- * then.
+ * Hash operations. In `h` hashes, fields change individually and the checker treats each field as a
+ * key. A `w` hash is always written whole, with one value in all fields (or replaced by a string),
+ * and counts as one key; mixed values or missing fields indicate a fractured read. Odd-numbered
+ * hashes are in database 1, which is flushed occasionally.
  */
 import type { Reply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
@@ -30,14 +29,14 @@ import {
 import { everyTimedHash, timedDeletes } from './timed-hashes.js';
 
 const HASHES = 4;
-/** Fields of a hash `h`: values, and numbers. */
+/** String and counter fields of `h` hashes. */
 const VALUES = ['f0', 'f1', 'f2', 'f3', 'f4'];
 const NUMBERS = ['n0', 'n1'];
 const FIELDS = [...VALUES, ...NUMBERS];
-/** Fields of a hash `w`. */
+/** Fields of `w` hashes. */
 const WHOLE = Array.from({ length: 9 }, (_, at) => `w${at}`);
 
-/** Of a hash by its name, whose last letter is its number. */
+/** The last character of a hash's name is its number. */
 export const databaseOf = (key: string): number => Number(key.slice(-1)) % 2;
 export const FLUSHED = 1;
 
@@ -50,15 +49,17 @@ const some = (load: Load, fields: readonly string[]): string[] => [
   ...new Set(Array.from({ length: 1 + load.below(3) }, () => load.pick(fields))),
 ];
 
-// Field by field.
+// Per-field operations.
 
-/** Of fields that were set or deleted together: known when it is the same for all of them. */
+/** A count reply determines each field's result only if it is zero or the number of fields. */
 function forAll(reply: Reply, count: number): 'none' | 'all' | null {
   const found = countOf(reply);
   return found === 0 ? 'none' : found === count ? 'all' : null;
 }
 
-/** A field that is new was not there before, any other one was. */
+/**
+ * Infers prior existence from an HSET reply: new fields act like SET NX, existing ones like SET XX.
+ */
 const presence =
   (count: number) =>
   (reply: Reply): string[] => {
@@ -155,7 +156,7 @@ const hdel: Draft = (load) => {
   return write('hdel', hashCommand('hdel', key, ...fields), { lines });
 };
 
-/** Each field is read, and deleted. */
+/** Modeled as a read plus a delete of each field. */
 const hgetdel: Draft = (load) => {
   const key = hash(load, 'h');
   const fields = some(load, FIELDS);
@@ -167,7 +168,7 @@ const hgetdel: Draft = (load) => {
   return write('hgetdel', hashCommand('hgetdel', key, ...fields), { lines });
 };
 
-/** That a hash was there says nothing of any one field; that none was says it of all. */
+/** A reply of 0 means that every field was absent; 1 says nothing about any single field. */
 const delFields: Draft = (load) => {
   const key = hash(load, 'h');
   const lines = deleteLines(key, FIELDS).map((line) => ({
@@ -177,11 +178,14 @@ const delFields: Draft = (load) => {
   return write('del of a hash', hashCommand('del', key), { lines });
 };
 
-// As a whole.
+// Whole-hash operations.
 
 const everyField = (value: string): string[] => WHOLE.flatMap((field) => [field, value]);
 
-/** What a whole hash holds; undefined: the reply is of something else, or torn. */
+/**
+ * Returns the common value of all fields, null if absent, or undefined for a fractured or non-hash
+ * reply.
+ */
 function wholeOf(reply: Reply | undefined): string | null | undefined {
   const found = fieldsOf(reply);
   if (found === null) return undefined;
@@ -196,7 +200,7 @@ function tornHash(reply: Reply | undefined): string | null {
   return `${fields.length} of ${WHOLE.length} fields: ${fields.join(' ')}`;
 }
 
-/** All of its fields or none. */
+/** The count must be zero or all fields. */
 function tornCount(reply: Reply | undefined): string | null {
   const count = countOf(reply);
   if (count === null || count === 0 || count === WHOLE.length) return null;
@@ -258,7 +262,7 @@ const readWhole = (key: string): Operation => {
   return read('hgetall', hashCommand('hgetall', key), { lines, torn: tornHash });
 };
 
-/** One page with all of them. */
+/** A single page covers all fields. */
 const scanWhole: Draft = (load) => {
   const key = hash(load, 'w');
   const page = (reply: Reply): Reply =>
@@ -275,7 +279,7 @@ const hlen: Draft = (load) => {
   return read('hlen', hashCommand('hlen', key), { lines, torn: tornCount });
 };
 
-/** WATCH, HGETALL, then MULTI DEL HSET EXEC: it replaces what was read, or nothing. */
+/** WATCH, HGETALL, MULTI, DEL, HSET, EXEC: a compare-and-set on the whole hash. */
 const watchWhole: Draft = (load) => {
   const key = hash(load, 'w');
   let revision = 0;
@@ -289,8 +293,8 @@ const watchWhole: Draft = (load) => {
         ? wholeLine(key, 'cas', [seen, value], inside(1, applied))
         : wholeLine(key, 'set', [value, 'NX'], inside(1, applied));
     const learn = ({ kind }: Reply): string =>
-      kind === 'null' ? 'exec: a watched key has changed' : 'exec: done, its condition was true';
-    return write('exec under a condition', execOf(commands, watched), { lines: [line], learn });
+      kind === 'null' ? 'exec: aborted by watch' : 'exec: committed with watch';
+    return write('exec with watch', execOf(commands, watched), { lines: [line], learn });
   };
   const look = (): Operation => ({
     ...readWhole(key),
@@ -309,7 +313,7 @@ const watchWhole: Draft = (load) => {
   });
 };
 
-// The whole database.
+// Whole-database operations.
 
 const ODD = Array.from({ length: HASHES }, (_, at) => at).filter((at) => at % 2 === FLUSHED);
 

@@ -1,12 +1,12 @@
-/** Who leads the shard of a key, as a client that follows leaders would have heard. */
+/** Leader lookup for clients and faults that target a key's leader. */
 import { META_GROUP } from '../../../src/common/ids.js';
 import { keyBucket } from '../../../src/common/shard/slot.js';
 import type { SimNode } from '../node/sim-node.js';
 
-/** The key that most of a seed's operations are about when its focus is on reads. */
+/** The key used by most operations in read-focused seeds. */
 export const HOT_KEY = 'r0';
 
-/** Every node that believes to lead it; two while one of them has not heard of the other. */
+/** Returns every node that believes it leads the key's shard, including stale leaders. */
 export function leadersOf(nodes: readonly SimNode[], key: string): readonly SimNode[] {
   const bucket = keyBucket(Buffer.from(key, 'latin1'));
   return nodes.filter(({ running }) =>

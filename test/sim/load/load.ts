@@ -1,4 +1,4 @@
-/** One client's share of the load: what it asks next, and what it remembers of the answers. */
+/** One client's workload state: chooses its next operation and remembers what it has observed. */
 import type { BucketRange } from '../../../src/common/shard/descriptor.js';
 import type { HistoryOut } from '../../../src/tools/verify/history.js';
 import type { Focus } from '../plan.js';
@@ -13,38 +13,39 @@ import { everyTagged } from './transactions.js';
 
 export type Draft = (client: Load) => Operation;
 
-/** A key that expires, and when that will be as far as its writer knows. */
+/** A key and the time at which its writer expects it to expire. */
 interface Due {
   readonly key: string;
   readonly at: number;
 }
 
-/** So many of the last keys with a deadline a client keeps in mind. */
 const DUES = 8;
-/** Of the clients of a seed about reads so many percent only read. */
+/** Percentage of read-only clients in read-focused seeds. */
 const READERS = 40;
-/** Of the keys so many percent are the first of their family: of those who only read, of others. */
+/** Percentage of operations on the hot key in read-focused seeds, by client type. */
 const HOT = { reader: 90, other: 80 };
-/** Values are this long at most, so that logs and stores have something to let go of. */
+/** Maximum value padding in bytes. Large values trigger WAL compaction and store flushes. */
 const PADDING = 1200;
-/** Of all clients one in so many writes and reads hashes and lists at the end; the keys each. */
+/**
+ * All clients read back the string keys; one in this many also writes to each shard and reads the
+ * other keys.
+ */
 const LAST_READERS = 4;
 
 export class Load {
-  /** It only reads, and goes to whom it believes to lead. */
   readonly reads: boolean;
   readonly #chance: Chance;
   readonly #mix: Mix;
   readonly #hot: number;
   readonly #dues: Due[] = [];
-  /** Keys and fields that are there, as this client knows, and are never deleted. */
+  /** Keys and fields that this client knows to exist and that are never deleted. */
   readonly kept = new Set<string>();
   #now = 0;
   readonly #client: number;
   #made = 0;
-  /** The last value this client saw of a register; makes compare-and-set succeed now and then. */
+  /** Last observed value per register, so that compare-and-set sometimes succeeds. */
   readonly #seen = new Map<string, string>();
-  /** What follows from the answer to the operation before. */
+  /** A follow-up operation that depends on the previous reply. */
   #planned: Draft | null = null;
 
   constructor(client: number, chance: Chance, focus: Focus | null) {
@@ -62,19 +63,18 @@ export class Load {
     return planned === null ? this.from(this.#mix) : planned(this);
   }
 
-  /** One of a mix, by its shares. */
+  /** Generates a random operation from the mix. */
   from(mix: Mix): Operation {
     const draw = this.#chance.below(100);
     for (const [until, draft] of mix) if (draw < until) return draft(this);
     return get(this);
   }
 
-  /** The operation after this one. */
+  /** Overrides the next operation. */
   plan(draft: Draft): void {
     this.#planned = draft;
   }
 
-  /** For the end: every shard takes a write, and every key is read. */
   last(shards: readonly BucketRange[]): Operation[] {
     const strings = everyString();
     if (this.#client % LAST_READERS !== 0) return strings;
@@ -87,7 +87,7 @@ export class Load {
     return family + (hot ? 0 : this.#chance.below(KEYS));
   }
 
-  /** Milliseconds of a time to live. */
+  /** Returns a random TTL in milliseconds. */
   ttl(): number {
     return 300 + this.below(9000);
   }
@@ -97,7 +97,7 @@ export class Load {
     if (this.#dues.length > DUES) this.#dues.shift();
   }
 
-  /** The key or field of this client's own whose deadline is nearest, before or behind. */
+  /** Returns the key or field whose expiry, past or future, is closest to now. */
   nearlyDue(family: string): string | null {
     const distance = ({ at }: Due): number => Math.abs(at - this.#now);
     const nearest = this.#dues
@@ -109,12 +109,11 @@ export class Load {
     return nearest?.key ?? null;
   }
 
-  /** A value that nobody else writes. */
   name(): string {
     return `v${this.#client}.${this.#made++}`;
   }
 
-  /** The same, long now and then. */
+  /** Returns a unique value, occasionally padded. */
   fresh(): string {
     const name = this.name();
     const padding = this.#chance.below(4) === 0 ? this.#chance.below(PADDING) : 0;

@@ -1,4 +1,4 @@
-/** What clients ask for how often, by what a seed leans to: of a hundred operations so many. */
+/** The operation mix for each seed focus, and the final operations of a run. */
 import type { Focus } from '../plan.js';
 import { conditions } from './conditions.js';
 import { hashes } from './hashes.js';
@@ -23,6 +23,7 @@ import { timedHashes } from './timed-hashes.js';
 import { timedStrings } from './timed-strings.js';
 import { transactions } from './transactions.js';
 
+/** Operation generators with cumulative percentages, ending at 100. */
 export type Mix = readonly (readonly [number, Draft])[];
 
 export const MIX_OF_READERS: Mix = [

@@ -1,8 +1,7 @@
 /**
- * One hash that wanders over the keys of its tag by RENAME, MOVE, and COPY and DEL in one EXEC.
- * Where it lies is a register to the checker, whose value is the key: a move from one key to
- * another is a compare-and-set. Whoever finds it at two keys, or a part of it, has seen what never
- * was.
+ * Moves one hash between the keys of a hash tag with RENAME, MOVE, or COPY and DEL in one EXEC. The
+ * checker models its location as a register, so a move is a compare-and-set. Seeing the hash at two
+ * keys, or only partially, is an atomicity violation.
  */
 import type { Reply } from '../../../src/common/reply.js';
 import type { HistoryOut } from '../../../src/tools/verify/history.js';
@@ -32,8 +31,8 @@ const line = (key: string, op: string, args: readonly string[], out: Line['out']
   out,
 });
 
-/** From one key to another one, mostly from where this client saw it last. */
-function way(load: Load): readonly [of: string, from: string, to: string] {
+/** Picks a source and destination; the source is usually where this client last saw the hash. */
+function way(load: Load): readonly [hashTag: string, from: string, to: string] {
   const of = tag(load);
   const last = KEYS.indexOf(load.expected(of));
   const from = last === -1 || load.below(4) === 0 ? load.below(KEYS.length) : last;
@@ -43,14 +42,14 @@ function way(load: Load): readonly [of: string, from: string, to: string] {
 
 const moved = (reply: Reply): HistoryOut => ({ applied: countOf(reply) === 1 });
 
-/** When there is nothing to rename it fails, and says nothing to the checker. */
+/** Fails if the source is absent, which the checker ignores. */
 const rename: Draft = (load) => {
   const [of, from, to] = way(load);
   const command = commandOf('rename', [of + from, of + to]);
   return write('rename', command, { lines: [line(of, 'cas', [from, to], moved)] });
 };
 
-/** Only to where nothing is, and only from where something is. */
+/** Succeeds only if the source exists and the destination does not. */
 const move: Draft = (load) => {
   const [of, from, to] = way(load);
   const command = commandOf('move', [of + from, of + to, 'DB', '0']);
@@ -89,18 +88,18 @@ const place: Draft = (load) => {
       inside(1, () => ({ applied: true })),
     ),
   ];
-  return write('what wanders begins anew', execOf(commands), { lines });
+  return write('recreation of a renamed hash', execOf(commands), { lines });
 };
 
 const remove: Draft = (load) => {
   const of = tag(load);
   const torn = (reply: Reply): string | null =>
-    (countOf(reply) ?? 0) > 1 ? `it lay at ${countOf(reply)} keys` : null;
+    (countOf(reply) ?? 0) > 1 ? `the hash existed at ${countOf(reply)} keys` : null;
   const lines = [line(of, 'del', [], moved)];
-  return write('del of what wanders', deleteAll(of), { lines, torn });
+  return write('del of a renamed hash', deleteAll(of), { lines, torn });
 };
 
-/** Where it lies, and whether it is whole there. */
+/** Extracts the hash's location, and any atomicity violation, from the reply. */
 function seen(reply: Reply): { readonly at: string | null; readonly torn: string | null } {
   const found = KEYS.map((key, at) => [key, fieldsOf(partOf(reply, at))] as const).filter(
     ([, fields]) => fields !== null && fields.size > 0,

@@ -1,6 +1,6 @@
 /**
- * One operation of a client in the simulation: the command, and what its answer says to each judge.
- * Every value is unique in its run, so that a reader's answer names the one write it comes from.
+ * A client operation: the command, and how each checker interprets its reply. Written values are
+ * unique, so a read identifies the write it observed.
  */
 
 import { encodeExec, type Watched } from '../../../src/common/commands/exec.js';
@@ -10,45 +10,45 @@ import type { Command } from '../../../src/common/request.js';
 import type { HistoryOut } from '../../../src/tools/verify/history.js';
 import type { ListStep } from '../../../src/tools/verify/list-append.js';
 
-/** One line of the history that an operation becomes. */
+/** Template for one line of the linearizability history. */
 export interface Line {
   readonly op: string;
   /** A key, or a field of a hash as `key/field`. */
   readonly key: string;
   readonly args: readonly string[];
-  /** What its reply says of this key; null: nothing, or that nothing was done. */
+  /** Extracts this key's result. Null omits the line: no information, or no effect. */
   readonly out: (reply: Reply) => HistoryOut | null;
-  /** Arguments that follow from the reply: a field that was new was set as if with NX. */
+  /** Arguments inferred from the reply; for example, setting a new field implies NX. */
   readonly words?: (reply: Reply) => readonly string[];
 }
 
-/** What an operation has to do with a key or field that expires. */
+/** An operation's effect on an expiring key or field. */
 export type DueLine =
-  /** `ttlMs` Infinity: it has no deadline; `value` null: it is deleted. */
+  /** An infinite `ttlMs` means no expiry; a null `value` means a delete. */
   | {
       readonly kind: 'write';
       readonly key: string;
       readonly value: string | null;
       readonly ttlMs: number;
     }
-  /** The value stays, and has this time to live from now on, if the reply says so. */
+  /** Changes only the TTL, if `applied` returns true. */
   | {
       readonly kind: 'change';
       readonly key: string;
       readonly ttlMs: number;
       readonly applied: (reply: Reply) => boolean;
     }
-  /** `seen` undefined: the reply says nothing of it. */
+  /** `seen` returns undefined if the reply has no information about the key. */
   | {
       readonly kind: 'read';
       readonly key: string;
       readonly seen: (reply: Reply) => string | null | undefined;
     };
 
-/** Appends to lists and reads of lists that are one transaction. */
+/** The list appends and reads of one transaction. */
 export interface ListPart {
   readonly steps: readonly ListStep[];
-  /** Its condition did not hold: it did nothing. */
+  /** The WATCH check failed, so it had no effect. */
   readonly aborted: boolean;
 }
 
@@ -58,19 +58,21 @@ export interface Operation {
   readonly write: boolean;
   readonly lines: readonly Line[];
   readonly dues: readonly DueLine[];
-  /** Null: it touches no list. The reply is null when there was none. */
+  /** Null if the operation touches no list. Called with null if there was no reply. */
   readonly lists: ((reply: Reply | null) => ListPart) | null;
-  /** What the reply shows that never was at one instant, or misses; null: nothing. */
+  /** Describes a fractured or incomplete read in the reply, or returns null. */
   readonly torn: ((reply: Reply) => string | null) | null;
-  /** Hears of the reply; gives a row of the coverage table, or null. */
+  /** Called on success. May return the name of a coverage counter to increment. */
   readonly learn: ((reply: Reply) => string | null) | null;
-  /** What it reads may be as old; 0: it is exact. */
+  /** Maximum staleness; 0 for a linearizable read. */
   readonly staleMs: number;
 }
 
-type Parts = Partial<Pick<Operation, 'lines' | 'dues' | 'lists' | 'torn' | 'learn' | 'staleMs'>>;
+type Parts = Partial<
+  Pick<Operation, 'lines' | 'expiryEvents' | 'lists' | 'checkAtomic' | 'onReply' | 'staleMs'>
+>;
 
-/** Field by field, so that all have one shape: everybody who judges a run looks at them. */
+/** Sets every field explicitly, which keeps the checkers' hot paths monomorphic. */
 const operation = (write: boolean, name: string, command: Command, parts: Parts): Operation => {
   const { lines = [], dues = [], lists = null, torn = null, learn = null, staleMs = 0 } = parts;
   return { name, command, write, lines, dues, lists, torn, learn, staleMs };
@@ -82,7 +84,7 @@ export const read = (name: string, command: Command, parts: Parts): Operation =>
 export const write = (name: string, command: Command, parts: Parts): Operation =>
   operation(true, name, command, parts);
 
-/** One key, one line. */
+/** Builds a single-key operation with one history line. */
 export function single(
   name: string,
   key: string,
@@ -103,11 +105,11 @@ export const commandOf = (name: string, args: readonly string[], database = 0): 
   args: args.map(latin1),
 });
 
-/** As the Redis door makes it of MULTI … EXEC. */
+/** Encodes a transaction as the RESP server does for MULTI … EXEC. */
 export const execOf = (commands: readonly Command[], watched: readonly Watched[] = []): Command =>
   encodeExec({ watched, commands }, 0);
 
-// What replies say.
+// Reply parsers.
 
 export const itemOf = (reply: Reply): HistoryOut =>
   reply.kind === 'item'
@@ -136,7 +138,7 @@ export const lengthOf = (reply: Reply): HistoryOut =>
 export const deletedOf = (reply: Reply): HistoryOut =>
   reply.kind === 'integer' ? { applied: reply.value === 1n } : {};
 
-/** The value of a key or a field; null: there is none, undefined: the reply is not about that. */
+/** Returns the value of a key or field, null if absent, or undefined for another reply type. */
 export function contentOf(reply: Reply | undefined): string | null | undefined {
   switch (reply?.kind) {
     case 'item':
@@ -150,11 +152,14 @@ export function contentOf(reply: Reply | undefined): string | null | undefined {
   }
 }
 
-/** Of a reply that is a list: one of its items. */
+/** Returns an item of a list reply. */
 export const partOf = (reply: Reply, at: number): Reply | undefined =>
   reply.kind === 'list' ? reply.items[at] : undefined;
 
-/** What a reply inside that of EXEC says; null: nothing ran, or this command failed. */
+/**
+ * Applies `out` to one reply within an EXEC. Returns null if the EXEC aborted or that command
+ * failed.
+ */
 export function inside<T>(at: number, out: (reply: Reply) => T | null): (reply: Reply) => T | null {
   return (reply) => {
     const part = partOf(reply, at);
@@ -165,7 +170,7 @@ export function inside<T>(at: number, out: (reply: Reply) => T | null): (reply: 
 export const countOf = (reply: Reply | undefined): number | null =>
   reply?.kind === 'integer' ? Number(reply.value) : null;
 
-/** Fields and values of HGETALL; null: the reply is not one of it. */
+/** Parses an HGETALL reply. Returns null for another reply type. */
 export function fieldsOf(reply: Reply | undefined): ReadonlyMap<string, string> | null {
   if (reply?.kind !== 'list') return null;
   const fields = new Map<string, string>();

@@ -1,7 +1,7 @@
 /**
- * Keys `k` and fields of the hash `j` that are never deleted, and scans over several pages: one
- * that was there when a scan began must be on one of its pages, whatever was split, merged, moved
- * or led by others between two of them.
+ * Paginated scans over `k` keys and the fields of hash `j`, which are never deleted. Anything
+ * present when a scan starts must appear on some page, despite splits, merges, moves and leader
+ * changes between pages.
  */
 import { encodePosition } from '../../../src/common/commands/scan-cursor.js';
 import type { Reply } from '../../../src/common/reply.js';
@@ -14,21 +14,21 @@ const KEPT = 24;
 const HASH = 'j';
 
 interface Page {
-  /** Of keys, or of fields behind the name of their hash. */
+  /** Keys, or fields as `hash/field`. */
   readonly names: readonly string[];
-  /** Null: it was the last one. */
+  /** Null on the last page. */
   readonly next: string | null;
 }
 
 interface Scan {
   readonly name: string;
-  /** What the names of those that it must find begin with. */
+  /** Prefix of the names that the scan must return. */
   readonly family: string;
   readonly command: (cursor: string | null) => Command;
   readonly pageOf: (reply: Reply) => Page | null;
 }
 
-/** So many at a time that few commands make several pages. */
+/** Writes several at once, so that a few commands fill multiple pages. */
 const some = (load: Load, family: string): string[] => [
   ...new Set(Array.from({ length: 8 }, () => `${family}${load.below(KEPT)}`)),
 ];
@@ -36,14 +36,14 @@ const some = (load: Load, family: string): string[] => [
 const keep: Draft = (load) => {
   const keys = some(load, 'k');
   const pairs = keys.flatMap((key) => [key, load.name()]);
-  return kept(load, keys, 'mset that stays', commandOf('mset', pairs));
+  return kept(load, keys, 'mset of permanent keys', commandOf('mset', pairs));
 };
 
 const keepFields: Draft = (load) => {
   const fields = some(load, 'f');
   const command = commandOf('hset', [HASH, ...fields.flatMap((field) => [field, load.name()])]);
   const names = fields.map((field) => `${HASH}/${field}`);
-  return kept(load, names, 'hset that stays', command);
+  return kept(load, names, 'hset of permanent fields', command);
 };
 
 const kept = (load: Load, names: string[], what: string, command: Command): Operation =>
@@ -71,7 +71,7 @@ function begin(load: Load, scan: Scan): Operation {
       },
       torn: (reply) =>
         scan.pageOf(reply)?.next === null && missing.size > 0
-          ? `${[...missing].join(', ')} was there all the time, and on no page`
+          ? `the scan missed ${[...missing].join(', ')}`
           : null,
     });
   return from(null);
@@ -85,7 +85,6 @@ const keysOf = (reply: Reply): Page | null =>
       }
     : null;
 
-/** In the order of keys. */
 const IN_ORDER: Scan = {
   name: 'scan by pages',
   family: 'k',
@@ -94,7 +93,7 @@ const IN_ORDER: Scan = {
   pageOf: keysOf,
 };
 
-/** Bucket by bucket, as SCAN of Redis. */
+/** Bucket by bucket, like Redis SCAN. */
 const BY_BUCKETS: Scan = {
   name: 'walk',
   family: 'k',

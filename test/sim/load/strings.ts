@@ -43,7 +43,7 @@ export const incr: Draft = (load) =>
 export const append: Draft = (load) =>
   single('append', load.key('a'), [`${load.fresh()};`], lengthOf);
 
-/** From whichever replica heard lately that it has everything. */
+/** A bounded-staleness read from any sufficiently up-to-date replica. */
 export const getStale: Draft = (load) => {
   const staleMs = 50 + load.below(2_000);
   return { ...single('get', load.key('r'), [], itemOf), name: 'get that may be stale', staleMs };
@@ -100,7 +100,7 @@ function keyIn({ first, last }: BucketRange): string {
   }
 }
 
-/** One command, of which every shard has a part. */
+/** One MSET with a key in every shard. */
 export const writeToEach = (load: Load, shards: readonly BucketRange[]): Operation =>
   msetOf(
     'mset over all shards',

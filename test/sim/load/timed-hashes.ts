@@ -1,7 +1,6 @@
 /**
- * Hashes with deadlines: fields of `x` have their own, of `y` the key as a whole, whose fields are
- * always written together. Names end in their number; odd ones live in the database that is
- * flushed.
+ * Hashes with TTLs: per field for `x` hashes, and per key for `y` hashes, whose fields are always
+ * written together. Odd-numbered hashes are in the database that gets flushed.
  */
 import type { Reply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
@@ -37,7 +36,7 @@ const setLine = (key: string, value: string | null, ttlMs: number): DueLine => (
   ttlMs,
 });
 
-// Fields with deadlines.
+// Per-field TTLs.
 
 const hsetex: Draft = (load) => {
   const [key, field, value, ttlMs] = drawn(load);
@@ -84,17 +83,17 @@ const hgetex: Draft = (load) => {
   return write('hgetex', timedCommand('hgetex', key, 'PX', String(ttlMs), field), { dues });
 };
 
-/** Takes the deadline away. */
+/** Removes the field's TTL. */
 const hset: Draft = (load) => {
   const [key, field, value] = [hash(load, 'x'), load.pick(FIELDS), load.name()];
   const dues = [setLine(`${key}/${field}`, value, FOR_EVER)];
-  return write('hset over a deadline', timedCommand('hset', key, field, value), { dues });
+  return write('hset of a field that expires', timedCommand('hset', key, field, value), { dues });
 };
 
 const hdel: Draft = (load) => {
   const [key, field] = [hash(load, 'x'), load.pick(FIELDS)];
   const dues = [setLine(`${key}/${field}`, null, 0)];
-  return write('hdel of a deadline', timedCommand('hdel', key, field), { dues });
+  return write('hdel of a field that expires', timedCommand('hdel', key, field), { dues });
 };
 
 const hget: Draft = (load) => {
@@ -115,7 +114,7 @@ const allFields = (key: string): Operation => {
   return read('hgetall of fields that expire', timedCommand('hgetall', key), { dues });
 };
 
-// A deadline for all of it.
+// Per-key TTLs.
 
 const expire: Draft = (load) => {
   const [key, value, ttlMs] = [hash(load, 'y'), load.name(), load.ttl()];
@@ -129,7 +128,10 @@ const expire: Draft = (load) => {
   return write('exec of hset and expire', execOf(commands), { dues: [setLine(key, value, ttlMs)] });
 };
 
-/** The one value of all its fields; undefined: there is none. */
+/**
+ * Returns the common value of all fields, null if absent, or undefined for a fractured or non-hash
+ * reply.
+ */
 function togetherOf(reply: Reply): string | null | undefined {
   const found = fieldsOf(reply);
   if (found === null) return undefined;
@@ -167,7 +169,7 @@ const MIX_OF_TIMED: Mix = [
 
 export const timedHashes: Draft = (load) => load.from(MIX_OF_TIMED);
 
-/** What a flush does to those of these numbers. */
+/** The deletes that a flush implies for the hashes with these numbers. */
 export const timedDeletes = (numbers: readonly number[]): DueLine[] =>
   numbers.flatMap((at) => [
     setLine(`y${at}`, null, 0),

@@ -1,11 +1,11 @@
-/** Strings `t` with deadlines: set, changed and taken away, and read around them. */
+/** `t` strings: sets, changes and removes TTLs, and reads close to the expiry time. */
 import type { Draft, Load } from './load.js';
 import type { Mix } from './mixes.js';
 import { commandOf, contentOf, countOf, type DueLine, read, write } from './operation.js';
 
 export const FOR_EVER = Number.POSITIVE_INFINITY;
 
-/** Mostly one whose deadline is near. */
+/** Prefers a key that is close to its expiry. */
 const keyNearlyDue = (load: Load): string =>
   (load.below(2) === 0 ? load.nearlyDue('t') : null) ?? load.key('t');
 

@@ -1,7 +1,6 @@
 /**
- * Transactions over keys of one shard: lists `{g0}a`, `{g0}b` and so on that EXEC appends to and
- * reads, also under the condition that one has not changed (WATCH), and numbers in two hashes of
- * one tag that are always changed together.
+ * Single-shard transactions: EXECs (some with WATCH) that append to and read lists such as `{g0}a`,
+ * and counters in two hashes that always change together.
  */
 import type { Reply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
@@ -41,7 +40,7 @@ const listOf = (reply: Reply | undefined): readonly string[] | null => {
   return value === undefined ? null : (value ?? '').split(END).slice(0, -1);
 };
 
-/** One command of a transaction, and the step that it is. */
+/** One command of a transaction and its step in the list-append history. */
 interface Part {
   readonly command: Command;
   readonly step: (reply: Reply | undefined) => ListStep;
@@ -97,10 +96,7 @@ const readList = (key: string): Operation => {
   return read('get of a list', part.command, { lists: alone(part) });
 };
 
-/**
- * WATCH, GET, then MULTI … EXEC as the door does it: when EXEC runs, what GET saw is still so, as
- * if the transaction had read it itself.
- */
+/** WATCH, GET, MULTI … EXEC. If EXEC succeeds, the GET counts as a read within the transaction. */
 const watchList: Draft = (load) => {
   const of = tag(load);
   const key = list(load, of);
@@ -113,10 +109,10 @@ const watchList: Draft = (load) => {
       parts.map((part) => part.command),
       watched,
     );
-    return write('exec under a condition', command, {
+    return write('exec with watch', command, {
       lists: stepsOf(parts, [{ kind: 'read', key, list: seen }]),
       learn: ({ kind }) =>
-        kind === 'null' ? 'exec: a watched key has changed' : 'exec: done, its condition was true',
+        kind === 'null' ? 'exec: aborted by watch' : 'exec: committed with watch',
     });
   };
   const look = (): Operation => ({
@@ -136,7 +132,7 @@ const watchList: Draft = (load) => {
   });
 };
 
-// Numbers that are changed together.
+// Counters that always change together.
 
 const PLACES = [
   ['h', 'x'],
@@ -144,10 +140,12 @@ const PLACES = [
   ['i', 'x'],
 ] as const;
 
-/** Equal wherever all are known. */
+/** Describes a mismatch among the known values, or returns null. */
 function unequal(values: readonly (string | null | undefined)[]): string | null {
   const known = values.filter((value) => value !== undefined);
-  return new Set(known).size <= 1 ? null : `changed together, and now ${known.join(', ')}`;
+  return new Set(known).size <= 1
+    ? null
+    : `counters that change together differ: ${known.join(', ')}`;
 }
 
 const placeLine = (of: string, at: number, op: string, args: string[], out: Line['out']): Line => {

@@ -1,4 +1,4 @@
-/** The model store is an adapter of the ordered store like any other. */
+/** Runs the storage engine conformance suite against the model store. */
 import { createPrng } from '../../../src/common/prng.js';
 import { orderedStoreConformance } from '../../storage/engine/conformance/ordered-store.js';
 import { createModelDisk, type Later, type ModelDiskOptions } from './model-disk.js';
@@ -21,4 +21,4 @@ function conforms(name: string, later: Later, options: ModelDiskOptions = {}): v
 }
 
 conforms('model', (run) => void setImmediate(run));
-conforms('model, answers in microtasks', queueMicrotask, { batchesPerLog: 2 });
+conforms('model, completing in microtasks', queueMicrotask, { batchesPerLog: 2 });

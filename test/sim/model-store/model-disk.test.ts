@@ -1,4 +1,4 @@
-/** What the model of LevelDB promises of crashes, power cuts and damage. */
+/** Tests the LevelDB model's behavior under crashes, power cuts and corruption. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { createPrng } from '../../../src/common/prng.js';
@@ -8,7 +8,7 @@ import { createModelDisk, type ModelDisk, type ModelDiskOptions } from './model-
 const bytes = (text: string): Buffer => Buffer.from(text, 'latin1');
 const ALL = { gte: bytes(''), lt: bytes('\xff') };
 
-/** A disk whose answers come when the test says so. */
+/** A disk whose operations complete under the test's control. */
 class Bench {
   readonly disk: ModelDisk;
   readonly #waiting: (() => void)[] = [];
@@ -20,7 +20,7 @@ class Bench {
     this.store = this.disk.open();
   }
 
-  /** Runs what waits now, the last first: completion order is the disk's own business. */
+  /** Runs pending callbacks in reverse, since the disk must order completions itself. */
   async settle(): Promise<void> {
     while (this.#waiting.length > 0) {
       for (const run of this.#waiting.splice(0).reverse()) run();
@@ -53,7 +53,7 @@ class Bench {
 }
 
 describe('batches', () => {
-  it('show nothing until they complete, and complete in their order', async () => {
+  it('are invisible until complete, and complete in order', async () => {
     const bench = new Bench();
     for (const key of 'abc') bench.put(key);
     expect(bench.has('abc')).toBe('');
@@ -62,7 +62,7 @@ describe('batches', () => {
     expect(bench.has('abc')).toBe('abc');
   });
 
-  it('fail when told to, and change nothing then', async () => {
+  it('have no effect when they fail', async () => {
     const bench = new Bench();
     bench.disk.failWrites('ENOSPC');
     bench.put('a');
@@ -74,7 +74,7 @@ describe('batches', () => {
     expect(bench.has('ab')).toBe('b');
   });
 
-  it('wait while the disk hangs; reads go on', async () => {
+  it('block while the disk hangs, unlike reads', async () => {
     const bench = new Bench();
     bench.put('a');
     await bench.settle();
@@ -91,7 +91,7 @@ describe('batches', () => {
     expect(bench.order).toEqual(['a', 'b', 'c']);
   });
 
-  it('end before the store closes; then it answers with its code, and opens again', async () => {
+  it('complete before close; a closed store throws and can be reopened', async () => {
     const bench = new Bench();
     bench.put('a');
     const closing = bench.store.close();
@@ -103,7 +103,7 @@ describe('batches', () => {
     expect(bench.get('a')).toBe('a');
   });
 
-  it('keep their own bytes, and give copies', async () => {
+  it('copy their inputs and outputs', async () => {
     const bench = new Bench();
     const mine = bytes('mine');
     const batch = bench.store.batch();
@@ -121,8 +121,8 @@ it('is locked while it is open', () => {
   expect(() => bench.disk.open()).toThrow(expect.objectContaining({ code: 'LEVEL_LOCKED' }));
 });
 
-describe('a crash of the process', () => {
-  it('keeps every completed batch, synced or not, and the dead handle never answers', async () => {
+describe('a process crash', () => {
+  it('keeps every completed batch, synced or not, and never completes pending calls', async () => {
     const bench = new Bench();
     bench.put('a');
     bench.put('b', 'b', false);
@@ -141,7 +141,7 @@ describe('a crash of the process', () => {
     expect(bench.has('ab')).toBe('ab');
   });
 
-  it('keeps what the system had taken of those on their way: always the first ones', async () => {
+  it('keeps a prefix of the in-flight batches', async () => {
     const found = new Set<string>();
     for (let seed = 0; seed < 60; seed += 1) {
       const bench = new Bench(seed);
@@ -155,7 +155,7 @@ describe('a crash of the process', () => {
 });
 
 describe('a power cut', () => {
-  it('never takes a synced batch', async () => {
+  it('never loses a synced batch', async () => {
     for (let seed = 0; seed < 40; seed += 1) {
       const bench = new Bench(seed);
       for (const key of 'abcdef') bench.put(key);
@@ -166,7 +166,7 @@ describe('a power cut', () => {
     }
   });
 
-  it('takes any of the batches on their way, also one before another that stays', () => {
+  it('may lose any subset of the in-flight batches', () => {
     const found = new Set<string>();
     for (let seed = 0; seed < 200; seed += 1) {
       const bench = new Bench(seed);
@@ -178,7 +178,7 @@ describe('a power cut', () => {
     expect([...found].sort()).toEqual(['', 'a', 'ab', 'abc', 'ac', 'b', 'bc', 'c']);
   });
 
-  it('takes an un-synced batch of a closed log, before a synced one of the next', async () => {
+  it('may lose an unsynced batch in a closed log despite a later synced batch', async () => {
     const found = new Set<string>();
     for (let seed = 0; seed < 40; seed += 1) {
       const bench = new Bench(seed, { batchesPerLog: 2 });
@@ -194,7 +194,7 @@ describe('a power cut', () => {
     expect([...found].sort()).toEqual(['abc', 'ac']);
   });
 
-  it('leaves what a sync of the same log covered, and what is in tables', async () => {
+  it('keeps batches covered by a sync of the same log or written to tables', async () => {
     for (let seed = 0; seed < 20; seed += 1) {
       const bench = new Bench(seed, { batchesPerLog: 2 });
       bench.put('a', 'a', false);
@@ -207,7 +207,7 @@ describe('a power cut', () => {
     }
   });
 
-  it('after a crash takes what the disk had not; an open makes all of it safe', async () => {
+  it('may lose unsynced batches after a crash, unless the store was reopened', async () => {
     const found = new Set<string>();
     for (let seed = 0; seed < 60; seed += 1) {
       const bench = new Bench(seed);
@@ -224,7 +224,7 @@ describe('a power cut', () => {
     expect([...found].sort()).toEqual(['', 'a']);
   });
 
-  it('stops a range half-way when it is deleted in slices', async () => {
+  it('may partially apply a multi-batch range delete', async () => {
     const found = new Set<string>();
     for (let seed = 0; seed < 80; seed += 1) {
       const bench = new Bench(seed, { batchesPerLog: 64 });
@@ -245,8 +245,8 @@ describe('a power cut', () => {
   });
 });
 
-describe('damage', () => {
-  it('gives rotten bytes until the row is written again, also after a restart', async () => {
+describe('corruption', () => {
+  it('persists across restarts until the record is overwritten', async () => {
     const bench = new Bench();
     bench.put('k', 'value');
     bench.put('other', 'value');
@@ -268,7 +268,7 @@ describe('damage', () => {
     expect(bench.disk.counts.rottenRows).toBe(1);
   });
 
-  it('finds a row by itself, and says when there is none', async () => {
+  it('picks a random record, or reports that there is none', async () => {
     const bench = new Bench();
     expect(bench.disk.rotAny()).toBeNull();
     expect(bench.disk.rot(bytes('k'))).toBe(false);
@@ -281,7 +281,7 @@ describe('damage', () => {
     expect(bench.disk.counts.rottenRows).toBe(2);
   });
 
-  it('of a record in the log drops one synced batch in silence', async () => {
+  it('of a log record silently drops one synced batch', async () => {
     const bench = new Bench(3);
     expect(bench.disk.loseRecord()).toBe(false);
     for (const key of 'abcd') bench.put(key);
@@ -293,7 +293,7 @@ describe('damage', () => {
   });
 });
 
-it('is the same disk for the same seed', async () => {
+it('is deterministic for a given seed', async () => {
   const run = async (seed: number): Promise<string> => {
     const bench = new Bench(seed, { batchesPerLog: 3 });
     let told = '';
@@ -313,7 +313,7 @@ it('is the same disk for the same seed', async () => {
   expect(await run(5)).not.toBe(await run(6));
 });
 
-it('readers of a moment see it whatever is written, and leave nothing behind', async () => {
+it('isolates snapshot readers from later writes', async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(fc.tuple(fc.nat(5), fc.boolean(), fc.boolean())), async (steps) => {
       const bench = new Bench(1);

@@ -1,27 +1,9 @@
 /**
- * A model of LevelDB on a disk, for the simulator: what of a store is where when a process dies or
- * the power goes.
+ * A deterministic model of LevelDB's durability under process crashes and power cuts.
  *
- *   createModelDisk(prng, later, options?): ModelDisk      lives as long as the simulated machine
- *   disk.open(): OrderedStore         throws StoreOpenFailed while another handle is open
- *   disk.crashProcess()               open handles never answer again; what the system had taken of
- *                                     the batches on their way stays, in their order
- *   disk.cutPower()                   the same, and any of the un-synced batches is lost, also one
- *                                     that stands before a synced one
- *   disk.rot(key), disk.rotAny()      a row's value is damaged until it is written again
- *   disk.misread                      what reads give of a sound row instead of its value
- *   disk.loseRecord()                 a synced batch in LevelDB's log is damaged: the next open
- *                                     drops it in silence
- *   disk.wipe()                       nothing is there at the next open
- *   disk.failWrites(code | null)      writes fail with this code (ENOSPC, EIO …)
- *   disk.hang(true | false)           writes do not end while it hangs
- *
- * `later(run)` calls `run` once, at a time of its own choice; batches still complete in order. The
- * random numbers are drawn from `prng` alone, so the same calls give the same disk.
- *
- * Like LevelDB: a batch goes into the newest log; a sync covers that log alone; a full log is
- * closed without a sync, and is safe when its table is written, which is when the log after it is
- * full or `settle` asks for it.
+ * As in LevelDB, a batch is appended to the current log, and a sync covers only that log. A full
+ * log is closed without a sync. It becomes durable when written to a table, which happens once the
+ * next log fills up or on request.
  */
 import { type ByteKey, toByteKey } from '../../../src/common/bytes.js';
 import type { Prng } from '../../../src/common/prng.js';
@@ -30,20 +12,21 @@ import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js'
 import { ModelStore } from './model-store.js';
 import { type Change, Rows } from './rows.js';
 
+/** Calls `run` once, at any later time. Batches complete in order regardless. */
 export type Later = (run: () => void) => void;
 
 export interface ModelDiskOptions {
-  /** Batches that one log of LevelDB holds. */
+  /** Capacity of one LevelDB log. */
   readonly batchesPerLog?: number;
 }
 
-/** How often each thing happened, for the coverage of a run. */
+/** Event counts for the coverage table. */
 export interface ModelDiskCounts {
   batches: number;
-  /** Un-synced batches that a power cut took, and those of them before one that stayed. */
+  /** Unsynced batches lost in a power cut, and how many of them preceded a surviving batch. */
   lost: number;
   lostBeforeKept: number;
-  /** On their way at a crash and found afterwards. */
+  /** Batches in flight at a crash that reached the log. */
   keptUnanswered: number;
   rottenRows: number;
   lostRecords: number;
@@ -56,10 +39,9 @@ interface LoggedBatch {
   synced: boolean;
 }
 
-/** What a write waits for: its batch is in a log, that log is synced, or all lies in tables. */
-export type Until = 'in a log' | 'synced' | 'in tables';
+/** The point at which a write completes. */
+export type Until = 'logged' | 'synced' | 'in-tables';
 
-/** A batch whose writer waits. */
 export interface PendingWrite {
   readonly changes: readonly Change[];
   readonly until: Until;
@@ -77,17 +59,16 @@ export class ModelDisk {
     rottenRows: 0,
     lostRecords: 0,
   };
-  /** Gives other bytes in place of a row's value, or null; the row itself stays sound. */
+  /** Returns corrupted bytes for one read, or null. The stored record is unchanged. */
   misread: ((key: ByteKey, value: Buffer) => Buffer | null) | null = null;
-  /** Hears of every batch that readers see from now on. */
+  /** Called when a batch becomes visible to readers. */
   onBatch: ((changes: readonly Change[]) => void) | null = null;
   readonly prng: Prng;
   readonly #later: Later;
-  /** Batches that one log of LevelDB holds. */
+  /** Capacity of one LevelDB log. */
   batchesPerLog: number;
-  /** What lies in tables. */
   readonly #tables = new Map<ByteKey, Buffer>();
-  /** What lies in the newest log and the one before it. */
+  /** Batches in the current and previous logs. */
   #logs: LoggedBatch[] = [];
   #log = 0;
   #batchesInLog = 0;
@@ -103,7 +84,7 @@ export class ModelDisk {
     this.batchesPerLog = options.batchesPerLog ?? BATCHES_PER_LOG;
   }
 
-  /** What was in the logs goes into tables, synced, as LevelDB does when it opens. */
+  /** Writes the logs to tables, as LevelDB does on open. Throws if another handle is open. */
   open(): OrderedStore {
     if (this.#store !== null) {
       const locked = Object.assign(new Error('lock: already held by process'), {
@@ -117,7 +98,7 @@ export class ModelDisk {
     return store;
   }
 
-  /** The handle was closed in good order. */
+  /** Called when the handle closes cleanly. */
   closed(): void {
     this.#store = null;
   }
@@ -126,6 +107,7 @@ export class ModelDisk {
     this.#later(run);
   }
 
+  /** Kills the open handle. A random prefix of the in-flight batches survives. */
   crashProcess(): void {
     const taken = this.#pending.length === 0 ? 0 : this.prng.below(this.#pending.length + 1);
     this.counts.keptUnanswered += taken;
@@ -133,6 +115,7 @@ export class ModelDisk {
     this.#die();
   }
 
+  /** Kills the open handle and loses a random subset of the unsynced batches. */
   cutPower(): void {
     for (const write of this.#pending) {
       this.#append(write.changes, false);
@@ -154,7 +137,7 @@ export class ModelDisk {
     this.#logs = kept;
   }
 
-  /** Between two lives: nothing is there any more. */
+  /** Erases all data. Call only while closed. */
   wipe(): void {
     this.#tables.clear();
     this.#logs = [];
@@ -167,7 +150,7 @@ export class ModelDisk {
     this.#store = null;
   }
 
-  /** Damages a row's value as it is read from now on; false when there is nothing to damage. */
+  /** Flips a bit in a record until it is overwritten. Returns false if there is no such record. */
   rot(key: Uint8Array): boolean {
     const name = toByteKey(key);
     const place = this.prng.below(1 << 30);
@@ -193,7 +176,7 @@ export class ModelDisk {
     return found;
   }
 
-  /** Damages a row drawn at random and says which; null when there is none. */
+  /** Corrupts a random record and returns its key, or null if none matches. */
   rotAny(wanted: (key: ByteKey) => boolean = () => true): ByteKey | null {
     const rows = this.#store?.rows ?? new Rows(this.#contents());
     const keys = rows.spoilable().filter(wanted);
@@ -202,7 +185,7 @@ export class ModelDisk {
     return this.rot(Buffer.from(key, 'latin1')) ? key : null;
   }
 
-  /** Between two lives: one synced batch of the logs is not there at the next open. */
+  /** Silently drops one logged batch, even a synced one. Only works while closed. */
   loseRecord(): boolean {
     if (this.#store !== null || this.#logs.length === 0) return false;
     this.#logs.splice(this.prng.below(this.#logs.length), 1);
@@ -231,7 +214,7 @@ export class ModelDisk {
     this.#schedule();
   }
 
-  /** Whichever call comes first, the oldest write ends first. */
+  /** Completes the oldest write, whichever callback fires first. */
   #schedule(): void {
     const store = this.#store;
     this.later(() => {
@@ -249,7 +232,7 @@ export class ModelDisk {
       write.done(new StoreFailed('write', cause));
       return;
     }
-    if (write.until === 'in tables') this.#foldAll();
+    if (write.until === 'in-tables') this.#foldAll();
     else {
       this.#append(write.changes, write.until === 'synced');
       store.rows.apply(write.changes);
@@ -259,7 +242,7 @@ export class ModelDisk {
   }
 
   #append(changes: readonly Change[], sync: boolean): void {
-    // Of a settling that a crash cut short nothing is there.
+    // An interrupted table flush has no changes to log.
     if (changes.length === 0) return;
     this.counts.batches += 1;
     if (this.#batchesInLog >= this.batchesPerLog) this.#newLog();
@@ -299,7 +282,7 @@ export class ModelDisk {
     return contents;
   }
 
-  /** All rows, as readers of an open handle see them now. */
+  /** All records currently visible. */
   *rowsNow(): Generator<readonly [ByteKey, Buffer]> {
     if (this.#store !== null) yield* this.#store.rows.all();
     else yield* this.#contents();

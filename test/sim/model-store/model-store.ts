@@ -19,6 +19,10 @@ type Pair = readonly [Uint8Array, Uint8Array];
 
 const READ_AHEAD_BYTES = 16 * 1024;
 
+/**
+ * An open handle of the model disk. Asynchronous reads see some state between call and completion;
+ * iterators and snapshots see the state at their creation.
+ */
 export class ModelStore implements OrderedStore {
   readonly rows: Rows;
   readonly #disk: ModelDisk;
@@ -42,7 +46,7 @@ export class ModelStore implements OrderedStore {
     throw new StoreFailed(doing, cause);
   }
 
-  /** Answers later; never, once the process is dead. */
+  /** Completes asynchronously, or never if the process has died. */
   #answer<T>(doing: string, work: () => T): Promise<T> {
     return new Promise((resolve, reject) => {
       this.#disk.later(() => {
@@ -104,7 +108,7 @@ export class ModelStore implements OrderedStore {
       },
       write: (how = { sync: true }) => {
         spend();
-        return this.#write(changes, how.sync ? 'synced' : 'in a log');
+        return this.#write(changes, how.sync ? 'synced' : 'logged');
       },
       abandon: async () => spend(),
     };
@@ -180,10 +184,10 @@ export class ModelStore implements OrderedStore {
   }
 
   makeDurable(): Promise<void> {
-    return this.#write([], 'in tables');
+    return this.#write([], 'in-tables');
   }
 
-  /** What was deleted takes no space here. */
+  /** Deleted data takes no space in the model. */
   async size(): Promise<number> {
     this.#mustBeOpen('measure');
     return 0;
@@ -193,7 +197,7 @@ export class ModelStore implements OrderedStore {
     this.#mustBeOpen('compact');
   }
 
-  /** Writes on their way end first. */
+  /** Waits for in-flight writes. */
   async close(): Promise<void> {
     if (this.#life !== 'open') return;
     if (this.#disk.writesOnTheWay > 0) {

@@ -1,6 +1,6 @@
 /**
- * The rows of the model store: a sorted map of byte strings whose readers each see the moment they
- * began. Keys are latin1 strings, whose order is that of their bytes.
+ * A sorted multi-version map with snapshot reads. Keys are latin1 strings, which sort in byte
+ * order.
  */
 import { type ByteKey, fromByteKey } from '../../../src/common/bytes.js';
 
@@ -8,11 +8,11 @@ export type Change = readonly [key: ByteKey, value: Buffer | null];
 
 interface Version {
   readonly since: number;
-  /** Null: deleted. */
+  /** Null for a tombstone. */
   readonly value: Buffer | null;
 }
 
-/** The first place in `keys` whose key is not below `key`. */
+/** Returns the index of the first key that is not less than `key`. */
 function placeOf(keys: readonly ByteKey[], key: ByteKey): number {
   let low = 0;
   let high = keys.length;
@@ -27,12 +27,14 @@ function placeOf(keys: readonly ByteKey[], key: ByteKey): number {
 export class Rows {
   readonly #keys: ByteKey[] = [];
   readonly #versions = new Map<ByteKey, Version[]>();
-  /** Moments that somebody still reads at, with how many readers each has. */
+  /** Reader count per pinned sequence number. */
   readonly #readers = new Map<number, number>();
-  /** Keys with versions that only readers of then can see. */
+  /** Keys with old versions or tombstones to collect. */
   readonly #stale = new Set<ByteKey>();
   #now = 0;
-  /** The oldest reader when versions were last thrown away: until it leaves, none can be. */
+  /**
+   * Oldest pinned sequence at the last collection. Nothing more can be collected until it changes.
+   */
   #collected = -1;
 
   constructor(rows: Iterable<readonly [ByteKey, Buffer]> = []) {
@@ -57,7 +59,7 @@ export class Rows {
         this.#versions.set(key, [{ since: this.#now, value }]);
         continue;
       }
-      // Nobody looks at what was there before.
+      // No snapshot needs the old versions.
       if (this.#readers.size === 0) versions.length = 0;
       else if (versions[versions.length - 1]?.since === this.#now) versions.pop();
       versions.push({ since: this.#now, value });
@@ -66,7 +68,7 @@ export class Rows {
     this.#collect();
   }
 
-  /** Keeps what is seen from this moment until `leave`. */
+  /** Pins the current sequence number until `unpin`. */
   enter(): number {
     this.#readers.set(this.#now, (this.#readers.get(this.#now) ?? 0) + 1);
     return this.#now;
@@ -90,8 +92,8 @@ export class Rows {
   }
 
   /**
-   * The next row inside [gte, lt), from `from` on: at it or above it, backwards at it or below it;
-   * with `past`, not at it.
+   * Returns the next record in [gte, lt) starting at `from`, in the range's direction. `exclusive`
+   * skips `from` itself.
    */
   next(
     range: { readonly gte: ByteKey; readonly lt: ByteKey; readonly reverse: boolean },
@@ -121,7 +123,7 @@ export class Rows {
     return null;
   }
 
-  /** What is there now, in order. */
+  /** Yields the current records in key order. */
   *all(): Generator<readonly [ByteKey, Buffer]> {
     for (const key of this.#keys) {
       const value = this.get(key);
@@ -129,12 +131,11 @@ export class Rows {
     }
   }
 
-  /** All keys with a value that has a byte to be spoiled. */
   spoilable(): ByteKey[] {
     return this.#keys.filter((key) => (this.get(key)?.length ?? 0) > 0);
   }
 
-  /** Puts other bytes in the place of every version of a row; readers of then see them too. */
+  /** Rewrites every version of a record, so that snapshots see the change too. */
   replace(key: ByteKey, change: (value: Buffer) => Buffer): boolean {
     const versions = this.#versions.get(key);
     if (versions === undefined || this.get(key) === undefined) return false;
@@ -148,7 +149,7 @@ export class Rows {
 
   #collect(): void {
     if (this.#stale.size === 0) return;
-    // Moments come in their order.
+    // Sequence numbers are inserted in increasing order.
     const [oldest = this.#now] = this.#readers.keys();
     if (oldest === this.#collected) return;
     this.#collected = oldest;

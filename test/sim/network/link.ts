@@ -20,9 +20,13 @@ import type { SimTransport } from './transport.js';
 type Frame = ControlFrame | AppendFrame | CallFrame;
 type Lanes = NonNullable<ReturnType<SimTransport['lanesOf']>>;
 
-/** How much later a reordered message comes, at most. */
+/** Maximum extra delay of a reordered message. */
 const STRAGGLE_MS = 400;
 
+/**
+ * A connection between two nodes. Frames use the real codecs; individual messages may be lost,
+ * duplicated or delayed.
+ */
 export class Link {
   readonly ends: readonly [SimTransport, SimTransport];
   readonly #onEnd: ((why: string) => void)[] = [];
@@ -85,16 +89,16 @@ export class Link {
     from.network.carry(from.self, to.self, stream, () => {
       to.process.receive(stream, () => {
         const lanes = to.lanesOf(from.self);
-        // A connection that ended in between took its envelopes with it.
+        // Frames in flight are lost when their connection closes.
         if (lanes === null || to.linkTo(from.self) !== this) return;
         const got = decode(bytes);
         if (got.kind === 'frame') deliver(to, lanes, got.frame);
-        else throw new Error(`an envelope of ${stream} cannot be read`);
+        else throw new Error(`cannot decode a ${stream} frame`);
       });
     });
   }
 
-  /** The envelope as the wire leaves it: some messages lost, some come again or later. */
+  /** Drops, duplicates or delays the frame's messages. */
   #harmed<F extends ControlFrame | AppendFrame>(from: SimTransport, to: SimTransport, frame: F): F {
     const { network } = from;
     const wire = network.wire(from.self, to.self);
@@ -103,23 +107,23 @@ export class Link {
     const messages = frame.messages.filter((message) => {
       if (this.#lost(from, wire, 'message')) return false;
       if (network.chance.permille(wire.doubling)) {
-        network.coverage.hit('network: a message comes twice');
+        network.coverage.hit('network: message duplicated');
         this.#straggle(from, to, message);
       }
       if (!network.chance.permille(wire.reordering)) return true;
-      network.coverage.hit('network: a message is overtaken');
+      network.coverage.hit('network: message reordered');
       this.#straggle(from, to, message);
       return false;
     });
     if (!('beat' in frame)) return { ...frame, messages };
     const beat =
-      frame.heartbeat !== null && this.#lost(from, wire, 'beat') ? null : frame.heartbeat;
+      frame.heartbeat !== null && this.#lost(from, wire, 'node heartbeat') ? null : frame.heartbeat;
     return { ...frame, messages, beat };
   }
 
   #lost(from: SimTransport, wire: Wire, what: string): boolean {
     if (!from.network.chance.permille(wire.loss)) return false;
-    from.network.coverage.hit(`network: a ${what} is lost`);
+    from.network.coverage.hit(`network: ${what} lost`);
     return true;
   }
 

@@ -1,8 +1,7 @@
 /**
- * The wires between simulated nodes. A connection carries envelopes in order, per stream, as TCP
- * does: a wire that is cut holds them back, and one that stays cut for longer than the keepalive
- * breaks the connection. Beside that a wire may lose, double or reorder single messages inside the
- * envelopes, which is worse than any TCP connection and what Raft has to stand.
+ * The simulated network. Like TCP, a connection delivers each stream's frames in order, holds them
+ * during a partition, and breaks when the keepalive expires. Unlike TCP, it can also lose,
+ * duplicate or reorder individual messages, which Raft must tolerate.
  */
 import type { NodeId } from '../../../src/common/ids.js';
 import type { Coverage } from '../coverage.js';
@@ -13,16 +12,15 @@ import type { SimTransport } from './transport.js';
 /** One direction between two nodes. */
 export interface Wire {
   cut: boolean;
-  /** Milliseconds on the way, at least and at most. */
+  /** Latency range. */
   fastMs: number;
   slowMs: number;
-  /** Messages in a thousand. */
+  /** Rates per thousand messages. */
   loss: number;
   doubling: number;
   reordering: number;
 }
 
-/** A wire with nothing wrong. */
 export const CALM: Readonly<Wire> = {
   cut: false,
   fastMs: 0.2,
@@ -42,10 +40,10 @@ interface Held {
 
 interface WireState {
   readonly wire: Wire;
-  /** When the last envelope of each stream arrives. */
+  /** Arrival time of each stream's last frame. */
   readonly arrivals: Map<StreamKind, number>;
   held: Held[];
-  /** Counts the cuts, so that a keepalive speaks of its own one only. */
+  /** Number of cuts so far, used to ignore the keepalive timer of an earlier cut. */
   cuts: number;
 }
 
@@ -53,7 +51,7 @@ export class Network {
   readonly timeline: Timeline;
   readonly coverage: Coverage;
   readonly chance: Chance;
-  /** Told of each step of a snapshot at its receiver; a fault waits for it. */
+  /** Fault hook, called at the receiver for each step of a snapshot transfer. */
   onSnapshotStep: ((sender: NodeId, receiver: NodeId) => void) | null = null;
   readonly #wires = new Map<number, WireState>();
   readonly #open = new Map<NodeId, SimTransport>();
@@ -78,7 +76,7 @@ export class Network {
     return state;
   }
 
-  /** From here on nothing arrives in this direction. */
+  /** Blocks delivery in one direction. */
   cut(from: NodeId, to: NodeId): void {
     const state = this.#state(from, to);
     if (state.wire.cut) return;
@@ -87,7 +85,7 @@ export class Network {
     const keepalive = this.chance.between(KEEPALIVE_MS.least, KEEPALIVE_MS.most);
     this.timeline.in(keepalive, null, 'keepalive', () => {
       if (!state.wire.cut || state.cuts !== mine) return;
-      this.coverage.hit('network: a keepalive ends a connection');
+      this.coverage.hit('network: keepalive timeout');
       this.break(from, to, 'keepalive');
     });
   }
@@ -98,11 +96,11 @@ export class Network {
     state.wire.cut = false;
     const { held } = state;
     state.held = [];
-    // In order: what was sent later may not overtake what was held.
-    for (const { deliver } of held) this.timeline.in(0.01, null, 'mended', deliver);
+    // Deliver in order; later frames must not overtake the held ones.
+    for (const { deliver } of held) this.timeline.in(0.01, null, 'healed', deliver);
   }
 
-  /** Ends the connection of two nodes; each hears of it for itself. */
+  /** Closes the connection between two nodes. Each side notices independently. */
   break(a: NodeId, b: NodeId, why: string, withinMs = 50): void {
     for (const [one, other] of [
       [a, b],
@@ -121,7 +119,7 @@ export class Network {
     return this.chance.between(fastMs, slowMs);
   }
 
-  /** Brings an envelope over: in order on its stream, held back while the wire is cut. */
+  /** Delivers a frame in stream order, holding it while the wire is cut. */
   carry(from: number, to: number, stream: StreamKind, deliver: () => void): void {
     const state = this.#state(from, to);
     const arrival = Math.max(
@@ -131,18 +129,18 @@ export class Network {
     state.arrivals.set(stream, arrival);
     this.timeline.at(arrival, null, stream, () => {
       if (state.wire.cut || state.held.length > 0) {
-        this.coverage.hit('network: an envelope waits at a cut wire');
+        this.coverage.hit('network: frame held by a partition');
         state.held.push({ deliver });
       } else deliver();
     });
   }
 
-  /** Both directions let something through. */
+  /** Whether neither direction is cut. */
   passes(a: number, b: number): boolean {
     return !this.wire(a, b).cut && !this.wire(b, a).cut;
   }
 
-  // What transports ask for.
+  // Transport registry.
 
   find(node: NodeId): SimTransport | undefined {
     return this.#open.get(node);
@@ -152,7 +150,7 @@ export class Network {
     this.#open.set(transport.self, transport);
   }
 
-  /** `told`: the kernel closes its connections, peers hear of it at once. */
+  /** With `socketsClosed`, peers notice immediately rather than at the keepalive timeout. */
   remove(transport: SimTransport, told: boolean): void {
     if (this.#open.get(transport.self) !== transport) return;
     this.#open.delete(transport.self);

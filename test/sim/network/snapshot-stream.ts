@@ -11,16 +11,16 @@ import type { SimTransport } from './transport.js';
 
 const textOf = (error: unknown): string => (error instanceof Error ? error.message : 'refused');
 
-/** A snapshot is rate-limited: so long a step may wait, at most. */
+/** Maximum delay per snapshot step, which models rate limiting. */
 const STEP_MS = 150;
 
-/** One question to the receiver, asked and answered over the wires. */
+/** Runs `work` on the receiver and returns its result over the network. */
 function ask<T>(sender: SimTransport, link: Link, work: () => T | Promise<T>): Promise<T> {
   const receiver = link.otherThan(sender);
   const { network } = sender;
   return new Promise((resolve, reject) => {
     const lost = (): void => {
-      // In the sender's own process: a dead one hears nothing.
+      // Reject inside the sender's process, so that a dead sender does not resume.
       sender.process.later(0, 'snapshot lost', () => {
         reject(new SnapshotError('lost', `the connection to node ${receiver.self} is gone`));
       });
@@ -49,6 +49,7 @@ function ask<T>(sender: SimTransport, link: Link, work: () => T | Promise<T>): P
   });
 }
 
+/** Streams a snapshot with one round trip per chunk. Closing the connection aborts it. */
 export async function streamSnapshot(
   sender: SimTransport,
   link: Link,
@@ -64,7 +65,7 @@ export async function streamSnapshot(
     coverage.hit('snapshot: begun');
     link.onEnd((why) => {
       if (finished) return;
-      coverage.hit('snapshot: cut off');
+      coverage.hit('snapshot: disconnected');
       receiver.process.later(0, 'snapshot aborted', () => opened.abort(why));
     });
     return opened;
@@ -73,7 +74,7 @@ export async function streamSnapshot(
     for await (const chunk of chunks) {
       const bytes = Buffer.from(chunk);
       await ask(sender, link, () => {
-        coverage.hit('snapshot: a chunk');
+        coverage.hit('snapshot: chunk');
         return sink.chunk(bytes);
       });
     }

@@ -1,4 +1,4 @@
-/** Questions at the peer doors of simulated nodes by one that is no peer yet (join/joining.ts). */
+/** Simulates pre-join RPCs from a node that is not yet a cluster member. */
 
 import type { PreJoinTransport } from '../../../src/cluster/membership/join-client.js';
 import { RkvError } from '../../../src/common/errors.js';
@@ -14,15 +14,17 @@ export function strangers(network: Network, process: Process, self: NodeId): Pre
     call: (address, question, timeoutMs) =>
       new Promise((resolve, reject) => {
         const node = nodeId(Number(/^sim-(\d+):1$/.exec(address)?.[1]));
-        const fail = (): void => reject(new RkvError('UNREACHABLE', `${address}: no answer`));
-        process.later(timeoutMs, 'knock in vain', fail);
+        const fail = (): void => reject(new RkvError('UNREACHABLE', `${address}: no response`));
+        process.later(timeoutMs, 'pre-join timeout', fail);
         const door = network.find(node);
         if (door === undefined || !network.passes(self, node)) return;
-        door.process.later(network.latency(self, node), 'knock', () => {
+        door.process.later(network.latency(self, node), 'pre-join request', () => {
           const answer = door.options.onPreJoin?.(copy(question)) ?? null;
           answer?.then((given) => {
             if (!network.passes(node, self)) return;
-            process.later(network.latency(node, self), 'answer', () => resolve(copy(given)));
+            process.later(network.latency(node, self), 'pre-join response', () =>
+              resolve(copy(given)),
+            );
           }, fail);
         });
       }),

@@ -1,7 +1,6 @@
 /**
- * The transport of a simulated node: the lanes and codecs of the real one over the simulation's
- * wires. Dialling, hello and its rules, backoff and the loss of connections are here too, since
- * much of what goes wrong in a cluster goes wrong there.
+ * A simulated node's peer transport: the real queues and codecs over the simulated network. It also
+ * models dialing, handshakes, backoff and disconnects, which are common sources of bugs.
  */
 import type { NodeId } from '../../../src/common/ids.js';
 import type { SnapshotTotals } from '../../../src/rpc/codec/snapshot-codec.js';
@@ -48,7 +47,7 @@ export class SimTransport implements GrpcTransport {
     network.add(this);
   }
 
-  // The doors of the transport.
+  // Transport interface.
 
   send(to: NodeId, message: PeerMessage): void {
     if (this.process.acts()) this.#peers.get(to)?.lanes.send(message);
@@ -71,7 +70,7 @@ export class SimTransport implements GrpcTransport {
   ): void {
     const lanes = this.#peers.get(to)?.lanes;
     if (lanes !== undefined) lanes.request(method, body, timeoutMs, done);
-    else done(new CallError('not-sent', `node ${to} is no peer of this node`), NO_BODY);
+    else done(new CallError('not-sent', `node ${to} is not a peer of this node`), NO_BODY);
   }
 
   call(to: NodeId, method: number, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
@@ -116,7 +115,7 @@ export class SimTransport implements GrpcTransport {
     for (const node of this.#peers.keys()) this.lose(node, 'closed');
   }
 
-  /** The process is gone; `told`: its kernel lives and closes its connections. */
+  /** Called when the process exits. `socketsClosed` is false after a power cut. */
   end(told: boolean): void {
     this.#closed = true;
     this.network.remove(this, told);
@@ -142,13 +141,13 @@ export class SimTransport implements GrpcTransport {
     known.dialling = true;
     this.process.later(ms, 'dial', () => {
       known.dialling = false;
-      // One that was struck off and listed again is known anew, and dialled for that.
+      // A peer that was removed and added again has new state and its own dial.
       const isOver = this.#closed || !this.#listed.has(node) || this.#peers.get(node) !== known;
       if (!isOver && known.link === null) this.#dial(node, known);
     });
   }
 
-  /** Over and back, unless something is in the way. */
+  /** Performs the handshake round trip. */
   #dial(node: NodeId, known: Acquaintance): void {
     const { network, process } = this;
     const other = network.find(node);
@@ -168,7 +167,7 @@ export class SimTransport implements GrpcTransport {
       if (refused !== null) back(() => this.#turnedAway(node, known, refused, other.hello));
       else back(() => this.#welcomed(node, known, other));
     });
-    // A process that is stopped, or dies meanwhile, never answers.
+    // A paused or dead peer never responds.
     process.later(this.options.limits.handshakeTimeoutMs, 'handshake timeout', () => {
       if (!known.dialling) return;
       known.dialling = false;
@@ -188,9 +187,9 @@ export class SimTransport implements GrpcTransport {
     this.#refused(node, known);
   }
 
-  /** One of the two does not talk to the other. */
+  /** Backs off after either side rejected the handshake. */
   #refused(node: NodeId, known: Acquaintance): void {
-    this.network.coverage.hit('network: a hello is refused');
+    this.network.coverage.hit('network: handshake rejected');
     const { refusedBackoffMs } = this.options.limits;
     known.failures++;
     this.#dialIn(node, refusedBackoffMs / 2 + this.network.chance.below(refusedBackoffMs));
@@ -207,11 +206,11 @@ export class SimTransport implements GrpcTransport {
       this.#refused(node, known);
       return;
     }
-    // The other side may still believe in a connection that ended here.
-    other.lose(this.self, 'a later link has taken over');
+    // The peer may still have a half-open connection.
+    other.lose(this.self, 'replaced by a newer connection');
     known.failures = 0;
     const link = new Link(this, other);
-    network.coverage.hit('network: a connection stands');
+    network.coverage.hit('network: connected');
     this.connect(link);
     other.connect(link);
   }
@@ -246,7 +245,7 @@ export class SimTransport implements GrpcTransport {
     known.lanes.disconnect(why);
     this.options.handler.onPeerDown(node);
     this.#dialIn(node, this.network.chance.below(this.options.limits.backoffMinMs));
-    // What one end gives up the other hears of, if the wire lets it.
+    // Send a reset, which arrives only if the wire is not cut.
     const other = link.otherThan(this);
     if (other.linkTo(this.self) !== link) return;
     this.network.carry(this.self, node, 'control', () => {
@@ -264,10 +263,10 @@ export class SimTransport implements GrpcTransport {
     const lanes = new PeerQueues(node, this.options, {
       scheduleFlush: () => this.#wantsFlush(),
       scheduleSweep: () => this.#wantsSweep(),
-      // Snapshots need no offer here: they are streamed to the receiver's handler.
+      // Unused: snapshots are streamed directly to the receiver's handler.
       onOffer: () => undefined,
       onViolation: (why) => {
-        throw new Error(`node ${node} broke the protocol of peers: ${why}`);
+        throw new Error(`node ${node} violated the peer protocol: ${why}`);
       },
     });
     const made = { lanes, link: null, dialling: false, failures: 0 };

@@ -1,6 +1,6 @@
 /**
- * What a node's store cleans up behind collections that are gone, as its batches show it: a flush
- * puts a grave, slices take its elements away, the last one the grave.
+ * Infers collection GC progress from a store's write batches: a flush writes a GC marker, GC
+ * batches delete the elements, and the last one deletes the marker.
  */
 import type { ByteKey } from '../../../src/common/bytes.js';
 import { TABLE_CODES, TABLE_PREFIX_BYTES } from '../../../src/storage/store/keys.js';
@@ -9,9 +9,9 @@ import type { ShardState } from '../../../src/storage/store/types.js';
 import type { Coverage } from '../coverage.js';
 import type { Change } from '../model-store/rows.js';
 
-export type CleanUpStep = 'a collection is buried' | 'a slice is cleaned up';
+export type CleanUpStep = 'gc-marker-written' | 'gc-batch-deleted';
 
-/** Rows of the node itself. */
+/** Storage prefix of node-local records. */
 const NODES_OWN = '\0\0\0\0';
 const TABLE_AT = TABLE_PREFIX_BYTES - 1;
 
@@ -25,20 +25,19 @@ export class CleanUp {
     this.#onStep = onStep;
   }
 
-  /** A process has opened the store. */
   onOpened(keys: Iterable<ByteKey>): void {
     this.#graves.clear();
     for (const key of keys) {
       if (key.charCodeAt(TABLE_AT) !== TABLE_CODES.b || key.startsWith(NODES_OWN)) continue;
       this.#graves.add(key);
     }
-    if (this.#graves.size > 0) this.#coverage.hit('clean-up: a start finds graves');
+    if (this.#graves.size > 0) this.#coverage.hit('gc: markers found at startup');
   }
 
   onDeath(states: Iterable<ShardState>): void {
-    if (this.#graves.size > 0) this.#coverage.hit('clean-up: a crash leaves graves');
+    if (this.#graves.size > 0) this.#coverage.hit('gc: crash with pending markers');
     for (const state of states) {
-      if (hasWiped(state)) this.#coverage.hit('clean-up: a crash leaves flushed rows');
+      if (hasWiped(state)) this.#coverage.hit('gc: crash with flushed records');
     }
   }
 
@@ -60,20 +59,20 @@ export class CleanUp {
       else others++;
     }
     if (buried > 0) {
-      this.#coverage.hit('clean-up: a collection is buried', buried);
-      this.#onStep('a collection is buried');
+      this.#coverage.hit('gc: marker written', buried);
+      this.#onStep('gc-marker-written');
     } else if (others === 0 && elements > 0) {
-      // Nothing but elements, and graves: no flush does that.
-      this.#coverage.hit('clean-up: a slice of elements goes');
+      // Only GC writes batches with nothing but element and marker deletes.
+      this.#coverage.hit('gc: batch deleted');
       if (before > 0 && this.#graves.size === before) {
-        this.#coverage.hit('clean-up: more of a grave is left');
+        this.#coverage.hit('gc: collection partially deleted');
       }
-      this.#onStep('a slice is cleaned up');
+      this.#onStep('gc-batch-deleted');
     }
-    if (this.#graves.size < before && buried === 0) this.#coverage.hit('clean-up: a grave is gone');
+    if (this.#graves.size < before && buried === 0) this.#coverage.hit('gc: marker removed');
   }
 }
 
-/** Rows that a flush of their database has taken away are still in the store. */
+/** Whether records of a flushed database are still awaiting GC. */
 export const hasWiped = (state: ShardState): boolean =>
   state instanceof ShardStore && state.counters.cleared.size > 0;

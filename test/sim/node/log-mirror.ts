@@ -1,7 +1,4 @@
-/**
- * What every node's log holds of every group, as far as it was written and as far as it was told to
- * be durable: the ground on which the invariants of the log stand.
- */
+/** A shadow copy of each replica's written and durable log entries, used by the log invariants. */
 import { crc32 } from '../../../src/common/checksum.js';
 import type { GroupId, NodeId } from '../../../src/common/ids.js';
 import type { HardState } from '../../../src/raft/types.js';
@@ -14,15 +11,15 @@ export interface Held {
 }
 
 export class GroupMirror {
-  /** Everything up to here lives in the state machine. */
+  /** The log is compacted up to this index. */
   floor = 0;
   floorTerm = 0;
   last = 0;
   readonly written = new Map<number, Held>();
-  /** Told to be durable, and not overwritten since. */
+  /** Entries reported durable and not overwritten since. */
   readonly durable = new Map<number, Held>();
   hardState: HardState | null = null;
-  /** A replica that was removed since had its log up to here. */
+  /** Highest log index of any removed replica of this group on this node. */
   buriedTo = 0;
 
   append(entries: readonly LogEntry[]): void {
@@ -38,7 +35,7 @@ export class GroupMirror {
     }
   }
 
-  /** These were durable when the call came; what was overwritten meanwhile is not theirs. */
+  /** Skips entries that were overwritten while the write was in flight. */
   settle(entries: readonly LogEntry[]): void {
     for (const { index, term } of entries) {
       const held = this.written.get(index);
@@ -57,7 +54,6 @@ export class GroupMirror {
     this.last = Math.max(this.last, index);
   }
 
-  /** The replica goes, its log with it. */
   bury(): void {
     this.buriedTo = Math.max(this.buriedTo, this.last);
     this.written.clear();
@@ -68,7 +64,7 @@ export class GroupMirror {
     this.hardState = null;
   }
 
-  /** The term of the entry at `index` as far as it is known here. */
+  /** Returns the term at `index`, or null if unknown. */
   termAt(index: number): number | null {
     if (index === this.floor) return this.floorTerm;
     return this.written.get(index)?.term ?? null;
@@ -88,7 +84,7 @@ export class LogMirror implements Watcher {
     return mirror;
   }
 
-  /** The disk has spoken: what it gave back is what there is, all of it durable. */
+  /** Resets the mirror to the recovered log, all of which is durable. */
   onRestored(node: NodeId, log: Log): void {
     for (const [group, held] of log.restored.groups) {
       const mirror = this.of(node, group);
@@ -97,7 +93,7 @@ export class LogMirror implements Watcher {
       mirror.floor = held.floor.index;
       mirror.floorTerm = held.floor.term;
       mirror.last = held.floor.index;
-      // Metadata only; bytes of restored entries were seen when they were written.
+      // Only terms are restored; the contents were checked when written.
       for (const { index, term } of held.entries) {
         mirror.written.set(index, { term, crc: 0 });
         mirror.durable.set(index, { term, crc: 0 });

@@ -1,6 +1,6 @@
 /**
- * Looks on at every node of a simulated cluster, between the Raft cores, logs and machines and
- * those around them, and tells what it sees to the invariants. It changes nothing.
+ * Wraps each node's Raft cores, WAL and state machines, and forwards their events to the watchers
+ * without changing behavior.
  */
 import { type GroupId, type NodeId, replicaId } from '../../../src/common/ids.js';
 import type { AppliedEntry, CommittedEntry, StateMachine } from '../../../src/kv/types.js';
@@ -13,23 +13,23 @@ import type { Timeline } from '../world/timeline.js';
 import { type CleanUpStep, hasWiped } from './clean-up.js';
 import type { Running } from './sim-node.js';
 
-/** What there is to see; every invariant takes what concerns it. */
+/** Observable node events. Each invariant implements the hooks it needs. */
 export interface Watcher {
   onStart?(node: NodeId): void;
   onDeath?(node: NodeId): void;
-  /** The log as a start found it. */
+  /** The WAL was recovered at startup. */
   onRestored?(node: NodeId, log: Log): void;
   onTrace?(node: NodeId, group: GroupId, event: TraceEvent): void;
   onWrite?(node: NodeId, records: readonly LogRecord[]): void;
-  /** The log has told that these records are durable. */
+  /** The WAL reported these records as durable. */
   onDurable?(node: NodeId, records: readonly LogRecord[]): void;
   onApplied?(node: NodeId, group: GroupId, seen: Applied): void;
-  /** The store holds the group durably up to some index. */
+  /** The group's state is flushed to the store up to `index`. */
   onReleased?(node: NodeId, group: GroupId, index: number): void;
-  /** A segment of the log has got its name. */
+  /** A WAL segment was created. */
   onSegment?(node: NodeId): void;
   onOpened?(node: NodeId, group: GroupId, machine: StateMachine): void;
-  /** Its store has come a step further behind collections that are gone. */
+  /** Collection GC made progress. */
   onCleanUp?(node: NodeId, step: CleanUpStep): void;
 }
 
@@ -44,15 +44,15 @@ export interface ObserverParts {
   readonly timeline: Timeline;
   readonly coverage: Coverage;
   readonly watchers: readonly Watcher[];
-  /** A process has its host, before any replica is opened. */
+  /** Called when a process has created its `RaftStore`, before any replica is opened. */
   readonly onHost: (host: RaftStore) => void;
-  /** A check inside a node's own stack must not unwind it. */
+  /** Runs a check without letting a violation unwind the node's stack. */
   readonly guard: (check: () => void) => void;
 }
 
 export class Observer {
   readonly #parts: ObserverParts;
-  /** Who has an ear for what. */
+  /** Watchers indexed by the hook they implement. */
   readonly #watchers = new Map<keyof Watcher, readonly Watcher[]>();
 
   constructor(parts: ObserverParts) {
@@ -67,7 +67,7 @@ export class Observer {
     this.#tell('onDeath', (watcher) => watcher.onDeath?.(node));
   }
 
-  /** To whoever looks on it is as if every replica there had been removed. */
+  /** Reported to watchers as the removal of every replica on the node. */
   onDiskLost(node: NodeId, groups: readonly GroupId[]): void {
     const replica = replicaId(1);
     const records = groups.map((group) => ({ kind: 'tombstone', group, replica }) as const);
@@ -83,7 +83,7 @@ export class Observer {
   }
 
   onLog(_node: NodeId, text: string, fields: Readonly<Record<string, unknown>>): void {
-    this.#parts.coverage.hit(`says: ${text.split(/[:,]/)[0]}`);
+    this.#parts.coverage.hit(`logged: ${text.split(/[:,]/)[0]}`);
     if (text === 'disk space') this.#parts.coverage.hit(`disk space: ${String(fields.level)}`);
     if (text === 'balancing') this.#parts.coverage.hit(`balancer: ${String(fields.do)}`);
   }
@@ -115,9 +115,9 @@ export class Observer {
   #log(node: NodeId, running: Running, log: Log): Log {
     const { coverage } = this.#parts;
     const { groups, tornTail } = log.restored;
-    if (tornTail !== null) coverage.hit('recovery: a torn tail is cut');
+    if (tornTail !== null) coverage.hit('recovery: torn tail truncated');
     for (const { snapshot } of groups.values()) {
-      if (snapshot !== null) coverage.hit('recovery: a snapshot record is finished');
+      if (snapshot !== null) coverage.hit('recovery: snapshot installation resumed');
     }
     running.restored = log.restored;
     this.#tell('onRestored', (watcher) => watcher.onRestored?.(node, log));
@@ -136,10 +136,10 @@ export class Observer {
   #machine(node: NodeId, group: GroupId, machine: StateMachine, running: Running): StateMachine {
     this.#tell('onOpened', (watcher) => watcher.onOpened?.(node, group, machine));
     const { coverage } = this.#parts;
-    if (hasWiped(machine.state)) coverage.hit('clean-up: a start finds flushed rows');
+    if (hasWiped(machine.state)) coverage.hit('gc: flushed records found at startup');
     const logEnd = running.restored?.groups.get(group)?.entries.at(-1)?.index ?? 0;
     if (machine.state.descriptor.applied.index < logEnd) {
-      coverage.hit('recovery: entries above the store are applied again');
+      coverage.hit('recovery: log replayed');
     }
     return {
       state: machine.state,
@@ -163,7 +163,7 @@ export class Observer {
     };
   }
 
-  /** In their order, until one says that something must not be: the run ends with that. */
+  /** Notifies watchers in order, stopping at the first violation. */
   #tell(event: keyof Watcher, what: (watcher: Watcher) => void): void {
     const watchers = this.#watching(event);
     this.#parts.guard(() => {
@@ -181,7 +181,7 @@ export class Observer {
   }
 }
 
-/** The log with another `write`; private members keep it from being a prototype. */
+/** Delegates explicitly, because private fields rule out using the WAL as a prototype. */
 function forwarding(
   log: Log,
   released: (group: GroupId, index: number) => void,
@@ -213,21 +213,21 @@ function forwarding(
   };
 }
 
-/** The row of the coverage table for something a core told, in its two halves. */
-function rowOf(event: TraceEvent): readonly [of: string, kind: string] {
+/** Maps a Raft trace event to its coverage counter. */
+function rowOf(event: TraceEvent): readonly [category: string, kind: string] {
   switch (event.kind) {
     case 'role':
       return ['role', event.role];
     case 'vote':
       return [event.pre ? 'pre-vote' : 'vote', event.granted ? 'granted' : 'refused'];
     case 'snapshot':
-      return ['snapshot in the core', event.step];
+      return ['raft snapshot', event.step];
     case 'transfer':
       return ['transfer', event.step];
     case 'config':
       return ['members', event.members.outgoing.length > 0 ? 'joint' : 'simple'];
     case 'rest':
-      return ['rest', event.resting ? 'begins' : 'ends'];
+      return ['quiesce', event.resting ? 'begins' : 'ends'];
     default:
       return ['raft', event.kind];
   }

@@ -1,7 +1,6 @@
 /**
- * One node of a simulated cluster: hardware that stays (disk, store, clocks) and one process after
- * the other that runs the real node on it. What a process does when it cannot go on, and how long
- * its supervisor waits, is decided here.
+ * A simulated machine: persistent hardware (disk, store, clock) and a succession of processes that
+ * run the real node code. Also acts as the process supervisor.
  */
 
 import { type ErrorCode, RkvError, toRkvError } from '../../../src/common/errors.js';
@@ -40,24 +39,24 @@ export interface SimNodeParts {
   readonly cleanUpRows: number;
   readonly founders: ReadonlyMap<NodeId, string>;
   readonly observer: Observer;
-  /** A node that ended for a reason no fault explains. */
+  /** Called when the node exits with an error that no injected fault explains. */
   readonly onBug: (node: SimNode, error: unknown) => void;
 }
 
-/** One process of a node and what is open in it. */
+/** A node's current process and its components. */
 export interface Running {
   readonly process: Process;
   transport: SimTransport | null;
   host: RaftStore | null;
-  /** What its log held when it started. */
+  /** WAL contents at startup. */
   restored: RestoredLog | null;
   door: GrpcServerOptions | null;
   node: RunningNode | null;
 }
 
-/** So long a node with a new disk looks for one that lets it in. */
+/** Join timeout of a node with a replaced disk. */
 const JOIN_MS = 5_000;
-/** A supervisor's patience. */
+/** Delay before the supervisor restarts an exited node. */
 const RESTART_MS = 300;
 
 export class SimNode {
@@ -68,17 +67,17 @@ export class SimNode {
   readonly #cleanUp: CleanUp;
   readonly parts: SimNodeParts;
   running: Running | null = null;
-  /** It has ended and its supervisor does not start it again. */
+  /** Why the node is permanently down, or null. */
   retired: string | null = null;
-  /** Whoever ends by itself is started again soon; before, a fault's end does that. */
+  /** Restart automatically after an exit. Until this is set, healing a fault restarts the node. */
   supervised = false;
-  /** No other node reaches it, but clients do. */
+  /** Partitioned from its peers but still reachable by clients. */
   cutOff = false;
-  /** Errors by which it may end rightly, after what was done to its disk. */
+  /** Fatal errors that the injected faults justify. */
   readonly mayEndBy = new Set<ErrorCode>();
   #dataDir: SimDataDir;
   #boots = 0;
-  /** Set by the loss of its first disk: it has to be let in again. */
+  /** Set after a disk loss, when the node must rejoin the cluster. */
   #joins: JoinOptions | null = null;
 
   constructor(parts: SimNodeParts) {
@@ -106,19 +105,20 @@ export class SimNode {
     return this.up && this.running?.door != null && this.running.node !== null;
   }
 
-  /** Of its replicas that are not being installed. */
+  /** Returns the state of each replica that is not installing a snapshot. */
   states(): ShardState[] {
     const replicas = [...(this.running?.host?.replicas.values() ?? [])];
     return replicas.flatMap(({ machine }) => (machine === null ? [] : [machine.state]));
   }
 
-  /** Why its store is not clean, and how many collections it has. */
+  /** Checks the store for garbage and inconsistencies, and counts its collections. */
   look(): { readonly problem: string | null; readonly collections: number } {
     const states = this.states();
-    if (states.some(hasWiped)) return { problem: 'rows of a flushed database', collections: 0 };
+    if (states.some(hasWiped))
+      return { problem: 'records of a flushed database remain', collections: 0 };
     const pieces = states.flatMap(({ descriptor }) => descriptor.pieces);
     const found = lookAtStore(this.store.rowsNow(), new Set(pieces.map(({ space }) => space)));
-    // Bytes that rot where nobody reads stay.
+    // Injected corruption in records that are never read is not repaired.
     return this.store.counts.rottenRows > 0 ? { problem: null, collections: 0 } : found;
   }
 
@@ -141,7 +141,7 @@ export class SimNode {
     };
     this.running = running;
     timeline.say(`node ${this.id} starts, boot ${this.#boots}`);
-    if (this.#boots > 1) coverage.hit('recovery: a node starts again');
+    if (this.#boots > 1) coverage.hit('recovery: restart');
     observer.onStart(this.id);
     const { options, founders } = this.parts;
     const logger = this.#logger();
@@ -160,25 +160,25 @@ export class SimNode {
     void node.failed.then((error) => this.#onEnded(running, error));
   }
 
-  /** The process ends by itself; a supervisor starts it again unless its data are at fault. */
+  /** Handles a fatal error. The node may be restarted unless its data is corrupt. */
   #onEnded(running: Running, thrown: unknown): void {
     const { process } = running;
     if (!process.alive) return;
     const error = thrown instanceof RkvError ? thrown : toRkvError(thrown);
-    this.parts.timeline.say(`node ${this.id} ends: ${error.code} ${error.message}`);
-    this.parts.coverage.hit(`node ends: ${error.code}`);
-    // A start waits for room for some seconds only: the next one may make some.
+    this.parts.timeline.say(`node ${this.id} exited: ${error.code} ${error.message}`);
+    this.parts.coverage.hit(`node exit: ${error.code}`);
+    // Startup waits only a few seconds for disk space; a later attempt may succeed.
     const hasNoRoom = running.node === null && error.code === 'FULL' && this.disk.isShort;
     if (!hasNoRoom && !this.mayEndBy.has(error.code)) this.parts.onBug(this, thrown);
-    // Bytes that were read wrong once are sound at the next start.
+    // A misread is transient, so the next start can succeed.
     const { misreadsGiven } = this.disk;
     if (error.code === 'CORRUPT' && misreadsGiven === 0) this.retired = error.message;
     this.disk.misreadsGiven = 0;
-    this.kill('ended by itself', false);
+    this.kill('fatal error', false);
     if (this.supervised) this.parts.timeline.in(RESTART_MS, null, 'supervisor', () => this.start());
   }
 
-  /** The process is gone at once; with `powerCut` also what its disk had not synced. */
+  /** Kills the process immediately. `powerCut` also loses unsynced data. */
   kill(why: string, powerCut: boolean): void {
     const { running } = this;
     if (running === null || !running.process.alive) return;
@@ -187,7 +187,7 @@ export class SimNode {
     this.#afterDeath(running, why, powerCut);
   }
 
-  /** A dead node has an empty disk from now on, and is started as if that were its first. */
+  /** Gives a stopped node an empty disk, so that its next start looks like its first. */
   wipe(groups: readonly GroupId[]): void {
     this.disk.replace();
     this.store.wipe();
@@ -195,12 +195,12 @@ export class SimNode {
     this.parts.observer.onDiskLost(this.id, groups);
   }
 
-  /** A dead node gets its directory back from a copy that had a life of its own. */
+  /** Replaces a stopped node's directory with a copy that ran in a cloned cluster. */
   startElsewhere(): void {
     this.#dataDir.startElsewhere();
   }
 
-  /** Its disk is wiped; the others let it in when they know of the loss. */
+  /** Wipes the disk and configures the node to rejoin, which requires a replace job. */
   loseDisk(groups: readonly GroupId[]): void {
     const { founders } = this.parts;
     this.wipe(groups);
@@ -210,13 +210,13 @@ export class SimNode {
     this.retired = null;
   }
 
-  /** A death that has not come yet does not come; a dead process is started again. */
+  /** Cancels any scheduled crash and restarts the node if it is down. */
   revive(): void {
     this.running?.process.dieAt(null);
     this.start();
   }
 
-  /** It dies somewhere in its next steps, between any two effects. */
+  /** Schedules a crash after `calls` more side effects. */
   killSoon(calls: number, powerCut: boolean): void {
     const { running } = this;
     if (running === null) return;
@@ -226,7 +226,7 @@ export class SimNode {
 
   #afterDeath(running: Running, why: string, powerCut: boolean): void {
     const { timeline, coverage, observer } = this.parts;
-    timeline.say(`node ${this.id} is dead${powerCut ? ', its power gone' : ''}: ${why}`);
+    timeline.say(`node ${this.id} is dead${powerCut ? ' (power cut)' : ''}: ${why}`);
     coverage.hit(powerCut ? 'fault: power cut' : 'fault: process killed');
     this.#cleanUp.onDeath(this.states());
     running.transport?.end(!powerCut);
@@ -255,7 +255,7 @@ export class SimNode {
       openDataDir: (request) => this.#dataDir.open(request, process),
       files,
       diskSpace: files,
-      // A process that died in the same event must not hold the lock of the next.
+      // A process that died during this event must not take the store lock.
       openStore: async () => (process.alive ? this.#openStore() : new Promise(() => undefined)),
       cleanupBatchRecords: this.parts.cleanUpRows,
       openTransport: async (options) => {

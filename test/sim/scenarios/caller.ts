@@ -1,7 +1,4 @@
-/**
- * The one caller of a story: it asks the node it is told to ask, by its router, and knows what was
- * answered. Nothing is tried again behind the story's back but a node that is not ready yet.
- */
+/** A scenario's client. It sends single attempts to a chosen node's router and never retries. */
 
 import type { RoutedResponse } from '../../../src/cluster/router/types.js';
 import { commandCode } from '../../../src/common/commands/table.js';
@@ -16,9 +13,9 @@ import {
 } from '../../../src/common/request.js';
 import type { SimNode } from '../node/sim-node.js';
 
-/** Milliseconds that an attempt leaves its node. */
+/** Server-side timeout of an attempt. */
 const ATTEMPT_MS = 5_000;
-/** Its number in what the judges say; above all nodes. */
+/** Client ID in violation messages; greater than every node ID. */
 export const CALLER = 100;
 
 export const command = (name: string, ...args: readonly string[]): Command => ({
@@ -27,7 +24,7 @@ export const command = (name: string, ...args: readonly string[]): Command => ({
   args: args.map((arg) => Buffer.from(arg, 'latin1')),
 });
 
-/** What a reply says in one line: a value, a number, 'done', or nothing at all. */
+/** Summarizes a reply as a string, or null for a missing key. */
 export function told(reply: Reply): string | null {
   switch (reply.kind) {
     case 'null':
@@ -43,7 +40,7 @@ export function told(reply: Reply): string | null {
   }
 }
 
-/** An attempt on its way; `answer` is null until the node has spoken. */
+/** `reply` is null while the attempt is in flight. */
 export interface Attempt {
   answer: RoutedResponse | null;
 }
@@ -57,8 +54,8 @@ export class Caller {
   }
 
   /**
-   * A stamp for the next write; it settles everything before. Where the node does not know the time
-   * yet it is that of the machine's own clock.
+   * Returns the next request ID, which acknowledges all earlier ones. Falls back to the wall clock
+   * if the node does not know cluster time yet.
    */
   stamp(node: SimNode): RequestId {
     const sequence = this.#next++;
@@ -67,7 +64,6 @@ export class Caller {
     return { session: this.#session, sequence, ackWatermark: sequence, firstAttempt };
   }
 
-  /** One attempt at a node that serves. */
   attempt(
     node: SimNode,
     what: Command,
@@ -77,7 +73,7 @@ export class Caller {
     const attempt: Attempt = { answer: null };
     const { door, process } = node.running ?? {};
     if (door == null || process === undefined || !process.alive) {
-      attempt.answer = new RkvError('NOT_READY', `node ${node.id} does not serve`);
+      attempt.answer = new RkvError('NOT_READY', `node ${node.id} is not serving`);
       return attempt;
     }
     process.receive('request', () => {

@@ -1,4 +1,4 @@
-/** Stories of clocks: a key is there until its deadline, whoever leads and whatever clocks say. */
+/** Keys expire on time despite clock jumps and leader changes. */
 import { describe, expect, it, vi } from 'vitest';
 import { groupId } from '../../../src/common/ids.js';
 import { BUSY_MACHINE_MS, Stage } from './stage.js';
@@ -8,7 +8,7 @@ vi.setConfig({ testTimeout: BUSY_MACHINE_MS });
 const HOUR_MS = 3_600_000;
 
 describe('a wall clock that jumps ahead by an hour', () => {
-  it("lets nothing expire, the leader's own included", async () => {
+  it('does not expire keys early, even on the leader', async () => {
     const stage = await Stage.open();
     await stage.lead(1);
     await stage.set('k', 'v', ['PX', '60000']);
@@ -20,13 +20,13 @@ describe('a wall clock that jumps ahead by an hour', () => {
     await stage.rest();
   });
 
-  it('on a node that is cut off lets nothing expire when that node leads later', async () => {
+  it('on an isolated node does not expire keys when that node later leads', async () => {
     const stage = await Stage.open();
     await stage.lead(1);
     await stage.set('k', 'v', ['PX', '600000']);
     stage.cutOff(3);
     stage.node(3).hands.wallOffset += HOUR_MS;
-    // Longer than a lead must stand to be believed.
+    // Longer than a clock offset must persist to be accepted.
     await stage.pass(70_000);
     stage.node(3).hands.wallOffset -= HOUR_MS;
     stage.joinAgain(3);
@@ -37,12 +37,12 @@ describe('a wall clock that jumps ahead by an hour', () => {
   });
 });
 
-describe('wall clocks that all leap ahead by an hour', () => {
+describe('all wall clocks jumping ahead by an hour', () => {
   const leap = (stage: Stage, ms: number): void => {
     for (const id of [1, 2, 3]) stage.node(id).hands.wallOffset += ms;
   };
 
-  it('for some seconds take no key away', async () => {
+  it('expires no keys if it lasts only seconds', async () => {
     const stage = await Stage.open();
     await stage.set('k', 'v', ['PX', '1800000']);
     leap(stage, HOUR_MS);
@@ -54,7 +54,7 @@ describe('wall clocks that all leap ahead by an hour', () => {
     await stage.rest();
   });
 
-  it('for good (the machine has slept) leave a key its time, whenever it was written', async () => {
+  it('expires only keys written before the jump if it is permanent (system suspend)', async () => {
     const stage = await Stage.open();
     await stage.set('old', 'v', ['PX', '1800000']);
     leap(stage, HOUR_MS);
@@ -68,14 +68,15 @@ describe('wall clocks that all leap ahead by an hour', () => {
 });
 
 describe('a leader whose clock lags by hours while another node is down', () => {
-  it('gives deadlines that hold under the next leader', async () => {
+  it('assigns expiry times that remain valid under the next leader', async () => {
     const stage = await Stage.open();
     await stage.lead(3);
     stage.kill(1);
     stage.node(3).hands.wallOffset -= 2 * HOUR_MS;
     await stage.pass(120_000);
     await stage.set('k', 'v', ['PX', '75000'], stage.node(3));
-    // With it most clocks are right again, and a lag of ten seconds would be made up in a minute.
+    // Node 1 restores a majority of correct clocks, and a ten-second lag would be corrected within
+    // a minute.
     await stage.start(1);
     await stage.pass(65_000);
     await stage.lead(1);
@@ -85,14 +86,14 @@ describe('a leader whose clock lags by hours while another node is down', () => 
 });
 
 describe('a node that has just started', () => {
-  it('tells its clients no time before the cluster clock is known, and then at once', async () => {
+  it('reports no time to clients until cluster time is known, then reports it immediately', async () => {
     const stage = await Stage.open();
     await stage.lead(1);
     stage.kill(3);
     stage.node(3).hands.wallOffset += HOUR_MS;
     const hearAgain = await stage.startDeaf(3);
     const { running } = stage.node(3);
-    await stage.until('its door is open', () => running?.door != null);
+    await stage.until('the gRPC server is listening', () => running?.door != null);
     await stage.pass(1_000);
     expect(running?.host?.leaders.get(groupId(1))).toBe(1);
     const door = running?.door;
@@ -109,9 +110,9 @@ describe('a node that has just started', () => {
   });
 });
 
-describe('a node that was away', () => {
-  it('for some seconds gives deadlines that hold under the next leader', async () => {
-    // No entry but those of the story tells the node what time it is.
+describe('a restarted node', () => {
+  it('assigns expiry times that remain valid under the next leader', async () => {
+    // Suppress digest entries, which would also carry the time to the node.
     const stage = await Stage.open({ options: { digestEveryMs: 60_000 } });
     await stage.lead(1);
     await stage.set('before', 'v');
@@ -127,7 +128,7 @@ describe('a node that was away', () => {
     await stage.rest();
   });
 
-  it('gives no deadline before it has heard the time of a majority', async () => {
+  it('assigns no expiry time before sampling a majority of clocks', async () => {
     const stage = await Stage.open();
     await stage.lead(1);
     await stage.set('before', 'v');

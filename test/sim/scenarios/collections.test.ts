@@ -1,4 +1,4 @@
-/** Stories of hashes that are gone: what is cleaned up behind them, whatever comes in between. */
+/** Garbage collection of deleted hashes is crash-safe. */
 import { describe, expect, it, vi } from 'vitest';
 import type { CleanUpStep } from '../node/clean-up.js';
 import { command } from './caller.js';
@@ -9,22 +9,21 @@ vi.setConfig({ testTimeout: BUSY_MACHINE_MS });
 const FIELDS = 12;
 const fields = Array.from({ length: FIELDS }, (_, at) => [`f${at}`, `v${at}`]).flat();
 
-/** Waits until nothing is left to be cleaned up on a node. */
 const cleaned = (stage: Stage, id: number): Promise<void> =>
   stage.until('its store is clean', () => stage.node(id).look().problem === null);
 
-describe('a node that dies in the midst of a clean-up', () => {
-  it('has nothing left of the hash when it has started again', () =>
+describe('a node that crashes during GC', () => {
+  it('finishes deleting the hash after restart', () =>
     eachDraw(6, async (draw) => {
       let slices = 0;
       const onCleanUp = (_: number, step: CleanUpStep): void => {
-        if (step === 'a slice is cleaned up') slices++;
+        if (step === 'gc-batch-deleted') slices++;
       };
       const stage = await Stage.open({ nodes: 1, draw, watcher: { onCleanUp } });
       await stage.ask(command('hset', 'h', ...fields), stage.node(1), stage.stamp());
       await stage.pass(2_000);
       await stage.ask(command('del', 'h'), stage.node(1), stage.stamp());
-      await stage.until('it cleans up', () => slices === 1 + (draw % 3));
+      await stage.until('GC is in progress', () => slices === 1 + (draw % 3));
       if (draw % 2 === 0) stage.cutPower(1);
       else stage.kill(1);
       await stage.start(1);
@@ -33,11 +32,11 @@ describe('a node that dies in the midst of a clean-up', () => {
       expect(stage.node(1).look()).toEqual({ problem: null, collections: 0 });
     }));
 
-  it('has nothing left of any database after FLUSHALL', () =>
+  it('finishes deleting every database after FLUSHALL', () =>
     eachDraw(4, async (draw) => {
       let slices = 0;
       const onCleanUp = (_: number, step: CleanUpStep): void => {
-        if (step === 'a slice is cleaned up') slices++;
+        if (step === 'gc-batch-deleted') slices++;
       };
       const stage = await Stage.open({ nodes: 1, draw, watcher: { onCleanUp } });
       const hset = command('hset', 'h', ...fields);
@@ -47,7 +46,7 @@ describe('a node that dies in the midst of a clean-up', () => {
       await stage.pass(2_000);
       await stage.ask(command('flush', 'ALL'), stage.node(1), stage.stamp());
       await stage.ask(hset, stage.node(1), stage.stamp());
-      await stage.until('it cleans up', () => slices === draw);
+      await stage.until('GC is in progress', () => slices === draw);
       if (draw % 2 === 0) stage.cutPower(1);
       else stage.kill(1);
       await stage.start(1);
@@ -59,24 +58,24 @@ describe('a node that dies in the midst of a clean-up', () => {
       });
     }));
 
-  it('keeps the hash that was made again under its name', () =>
+  it('keeps a hash recreated under the same key', () =>
     eachDraw(3, async (draw) => {
       let slices = 0;
       const onCleanUp = (_: number, step: CleanUpStep): void => {
-        if (step === 'a slice is cleaned up') slices++;
+        if (step === 'gc-batch-deleted') slices++;
       };
       const stage = await Stage.open({ nodes: 1, draw, watcher: { onCleanUp } });
       await stage.ask(command('hset', 'h', ...fields), stage.node(1), stage.stamp());
       await stage.pass(2_000);
       await stage.ask(command('del', 'h'), stage.node(1), stage.stamp());
       await stage.ask(command('hset', 'h', ...fields), stage.node(1), stage.stamp());
-      await stage.until('it cleans up', () => slices === draw);
+      await stage.until('GC is in progress', () => slices === draw);
       stage.kill(1);
       await stage.start(1);
       await stage.pass(2_000);
       await cleaned(stage, 1);
       expect(await stage.ask(command('hlen', 'h'))).toBe(String(FIELDS));
-      await stage.until('it is stored, whole', () => {
+      await stage.until('the new hash is fully stored', () => {
         const { problem, collections } = stage.node(1).look();
         return problem === null && collections === 1;
       });

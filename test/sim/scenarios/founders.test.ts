@@ -1,10 +1,10 @@
-/** Stories of the birth of a cluster, and of founders who come to it a second time. */
+/** Cluster bootstrap, including nodes that try to bootstrap a second time. */
 import { describe, expect, it, vi } from 'vitest';
 import { BUSY_MACHINE_MS, eachDraw, Stage } from './stage.js';
 
 vi.setConfig({ testTimeout: BUSY_MACHINE_MS });
 
-/** Its directory is deleted, then the command of its first start is given again. */
+/** Deletes the nodes' data and restarts them with their original bootstrap options. */
 function startWiped(stage: Stage, ...ids: readonly number[]): void {
   for (const id of ids) {
     stage.node(id).wipe(stage.cluster.groupIds);
@@ -13,14 +13,14 @@ function startWiped(stage: Stage, ...ids: readonly number[]): void {
   }
 }
 
-describe('a majority of founders whose directories were deleted', () => {
-  it('is refused by the one that has its own, and founds nothing', async () => {
+describe('a majority of bootstrap nodes with wiped directories', () => {
+  it('is rejected by the intact node and does not form a new cluster', async () => {
     const stage = await Stage.open();
     await stage.set('k', 'v');
     await stage.rest();
     for (const id of [1, 2]) stage.kill(id);
     startWiped(stage, 1, 2);
-    await stage.until('both have ended', () => !stage.node(1).up && !stage.node(2).up);
+    await stage.until('both have exited', () => !stage.node(1).up && !stage.node(2).up);
     const { host } = stage.node(3).running ?? {};
     expect([...(host?.replicas.values() ?? [])].map(({ isLeader }) => isLeader)).toEqual([
       false,
@@ -28,7 +28,7 @@ describe('a majority of founders whose directories were deleted', () => {
     ]);
   });
 
-  it('waits for the one that is away, however long, and is refused then', async () => {
+  it('waits indefinitely for the intact node, and is then rejected', async () => {
     const stage = await Stage.open();
     await stage.set('k', 'v');
     for (const id of [1, 2, 3]) stage.kill(id);
@@ -39,12 +39,12 @@ describe('a majority of founders whose directories were deleted', () => {
       expect(stage.node(id).serving).toBe(false);
     }
     stage.node(3).start();
-    await stage.until('both have ended', () => !stage.node(1).up && !stage.node(2).up);
+    await stage.until('both have exited', () => !stage.node(1).up && !stage.node(2).up);
   });
 });
 
-describe('a directory that was started elsewhere with copies of the others', () => {
-  it('is refused by the majority, which it refuses, too; the others serve, now and later', () =>
+describe('a directory that ran in a cloned cluster', () => {
+  it('is rejected by the majority, which keeps serving', () =>
     eachDraw(6, async (draw) => {
       const stage = await Stage.open({ draw });
       await stage.set('k', 'v');
@@ -53,15 +53,15 @@ describe('a directory that was started elsewhere with copies of the others', () 
       stage.node(1).mayEndBy.add('WRONG_IDENTITY');
       for (let times = 0; times < 2; times++) {
         for (const id of [1, 2, 3]) stage.node(id).start();
-        await stage.until('it has ended', () => !stage.node(1).up);
+        await stage.until('node 1 has exited', () => !stage.node(1).up);
         await stage.set('k', `w${times}`);
         for (const id of [2, 3]) stage.kill(id);
       }
     }));
 });
 
-describe('the birth of a cluster', () => {
-  it('waits for every founder, also for one that loses its power again and again', () =>
+describe('cluster bootstrap', () => {
+  it('completes despite power cuts on every bootstrap node', () =>
     eachDraw(12, async (draw) => {
       const stage = Stage.dark({ draw });
       for (const id of [1, 2, 3]) {
@@ -75,7 +75,7 @@ describe('the birth of a cluster', () => {
       await stage.rest();
     }));
 
-  it('lets a founder begin again with another disk as long as nobody is born', async () => {
+  it('accepts a node with a new disk while no node has bootstrapped', async () => {
     const stage = Stage.dark();
     for (const id of [1, 2]) stage.node(id).start();
     await stage.pass(1_000);

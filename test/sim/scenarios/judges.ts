@@ -1,4 +1,4 @@
-/** Every invariant of the simulator that looks on while nodes run, for a stage of its own. */
+/** The online invariant checkers used by scenarios. */
 import { AcknowledgedIsDurable } from '../invariants/acknowledged-is-durable.js';
 import { AtMostOnce } from '../invariants/at-most-once.js';
 import { ElectionSafety } from '../invariants/election-safety.js';
@@ -16,12 +16,12 @@ export class Judges {
   readonly watchers: readonly Watcher[];
   readonly #acknowledged: AcknowledgedIsDurable;
 
-  /** `onDisk`: whether a node's disk would show these bytes of its log after a power cut now. */
+  /** @param onDisk - Whether these WAL bytes would survive a power cut on the node now. */
   constructor(onDisk: (node: number, bytes: Uint8Array) => boolean) {
     const mirror = new LogMirror();
     this.#acknowledged = new AcknowledgedIsDurable({ mirror, onDisk });
     this.watchers = [
-      // What a start finds is held against the mirror before the mirror takes it over.
+      // The durability check must see a restored log before the mirror resets to it.
       this.#acknowledged,
       mirror,
       new ElectionSafety(),
@@ -35,8 +35,7 @@ export class Judges {
     ];
   }
 
-  /** A caller was told that its write is done. */
-  onAcknowledged(said: Pick<Outcome, 'result' | 'stamp' | 'client'>): void {
+  onAcknowledged(said: Pick<Outcome, 'result' | 'requestId' | 'client'>): void {
     this.#acknowledged.onOutcome(said);
   }
 }

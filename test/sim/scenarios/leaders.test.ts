@@ -1,4 +1,4 @@
-/** Stories of leaders that are no leaders any more, and of nodes that would like to be one. */
+/** Elections, stale leaders and disruptive candidates. */
 
 import { describe, expect, it, vi } from 'vitest';
 import { RkvError } from '../../../src/common/errors.js';
@@ -18,17 +18,17 @@ const viewOf = (stage: Stage, id: number) => {
 const leads = (stage: Stage, id: number): boolean => viewOf(stage, id)?.role === 'leader';
 
 describe('a leader', () => {
-  it('is there as soon as nodes meet that start together', async () => {
+  it('is elected promptly when all nodes start together', async () => {
     const stage = await Stage.open();
     await stage.set('k', 'one');
     for (const id of [1, 2, 3]) stage.cutPower(id);
     await stage.start(1, 2, 3);
-    // Nobody waits for an election timeout to pass.
+    // Must not take a full election timeout.
     await stage.until('a leader', () => [1, 2, 3].some((id) => leads(stage, id)), ELECTION_MS / 4);
     await stage.rest();
   });
 
-  it('that was stopped while others elected a new one answers no read from memory', async () => {
+  it('serves no stale read after being paused and deposed', async () => {
     const stage = await Stage.open();
     await stage.lead(1);
     await stage.set('k', 'one');
@@ -44,12 +44,12 @@ describe('a leader', () => {
     await stage.rest();
   });
 
-  it('that is new answers no read before it knows what was committed before it', async () => {
+  it('serves no read after election until it knows the commit index', async () => {
     const stage = await Stage.open();
     await stage.lead(1);
     await stage.set('k', 'one');
     await stage.rest();
-    // The others hold it; that it is committed they have not been told.
+    // The followers have the entry but do not know that it is committed.
     await stage.set('k', 'two', [], stage.node(1));
     stage.cutPower(1);
     await stage.until('another leads', () => leads(stage, 2) || leads(stage, 3));
@@ -58,7 +58,7 @@ describe('a leader', () => {
     await stage.rest();
   });
 
-  it('that is cut off knows soon that it leads nobody', async () => {
+  it('steps down soon after being isolated', async () => {
     const stage = await Stage.open();
     await stage.lead(1);
     stage.cutOff(1);
@@ -68,7 +68,7 @@ describe('a leader', () => {
     await stage.rest();
   });
 
-  it('stays one when a node comes back that was cut off', async () => {
+  it('is not disrupted when an isolated node rejoins', async () => {
     const stage = await Stage.open();
     await stage.lead(1);
     const before = viewOf(stage, 1)?.term;

@@ -1,4 +1,4 @@
-/** Lease reads of leaders that are none any more: rows 22, 23 and 25 of docs/testing.md. */
+/** Deposed leaders must not serve stale lease reads. */
 import { describe, expect, it, vi } from 'vitest';
 import { RkvError } from '../../../src/common/errors.js';
 import { type GroupId, groupId } from '../../../src/common/ids.js';
@@ -28,7 +28,7 @@ const leads = (stage: Stage, id: number): boolean => replicaOf(stage, id)?.view(
 const leaseRead = (stage: Stage, id: number, key = 'k'): Attempt =>
   stage.begin(command('get', key), stage.node(id), null, { kind: 'lease' });
 
-/** Nothing, or what was written last. */
+/** The read must be pending, have failed, or return the latest value. */
 function mustBeNew({ answer }: Attempt, value: string): void {
   if (answer !== null && !(answer instanceof RkvError)) expect(told(answer)).toBe(value);
 }
@@ -52,7 +52,7 @@ describe('a lease', () => {
     await stage.rest();
   });
 
-  it('is kept by who promises it right after a pause, though its ticks come late', async () => {
+  it('is honored by a follower that grants it right after a pause, despite delayed ticks', async () => {
     const stage = await open();
     await stage.lead(1);
     await stage.set('k', 'one');
@@ -65,7 +65,7 @@ describe('a lease', () => {
     const holds = (): boolean => replicaOf(stage, 1)?.raft.hasValidLease() === true;
     expect(holds()).toBe(false);
     process?.resume(true);
-    await stage.until('node 2 has promised anew', holds, 200);
+    await stage.until('node 2 has renewed the lease', holds, 200);
     stage.cutOff(1);
     const candidate = stage.node(3).running;
     candidate?.process.later(0, 'campaign', () => {
@@ -82,7 +82,9 @@ describe('a lease', () => {
   });
 });
 
-/** In the upper half of all buckets: it changes its shard, and is counted up all the while. */
+/**
+ * A counter in the upper half of the buckets, so that a split or merge moves it to another shard.
+ */
 const KEY = Array.from({ length: 20 }, (_, i) => `key ${i}`).find(
   (key) => keyBucket(Buffer.from(key)) >= 128,
 ) as string;
@@ -99,8 +101,8 @@ function handOver(stage: Stage, group: GroupId, from: number, to: number): void 
 }
 
 /**
- * Others count up while node 1, which hears nobody, is asked by lease: it never tells less than
- * what anybody was told before it was asked.
+ * Increments through node 2 while sending lease reads to the partitioned node 1. No read may return
+ * less than a value acknowledged before it started.
  */
 async function askOldLeader(stage: Stage): Promise<void> {
   const writes: Attempt[] = [];
@@ -120,8 +122,8 @@ async function askOldLeader(stage: Stage): Promise<void> {
   await stage.rest();
 }
 
-describe('the old leader of a shard answers no lease read with what is over', () => {
-  it('when the shard becomes part of another, led elsewhere', async () => {
+describe('a former leader serves no stale lease read', () => {
+  it('after its shard is merged into one with a different leader', async () => {
     await eachDraw(2, async (draw) => {
       const stage = await open({ draw, options: { shards: 2 } });
       await stage.lead(2);
@@ -130,25 +132,25 @@ describe('the old leader of a shard answers no lease read with what is over', ()
       await stage.until('node 1 leads the source', () => stage.leader(OTHER)?.id === 1);
       askMerge(stage.cluster, SHARD, OTHER);
       const isMerged = () => replicaOf(stage, 2)?.descriptor.range.last === 255;
-      await stage.until('they are merged where the target is led', isMerged);
-      // It has frozen the source, and not heard of more.
+      await stage.until("the target's leader has applied the merge", isMerged);
+      // Node 1 has frozen the source but has not seen the merge commit.
       expect(replicaOf(stage, 1, OTHER)?.descriptor.pact.kind).toBe('frozen');
       stage.cutOff(1);
       await askOldLeader(stage);
     });
   });
 
-  it('when it was split off a moment ago, and is handed over', async () => {
+  it('after leadership of a new split child is transferred', async () => {
     await eachDraw(2, async (draw) => {
       const stage = await open({ draw });
       await stage.lead(1);
       await stage.set(KEY, '1');
       const plan = { kind: 'split', args: { shard: SHARD, at: 128, into: 2 } } as const;
       tellMeta(stage.cluster, { op: 'start-job', request: 'split it', plan });
-      await stage.until('it is split, and has a lease', () => {
+      await stage.until('the child has a lease', () => {
         return replicaOf(stage, 1, OTHER)?.raft.hasValidLease() === true;
       });
-      // It speaks, and hears nobody: not who took over either.
+      // Node 1 can send but not receive, so it does not learn of the new leader.
       const { network } = stage.cluster;
       for (const id of [2, 3]) network.cut(stage.node(id).id, stage.node(1).id);
       handOver(stage, OTHER, 1, 2);

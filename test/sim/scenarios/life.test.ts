@@ -1,4 +1,4 @@
-/** Stories of replicas that come and go: shards that move while their nodes die and are cut off. */
+/** Replica creation and removal: shard moves under crashes and partitions. */
 import { describe, expect, it, vi } from 'vitest';
 import { groupId, META_GROUP, type NodeId, nodeId } from '../../../src/common/ids.js';
 import type { Placement } from '../../../src/raftstore/membership-planner.js';
@@ -34,7 +34,7 @@ const moved = async (stage: Stage, ...nodes: readonly number[]): Promise<void> =
 
 const four = (draw = 1): Promise<Stage> => Stage.open({ nodes: 4, replicas: 3, draw });
 
-/** Keeps what the shard's replica on a node is told from now on; returns what tells it again. */
+/** Records the shard's messages to a node. Returns a function that replays them. */
 function keepMessages(stage: Stage, id: number): () => Promise<void> {
   const handler = stage.node(id).running?.transport?.options.handler;
   if (handler === undefined) throw new Error(`node ${id} has no transport`);
@@ -61,8 +61,8 @@ async function filled(draw = 1): Promise<Stage> {
   return stage;
 }
 
-describe('a shard that is to live elsewhere', () => {
-  it('goes there, its leader too, and leaves nothing behind', async () => {
+describe('a shard move', () => {
+  it('relocates the leader and deletes the old replica', async () => {
     const stage = await filled();
     await stage.lead(1);
     wish(stage, voters(2, 3, 4));
@@ -77,7 +77,7 @@ describe('a shard that is to live elsewhere', () => {
     expect(replicaOn(stage, 1)).toBeUndefined();
   });
 
-  it('takes deadlines with it, neither sooner nor later', async () => {
+  it('preserves expiry times', async () => {
     const stage = await four();
     await stage.set('mortal', 'value', ['PX', '20000']);
     const set = stage.cluster.timeline.now;
@@ -89,7 +89,7 @@ describe('a shard that is to live elsewhere', () => {
     for (const id of [2, 3, 4]) expect(await stage.get('mortal', stage.node(id))).toBeNull();
   });
 
-  it('comes back under a new number', async () => {
+  it('assigns a new replica ID when moving back', async () => {
     const stage = await filled();
     wish(stage, voters(1, 2, 4));
     await moved(stage, 1, 2, 4);
@@ -99,7 +99,7 @@ describe('a shard that is to live elsewhere', () => {
     expect(replicaOn(stage, 4)).toBeUndefined();
   });
 
-  it('gets there whoever loses power on the way', async () => {
+  it('completes despite a power cut on any node', async () => {
     await eachDraw(4, async (draw) => {
       const stage = await filled(draw);
       await stage.lead(1);
@@ -117,8 +117,8 @@ describe('a shard that is to live elsewhere', () => {
   });
 });
 
-describe('the meta group', () => {
-  it('has another voter when one is lost for good, and a copy on every node', async () => {
+describe('the metadata group', () => {
+  it('has a replica on every node and promotes a learner when a voter stays down', async () => {
     const stage = await four();
     const roles = (): string => {
       const meta = stage.leader(0)?.running?.host?.replicas.get(META_GROUP);
@@ -136,13 +136,13 @@ describe('the meta group', () => {
   });
 });
 
-describe('a replica that is removed while it is cut off', () => {
-  it('learns it when it is back, and nobody has to be elected anew', async () => {
+describe('a replica removed while isolated', () => {
+  it('destroys itself after rejoining, without causing an election', async () => {
     const stage = await filled();
     await stage.lead(1);
     stage.cutOff(3);
     wish(stage, voters(1, 2, 4));
-    await stage.until('it lives elsewhere', () => `${livesOn(stage)}` === '1,2,4');
+    await stage.until('the shard has moved', () => `${livesOn(stage)}` === '1,2,4');
     await stage.pass(5_000);
     expect(replicaOn(stage, 3)?.self).toBe(3);
     const { term } = (replicaOn(stage, 1) as Replica).view();
@@ -153,8 +153,8 @@ describe('a replica that is removed while it is cut off', () => {
   });
 });
 
-describe('messages that come long after they were sent', () => {
-  it('do not bring back a replica that was removed, nor after a restart', async () => {
+describe('long-delayed messages', () => {
+  it('do not resurrect a removed replica, even after a restart', async () => {
     const stage = await filled();
     const tellAgain = keepMessages(stage, 3);
     wish(stage, voters(1, 2, 4));
@@ -167,14 +167,14 @@ describe('messages that come long after they were sent', () => {
     expect(replicaOn(stage, 3)).toBeUndefined();
   });
 
-  it('mean nothing to the replica that has taken the place of the one they were for', async () => {
+  it('are ignored by a newer replica on the same node', async () => {
     const stage = await filled();
     const tellAgain = keepMessages(stage, 3);
     await stage.set('k3', 'new');
     wish(stage, voters(1, 2, 4));
     await moved(stage, 1, 2, 4);
     wish(stage, voters(1, 2, 3));
-    await stage.until('there is another', () => replicaOn(stage, 3) !== undefined);
+    await stage.until('node 3 has a new replica', () => replicaOn(stage, 3) !== undefined);
     await tellAgain();
     await moved(stage, 1, 2, 3);
     expect(await stage.get('k3', stage.node(3))).toBe('new');
@@ -182,14 +182,14 @@ describe('messages that come long after they were sent', () => {
 });
 
 describe('a node with a new disk', () => {
-  it('gets a third one when that is lost before all was copied', async () => {
+  it('can be replaced again before it has caught up', async () => {
     const stage = await filled();
     const { cluster } = stage;
     cluster.wishes.release(GROUP);
     const loses = async (loss: string, ms: number): Promise<void> => {
-      // Nodes are counted from 0 there.
+      // `replaceDisk` takes a zero-based index.
       replaceDisk(cluster, 2, loss);
-      await stage.until(`it is let in${loss}`, () => stage.node(3).serving, ms);
+      await stage.until(`the node is admitted${loss}`, () => stage.node(3).serving, ms);
     };
     await loses('', 20_000);
     await loses(', again', 60_000);
@@ -198,7 +198,7 @@ describe('a node with a new disk', () => {
     expect(await stage.get('k3', stage.node(3))).toBe('v3'.repeat(50));
   });
 
-  it('waits while a shard may know of a replica there that nobody else has heard of', async () => {
+  it('waits while a shard may have a replica there that the metadata does not list', async () => {
     const stage = await four();
     const { cluster } = stage;
     const [one, two] = [nodeId(1), nodeId(2)];
@@ -208,29 +208,29 @@ describe('a node with a new disk', () => {
       if (stage.leader()?.id === one) running?.host?.transferLeader(GROUP, two);
       return stage.leader()?.id === two;
     });
-    // Only node 1 could put it into the catalogue.
+    // Keep the shard leader from reporting the new replica to node 1, the metadata leader.
     cluster.network.cut(one, two);
     cluster.network.cut(two, one);
     wish(stage, [...voters(1, 2, 3), { node: nodeId(4), role: 'learner' }]);
-    await stage.until('node 4 has a copy', () => (replicaOn(stage, 4)?.applied ?? 0) > 0);
+    await stage.until('node 4 has a replica', () => (replicaOn(stage, 4)?.applied ?? 0) > 0);
     cluster.wishes.release(GROUP);
     replaceDisk(cluster, 3);
     await stage.pass(5_000);
     expect(stage.node(4).serving).toBe(false);
     cluster.network.mend(one, two);
     cluster.network.mend(two, one);
-    await stage.until('it is let in', () => stage.node(4).serving);
+    await stage.until('the node is admitted', () => stage.node(4).serving);
     await stage.rest();
   });
 
-  it('is heard by who was away when it was let in, also while nobody else could tell of it', async () => {
+  it('is accepted by a peer that missed its admission, even while leading the metadata group', async () => {
     const stage = await Stage.open({ nodes: 5, replicas: 5 });
     const { cluster } = stage;
     await stage.lead(3);
     cluster.wishes.release(GROUP);
     stage.cutOff(2);
     replaceDisk(cluster, 0);
-    await stage.until('it is let in', () => stage.node(1).serving);
+    await stage.until('the node is admitted', () => stage.node(1).serving);
     await stage.lead(1, [META_GROUP]);
     stage.joinAgain(2);
     await stage.rest();

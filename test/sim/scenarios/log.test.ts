@@ -1,6 +1,6 @@
 /**
- * Stories of the log on one node: what was acknowledged is there whatever moment the power goes at,
- * nothing that was not written is, and the node starts.
+ * WAL recovery: after a power cut at any point, the node starts with every acknowledged write and
+ * no partial ones.
  */
 import { describe, expect, it, vi } from 'vitest';
 import type { GroupId } from '../../../src/common/ids.js';
@@ -11,8 +11,8 @@ vi.setConfig({ testTimeout: BUSY_MACHINE_MS });
 
 const SIX_KB = 6 * 1024;
 
-describe('a node whose power goes', () => {
-  it('with the answer to a write on its way keeps the write', () =>
+describe('a node that loses power', () => {
+  it('right after acknowledging a write keeps it', () =>
     eachDraw(6, async (draw) => {
       const stage = await Stage.open({ nodes: 1, draw });
       await stage.set('k', 'one');
@@ -23,7 +23,7 @@ describe('a node whose power goes', () => {
       expect(await stage.get('k')).toBe('two');
     }));
 
-  it('keeps the write where a write is no sync and fdatasync has to come', () =>
+  it('keeps the write on platforms that need an explicit fdatasync', () =>
     eachDraw(6, async (draw) => {
       const stage = await Stage.open({
         nodes: 1,
@@ -39,14 +39,14 @@ describe('a node whose power goes', () => {
       expect(await stage.get('k')).toBe('two');
     }));
 
-  it('in the middle of a write shows all of it or none', () =>
+  it('during a write recovers all of it or none', () =>
     eachDraw(6, async (draw) => {
       const stage = await Stage.open({ nodes: 1, draw });
       const [before, after] = ['1'.repeat(SIX_KB), '2'.repeat(SIX_KB)];
       await stage.set('k', before);
       stage.slowDisk(1);
       stage.begin(command('set', 'k', after), stage.node(1), stage.stamp());
-      await stage.until('the write is under way', () => {
+      await stage.until('the write is in flight', () => {
         return (stage.segments(1).at(-1)?.unsynced.length ?? 0) > 0;
       });
       stage.cutPower(1);
@@ -54,7 +54,7 @@ describe('a node whose power goes', () => {
       expect([before, after]).toContain(await stage.get('k'));
     }));
 
-  it('just after a segment was made keeps what is in it', () =>
+  it('right after creating a segment keeps its contents', () =>
     eachDraw(6, async (draw) => {
       const stage = await Stage.open({ nodes: 1, draw });
       const segments = stage.segments(1).length;
@@ -67,7 +67,7 @@ describe('a node whose power goes', () => {
       expect(await stage.get('k')).toBe(`${last}`.padEnd(1000, '.'));
     }));
 
-  it('after a sync had failed takes nothing back that it showed in between', () =>
+  it('after a failed sync does not lose a value it has since served', () =>
     eachDraw(4, async (draw) => {
       const stage = await Stage.open({
         nodes: 1,
@@ -81,12 +81,12 @@ describe('a node whose power goes', () => {
       const { disk } = stage.node(1);
       stage.slowDisk(1);
       stage.begin(command('set', 'k', 'two'), stage.node(1), stage.stamp());
-      await stage.until('the write is under way', () => {
+      await stage.until('the write is in flight', () => {
         return (stage.segments(1).at(-1)?.unsynced.length ?? 0) > 0;
       });
-      // The system tells of it once, and counts the pages as clean from then on.
+      // The kernel reports the error once and then treats the pages as clean.
       disk.mood.fails = true;
-      await stage.until('the node has ended', () => !stage.node(1).up);
+      await stage.until('the node has exited', () => !stage.node(1).up);
       await stage.start(1);
       const shown = await stage.get('k');
       stage.cutPower(1);
@@ -95,24 +95,24 @@ describe('a node whose power goes', () => {
     }));
 });
 
-describe('a node whose power goes in its very first frame, and in the start after that', () => {
-  it('starts, and keeps what it then takes', () =>
+describe('a node that loses power during its first frame and again during recovery', () => {
+  it('starts and persists later writes', () =>
     eachDraw(20, async (draw) => {
       const stage = Stage.dark({ nodes: 1, draw });
       const { mood } = stage.node(1).disk;
       stage.slowDisk(1);
-      // The frame is small: on a sector of its own it would be whole or not there at all.
+      // Force short writes: the frame fits in one sector and could not tear otherwise.
       mood.shortWrites = 1000;
       stage.node(1).start();
-      await stage.until('its first frame is under way', () => {
+      await stage.until('the first frame is in flight', () => {
         return (stage.segments(1)[0]?.unsynced.length ?? 0) > 0;
       });
       stage.cutPower(1);
       mood.shortWrites = 0;
       stage.node(1).start();
-      // Before that it has only read.
+      // The first eight operations are reads.
       stage.cutPowerSoon(1, draw + 8);
-      await stage.until('the power is gone, or never goes', () => {
+      await stage.until('the node has crashed or finished starting', () => {
         return !stage.node(1).up || stage.node(1).serving;
       });
       stage.node(1).revive();
@@ -124,8 +124,8 @@ describe('a node whose power goes in its very first frame, and in the start afte
     }));
 });
 
-describe('a node that starts again', () => {
-  it('lets go of what its store holds, also of a shard that rests', async () => {
+describe('a restarted node', () => {
+  it('releases flushed WAL entries, even for a quiesced shard', async () => {
     const released = new Map<GroupId, number>();
     const onReleased = (node: number, group: GroupId, index: number): void => {
       if (node === 2) released.set(group, index);

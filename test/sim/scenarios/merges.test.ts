@@ -1,4 +1,4 @@
-/** Two shards become one while nodes die, lag and come back: rows 66 to 71 of docs/testing.md. */
+/** Shard merges while nodes crash, lag and rejoin. */
 import { expect, it } from 'vitest';
 import { decodeMetaCommand } from '../../../src/cluster/metadata/codec.js';
 import { type GroupId, groupId } from '../../../src/common/ids.js';
@@ -25,10 +25,10 @@ async function filled(scene: Scene = {}): Promise<Stage> {
   return stage;
 }
 
-/** Asked again and again, as a command that got no answer is: it is one job all the same. */
+/** Repeats an idempotent request until the condition holds. */
 async function insist(stage: Stage, ask: () => unknown, what: string, isSo: () => boolean) {
   for (let tries = 0; !isSo(); tries++) {
-    if (tries > 120) throw new Error(`asked in vain until ${what}`);
+    if (tries > 120) throw new Error(`gave up retrying until ${what}`);
     ask();
     await stage.until(what, isSo, 500).catch((error: unknown) => {
       if (stage.cluster.violation !== null) throw error;
@@ -48,7 +48,7 @@ async function mustHaveAll(stage: Stage): Promise<void> {
 }
 
 it(
-  'one shard has all keys, and no node keeps anything of the other',
+  'moves all keys to the target and removes the source from every node',
   async () => {
     const stage = await filled();
     expect(askMerge(stage.cluster, TARGET, SOURCE)).toBe(true);
@@ -61,7 +61,7 @@ it(
 );
 
 it(
-  'callers of the source wait for the decision alone, not for a heartbeat that tells of it',
+  'unblocks requests to the source at the merge decision, without waiting for a heartbeat',
   async () => {
     await eachDraw(10, async (draw) => {
       const stage = await filled({ draw });
@@ -80,7 +80,7 @@ it(
 );
 
 it(
-  'a request that ran at the source before is known at the target after',
+  'deduplicates at the target a request that ran at the source',
   async () => {
     const stage = await filled();
     const key =
@@ -97,7 +97,7 @@ it(
 );
 
 it(
-  'what is counted up all the while counts on in the merged shard, by one at a time',
+  'applies concurrent increments exactly once across a merge',
   async () => {
     const stage = await filled();
     const counters = KEYS.map((key) => ({ key: `n of ${key}`, attempts: [] as Attempt[] }));
@@ -119,7 +119,7 @@ it(
 );
 
 it(
-  'who gives an attempt up behind its decision is too late',
+  'ignores an abort that arrives after the commit decision',
   async () => {
     let decided = false;
     const watcher: Watcher = {
@@ -140,7 +140,7 @@ it(
     );
     askMerge(stage.cluster, target, source);
     await stage.until('it is decided', () => decided);
-    // The takeover is on its way, and stays there.
+    // Hold the commit-merge entry in flight.
     stage.cutOff(2);
     tellMeta(stage.cluster, { op: 'abort-merge', attempt: 1, reason: 'it takes too long' });
     await stage.pass(300);
@@ -155,7 +155,7 @@ it(
 );
 
 it(
-  'the power goes everywhere right behind it: the log of the target merges them again',
+  'replays the merge from the log of the target after a cluster-wide power cut',
   async () => {
     await eachDraw(6, async (draw) => {
       const stage = await filled({ draw, options: { flushAgeMs: 1000 } });
@@ -174,17 +174,17 @@ it(
 );
 
 it.each([{ shortOfSpace: false }, { shortOfSpace: true }])(
-  'who could not follow a merge leads again when a snapshot has brought it past: %o',
+  'lets a replica that could not apply a merge lead after a snapshot: %o',
   async ({ shortOfSpace }) => {
     const stage = await filled();
     askMerge(stage.cluster, TARGET, SOURCE);
     const isFrozen = () => replicaOf(stage, 3, SOURCE)?.descriptor.pact.kind === 'frozen';
     await stage.until('the source is frozen there', isFrozen);
     const host = stage.node(3).running?.host;
-    host?.quarantine.add(SOURCE, 'a row is rotten');
+    host?.quarantine.add(SOURCE, 'corrupt record');
     host?.health.setDiskSpace(shortOfSpace ? 'low' : 'ok');
     await stage.until('the target is merged there', () => isMerged(stage, 3));
-    // Nobody writes: no entry tells that the snapshot was all that it had waited for.
+    // With no writes, the snapshot alone must unblock the replica.
     await stage.pass(3_000);
     host?.health.setDiskSpace('ok');
     handOver(stage, TARGET, 3);
@@ -195,7 +195,7 @@ it.each([{ shortOfSpace: false }, { shortOfSpace: true }])(
 );
 
 it(
-  'a snapshot that a start has finished is not installed again after the merge',
+  'does not reinstall, after a merge, a snapshot completed during startup',
   async () => {
     let recorded = false;
     const watcher: Watcher = {
@@ -207,7 +207,7 @@ it(
     const stage = await filled({ watcher, options: { logBytesPerGroup: 1024 } });
     stage.kill(3);
     for (let i = 0; i < 3; i++) for (const key of KEYS) await stage.set(key, `of ${key}`);
-    // Flushed, and let go of by the log.
+    // Wait for the flush and log compaction.
     await stage.pass(1_500);
     stage.node(3).start();
     await stage.until('a snapshot is recorded', () => recorded);
@@ -226,7 +226,7 @@ it(
 );
 
 it(
-  'a node loses its power at any step, and the merge comes to its end without a person',
+  'completes without operator action after a power cut at any step',
   async () => {
     await eachDraw(6, async (draw) => {
       const stage = await filled({ draw, options: { flushAgeMs: draw % 2 === 0 ? 1000 : 100 } });
@@ -246,7 +246,7 @@ it(
 );
 
 it(
-  'who sleeps from the freeze on finds its keys in another shard, split again by then',
+  'catches up a node that missed the merge and a later split',
   async () => {
     await eachDraw(4, async (draw) => {
       const stage = await filled({ draw, options: { logBytesPerGroup: draw < 3 ? 1024 : 65_536 } });
@@ -269,7 +269,10 @@ it(
         });
       await insist(stage, again, 'it is split again', () => stage.leader(3) !== null);
       stage.joinAgain(away);
-      await stage.until('it is there, too', () => replicaOf(stage, away, groupId(3)) !== undefined);
+      await stage.until(
+        'the lagging node has the new shard',
+        () => replicaOf(stage, away, groupId(3)) !== undefined,
+      );
       await mustHaveAll(stage);
       await stage.rest();
       expect(replicaOf(stage, away, SOURCE)).toBeUndefined();
@@ -279,7 +282,7 @@ it(
 );
 
 it(
-  'what was split a moment ago is merged back, and the power goes everywhere',
+  'recovers a split and an immediate merge after a cluster-wide power cut',
   async () => {
     await eachDraw(4, async (draw) => {
       const stage = await filled({ draw, options: { shards: 1, flushAgeMs: 60_000 } });
@@ -304,7 +307,7 @@ it(
 );
 
 it(
-  'who missed that it was moved away before the merge is removed all the same',
+  'removes a source replica that missed its removal before the merge',
   async () => {
     const stage = await filled({ nodes: 4, replicas: 3 });
     expect(replicaOf(stage, 4, SOURCE)).toBeDefined();
@@ -319,7 +322,7 @@ it(
 );
 
 it(
-  'without one of the nodes nothing is frozen, and both shards serve on',
+  'keeps both shards serving and postpones the merge while a node is down',
   async () => {
     const stage = await filled();
     stage.kill(3);

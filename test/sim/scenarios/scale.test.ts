@@ -1,6 +1,5 @@
 /**
- * Many shards on many nodes, none of which stays where it is: what costs too much per shard, per
- * node or per pair of them shows here first (docs/scale.md).
+ * Many shards moving across many nodes. Exposes excessive per-shard, per-node or per-pair costs.
  */
 import { expect, it } from 'vitest';
 import { groupId, shardId } from '../../../src/common/ids.js';
@@ -15,7 +14,7 @@ const ROUNDS = 3;
 const MOVES_A_ROUND = 8;
 const KEYS = Array.from({ length: 40 }, (_, i) => `key ${i}`);
 
-/** Replicas of some shards shall live elsewhere, and one shard is cut in two. */
+/** Moves several shards and splits one. */
 function disturb({ cluster }: Stage): void {
   const { chance, wishes, nodes } = cluster;
   for (let i = 0; i < MOVES_A_ROUND; i++) {
@@ -41,7 +40,7 @@ function disturb({ cluster }: Stage): void {
 }
 
 it(
-  'nine nodes carry two hundred shards while shards move and split and nodes lose their power',
+  'nine nodes serve 200 shards through moves, splits and power cuts',
   async () => {
     const stage = await Stage.open({
       nodes: NODES,
@@ -59,7 +58,7 @@ it(
     }
     const hosts = () => cluster.nodes.map(({ running }) => running?.host ?? null);
     await stage.until(
-      'every shard lives where it shall',
+      'every shard has its desired placement',
       () => cluster.wishes.missing(hosts()) === null,
     );
     await stage.rest();

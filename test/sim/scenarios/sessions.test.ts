@@ -1,4 +1,4 @@
-/** Stories of requests that come twice: the second one must change nothing. */
+/** Request deduplication: a retried write has no second effect. */
 import { describe, expect, it, vi } from 'vitest';
 import { command } from './caller.js';
 import { BUSY_MACHINE_MS, Stage } from './stage.js';
@@ -7,8 +7,8 @@ vi.setConfig({ testTimeout: BUSY_MACHINE_MS });
 
 const INCR = command('incr', 'n', '1');
 
-describe('a write whose answer was lost', () => {
-  it('is asked again at the next leader and has run once', async () => {
+describe('a write whose reply was lost', () => {
+  it('executes once when retried on the next leader', async () => {
     const stage = await Stage.open();
     await stage.lead(1);
     const stamp = stage.stamp();
@@ -20,7 +20,7 @@ describe('a write whose answer was lost', () => {
     await stage.rest();
   });
 
-  it('is refused when it comes after a later one, which settled it', async () => {
+  it('is rejected once a later request has acknowledged it', async () => {
     const stage = await Stage.open();
     const first = stage.stamp();
     expect(await stage.ask(INCR, stage.node(1), first)).toBe('1');
@@ -31,7 +31,7 @@ describe('a write whose answer was lost', () => {
   });
 });
 
-it('a write of very many keys is applied to all of them, also when it comes twice', async () => {
+it('applies a very large multi-key write to every key, even when retried', async () => {
   const stage = await Stage.open({ options: { shards: 2 } });
   const keys = Array.from({ length: 4_000 }, (_, i) => `k${i}`);
   const stamp = stage.stamp();

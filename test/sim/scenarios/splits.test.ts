@@ -1,4 +1,4 @@
-/** A shard is split while nodes die, lag and come back: rows 61 to 65 and 74 of docs/testing.md. */
+/** Shard splits while nodes crash, lag and rejoin. */
 import { expect, it } from 'vitest';
 import { type GroupId, groupId, nodeId } from '../../../src/common/ids.js';
 import { keyBucket } from '../../../src/common/shard/slot.js';
@@ -14,13 +14,13 @@ const KEYS = Array.from({ length: 24 }, (_, i) => `key ${i}`);
 const replicaOf = (stage: Stage, node: number, group: GroupId): Replica | undefined =>
   stage.node(node).running?.host?.replicas.get(group);
 
-/** Proposes the split where the parent is led. */
+/** Proposes the split on the parent's leader. */
 function order(stage: Stage, at = 128): void {
   const leader = stage.leader(PARENT);
   const replica = leader?.running?.host?.replicas.get(PARENT);
-  if (leader == null || replica === undefined) throw new Error('nobody leads the parent');
+  if (leader == null || replica === undefined) throw new Error('the parent has no leader');
   const split = createSplitRequest(replica.descriptor, at, CHILD);
-  if (split === null) throw new Error('it cannot be split there');
+  if (split === null) throw new Error('invalid split point');
   const timestamp = replica.machine?.clusterTime ?? (0 as never);
   leader.running?.process.later(0, 'split', () =>
     replica.proposeInternal({ kind: 'split', timestamp, request: split }),
@@ -46,7 +46,7 @@ it(
   async () => {
     const stage = await filled();
     order(stage);
-    await stage.until('the child is led', () => stage.leader(CHILD) !== null, 300);
+    await stage.until('the child has a leader', () => stage.leader(CHILD) !== null, 300);
     await mustHaveAll(stage);
     await stage.rest();
     expect(replicaOf(stage, 1, CHILD)?.descriptor.range).toEqual({ first: 128, last: 255 });
@@ -55,31 +55,34 @@ it(
 );
 
 it(
-  'votes that are asked for while the child is born are given when it is',
+  'grants votes requested while the child replica was still being created',
   async () => {
     await eachDraw(20, async (draw) => {
       const stage = await filled({ draw });
       order(stage);
       const leader = stage.leader(PARENT)?.id ?? 0;
-      await stage.until('it is split where it is led', () => isSplit(stage, leader));
-      // Some syncs and ways: no tick, heartbeat or election timeout has to pass.
-      await stage.until('the child is led', () => stage.leader(CHILD) !== null, 20);
+      await stage.until('the leader has applied the split', () => isSplit(stage, leader));
+      // Allows a few syncs and round trips, but no tick, heartbeat or election timeout.
+      await stage.until('the child has a leader', () => stage.leader(CHILD) !== null, 20);
     });
   },
   BUSY_MACHINE_MS,
 );
 
-/** Node 4 has no replica: it asks the parent for all keys until the catalogue says otherwise. */
+/**
+ * Node 4 has no replica, so it routes every key to the parent until the cluster metadata is
+ * updated.
+ */
 async function asSoonAsSplit(): Promise<Stage> {
   const stage = await filled({ nodes: 4, replicas: 3 });
   await stage.lead(1);
   order(stage);
-  await stage.until('it is split where it is led', () => isSplit(stage, 1));
+  await stage.until('the leader has applied the split', () => isSplit(stage, 1));
   return stage;
 }
 
 it(
-  'a node that has the old map neither reads nor writes keys where they were',
+  'a node with stale routing does not access moved keys in the parent',
   async () => {
     const stage = await asSoonAsSplit();
     const [read, written] = KEYS.filter((key) => keyBucket(Buffer.from(key)) >= 128);
@@ -92,7 +95,7 @@ it(
 );
 
 it(
-  'a node that has the old map counts the keys of both shards',
+  'a node with stale routing counts the keys of both shards',
   async () => {
     const stage = await asSoonAsSplit();
     const counting = stage.begin(command('dbsize'), stage.node(4));
@@ -102,7 +105,7 @@ it(
 );
 
 it(
-  'a node that has the old map flushes the keys of both shards',
+  'a node with stale routing flushes the keys of both shards',
   async () => {
     const stage = await asSoonAsSplit();
     await stage.ask(command('flush'), stage.node(4), stage.stamp());
@@ -112,7 +115,7 @@ it(
 );
 
 it(
-  'a request that ran before the split is known after it',
+  'deduplicates a request that ran before the split',
   async () => {
     const stage = await filled();
     const stamp = stage.stamp();
@@ -141,19 +144,19 @@ it(
 );
 
 it(
-  'the power goes everywhere right behind it: the log splits the shard again',
+  'replays the split from the log after a cluster-wide power cut',
   async () => {
     await eachDraw(6, async (draw) => {
       const stage = await filled({ draw, options: { flushAgeMs: 1000 } });
       order(stage);
       await stage.until('it is split somewhere', () => [1, 2, 3].some((id) => isSplit(stage, id)));
       if (draw % 2 === 0) {
-        await stage.until('the child is led', () => stage.leader(CHILD) !== null);
+        await stage.until('the child has a leader', () => stage.leader(CHILD) !== null);
         await stage.set('key 1', 'of key 1');
       }
       for (const id of [1, 2, 3]) stage.cutPower(id);
       await stage.start(1, 2, 3);
-      await stage.until('the child is led again', () => stage.leader(CHILD) !== null);
+      await stage.until('the child has a leader again', () => stage.leader(CHILD) !== null);
       await mustHaveAll(stage);
       await stage.rest();
     });
@@ -162,17 +165,17 @@ it(
 );
 
 it(
-  'who was cut off meets a child that has gone on without it',
+  'an isolated node catches up with a child that advanced without it',
   async () => {
     await eachDraw(4, async (draw) => {
       const stage = await filled({ draw, options: { logBytesPerGroup: draw < 3 ? 1024 : 65_536 } });
       const away = stage.leader(PARENT)?.id === 3 ? 2 : 3;
       stage.cutOff(away);
       order(stage);
-      await stage.until('the child is led', () => stage.leader(CHILD) !== null);
+      await stage.until('the child has a leader', () => stage.leader(CHILD) !== null);
       for (const key of KEYS) await stage.set(key, `of ${key}`, [], stage.leader(PARENT) as never);
       stage.joinAgain(away);
-      await stage.until('it is split there, too', () => isSplit(stage, away));
+      await stage.until('the lagging node has applied the split', () => isSplit(stage, away));
       await mustHaveAll(stage);
       await stage.rest();
     });
@@ -181,7 +184,7 @@ it(
 );
 
 it(
-  'a node whose power fails before it has written the split applies what came before it once more',
+  'a node that loses power before flushing the split replays the preceding entries',
   async () => {
     const stage = await filled({ nodes: 4, replicas: 3, options: { flushAgeMs: 10_000 } });
     await stage.pass(11_000);
@@ -189,14 +192,14 @@ it(
     const [gone, ...others] = KEYS.filter((key) => keyBucket(Buffer.from(key)) >= 128);
     await stage.ask(command('del', gone as string), stage.node(1), stage.stamp(stage.node(1)));
     order(stage);
-    await stage.until('the child is led', () => stage.leader(CHILD) !== null);
+    await stage.until('the child has a leader', () => stage.leader(CHILD) !== null);
     const elsewhere = [1, 2, 4].map((node) => ({ node: nodeId(node), role: 'voter' as const }));
     stage.cluster.wishes.set(CHILD, elsewhere);
     await stage.until('the child has left', () => replicaOf(stage, 3, CHILD) === undefined);
     await stage.pass(100);
     stage.cutPower(3);
     await stage.start(3);
-    // Some of these indexes take a digest on every replica.
+    // Write enough entries to trigger a digest comparison.
     const [key] = KEYS.filter((one) => keyBucket(Buffer.from(one)) < 128);
     for (let i = 0; i < 32; i++) await stage.set(key as string, `of ${key}`);
     await stage.rest();

@@ -1,9 +1,7 @@
 /**
- * A stage for stories of whole nodes: the simulator's cluster (real node code on simulated disks,
- * stores, wires and clocks) without its random faults and clients. A story says what happens, in
- * order: write, cut the power, start, read. It ends when the judges or the story itself do not find
- * what they expect. `eachDraw` tells it again with other luck: which sectors, names and batches
- * that were not synced a power cut leaves is drawn.
+ * Harness for scripted scenarios: a simulated cluster (real node code on simulated disks, network
+ * and clocks) with invariant checks, but without random faults or clients. `forEachSeed` repeats a
+ * scenario with different randomness, such as which unsynced data survives a power cut.
  */
 
 import { RkvError } from '../../../src/common/errors.js';
@@ -21,24 +19,23 @@ import { Judges } from './judges.js';
 
 export interface Scene {
   readonly nodes?: number;
-  /** On so many of them lives a shard at first; on all of them, unless it is said. */
+  /** Initial replicas per shard. Defaults to the number of nodes. */
   readonly replicas?: number;
-  /** What the draws of the story come from. */
   readonly draw?: number;
   readonly options?: Partial<Options>;
-  /** Who looks on beside the judges. */
+  /** An observer in addition to the invariant checkers. */
   readonly watcher?: Watcher;
-  /** Before any node starts. */
+  /** Runs before any node starts. */
   readonly before?: (stage: Stage) => void;
 }
 
-/** A story takes a second or two of a processor; where others want it too, longer. */
+/** Scenarios need a second or two of CPU; this allows for a heavily loaded machine. */
 export const BUSY_MACHINE_MS = 120_000;
-/** How long a story waits for anything that it expects, in its own milliseconds. */
+/** Default wait timeout, in simulated time. */
 const PATIENCE_MS = 20_000;
 const RETRY_MS = 50;
 
-/** A node's defaults are for real disks: each of their megabytes would be copied at every start. */
+/** The default sizes suit real disks, and would be slow to copy at every simulated start. */
 const SIZES = {
   segmentBytes: 32 * 1024,
   headerCacheBytes: 1 << 20,
@@ -46,7 +43,7 @@ const SIZES = {
   ballastBytes: 32 * 1024,
 };
 
-/** As a seed's, but nothing of it is drawn that a story would notice. */
+/** A plan in which every field that affects scenarios is fixed. */
 const planOf = (nodes: number, replicas: number, options: Partial<Options>): Plan => ({
   ...drawPlan(new Chance(1)),
   nodes,
@@ -75,14 +72,14 @@ export class Stage {
     this.#caller = new Caller(this.cluster.chance.bytes(16).toString('latin1'));
   }
 
-  /** No node has ever been started. */
+  /** Creates the cluster without starting any node. */
   static dark(scene: Scene = {}): Stage {
     const stage = new Stage(scene);
     scene.before?.(stage);
     return stage;
   }
 
-  /** Every node runs and every shard has a leader. */
+  /** Starts all nodes and waits until every shard has a leader. */
   static async open(scene: Scene = {}): Promise<Stage> {
     const stage = Stage.dark(scene);
     stage.cluster.start();
@@ -102,13 +99,13 @@ export class Stage {
 
   // Time.
 
-  /** Runs until it is true, to the very event; a story that waits in vain has failed. */
+  /** Runs until the condition holds, checking after every event. Throws on timeout. */
   async until(what: string, condition: () => boolean, ms = PATIENCE_MS): Promise<void> {
     if (condition()) return;
     const { cluster } = this;
     await cluster.run(cluster.timeline.now + ms, condition);
     if (cluster.violation !== null) throw cluster.violation;
-    if (!condition()) throw new Error(`waited ${ms} ms in vain until ${what}`);
+    if (!condition()) throw new Error(`timed out after ${ms} ms waiting until ${what}`);
   }
 
   async pass(ms: number): Promise<void> {
@@ -117,36 +114,36 @@ export class Stage {
     if (cluster.violation !== null) throw cluster.violation;
   }
 
-  // Asking.
+  // Requests.
 
-  /** Asks at a node, again while it is not ready; an answer is told as `told` says. */
+  /** Executes a command on a node, retrying transient errors. Returns the `replyText`. */
   async ask(what: Command, at = this.#any, stamp: RequestId | null = null) {
     const give = this.cluster.timeline.now + PATIENCE_MS;
     for (;;) {
       const attempt = this.begin(what, at, stamp);
-      await this.until(`node ${at.id} answers`, () => attempt.answer !== null);
+      await this.until(`node ${at.id} replies`, () => attempt.answer !== null);
       const { answer } = attempt;
-      if (answer === null) throw new Error('an answer was seen');
+      if (answer === null) throw new Error('expected a reply');
       if (!(answer instanceof RkvError)) {
-        if (answer.kind === 'failed') throw new Error(`the command fails: ${answer.code}`);
+        if (answer.kind === 'failed') throw new Error(`the command failed: ${answer.code}`);
         if (stamp !== null) this.#acknowledged(stamp);
         return told(answer);
       }
-      // Nobody knows whether it ran: under its stamp it may be asked again.
+      // An unknown outcome is safe to retry under the same request ID.
       const unknown = answer.code === 'OUTCOME_UNKNOWN' && stamp !== null;
       if (!(answer.retryable || unknown) || this.cluster.timeline.now > give) throw answer;
       await this.pass(RETRY_MS);
     }
   }
 
-  /** One attempt, not waited for: what happens meanwhile is the story. */
+  /** Sends one attempt without waiting for the reply. */
   begin(what: Command, at = this.#any, stamp: RequestId | null = null, read?: ReadMode): Attempt {
     return this.#caller.attempt(at, what, stamp, read);
   }
 
-  /** What an attempt was told in the end; a refusal is thrown. */
+  /** Waits for an attempt's reply. Throws if it is an error. */
   async answerTo(attempt: Attempt): Promise<string | null> {
-    await this.until('an attempt is answered', () => attempt.answer !== null);
+    await this.until('the attempt completes', () => attempt.answer !== null);
     if (attempt.answer === null || attempt.answer instanceof RkvError) throw attempt.answer;
     return told(attempt.answer);
   }
@@ -160,24 +157,26 @@ export class Stage {
     if (this.cluster.violation !== null) throw this.cluster.violation;
   }
 
-  /** A write that is acknowledged; `words` are those of the command: 'PX', '5000'. */
+  /**
+   * Sets a key and waits for the acknowledgment. `args` are extra options, such as 'PX', '5000'.
+   */
   async set(key: string, value: string, words: readonly string[] = [], at = this.#any) {
     await this.ask(command('set', key, value, ...words), at, this.stamp(at));
   }
 
-  /** What the node answers; null: there is no such key. */
+  /** Returns the value, or null if the key is absent. */
   get(key: string, at = this.#any): Promise<string | null> {
     return this.ask(command('get', key), at);
   }
 
-  // What happens to nodes.
+  // Faults.
 
-  /** Its disk takes so long for each operation that something can happen meanwhile. */
+  /** Slows the disk enough to inject a fault during an operation. */
   slowDisk(id: number): void {
     Object.assign(this.node(id).disk.mood, { fastMs: 20, slowMs: 30 });
   }
 
-  /** Segments of its log, by their names. */
+  /** The node's WAL segments, oldest first. */
   segments(id: number): readonly SimFile[] {
     const { names } = this.node(id).disk;
     const named = [...names].filter(([name]) => name.endsWith('.wal'));
@@ -185,29 +184,32 @@ export class Stage {
   }
 
   cutPower(id: number): void {
-    this.node(id).kill('the story', true);
+    this.node(id).kill('scenario', true);
   }
 
   kill(id: number): void {
-    this.node(id).kill('the story', false);
+    this.node(id).kill('scenario', false);
   }
 
-  /** It loses its power somewhere in its next steps, `effects` of them from now. */
+  /** Cuts the power after `effects` more side effects. */
   cutPowerSoon(id: number, effects: number): void {
     this.node(id).killSoon(effects, true);
   }
 
-  /** Starts it and waits until it serves; one that ends instead breaks an invariant. */
+  /** Starts the nodes and waits until they serve. An unexpected exit is a violation. */
   async start(...ids: readonly number[]): Promise<void> {
     for (const id of ids) this.node(id).start();
     await this.until(`nodes ${ids} serve`, () => ids.every((id) => this.node(id).serving));
   }
 
-  /** Starts it deaf to the beats of the others, and so to their clocks; returns what ends that. */
+  /**
+   * Starts a node that drops node heartbeats, and thus clock samples. Returns a function that
+   * undoes this.
+   */
   async startDeaf(id: number): Promise<() => void> {
     const node = this.node(id);
     node.start();
-    await this.until('its peers are dialled', () => node.running?.transport != null);
+    await this.until('the transport is open', () => node.running?.transport != null);
     const handler = node.running?.transport?.options.handler;
     if (handler === undefined) throw new Error(`node ${id} has no transport`);
     const { onHeartbeat } = handler;
@@ -216,7 +218,7 @@ export class Stage {
     return () => void Object.assign(handler, { onBeat: onHeartbeat });
   }
 
-  /** The node that leads a group; null while nobody does. */
+  /** Returns the group's leader, or null. */
   leader(group = 1): SimNode | null {
     return (
       this.cluster.nodes.find(({ running }) =>
@@ -227,12 +229,12 @@ export class Stage {
     );
   }
 
-  /** Moves every group there; again and again, since a transfer may be refused. */
+  /** Transfers leadership of the groups to a node, retrying rejected transfers. */
   async lead(id: number, groups = this.cluster.groupIds): Promise<void> {
     const led = (): boolean => groups.every((group) => this.leader(group)?.id === id);
     const to = this.node(id).id;
     for (let tries = 0; !led(); tries++) {
-      if (tries > 50) throw new Error(`node ${id} does not come to lead`);
+      if (tries > 50) throw new Error(`node ${id} did not become leader`);
       for (const { running } of this.cluster.nodes) {
         for (const group of groups) {
           if (running?.host?.replicas.has(group) !== true) continue;
@@ -243,7 +245,7 @@ export class Stage {
     }
   }
 
-  /** Nothing goes to or from a node. */
+  /** Partitions a node from all its peers. */
   cutOff(id: number): void {
     for (const other of this.#othersThan(id)) {
       this.cluster.network.cut(this.node(id).id, other);
@@ -262,9 +264,7 @@ export class Stage {
     return this.cluster.nodes.map((node) => node.id).filter((other) => other !== id);
   }
 
-  // The end.
-
-  /** Everybody has applied everything, and all replicas of a shard hold the same. */
+  /** Waits until all replicas have applied every committed entry and have equal state. */
   async rest(): Promise<void> {
     const { cluster } = this;
     let what: string | null = null;
@@ -279,17 +279,17 @@ export class Stage {
     const ms = ELECTION_TIMEOUTS * cluster.electionOptions.electionMs;
     await cluster.run(cluster.timeline.now + ms, rested);
     if (cluster.violation !== null) throw cluster.violation;
-    if (what !== null) throw new Error(`the nodes do not come to rest: ${what}`);
+    if (what !== null) throw new Error(`the cluster did not converge: ${what}`);
   }
 }
 
-/** Tells a story with draws 1 to `count`. */
+/** Runs a scenario with seeds 1 to `count`. */
 export async function eachDraw(count: number, story: (draw: number) => Promise<void>) {
   for (let draw = 1; draw <= count; draw++) {
     try {
       await story(draw);
     } catch (error) {
-      if (error instanceof Error) error.message = `draw ${draw}: ${error.message}`;
+      if (error instanceof Error) error.message = `seed ${draw}: ${error.message}`;
       throw error;
     }
   }

@@ -1,4 +1,4 @@
-/** Stories of the store below a node: rows that rot, batches that are lost, flushes cut in two. */
+/** Store faults: corrupt records, lost batches and interrupted flushes. */
 import { describe, expect, it, vi } from 'vitest';
 import { command } from './caller.js';
 import { BUSY_MACHINE_MS, eachDraw, Stage } from './stage.js';
@@ -8,8 +8,8 @@ vi.setConfig({ testTimeout: BUSY_MACHINE_MS });
 const FLUSHED_MS = 1_500;
 const VALUE = 'a value that is long enough to be hit '.repeat(20);
 
-describe('a stored row that rots', () => {
-  it('is never given to a reader', () =>
+describe('a corrupt record', () => {
+  it('is never returned to a client', () =>
     eachDraw(3, async (draw) => {
       const stage = await Stage.open({ draw });
       await stage.set('rotten', VALUE);
@@ -19,16 +19,16 @@ describe('a stored row that rots', () => {
       expect(store.rotAny((key) => key.endsWith('rotten'))).not.toBeNull();
       await stage.start(2);
       await stage.rest();
-      // The first one may still be answered by the leader.
+      // The first read may still be served by the leader.
       for (let read = 1; read <= 3; read++) {
         const given = await stage.get('rotten', stage.node(2));
-        expect(given === VALUE, 'what was written is what is given').toBe(true);
+        expect(given === VALUE, 'the read returns the written value').toBe(true);
       }
     }));
 });
 
-describe('a node killed right after a batch of its store', () => {
-  it('holds what the others hold when it has caught up', () =>
+describe('a node killed right after a store batch', () => {
+  it('converges with the other replicas', () =>
     eachDraw(4, async (draw) => {
       const stage = await Stage.open({ draw });
       const { store } = stage.node(2);
@@ -44,12 +44,12 @@ describe('a node killed right after a batch of its store', () => {
     }));
 });
 
-describe('a node whose store has not finished a flush when the power goes', () => {
-  it('has everything that was acknowledged', () =>
+describe('a node that loses power during a flush', () => {
+  it('keeps every acknowledged write', () =>
     eachDraw(6, async (draw) => {
       const options = { logBytesPerGroup: 1024, flushAgeMs: 200 };
       const stage = await Stage.open({ nodes: 1, draw, options });
-      // What its birth wrote is flushed; the next flush is the one that hangs.
+      // Let the bootstrap data flush, so that the next flush is the one that hangs.
       await stage.pass(FLUSHED_MS);
       stage.node(1).store.hang(true);
       for (let i = 1; i <= 9; i++) {

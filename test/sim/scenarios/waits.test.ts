@@ -1,7 +1,7 @@
 /**
- * How long callers wait while shards change, in simulated time: some syncs and ways between nodes,
- * never for a tick, a heartbeat or an election timeout. Each node is asked all the while, also one
- * that has no replica.
+ * Request latency during resharding and failover, in simulated time. Resharding may cost a few
+ * syncs and round trips, but never a tick, heartbeat or election timeout. Requests go to every
+ * node, including one without a replica.
  */
 import { expect, it } from 'vitest';
 import type { JobPlan } from '../../../src/cluster/jobs/job.js';
@@ -15,7 +15,7 @@ import { BUSY_MACHINE_MS, eachDraw, Stage } from './stage.js';
 const KEYS = Array.from({ length: 8 }, (_, i) => `key ${i}`);
 const ONE = groupId(1);
 const MAX_MS = 40;
-/** Milliseconds for each shard that leaves a node: what it has to send, no pauses between. */
+/** Time allowed per drained shard: enough for the transfer, but not for pauses. */
 const DRAIN_MS = 600;
 
 const led = (stage: Stage, group: GroupId): Replica | undefined =>
@@ -24,16 +24,16 @@ const led = (stage: Stage, group: GroupId): Replica | undefined =>
 const livesOn = (stage: Stage, group: GroupId): number[] =>
   (led(stage, group)?.descriptor.members ?? []).map(({ node }) => Number(node));
 
-/** Some heartbeats and ways between nodes; the connection is given up much later. */
+/** A few heartbeats and round trips; much less than the connection timeout. */
 const SOON_MS = 500;
 
-/** By others than node 1. */
+/** Whether every group is led by node 2 or 3. */
 const areLedElsewhere = (stage: Stage): boolean =>
   stage.cluster.groupIds.every((group) =>
     [2, 3].some((id) => stage.node(id).running?.host?.replicas.get(group)?.isLeader),
   );
 
-/** Writes at every node while the job is done, and a little longer. */
+/** Writes through every node during the job and shortly after, asserting low latency. */
 async function mustWaitShortly(stage: Stage, plan: JobPlan, isDone: () => boolean): Promise<void> {
   const { timeline, nodes } = stage.cluster;
   const callers = nodes.map((node) => ({ node, since: 0, attempt: null as Attempt | null }));
@@ -49,12 +49,12 @@ async function mustWaitShortly(stage: Stage, plan: JobPlan, isDone: () => boolea
       caller.attempt = stage.begin(command('set', key, 'v'), node);
     }
     await stage.pass(1);
-    expect(longest, `${plan.kind} keeps callers waiting`).toBeLessThan(MAX_MS);
+    expect(longest, `write latency during ${plan.kind}`).toBeLessThan(MAX_MS);
   }
 }
 
 it(
-  'callers at all nodes wait milliseconds while a shard moves, is split and merges again',
+  'latency stays low on all nodes during a move, a split and a merge',
   async () => {
     await eachDraw(5, async (draw) => {
       const stage = await Stage.open({ draw, nodes: 4, replicas: 3, options: { shards: 2 } });
@@ -94,14 +94,14 @@ it(
       const shards = held();
       const begun = timeline.now;
       askJob(stage.cluster, { kind: 'drain', args: { node: 2 } });
-      await stage.until('nothing is left there', () => held() === 0, 60_000);
+      await stage.until('the node is drained', () => held() === 0, 60_000);
       expect(timeline.now - begun).toBeLessThan(shards * DRAIN_MS);
     });
   },
   BUSY_MACHINE_MS,
 );
 
-it('a write on its way to a leader that is cut off is asked of the next one at once', async () => {
+it('retries a write sent to an isolated leader as soon as a new one is elected', async () => {
   await eachDraw(5, async (draw) => {
     const stage = await Stage.open({ draw });
     await stage.lead(1);
@@ -115,7 +115,7 @@ it('a write on its way to a leader that is cut off is asked of the next one at o
   });
 });
 
-it('a leader whose disk hangs keeps nobody waiting: the next one answers, wherever one asks', async () => {
+it('serves requests on every node soon after a leader with a hung disk is replaced', async () => {
   await eachDraw(5, async (draw) => {
     const stage = await Stage.open({ draw });
     await stage.lead(1);
@@ -136,7 +136,7 @@ it('a leader whose disk hangs keeps nobody waiting: the next one answers, wherev
   });
 });
 
-it('a node that hears nobody says so within seconds, and its callers can ask another', async () => {
+it('a node that receives nothing from its peers fails requests within seconds', async () => {
   const stage = await Stage.open();
   await stage.set('k', 'v');
   const { network, nodes } = stage.cluster;
@@ -152,7 +152,7 @@ it('a node that hears nobody says so within seconds, and its callers can ask ano
   await stage.rest();
 });
 
-it('a write that comes while the log seals its tail goes as soon as that is done', async () => {
+it('a write that arrives while the WAL seals its tail proceeds right afterward', async () => {
   for (const nodes of [1, 3]) {
     await eachDraw(3, async (draw) => {
       const options = { tickMs: 100, heartbeatMs: 200, digestEveryMs: 10_000 };
@@ -163,7 +163,7 @@ it('a write that comes while the log seals its tail goes as soon as that is done
       const log = logs.get(1) ?? expect.fail('node 1 has a log');
       for (let round = 0; round < 8; round++) {
         await stage.set('k', `${round}`, [], stage.node(1));
-        await stage.until('the log writes by itself', () => log.busy);
+        await stage.until('the WAL is sealing its tail', () => log.busy);
         const write = stage.begin(command('set', 'k', 'new'), stage.node(1));
         const begun = stage.cluster.timeline.now;
         await stage.until('it is answered', () => write.answer !== null);
@@ -174,7 +174,7 @@ it('a write that comes while the log seals its tail goes as soon as that is done
   }
 });
 
-it('reads that come while others are confirmed are asked for as soon as those are answered', async () => {
+it('reads queued behind a ReadIndex round start as soon as it completes', async () => {
   await eachDraw(5, async (draw) => {
     const stage = await Stage.open({ draw, options: { heartbeatMs: 200, tickMs: 100 } });
     await stage.set('k', 'v');

@@ -1,4 +1,4 @@
-/** Everything that is drawn in a simulation comes from here: one seed, forked by purpose. */
+/** The simulator's only source of randomness: one seed, forked per component. */
 import { createPrng, type Prng } from '../../../src/common/prng.js';
 
 export class Chance implements Prng {
@@ -12,12 +12,12 @@ export class Chance implements Prng {
     return this.#prng.below(bound);
   }
 
-  /** A fraction from `low` to below `high`. */
+  /** Returns a real number in [low, high). */
   between(low: number, high: number): number {
     return low + ((high - low) * this.#prng.below(1_000_000)) / 1_000_000;
   }
 
-  /** True so many times in a thousand. */
+  /** Returns true with probability `rate` / 1000. */
   permille(rate: number): boolean {
     return rate > 0 && this.#prng.below(1000) < rate;
   }
@@ -26,7 +26,7 @@ export class Chance implements Prng {
     return list[this.#prng.below(list.length)] as T;
   }
 
-  /** A stream of its own, so that draws here move nothing elsewhere. */
+  /** Returns an independent stream, whose use does not perturb this one. */
   fork(): Chance {
     return new Chance(this.#prng.below(2 ** 32));
   }

@@ -1,22 +1,21 @@
 /**
- * One process of a node, from its start to its end: the clock it sees, and the gate through which
- * everything reaches it. A process that is dead gets nothing any more and nothing it does has an
- * effect, as if the power were gone between two of its instructions; one that is stopped gets
- * everything later.
+ * A simulated process: provides a node's clock and gates its events and side effects. A dead
+ * process receives no events and has no effects, so a crash can occur between any two of them. A
+ * paused process receives its events on resume.
  */
 import type { Clock, Timer } from '../../../src/common/clock.js';
 import type { EpochMs, MonoMs } from '../../../src/common/ids.js';
 import type { Owner, SimEvent, Timeline } from './timeline.js';
 
-/** What the hardware of a node shows its processes; survives them. */
+/** A machine's clock, which persists across process restarts. */
 export interface Hands {
-  /** Local milliseconds that pass in one of the simulation's. */
+  /** Local milliseconds per simulated millisecond. */
   rate: number;
   /** The wall clock minus the simulation's time. */
   wallOffset: number;
 }
 
-/** Time between the end of a piece of work and the end of its turn of the event loop. */
+/** Delay until the end of the current event-loop iteration. */
 const TURN_MS = 0.02;
 
 export class Process implements Owner, Clock {
@@ -32,7 +31,7 @@ export class Process implements Owner, Clock {
   #turnAsked = false;
   #monotonic: number;
   #seenAt: number;
-  /** Calls of ports until it dies; null: nothing is planned. */
+  /** Side effects left until a scheduled crash, or null. */
   #fuse: number | null = null;
 
   constructor(id: number, boot: number, timeline: Timeline, hands: Hands) {
@@ -41,7 +40,7 @@ export class Process implements Owner, Clock {
     this.timeline = timeline;
     this.hands = hands;
     this.#seenAt = timeline.now;
-    // No two boots, and no two nodes, share an origin.
+    // Give each node and boot a different monotonic clock origin.
     this.#monotonic = 10_000 * id + 100 * boot + 1;
   }
 
@@ -52,12 +51,12 @@ export class Process implements Owner, Clock {
     return false;
   }
 
-  /** Runs something of the outside world in this process after `ms`. */
+  /** Schedules an external event in this process after `ms`. */
   later(ms: number, kind: string, run: () => void): SimEvent {
     return this.timeline.in(ms, this, kind, run);
   }
 
-  /** Runs something that arrives from outside now; a stopped process gets it when it goes on. */
+  /** Delivers an external event now, or on resume if paused. */
   receive(kind: string, run: () => void): void {
     if (this.#paused) this.later(0, kind, run);
     else if (this.alive) run();
@@ -70,7 +69,6 @@ export class Process implements Owner, Clock {
     return this.#monotonic as MonoMs;
   }
 
-  /** The rate of the clock changes from here on. */
   setRate(rate: number): void {
     this.monotonic();
     this.hands.rate = rate;
@@ -94,7 +92,7 @@ export class Process implements Owner, Clock {
     this.#turns.push(run);
     if (this.#turnAsked || !this.alive) return;
     this.#turnAsked = true;
-    this.timeline.in(TURN_MS, this, 'turn', () => this.#endTurn());
+    this.timeline.in(TURN_MS, this, 'deferred', () => this.#endTurn());
   }
 
   #endTurn(): void {
@@ -112,7 +110,7 @@ export class Process implements Owner, Clock {
     this.#paused = true;
   }
 
-  /** `polling`: it was stopped while it waited for sockets, so what came by them runs first. */
+  /** @param polling - The process was paused while polling sockets, so I/O runs before timers. */
   resume(polling = false): void {
     if (!this.#paused) return;
     this.#paused = false;
@@ -120,20 +118,20 @@ export class Process implements Owner, Clock {
     const timers = this.#backlog.filter(isTimer);
     const backlog = [...this.#backlog.filter((event) => !isTimer(event)), ...timers];
     this.#backlog = [];
-    // Asked again when it runs: a timer may be cancelled until then.
+    // Read `run` lazily: a timer may still be canceled.
     for (const event of backlog) this.timeline.in(0, this, event.kind, () => event.run?.());
   }
 
-  /** Dies at the `calls`-th call of a port from here on, between any two of its effects; or not. */
+  /** Schedules a crash at the `calls`-th side effect from now. Null cancels it. */
   dieAt(calls: number | null): void {
     this.#fuse = calls;
   }
 
-  /** Every effect asks first; false: the process is dead, nothing happens. */
+  /** Call before every side effect. Returns false if the process is dead or crashes now. */
   acts(): boolean {
     if (!this.alive) return false;
     if (this.#fuse !== null && --this.#fuse <= 0) {
-      this.die('crashed in the middle of its work');
+      this.die('scheduled crash');
       return false;
     }
     return true;

@@ -1,14 +1,13 @@
 /**
- * The one queue that drives a simulation. Events run in order of their time, those of the same time
- * in the order they were asked for; before the next one runs, every promise that the last one
- * settled has been followed to its end. Nothing here waits for real time.
+ * The simulator's event queue. Events run in time order, with ties in scheduling order. Microtasks
+ * are drained after each event. Nothing waits for real time.
  */
 import type { Trace } from './trace.js';
 
-/** Whose event it is: a process that is gone or stopped gets none. */
+/** The process an event belongs to. */
 export interface Owner {
   readonly id: number;
-  /** False: it is dropped. The owner may keep it for later itself. */
+  /** Returns false to skip the event. A paused owner reschedules it itself. */
   admits(event: SimEvent): boolean;
 }
 
@@ -23,13 +22,12 @@ export interface SimEvent {
 const earlier = (a: SimEvent, b: SimEvent): boolean =>
   a.at < b.at || (a.at === b.at && a.order < b.order);
 
-/** The world outside gets its turn after so many events; nothing of the simulation waits for it. */
+/** Yield to the real event loop about once per this many events. */
 const BREATHER = 4096;
 
 /**
- * Runs what waits for promises, and for the next tick, until nothing is left, as Node does between
- * two callbacks. Its old name stayed when it was taken into use everywhere; a promise and a tick of
- * our own for each event would do the same for a twelfth of a run's time.
+ * Drains the nextTick and microtask queues, as Node does between callbacks. This uses a legacy
+ * internal API because awaiting a promise and a tick per event costs about 8% of the run time.
  */
 const followPromises = (process as unknown as { _tickCallback(): void })._tickCallback;
 
@@ -39,7 +37,7 @@ export class Timeline {
   readonly trace: Trace;
   readonly #heap: SimEvent[] = [];
   #order = 0;
-  /** What an event threw; the run ends with it unless somebody takes it. */
+  /** Handles an exception from an event. By default it ends the run. */
   onThrow: (owner: Owner | null, error: unknown) => void = (_, error) => {
     throw error;
   };
@@ -52,7 +50,7 @@ export class Timeline {
     return this.#heap.length;
   }
 
-  /** `at` in milliseconds of the simulation; what lies behind runs next. */
+  /** Schedules an event at an absolute simulated time. Past times are clamped to now. */
   at(at: number, owner: Owner | null, kind: string, run: () => void): SimEvent {
     const event = { at: Math.max(at, this.now), order: this.#order++, owner, kind, run };
     this.#push(event);
@@ -63,7 +61,7 @@ export class Timeline {
     return this.at(this.now + ms, owner, kind, run);
   }
 
-  /** A promise that is kept after `ms`, in nobody's process. */
+  /** Resolves after `ms`, independently of any process. */
   sleep(ms: number, kind: string): Promise<void> {
     return new Promise((resolve) => void this.in(ms, null, kind, resolve));
   }
@@ -72,7 +70,7 @@ export class Timeline {
     this.trace.say(this.now, line);
   }
 
-  /** Runs events until `end`, or until `stop` says so after one. */
+  /** Runs events until time `end`, or until `stop` returns true. */
   run(end: number, stop: () => boolean): Promise<void> {
     return new Promise((resolve, reject) => {
       const go = (): void => {
@@ -88,12 +86,12 @@ export class Timeline {
           reject(error);
         }
       };
-      // Not from inside a promise: there none could be followed to its end.
+      // Start from a macrotask: microtasks cannot be drained from within one.
       setImmediate(go);
     });
   }
 
-  /** Runs the next event; null: there is none until `end`. */
+  /** Runs the next event. Returns null if there is none up to `end`. */
   #next(end: number): SimEvent | null {
     for (;;) {
       const event = this.#heap[0];

@@ -1,6 +1,6 @@
 /**
- * The trace of a run: a hash over everything that happened, in order, so that two runs of a seed
- * can be compared with one number, and the last events in words for whoever has to look.
+ * A run's trace: a rolling hash of all events, for checking determinism, and the most recent log
+ * lines, for debugging.
  */
 import { crc32 } from '../../../src/common/checksum.js';
 
@@ -12,7 +12,7 @@ export class Trace {
   #count = 0;
   readonly #kinds = new Map<string, number>();
   readonly #last: string[] = [];
-  /** Every line goes here too, when somebody wants to read along. */
+  /** Receives every log line, if set. */
   echo: ((line: string) => void) | null = null;
 
   number(value: number): void {
@@ -25,7 +25,7 @@ export class Trace {
     let known = this.#kinds.get(text);
     if (known === undefined) {
       known = crc32(Buffer.from(text));
-      // Kinds are few; free text is not kept.
+      // Bounds the cache in case callers pass free-form text.
       if (this.#kinds.size < 4096) this.#kinds.set(text, known);
     }
     this.number(known);
@@ -35,7 +35,7 @@ export class Trace {
     this.number(crc32(bytes));
   }
 
-  /** One event of the queue. */
+  /** Hashes one timeline event. */
   event(now: number, owner: number, kind: string): void {
     this.#count++;
     this.number(Math.round(now * 1000));
@@ -43,7 +43,7 @@ export class Trace {
     this.text(kind);
   }
 
-  /** Something worth reading: hashed, and kept among the last lines. */
+  /** Hashes a log line and adds it to the recent lines. */
   say(now: number, line: string): void {
     const text = `${(now / 1000).toFixed(6)} ${line}`;
     this.number(crc32(Buffer.from(text)));
